@@ -10,6 +10,8 @@
 //! - The broker joins no in-sync set until its disks work again, so no election prefers it. After a stall, only a set
 //!   that is too small for `acks=all` does not wait for that.
 //! - The first heartbeat after each commit repeats the check, because other replicas can have recovered or caught up.
+//!
+//! **Not here:** a fault of only one volume (`handlers::alter_offline_replicas`).
 
 use std::collections::BTreeMap;
 

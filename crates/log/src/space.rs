@@ -12,6 +12,12 @@ impl Volume {
         self.shared.journal.dir_with_less_free(floor.saturating_mul(2)).is_some()
     }
 
+    /// Whether the last call of [`Volume::full_disk`] has found one. Does not call the disk.
+    #[must_use]
+    pub fn was_full(&self) -> bool {
+        self.shared.full_disk.lock().is_some()
+    }
+
     /// The directory whose disk is full: a data directory, or that of the journal.
     ///
     /// A disk becomes full below `journal.free.bytes.floor`, and stays full until it has a quarter more.
@@ -22,10 +28,11 @@ impl Volume {
         let shared = &self.shared;
         let journal = &shared.options.journal;
         let floor = journal.free_bytes_floor;
-        let mut full = shared.full_disk.lock();
-        let needed = if full.is_some() { floor.saturating_add(floor / 4) } else { floor };
+        let needed = if self.was_full() { floor.saturating_add(floor / 4) } else { floor };
         let waiting = || shared.journal.is_waiting_for_space().then(|| journal.dir.clone());
         let now = shared.journal.dir_with_less_free(needed).or_else(waiting);
+
+        let mut full = shared.full_disk.lock();
         match (&*full, &now) {
             (None, Some(dir)) => tracing::warn!(?dir, "disk is full; see journal.free.bytes.floor"),
             (Some(dir), None) => tracing::info!(?dir, "disk has space again"),

@@ -91,8 +91,7 @@ impl Routes {
             let shared = &volume.shared;
             let is_avoided = shared.is_stopped() || volume.health() != VolumeHealth::Working;
             let is_target = shared.dirs.moves.lock().contains_key(name);
-            // The lock is held while the free space is measured.
-            let is_full = shared.full_disk.try_lock().is_some_and(|full| full.is_some());
+            let is_full = volume.was_full();
             let dirs = volume.dirs().len();
             let registry = shared.registry.read();
             (
@@ -376,11 +375,17 @@ impl Storage {
         self.primary.cleanup_failures()
     }
 
-    /// [`Volume::full_disk`] of the first volume that has one.
+    /// [`Volume::full_disk`] of each volume that is not offline.
     #[must_use]
-    pub fn full_disk(&self) -> Option<PathBuf> {
-        // Each volume updates its state.
-        self.online().fold(None, |first, volume| first.or(volume.full_disk()))
+    pub fn full_disks(&self) -> Vec<PathBuf> {
+        self.online().filter_map(|volume| volume.full_disk()).collect()
+    }
+
+    /// Whether no volume has space for records.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        let full = self.full_disks().len();
+        full > 0 && full >= self.online().count()
     }
 
     /// The longest [`Volume::flush_stalled_for`].

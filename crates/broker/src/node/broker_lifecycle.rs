@@ -248,7 +248,7 @@ impl Lifecycle {
         let epoch = (*self.controller.broker_epoch().borrow()).ok_or(HeartbeatError::Stale)?;
         let request = Request::BrokerHeartbeat(edit(BrokerHeartbeat {
             // A controller of an earlier release rejects a request with this field.
-            disk_full: self.storage.full_disk().is_some()
+            disk_full: self.storage.is_full()
                 && self.metadata.image().feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL),
             ..BrokerHeartbeat::new(self.options.node_id, epoch)
         }));

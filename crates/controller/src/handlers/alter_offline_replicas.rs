@@ -1,4 +1,4 @@
-//! AlterOfflineReplicas: a broker reports the replicas whose data directory has failed, is stalled, or works again.
+//! AlterOfflineReplicas: a broker reports the replicas whose data directory has failed, is stalled or full, or works again.
 //!
 //! An offline replica is like one on a fenced broker: it keeps its claim, so the partition returns with its disk.
 

@@ -25,7 +25,7 @@ pub struct BrokerHeartbeat {
     pub wants_fence: bool,
     /// Whether the broker requests a controlled shutdown.
     pub wants_shutdown: bool,
-    /// Whether a disk of the broker is full. Set from [`crate::OPERATIONS_LEVEL`] on.
+    /// Whether all volumes of the broker are full. Set from [`crate::OPERATIONS_LEVEL`] on.
     pub disk_full: bool,
     /// Whether a disk of the broker does not complete writes. Set from [`crate::RECOVERY_LEVEL`] on.
     pub disk_stalled: bool,

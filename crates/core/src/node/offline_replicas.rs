@@ -1,23 +1,29 @@
-//! Offline replicas: tells the controller which replicas of this broker are on a volume that has failed or is stalled.
+//! Offline replicas: tells the controller which replicas of this broker are on a volume that has failed, is stalled or is full.
 //!
 //! **Invariants**
 //! - The image is compared with the volumes, so a report that is lost or late is corrected.
 //! - A stall can end at any time, so a replica is offline for it only while `min.insync.replicas` others are in sync.
+//! - A replica on a full volume is offline while another one is in sync. The last one stays, so that consumers can read.
+//!
+//! **Not here:** a node whose volumes are all full, which its heartbeat reports.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::{AlterOfflineReplicas, Request, Response};
-use chronik_log::VolumeHealth;
+use chronik_log::{Volume, VolumeHealth};
 use chronik_metadata::MetadataImage;
-use chronik_types::{BrokerEpoch, TopicPartition};
+use chronik_types::{BrokerEpoch, Monotonic, TopicPartition};
 
 use crate::Core;
 use crate::tasks::Backoff;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// The replicas of a partition often fill their disks at the same time. The leader waits for the reports of its
+/// followers, so that it does not hand over to one that is full too.
+const FULL_LEADER_DELAY: Duration = Duration::from_millis(1_500);
 /// The replicas in one request.
 const REPLICAS_MAX: usize = 5_000;
 
@@ -26,6 +32,8 @@ const REPLICAS_MAX: usize = 5_000;
 pub struct OfflineReplicas {
     /// The replicas that the controller has as offline, or can still get as such.
     reported: BTreeSet<TopicPartition>,
+    /// The time since which a volume is full.
+    full_since: Option<Monotonic>,
 }
 
 impl OfflineReplicas {
@@ -35,6 +43,7 @@ impl OfflineReplicas {
         let marked =
             image.partitions().filter(|(_, _, state)| state.offline_replicas().contains(&me));
         Self {
+            full_since: None,
             reported: marked
                 .map(|(topic, partition, _)| TopicPartition { topic_id: topic.id, partition })
                 .collect(),
@@ -47,9 +56,13 @@ impl OfflineReplicas {
             core.retry("report its offline replicas", Backoff::new(CHECK_INTERVAL, TIMEOUT));
         loop {
             let (own, mut reported) = (Arc::clone(core), std::mem::take(&mut self.reported));
+            let hands_over =
+                self.full_since.is_some_and(|at| core.now().since(at) >= FULL_LEADER_DELAY);
             let changes;
-            (changes, self.reported) =
-                chronik_env::blocking(move || (differences(&own, &mut reported), reported)).await;
+            (changes, self.reported) = chronik_env::blocking(move || {
+                (differences(&own, &mut reported, hands_over), reported)
+            })
+            .await;
             match send(core, &changes).await {
                 Ok(()) => return,
                 Err(reason) => retry.failed(reason).await,
@@ -67,9 +80,12 @@ pub async fn run(core: Arc<Core>) {
         let volumes = core.storage.volumes();
         let faults: Vec<_> =
             volumes.iter().map(|volume| (volume.health(), volume.failure())).collect();
-        let has_faults = faults.iter().any(|fault| *fault != (VolumeHealth::Working, None))
+        let has_full_volume = !full_volumes(&core).is_empty();
+        replicas.full_since = has_full_volume.then(|| replicas.full_since.unwrap_or(core.now()));
+        let has_faults = has_full_volume
+            || faults.iter().any(|fault| *fault != (VolumeHealth::Working, None))
             || !core.storage.missing_volumes().is_empty();
-        let state = Some((faults, core.committed.borrow().end()));
+        let state = Some((faults, has_full_volume, core.committed.borrow().end()));
         // A replica can get its log without a change of the image.
         if has_faults || (!replicas.reported.is_empty() && state != checked) {
             replicas.report(&core).await;
@@ -78,8 +94,15 @@ pub async fn run(core: Arc<Core>) {
     }
 }
 
-/// The replicas that the image must show as offline.
-fn offline(core: &Core, image: &MetadataImage) -> BTreeSet<TopicPartition> {
+/// The full volumes of a node that still has space on another one.
+fn full_volumes(core: &Core) -> Vec<Volume> {
+    let online = core.storage.volumes().into_iter().filter(|volume| !volume.is_offline());
+    let (full, others): (Vec<_>, Vec<_>) = online.partition(Volume::was_full);
+    if others.is_empty() { Vec::new() } else { full }
+}
+
+/// The replicas that the image must show as offline. With `hands_over`, leaders on a full volume are among them.
+fn offline(core: &Core, image: &MetadataImage, hands_over: bool) -> BTreeSet<TopicPartition> {
     let (storage, me) = (&core.storage, core.options.node_id);
     let missing = storage.missing_volumes().into_iter().filter_map(|missing| missing.partitions);
     let mut offline = BTreeSet::new();
@@ -98,6 +121,15 @@ fn offline(core: &Core, image: &MetadataImage) -> BTreeSet<TopicPartition> {
             offline.extend(storage.partitions_on(volume).into_iter().filter(is_spare));
         }
     }
+
+    let is_replaceable = |tp: &TopicPartition| {
+        image.partition(*tp).is_some_and(|state| {
+            state.isr.iter().any(|member| *member != me) && (hands_over || state.leader != me)
+        })
+    };
+    for volume in full_volumes(core) {
+        offline.extend(storage.partitions_on(&volume).into_iter().filter(is_replaceable));
+    }
     offline
 }
 
@@ -105,9 +137,11 @@ fn offline(core: &Core, image: &MetadataImage) -> BTreeSet<TopicPartition> {
 fn differences(
     core: &Core,
     reported: &mut BTreeSet<TopicPartition>,
+    hands_over: bool,
 ) -> Vec<(TopicPartition, bool)> {
     let (image, me) = (core.image(), core.options.node_id);
-    let (offline, mut changes) = (offline(core, &image), Vec::new());
+    let offline = offline(core, &image, hands_over);
+    let mut changes = Vec::new();
     reported.extend(&offline);
     reported.retain(|tp| {
         let Some(state) = image.partition(*tp).filter(|state| state.replicas.contains(&me)) else {

@@ -36,7 +36,7 @@ pub async fn after_disk_faults(core: Arc<Core>) {
             continue;
         }
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let fault = if core.storage.full_disk().is_some() {
+        let fault = if core.storage.is_full() {
             "disk is full"
         } else if core.disk_health().waited >= stall_time {
             "disk does not complete writes"

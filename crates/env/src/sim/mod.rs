@@ -59,6 +59,8 @@ pub(crate) struct DiskState {
     /// Number of crashes; a file opened in an earlier generation is invalid.
     generation: u64,
     capacity: u64,
+    /// See [`SimDisk::set_full_directory`].
+    full_directory: Option<PathBuf>,
     refuses_direct_io: bool,
     locks: Vec<u64>,
     latency: DiskLatency,
@@ -125,6 +127,7 @@ impl SimDisk {
             tree: DirectoryTree::new(),
             generation: 0,
             capacity: u64::MAX,
+            full_directory: None,
             refuses_direct_io: false,
             locks: Vec::new(),
             latency: DiskLatency::default(),
@@ -183,6 +186,11 @@ impl SimDisk {
             state.faster.notify_waiters();
         }
         state.latency = latency;
+    }
+
+    /// Lets a directory report no free space, like a filesystem of its own. Its writes still succeed.
+    pub fn set_full_directory(&self, directory: Option<&Path>) {
+        self.state.lock().full_directory = directory.map(Path::to_owned);
     }
 
     /// Limits the total bytes of all files.
@@ -355,6 +363,9 @@ impl Disk for SimDisk {
     fn free_bytes(&self, path: &Path) -> io::Result<u64> {
         self.begin_path_call(DiskCallKind::FreeBytes, path)?;
         let state = self.state.lock();
+        if state.full_directory.as_ref().is_some_and(|full| path.starts_with(full)) {
+            return Ok(0);
+        }
         Ok(state.capacity.saturating_sub(state.tree.used_bytes()))
     }
 

@@ -43,10 +43,11 @@ impl Storage {
         let (mut volumes, mut bytes) = (Vec::new(), BTreeMap::new());
         let routes = self.routes.read();
         for (partition, part_bytes) in parts {
-            // A new log exchanges the permit of the primary volume.
-            let mut others = routes.volumes.iter().enumerate().skip(1);
-            let (at, volume) =
-                others.find(|(_, volume)| volume.has_log(partition)).unwrap_or((0, &self.primary));
+            // A new log exchanges the permit of any volume that can grant one.
+            let mut all = routes.volumes.iter().enumerate();
+            let own = all.clone().find(|(_, volume)| volume.has_log(partition));
+            let with_space = || all.find(|(_, volume)| !volume.was_full() && !volume.is_offline());
+            let (at, volume) = own.or_else(with_space).unwrap_or((0, &self.primary));
             volumes.push(at);
             let (_, sum) = bytes.entry(at).or_insert_with(|| (volume.clone(), 0));
             *sum = part_bytes.saturating_add(*sum).min(buffer_bytes);

@@ -394,9 +394,10 @@ impl PartitionEvent {
                         ),
                     ),
                     Cause::ShuttingDown => (Severity::Info, "it is shutting down".to_owned()),
-                    Cause::DirectoryOffline => {
-                        (Severity::Warn, "one of its data directories is offline".to_owned())
-                    }
+                    Cause::DirectoryOffline => (
+                        Severity::Warn,
+                        "one of its data directories is offline or full".to_owned(),
+                    ),
                     Cause::DiskFull => (Severity::Warn, "its disk is full".to_owned()),
                     Cause::DiskStalled => {
                         (Severity::Warn, "its disk does not complete writes".to_owned())
@@ -441,7 +442,7 @@ impl PartitionEvent {
                     Cause::NotActive => format!(" because node {before} is not active"),
                     Cause::ShuttingDown => format!(" because node {before} is shutting down"),
                     Cause::DirectoryOffline => {
-                        format!(" because a data directory of node {before} is offline")
+                        format!(" because a data directory of node {before} is offline or full")
                     }
                     Cause::DiskFull => format!(" because the disk of node {before} is full"),
                     Cause::DiskStalled => {

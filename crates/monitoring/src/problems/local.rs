@@ -41,7 +41,7 @@ pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
 
 /// The other faults. Called every few seconds, on a thread that can block.
 pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
-    let mut faults = Vec::from_iter(disk_space(monitoring));
+    let mut faults = disk_space(monitoring);
     faults.extend(blocked_journal(monitoring));
     faults.extend(failing_cleanup(monitoring));
     faults.extend(hanging_transactions(monitoring));
@@ -186,10 +186,10 @@ fn awaited_replicas(monitoring: &Monitoring) -> Option<Problem> {
     (partitions > 0).then(|| Problem::new(&REPLICAS_AWAITED, text).nodes(nodes).topics(topics))
 }
 
-/// The problem of the directory with the least free space.
-fn disk_space(monitoring: &Monitoring) -> Option<Problem> {
+/// The problem of each full directory, or else of the one with the least free space.
+fn disk_space(monitoring: &Monitoring) -> Vec<Problem> {
     let (options, disk) = (&monitoring.core.options, &monitoring.core.env.disk);
-    let full = monitoring.core.storage.full_disk();
+    let full = monitoring.core.storage.full_disks();
     let is_alone = monitoring.core.storage.volumes().len() == 1;
     let online = options.log_dirs.iter().filter(|dir| !monitoring.core.storage.is_dir_offline(dir));
     let problems = online.chain(&options.journal_dir).filter_map(|directory| {
@@ -197,12 +197,19 @@ fn disk_space(monitoring: &Monitoring) -> Option<Problem> {
         let (free, total) = (disk.free_bytes(directory).ok()?, disk.total_bytes(directory).ok()?);
         // A full disk stays so until it has a margin above the floor.
         // It can be the journal in this directory.
-        let is_full = full.as_ref().is_some_and(|full| full.starts_with(directory));
+        let is_full = full.iter().any(|full| full.starts_with(directory));
         let floor = if is_full { u64::MAX } else { options.free_bytes_floor };
         let problem = space(options.node_id, directory, free, total, floor, is_alone)?;
         (problem.is(&DISK_FULL) || is_little(monitoring, free)).then_some((free, problem))
     });
-    problems.min_by_key(|(free, _)| *free).map(|(_, problem)| problem)
+
+    let (full, low): (Vec<_>, Vec<_>) = problems.partition(|(_, problem)| problem.is(&DISK_FULL));
+    if full.is_empty() {
+        let lowest = low.into_iter().min_by_key(|(free, _)| *free);
+        return Vec::from_iter(lowest.map(|(_, problem)| problem));
+    }
+    let numbered = full.into_iter().map(|(_, problem)| problem).enumerate();
+    numbered.map(|(at, problem)| if at == 0 { problem } else { problem.subject(at) }).collect()
 }
 
 /// Whether `free` bytes are little for this node. A small node on a large disk that others have filled has enough.

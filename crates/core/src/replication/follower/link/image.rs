@@ -62,16 +62,14 @@ impl Link {
         changes
     }
 
-    /// The role of this broker, unless its replica is offline.
+    /// The role of this broker, unless its replica is offline. One on a full volume keeps following, because the log start
+    /// offset of its leader frees its space.
     fn role(&self, tp: TopicPartition) -> Option<Role> {
-        let (committed, me) = (self.core.committed.borrow(), self.core.options.node_id);
-        Role::of(
-            committed
-                .image
-                .partition(tp)
-                .filter(|state| !state.offline_replicas().contains(&me))?,
-            me,
-        )
+        let me = self.core.options.node_id;
+        let committed = self.core.committed.borrow();
+        let state = committed.image.partition(tp)?;
+        let is_offline = state.offline_replicas().contains(&me) && self.core.storage.is_offline(tp);
+        Role::of(state, me).filter(|_| !is_offline)
     }
 
     /// Opens logs; returns the partitions to subscribe.
