@@ -163,6 +163,11 @@ pub trait Disk: Send + Sync {
         1
     }
 
+    /// Whether calls have recently waited, because the limit of open files was reached.
+    fn lacks_descriptors(&self) -> bool {
+        false
+    }
+
     /// Whether a file or directory with this name exists.
     fn exists(&self, path: &Path) -> bool;
 

@@ -35,6 +35,9 @@ use crate::volume::SharedVolume;
 /// Writeback starts after this many bytes, so that the final sync is short. The logs of the crash tests are small.
 const WRITEBACK_BYTES: u64 = if cfg!(test) { 4 << 10 } else { 1 << 20 };
 
+/// This many flushes together keep as many files open as the readers of a volume.
+const FLUSHES_AT_ONCE: usize = 4;
+
 /// The files that were written for one log.
 #[derive(Default)]
 pub(crate) struct FlushedFiles {
@@ -67,8 +70,8 @@ pub(crate) struct FlushFiles<'s> {
     extent: FlushExtent,
     /// Bytes written since the last sync of [`FlushFiles::pace`].
     queued_bytes: u64,
-    /// The first error of such a sync. A later sync of the file can succeed although data is lost.
-    early_syncs: Result<(), DiskError>,
+    /// The first error of the sync of a file. A later sync of the file can succeed although data is lost.
+    file_syncs: Result<(), DiskError>,
 }
 
 impl<'s> FlushFiles<'s> {
@@ -80,7 +83,7 @@ impl<'s> FlushFiles<'s> {
             parents: BTreeSet::new(),
             extent,
             queued_bytes: 0,
-            early_syncs: Ok(()),
+            file_syncs: Ok(()),
         }
     }
 
@@ -91,6 +94,7 @@ impl<'s> FlushFiles<'s> {
         plan: &FlushPlan,
         written: &mut FlushedFiles,
     ) -> Result<(), DiskError> {
+        self.limit_open_files();
         let (existing, active) = self.dir_and_active_segment(plan)?;
         if existing.is_none() {
             self.remove_uncommitted_dir(plan)?;
@@ -125,6 +129,7 @@ impl<'s> FlushFiles<'s> {
         };
         let (writes, active) = layout(plan, active, tracker.as_mut(), written);
         for write in &writes {
+            self.limit_open_files();
             self.write_segment(&dir, write)?;
         }
         written.active = active;
@@ -133,6 +138,7 @@ impl<'s> FlushFiles<'s> {
             written.no_producers_left = tracker.finish(plan, count_max, &mut written.snapshots);
         }
         for snapshot in &written.snapshots {
+            self.limit_open_files();
             self.write_snapshot(&dir, snapshot)?;
         }
         let epochs = &plan.flush_record.epochs;
@@ -144,15 +150,12 @@ impl<'s> FlushFiles<'s> {
     }
 
     /// Syncs everything that was written.
-    pub(crate) fn sync(self) -> Result<(), DiskError> {
-        self.early_syncs?;
+    pub(crate) fn sync(mut self) -> Result<(), DiskError> {
         self.shared.check_mounted()?;
+        self.sync_files();
+        self.file_syncs?;
+
         let disk = &self.shared.env.disk;
-        if !mutations::leave_out_segment_sync() {
-            try_concurrently(disk.concurrent_syncs(), &self.files, |(path, file)| {
-                file.sync_data().map_err(DiskError::io(path))
-            })?;
-        }
         if mutations::leave_out_directory_sync() {
             return Ok(());
         }
@@ -160,6 +163,24 @@ impl<'s> FlushFiles<'s> {
         try_concurrently(disk.concurrent_syncs(), &dirs, |dir| {
             disk.sync_dir(dir).map_err(DiskError::io(dir))
         })
+    }
+
+    /// Syncs and closes the files that have been written. A failure is kept for [`FlushFiles::sync`].
+    fn sync_files(&mut self) {
+        let files = std::mem::take(&mut self.files);
+        if self.file_syncs.is_ok() && !mutations::leave_out_segment_sync() {
+            let threads = self.shared.env.disk.concurrent_syncs();
+            self.file_syncs = try_concurrently(threads, &files, |(path, file)| {
+                file.sync_data().map_err(DiskError::io(path))
+            });
+        }
+    }
+
+    /// A file stays open until its sync, and the first flush of a log writes seven.
+    fn limit_open_files(&mut self) {
+        if self.files.len() >= self.shared.files.files_max() / FLUSHES_AT_ONCE {
+            self.sync_files();
+        }
     }
 
     /// The directory of the log and the state of its last segment.
@@ -377,13 +398,13 @@ impl<'s> FlushFiles<'s> {
         let shared = self.shared;
         if self.extent != FlushExtent::Withheld
             && self.queued_bytes >= WRITEBACK_BYTES
-            && self.early_syncs.is_ok()
+            && self.file_syncs.is_ok()
             && !shared.admission.is_contended()
             && shared.admission.used() <= shared.admission.bytes_max() / 4 * 3
             && shared.journal.stats().used_bytes <= shared.options.journal.max_bytes / 4 * 3
         {
             self.queued_bytes = 0;
-            self.early_syncs = file.sync_data().map_err(DiskError::io(path));
+            self.file_syncs = file.sync_data().map_err(DiskError::io(path));
         }
     }
 

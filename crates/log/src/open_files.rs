@@ -32,6 +32,10 @@ impl OpenFiles {
         Self { disk, files_max: files_max.into(), files: Mutex::default() }
     }
 
+    pub(crate) fn files_max(&self) -> usize {
+        self.files_max.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn set_files_max(&self, files: usize) {
         self.files_max.store(files, Ordering::Relaxed);
     }
@@ -49,7 +53,7 @@ impl OpenFiles {
             return Ok(file);
         }
         let file = self.disk.open(path, OpenMode::READ).map_err(DiskError::io(path))?;
-        while files.by_path.len() >= self.files_max.load(Ordering::Relaxed)
+        while files.by_path.len() >= self.files_max()
             && let Some((_, oldest)) = files.by_use.pop_first()
         {
             files.by_path.remove(&oldest);

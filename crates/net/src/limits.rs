@@ -49,6 +49,14 @@ impl Limits {
         Arc::new(limits)
     }
 
+    /// The number of connections that the file descriptors permit, if 95 % of them are open. At 100 %, no tool could
+    /// connect to ask.
+    #[must_use]
+    pub fn nearly_reached_file_limit(&self) -> Option<usize> {
+        let possible = self.connections_possible;
+        (self.broker.state.borrow().taken >= possible - possible / 20).then_some(possible)
+    }
+
     /// Replaces all limits.
     pub fn set(&self, limits: &ConnectionLimits) {
         let AcceptLimits { connections, rate } = limits.broker;

@@ -25,11 +25,15 @@ pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Open files that are neither connections nor segments: journal, listeners, async runtime.
 const FILES_RESERVED: usize = 128;
+/// Flushes keep at most as many files open as readers, and have no use for more than these.
+const FLUSH_FILES_MAX: usize = 1_024;
 
 /// Network options. The number of connections is limited so that the storage always has file descriptors.
 pub(crate) fn net(config: &NodeConfig, open_files: usize) -> chronik_net::Options {
     let network = &config.network;
-    let reserved = segment_files(config, open_files) + FILES_RESERVED;
+    let for_readers = segment_files(config, open_files);
+    let for_flushes = for_readers.min(FLUSH_FILES_MAX);
+    let reserved = for_readers + for_flushes + FILES_RESERVED;
     let for_connections = open_files.saturating_sub(reserved).max(1);
     chronik_net::Options {
         listeners: config
@@ -96,9 +100,9 @@ pub(crate) fn handshake_threads(config: &NodeConfig) -> usize {
     workers.map_or(1, |workers| workers.get().div_ceil(4))
 }
 
-/// Limit of open segment files: the configured value, but at most a quarter of the process limit.
+/// Limit of open segment files: the configured value, but at most an eighth of the process limit.
 fn segment_files(config: &NodeConfig, open_files: usize) -> usize {
-    config.open_files_max.min(open_files / 4)
+    config.open_files_max.min(open_files / 8)
 }
 
 fn listener(

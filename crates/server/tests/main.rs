@@ -23,6 +23,7 @@ mod diagnosis;
 mod directories;
 mod disks;
 mod failures;
+mod file_limit;
 mod group_tools;
 mod health;
 mod identity_provider;

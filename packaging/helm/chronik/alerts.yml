@@ -168,6 +168,15 @@ groups:
           description: >-
             Check the time service (NTP) of the machine. Timestamps, retention, certificates and tokens depend on its clock.
 
+      - alert: ChronikFileLimit
+        expr: max by (job) (chronik_problems{kind="file_limit"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a node is at its limit of open files"
+          description: >-
+            Close unneeded clients, or raise the hard limit (LimitNOFILE, ulimit -Hn) and restart the node.
+
       - alert: ChronikJournalBlocked
         expr: max by (job) (chronik_problems{kind="journal_blocked"}) > 0
         for: 5m

@@ -1,5 +1,6 @@
 //! Real disk: files and directories of the operating system.
 
+mod descriptors;
 mod direct;
 mod file;
 mod whole_file;
@@ -12,6 +13,7 @@ use std::sync::Arc;
 
 use rustix::fs::FlockOperation;
 
+use self::descriptors::{READ_WAIT, WRITE_WAIT};
 use self::file::RealFile;
 use crate::{DirEntry, Disk, DiskFile, DiskLock, FileAccess, OpenMode, platform};
 
@@ -49,7 +51,8 @@ impl Disk for RealDisk {
         if mode.direct {
             options.custom_flags(platform::current().direct_flag()?);
         }
-        let file = options.open(path)?;
+        let wait = if mode.access == FileAccess::Read { READ_WAIT } else { WRITE_WAIT };
+        let file = descriptors::wait_for(wait, || options.open(path))?;
         if file.metadata()?.is_dir() {
             return Err(io::ErrorKind::IsADirectory.into());
         }
@@ -62,7 +65,7 @@ impl Disk for RealDisk {
 
     fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         let mut entries = Vec::new();
-        for entry in fs::read_dir(path)? {
+        for entry in descriptors::wait_for(WRITE_WAIT, || fs::read_dir(path))? {
             let entry = entry?;
             let Ok(name) = entry.file_name().into_string() else { continue };
             // The file was removed after the directory was read.
@@ -92,7 +95,12 @@ impl Disk for RealDisk {
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         // The parent of a bare file name is the empty path.
         let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
-        platform::current().sync_all(&File::open(path)?)
+        let directory = descriptors::wait_for(WRITE_WAIT, || File::open(path))?;
+        platform::current().sync_all(&directory)
+    }
+
+    fn lacks_descriptors(&self) -> bool {
+        descriptors::are_short()
     }
 
     fn concurrent_syncs(&self) -> usize {

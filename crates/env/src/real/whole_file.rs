@@ -8,6 +8,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
+use super::descriptors::{self, WRITE_WAIT};
+
 /// The content of each stream that was read, by device and inode. A stream delivers it only once, but a node
 /// reads a key store for each listener, and again to detect changes.
 static STREAMS: Mutex<BTreeMap<(u64, u64), Vec<u8>>> = Mutex::new(BTreeMap::new());
@@ -20,7 +22,9 @@ pub(super) fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
     }
     if metadata.is_file() {
         check_length(metadata.len(), bytes_max)?;
-        return read_to_end(File::open(path)?, metadata.len(), bytes_max);
+        // Callers take a small file that they cannot read for a damaged one, and write it again.
+        let file = descriptors::wait_for(WRITE_WAIT, || File::open(path))?;
+        return read_to_end(file, metadata.len(), bytes_max);
     }
     let identity = (metadata.dev(), metadata.ino());
     let streams = || STREAMS.lock().unwrap_or_else(PoisonError::into_inner);

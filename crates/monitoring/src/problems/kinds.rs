@@ -47,6 +47,8 @@ kinds! {
     CLOCK_SKEW: "clock_skew", Warn,
         "Check the time service (NTP) of the machine. Timestamps, retention, certificates and tokens depend on its \
          clock.";
+    FILE_LIMIT: "file_limit", Warn,
+        "Close unneeded clients, or raise the hard limit (LimitNOFILE, ulimit -Hn) and restart the node.";
     JOURNAL_BLOCKED: "journal_blocked", Warn,
         "The log output of the node names the partitions. See docs/cluster.md#a-full-journal.";
     CLEANUP_FAILING: "cleanup_failing", Warn,

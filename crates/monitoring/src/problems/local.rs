@@ -12,8 +12,8 @@ use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
     CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, DIRECTORY_OFFLINE, DISK_FULL,
-    DISK_NEARLY_FULL, DISK_STALLED, HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING,
-    REPLICAS_AWAITED, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
+    DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, HANGING_TRANSACTION, JOURNAL_BLOCKED,
+    OVERRIDDEN_SETTING, REPLICAS_AWAITED, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
 use crate::Monitoring;
 
@@ -33,6 +33,7 @@ pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
     faults.extend(awaited_replicas(monitoring));
     faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.known_problems()));
     faults.extend(abstention(monitoring));
+    faults.extend(file_limit(monitoring));
     faults.extend(unsupported_clients(monitoring));
     let certificates = monitoring.core.options.certificates.validities();
     faults.extend(certificates.filter_map(|(name, valid)| certificate(node, name, &valid, now)));
@@ -61,6 +62,20 @@ fn abstention(monitoring: &Monitoring) -> Option<Problem> {
         "Node {node} may have lost entries of the metadata log, and does not vote: {status}."
     );
     Some(Problem { command: status.command(), ..Problem::of_node(&VOTER_ABSTAINS, node, text) })
+}
+
+fn file_limit(monitoring: &Monitoring) -> Option<Problem> {
+    let core = &monitoring.core;
+    let node = core.options.node_id;
+    let text = if core.env.disk.lacks_descriptors() {
+        format!("Node {node} has reached its limit of open files, so writes and reads have waited.")
+    } else {
+        let possible = core.options.connection_limits.nearly_reached_file_limit()?;
+        format!(
+            "The limit of open files of node {node} permits {possible} connections, and nearly all are in use. Further clients will wait."
+        )
+    };
+    Some(Problem::of_node(&FILE_LIMIT, node, text))
 }
 
 fn unsupported_clients(monitoring: &Monitoring) -> Option<Problem> {
