@@ -182,7 +182,9 @@ fn finish(update: &mut MetadataUpdate) -> bool {
 fn fill(options: &Options, update: &mut MetadataUpdate) {
     let image = update.image();
     let is_waiting = |id: &BrokerId| {
-        image.is_active(*id) && RebalanceState::of(image, *id) == Some(RebalanceState::Waiting)
+        image.is_active(*id)
+            && RebalanceState::of(image, *id) == Some(RebalanceState::Waiting)
+            && !image.is_cordoned(*id)
     };
     let waiting: Vec<_> = image.brokers().map(|broker| broker.id).filter(is_waiting).collect();
     if waiting.is_empty() {
@@ -198,7 +200,9 @@ fn fill(options: &Options, update: &mut MetadataUpdate) {
     if !used.iter().all(|id| image.accepts_records(*id)) {
         return;
     }
-    let state = |id| if used.contains(&id) { State::Active } else { State::Absent };
+    let state = |id| {
+        if used.contains(&id) && !image.is_cordoned(id) { State::Active } else { State::Absent }
+    };
     let moves = plan(options, image, state, Goal::Even);
     let state = match moves.len() {
         0 => None,
@@ -211,7 +215,7 @@ fn fill(options: &Options, update: &mut MetadataUpdate) {
 
 fn replace(options: &Options, update: &mut MetadataUpdate, dead: &BTreeSet<BrokerId>) {
     let image = update.image().clone();
-    let state = |id| match image.accepts_records(id) {
+    let state = |id| match image.accepts_records(id) && !image.is_cordoned(id) {
         true => State::Active,
         false if dead.contains(&id) => State::Leaving,
         false => State::Absent,

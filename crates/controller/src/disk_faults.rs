@@ -20,7 +20,7 @@ use chronik_metadata::{BatchId, MetadataImage, Partition, Topic};
 use chronik_types::{BrokerId, TopicPartition};
 
 use crate::broker_lifecycle::change_partitions;
-use crate::features::{OPERATIONS_LEVEL, RECORD_VERSION, RECOVERY_LEVEL};
+use crate::features::{CORDON_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION, RECOVERY_LEVEL};
 use crate::handlers::BrokerHeartbeat;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
@@ -78,10 +78,11 @@ pub(crate) fn apply(
     let stalled = (heartbeat.disk_stalled || heartbeat.disk_was_stalled)
         && level >= Some(RECOVERY_LEVEL)
         && !mutations::ignore_stalled_disks();
+    let cordoned = heartbeat.cordoned && level >= Some(CORDON_LEVEL);
     let Some(known) = update.image().broker(id) else { return };
-    if (known.disk_full, known.disk_stalled) != (full, stalled) {
+    if (known.disk_full, known.disk_stalled, known.cordoned) != (full, stalled, cordoned) {
         let broker = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: known.epoch.0 };
-        update.push(Change::BrokerDisk(BrokerDisk { broker, full, stalled }));
+        update.push(Change::BrokerDisk(BrokerDisk { broker, full, stalled, cordoned }));
     }
     if !full && !heartbeat.disk_stalled {
         checks.last.remove(&id);
@@ -103,7 +104,8 @@ pub(crate) fn apply(
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::testing::{Cluster, id, topic};
+    use crate::testing::{Cluster, brokers, error_of, id, topic};
+    use crate::{CreatableTopic, ReplicaAssignment};
 
     fn fill(cluster: &mut Cluster, broker: i32) {
         cluster.send(BrokerHeartbeat { disk_full: true, ..cluster.heartbeat(broker) }).unwrap();
@@ -160,6 +162,27 @@ pub(crate) mod tests {
             let at = partition.replicas.iter().position(|replica| replica.0 == 1);
             assert_eq!(at, (topic.id == id(2)).then_some(2), "{partition:?}");
         }
+    }
+
+    #[test]
+    fn a_cordoned_broker_keeps_its_replicas_and_gets_no_new_ones() {
+        let mut cluster = Cluster::new_cluster_of(3);
+        let existing = cluster.create_on(1, &[1, 2, 3]);
+        cluster.send(BrokerHeartbeat { cordoned: true, ..cluster.heartbeat(1) }).unwrap();
+        assert_eq!(cluster.leader_state(existing), (1, 0, vec![1, 2, 3]));
+
+        cluster.create(topic(2, "two", 6, 2)).unwrap();
+        let partitions = cluster.committed.partitions();
+        assert_eq!(partitions.filter(|(_, _, it)| it.replicas.contains(&BrokerId(1))).count(), 1);
+        let assignments = vec![ReplicaAssignment { partition: 0, brokers: brokers(&[1]) }];
+        for refused in
+            [topic(3, "three", 1, 3), CreatableTopic { assignments, ..topic(4, "manual", -1, -1) }]
+        {
+            assert!(error_of(cluster.create(refused)).1.contains("cordoned"));
+        }
+
+        cluster.send_heartbeat(1);
+        cluster.create(topic(3, "three", 1, 3)).unwrap();
     }
 
     fn stall(cluster: &mut Cluster, broker: i32) {

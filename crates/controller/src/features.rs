@@ -35,6 +35,9 @@ pub const PACKED_LEVEL: i16 = 9;
 /// The level of [`RECORD_VERSION`] from which all nodes report their logs and stalled disks, help other nodes whose
 /// links fail, and read objects of format 2.
 pub const RECOVERY_LEVEL: i16 = 10;
+/// The level of [`RECORD_VERSION`] from which the controller knows cordoned brokers, and nodes record the replicas of
+/// each data directory.
+pub const CORDON_LEVEL: i16 = 11;
 
 /// Checks that all nodes have the release with [`RECOVERY_LEVEL`].
 ///
@@ -82,7 +85,7 @@ pub const FEATURES: &[SupportedFeature] = &[
     SupportedFeature { name: ELR_FEATURE, min: 0, max: 1, initial: 1 },
     // From level 2 on, producers let partition leaders add partitions to transactions (KIP-890).
     SupportedFeature { name: "transaction.version", min: 0, max: 2, initial: 2 },
-    SupportedFeature { name: RECORD_VERSION, min: 0, max: RECOVERY_LEVEL, initial: RECOVERY_LEVEL },
+    SupportedFeature { name: RECORD_VERSION, min: 0, max: CORDON_LEVEL, initial: CORDON_LEVEL },
     up_to(GroupFeature::ConsumerGroups),
     up_to(GroupFeature::DeadLetters),
     up_to(GroupFeature::StreamsGroups),

@@ -97,6 +97,7 @@ pub(crate) fn assign_partitions(
     let mut factor = replication_factor;
     for (number, brokers) in (first..).zip(&partitions) {
         check_assignment(image, brokers, factor)?;
+        check_uncordoned(image, brokers.iter().copied())?;
         if !brokers.iter().any(|broker| image.is_active(*broker)) {
             return Err(invalid_assignment(format!(
                 "All brokers specified in the manual partition assignment for partition {number} \
@@ -110,6 +111,19 @@ pub(crate) fn assign_partitions(
 
 pub(crate) fn invalid_assignment(message: String) -> ApiError {
     ApiError::new(ErrorCode::InvalidReplicaAssignment, message)
+}
+
+/// Checks that these brokers can get a new replica.
+pub(crate) fn check_uncordoned(
+    image: &MetadataImage,
+    mut brokers: impl Iterator<Item = BrokerId>,
+) -> Result<(), ApiError> {
+    match brokers.find(|broker| image.is_cordoned(*broker)) {
+        Some(broker) => Err(invalid_assignment(format!(
+            "The manual partition assignment includes broker {broker}, but all its log directories are cordoned."
+        ))),
+        None => Ok(()),
+    }
 }
 
 pub(crate) fn check_assignment(

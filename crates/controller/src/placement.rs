@@ -2,7 +2,7 @@
 //!
 //! **Invariants**
 //! - The replicas of a partition are on different brokers, the first on an active one.
-//! - Fenced brokers and those with a full disk get replicas only when there are not enough others.
+//! - Fenced brokers and those with a full disk get replicas only when there are not enough others. Cordoned ones get none.
 //! - Each follower is placed in the rack that has the fewest replicas of the partition, among the racks
 //!   with an unused broker.
 //!
@@ -31,6 +31,7 @@ pub(crate) struct Placement {
     /// Fenced brokers, and those with a full disk unless all active ones have one.
     avoided: Vec<Candidate>,
     racks: usize,
+    has_cordoned: bool,
     start: usize,
 }
 
@@ -38,8 +39,10 @@ impl Placement {
     /// Placement on the brokers of `image`; `seed` determines the first broker.
     pub(crate) fn new(image: &MetadataImage, seed: u64) -> Self {
         let mut racks: BTreeMap<Option<&str>, (Vec<BrokerId>, Vec<BrokerId>)> = BTreeMap::new();
-        let has_space = image.brokers().any(|broker| broker.accepts_records());
-        for broker in image.brokers().filter(|broker| !broker.in_controlled_shutdown) {
+        let has_cordoned = image.brokers().any(|broker| broker.cordoned);
+        let uncordoned = || image.brokers().filter(|broker| !broker.cordoned);
+        let has_space = uncordoned().any(|broker| broker.accepts_records());
+        for broker in uncordoned().filter(|broker| !broker.in_controlled_shutdown) {
             let (active, avoided) = racks.entry(broker.rack.as_deref()).or_default();
             let is_avoided = broker.fenced || (!broker.accepts_records() && has_space);
             if is_avoided { avoided } else { active }.push(broker.id);
@@ -47,7 +50,7 @@ impl Placement {
         let active = interleaved(racks.values().map(|(active, _)| active.as_slice()));
         let avoided = interleaved(racks.values().map(|(_, avoided)| avoided.as_slice()));
         let start = active.len().max(1) as u64;
-        Self { active, avoided, racks: racks.len(), start: (seed % start) as usize }
+        Self { active, avoided, racks: racks.len(), has_cordoned, start: (seed % start) as usize }
     }
 
     /// Checks that there are enough brokers; the error messages are Kafka's.
@@ -57,14 +60,25 @@ impl Placement {
                 format!("Unable to replicate the partition {replication_factor} time(s): {why}");
             Err(ApiError::new(ErrorCode::InvalidReplicationFactor, message))
         };
+        if self.active.is_empty() && self.has_cordoned {
+            return reject(
+                "All brokers are currently fenced, or have all their log directories cordoned."
+                    .to_owned(),
+            );
+        }
         if self.active.is_empty() {
             return reject("All brokers are currently fenced.".to_owned());
         }
         let registered = self.active.len() + self.avoided.len();
         if usize::try_from(replication_factor).is_ok_and(|wanted| wanted > registered) {
+            let or_cordoned = if self.has_cordoned {
+                " or some brokers have all their log directories cordoned"
+            } else {
+                ""
+            };
             return reject(format!(
                 "The target replication factor of {replication_factor} cannot be reached because \
-                 only {registered} broker(s) are registered."
+                 only {registered} broker(s) are registered{or_cordoned}."
             ));
         }
         Ok(())

@@ -319,12 +319,15 @@ pub struct RegisterBroker {
     /// The endpoint for connections of other nodes.
     #[prost(message, optional, tag = "11")]
     pub internal: Option<InternalEndpoint>,
-    /// Whether a disk of the broker is full.
+    /// Whether all volumes of the broker are full.
     #[prost(bool, tag = "12")]
     pub disk_full: bool,
     /// Whether a disk of the broker does not complete writes, or has only just recovered.
     #[prost(bool, tag = "13")]
     pub disk_stalled: bool,
+    /// Whether all data directories of the broker are cordoned, so that it gets no new replicas.
+    #[prost(bool, tag = "14")]
+    pub cordoned: bool,
 }
 
 /// The state of the disks of a broker.
@@ -333,12 +336,15 @@ pub struct BrokerDisk {
     /// The broker.
     #[prost(message, required, tag = "1")]
     pub broker: BrokerIdAndEpoch,
-    /// Whether one of them is full.
+    /// See [`RegisterBroker::disk_full`].
     #[prost(bool, tag = "2")]
     pub full: bool,
     /// See [`RegisterBroker::disk_stalled`].
     #[prost(bool, tag = "3")]
     pub stalled: bool,
+    /// See [`RegisterBroker::cordoned`].
+    #[prost(bool, tag = "4")]
+    pub cordoned: bool,
 }
 
 /// The recoveries from the loss of the quorum.

@@ -121,6 +121,7 @@ impl MetadataImage {
             Change::BrokerDisk(record) => self.change_broker(&record.broker, |broker| {
                 broker.disk_full = record.full;
                 broker.disk_stalled = record.stalled;
+                broker.cordoned = record.cordoned;
             })?,
             Change::QuorumRecovery(record) => self.recovery = Some(Arc::new(record.clone())),
             Change::Topic(record) => self.replay_topic(record)?,

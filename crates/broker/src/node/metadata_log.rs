@@ -87,8 +87,12 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
             format!("Began the shutdown of broker {}", one.broker_id)
         }
         Change::BrokerDisk(one) => {
-            let state = if one.full { "is full" } else { "has space again" };
-            format!("The disk of broker {} {state}", one.broker.broker_id)
+            let faults = [(one.full, "full"), (one.stalled, "stalled"), (one.cordoned, "cordoned")];
+            let faults: Vec<_> =
+                faults.iter().filter_map(|(holds, name)| holds.then_some(*name)).collect();
+            let state =
+                if faults.is_empty() { "usable again".to_owned() } else { faults.join(" and ") };
+            format!("The disk of broker {} is {state}", one.broker.broker_id)
         }
         Change::QuorumRecovery(one) => format!("Recovered the quorum in epoch {}", one.term),
         Change::Topic(one) => {

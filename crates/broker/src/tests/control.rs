@@ -149,6 +149,15 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         all.extend(recovery_samples(version));
         all.extend(table_samples(version));
     }
+    if version >= 12 {
+        let cordoned = BrokerHeartbeat { cordoned: true, ..heartbeat() };
+        let request = ForwardedRequest {
+            timeout_ms: 1500,
+            acls: None,
+            request: Request::BrokerHeartbeat(cordoned),
+        };
+        all.push(sample(kind::FORWARD, "cordoned", &request, version));
+    }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
         let name = variant(&request);

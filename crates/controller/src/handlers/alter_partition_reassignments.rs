@@ -15,7 +15,7 @@ use chronik_types::{BrokerId, ErrorCode, PartitionId};
 
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
-use crate::new_partitions::check_assignment;
+use crate::new_partitions::{check_assignment, check_uncordoned};
 use crate::options::Options;
 use crate::partition_change::{Election, PartitionChangeBuilder, TopicRules};
 
@@ -85,6 +85,8 @@ fn reassign(
         None => reassignment.cancel()?,
         Some(target) => {
             check_assignment(&image, target, None)?;
+            let added = target.iter().copied().filter(|id| !partition.replicas.contains(id));
+            check_uncordoned(&image, added)?;
             if !allow_replication_factor_change {
                 check_replication_factor(partition, target)?;
             }

@@ -33,6 +33,8 @@ pub struct BrokerHeartbeat {
     pub disk_was_stalled: bool,
     /// Whether the broker starts after an unclean shutdown. Set from [`crate::RECOVERY_LEVEL`] on.
     pub has_crashed: bool,
+    /// Whether all data directories of the broker are cordoned. Set from [`crate::CORDON_LEVEL`] on.
+    pub cordoned: bool,
 }
 
 impl BrokerHeartbeat {
@@ -49,6 +51,7 @@ impl BrokerHeartbeat {
             disk_stalled: false,
             disk_was_stalled: false,
             has_crashed: false,
+            cordoned: false,
         }
     }
 }

@@ -76,6 +76,7 @@ pub(super) fn handle(
         in_controlled_shutdown: false,
         disk_full: false,
         disk_stalled: false,
+        cordoned: update.image().is_cordoned(id),
     };
     match existing {
         Some(existing) if existing.incarnation == request.incarnation => {

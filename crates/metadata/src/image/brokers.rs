@@ -69,6 +69,8 @@ pub struct BrokerRegistration {
     pub disk_full: bool,
     /// Whether a disk of the broker does not complete writes, or has only just recovered.
     pub disk_stalled: bool,
+    /// Whether all its data directories are cordoned, so that it gets no new replicas.
+    pub cordoned: bool,
 }
 
 impl BrokerRegistration {
@@ -100,6 +102,7 @@ impl BrokerRegistration {
             in_controlled_shutdown: self.in_controlled_shutdown,
             disk_full: self.disk_full,
             disk_stalled: self.disk_stalled,
+            cordoned: self.cordoned,
             internal: self.internal.as_ref().map(|internal| record::InternalEndpoint {
                 host: internal.host.clone(),
                 port: internal.port.into(),
@@ -161,6 +164,7 @@ impl TryFrom<&record::RegisterBroker> for BrokerRegistration {
             in_controlled_shutdown: record.in_controlled_shutdown,
             disk_full: record.disk_full,
             disk_stalled: record.disk_stalled,
+            cordoned: record.cordoned,
             internal: record.internal.as_ref().map(internal).transpose()?,
         })
     }

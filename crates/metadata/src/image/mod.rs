@@ -168,6 +168,12 @@ impl MetadataImage {
         self.brokers.get(&id).is_some_and(|broker| broker.accepts_records())
     }
 
+    /// Whether all data directories of a broker are cordoned.
+    #[must_use]
+    pub fn is_cordoned(&self, id: BrokerId) -> bool {
+        self.brokers.get(&id).is_some_and(|broker| broker.cordoned)
+    }
+
     /// The recoveries from the loss of the quorum; `None` if there was none.
     #[must_use]
     pub fn quorum_recovery(&self) -> Option<&QuorumRecovery> {

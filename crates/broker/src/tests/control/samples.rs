@@ -242,6 +242,7 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
             disk_stalled: false,
             disk_was_stalled: false,
             has_crashed: false,
+            cordoned: false,
         }),
         8 => Request::UnregisterBroker(g.broker()),
         9 => Request::AllocateProducerIds(AllocateProducerIds {
