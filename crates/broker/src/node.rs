@@ -9,6 +9,7 @@
 
 pub(crate) mod background;
 pub(crate) mod broker_lifecycle;
+pub(crate) mod cordon;
 mod directory_list;
 mod dynamic_config;
 pub(crate) mod feature_levels;
@@ -28,7 +29,7 @@ mod volumes;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_core::node::volume_generations;
+use chronik_core::node::{directory_contents, volume_generations};
 use chronik_features::registry::SchemaRegistry;
 use chronik_monitoring::{event_log, metrics};
 use chronik_types::BrokerId;
@@ -177,6 +178,11 @@ impl Node {
         _ = tokio::time::timeout(
             GENERATION_TIMEOUT,
             volume_generations::conclude(&self.broker.core),
+        )
+        .await;
+        _ = tokio::time::timeout(
+            GENERATION_TIMEOUT,
+            directory_contents::conclude(&self.broker.core),
         )
         .await;
         self.stop.send_replace(true);

@@ -31,6 +31,8 @@ pub enum PartitionCommand {
     Dirs(dirs::DirsArgs),
     /// Move replicas to another data directory of their node
     MoveDir(dirs::MoveDirArgs),
+    /// Move all replicas out of a data directory, and keep new ones out of it
+    DrainDir(dirs::drain::DrainDirArgs),
     /// Make the first replica of each partition its leader
     Elect(elect::ElectArgs),
     /// Read all records of all replicas, and repair damaged ones
@@ -45,6 +47,7 @@ pub(crate) async fn run(context: &Context, command: &PartitionCommand) -> Result
         PartitionCommand::Move(args) => r#move::run(context, args).await,
         PartitionCommand::Dirs(args) => dirs::list(context, args).await,
         PartitionCommand::MoveDir(args) => dirs::r#move(context, args).await,
+        PartitionCommand::DrainDir(args) => dirs::drain::run(context, args).await,
         PartitionCommand::Elect(args) => elect::run(context, args).await,
         PartitionCommand::Verify(args) => repair::verify(context, args).await,
         PartitionCommand::Repair(args) => repair::repair(context, args).await,

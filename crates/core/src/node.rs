@@ -2,6 +2,7 @@
 
 pub mod compaction;
 pub mod dir_moves;
+pub mod directory_contents;
 pub mod disk_watch;
 pub mod flush_watch;
 pub mod lost_quorum;

@@ -44,6 +44,9 @@ pub enum DirMoveError {
     /// The target is not a data directory.
     #[error("{0:?} is not one of log.dirs")]
     UnknownDir(PathBuf),
+    /// The target takes no new logs.
+    #[error("{0:?} is one of cordoned.log.dirs")]
+    Cordoned(PathBuf),
     /// The copy would fill the disk of the target.
     #[error("the disk of {0:?} has too little free space above journal.free.bytes.floor")]
     NoSpace(PathBuf),

@@ -36,6 +36,8 @@ pub(crate) fn remove_file(env: &Env, path: &Path) -> Result<(), DiskError> {
 struct DataDir {
     path: PathBuf,
     logs: usize,
+    /// Whether it is in `cordoned.log.dirs`.
+    is_cordoned: bool,
 }
 
 struct DirsState {
@@ -100,7 +102,7 @@ impl LogDirs {
                     logs += 1;
                 }
             }
-            state.data_dirs.push(DataDir { path: path.clone(), logs });
+            state.data_dirs.push(DataDir { path: path.clone(), logs, is_cordoned: false });
         }
         Ok((Self { state: Mutex::new(state), moves }, locks))
     }
@@ -108,6 +110,20 @@ impl LogDirs {
     /// The data directories.
     pub(crate) fn paths(&self) -> Vec<PathBuf> {
         self.state.lock().data_dirs.iter().map(|data_dir| data_dir.path.clone()).collect()
+    }
+
+    /// Keeps new logs out of these data directories, and out of no others.
+    pub(crate) fn cordon(&self, paths: &[PathBuf]) {
+        for data_dir in &mut self.state.lock().data_dirs {
+            data_dir.is_cordoned = paths.contains(&data_dir.path);
+        }
+    }
+
+    /// The data directories that take new logs.
+    pub(crate) fn uncordoned(&self) -> Vec<PathBuf> {
+        let state = self.state.lock();
+        let open = state.data_dirs.iter().filter(|data_dir| !data_dir.is_cordoned);
+        open.map(|data_dir| data_dir.path.clone()).collect()
     }
 
     /// The names of the directories of logs, in order.
@@ -179,11 +195,14 @@ impl LogDirs {
     }
 
     /// Chooses the data directory for a new directory: the target of a move, or the one with the fewest logs.
+    /// A cordoned one is the last choice.
     /// The metadata log goes to the first one, so that the node survives the loss of another.
     pub(crate) fn assign(&self, name: &str) -> Arc<Path> {
         let target = self.moves.lock().get(name).map(|pending| pending.target.clone());
         let mut state = self.state.lock();
-        let rank = |data_dir: &DataDir| (Some(&data_dir.path) != target.as_ref(), data_dir.logs);
+        let rank = |data_dir: &DataDir| {
+            (data_dir.is_cordoned, Some(&data_dir.path) != target.as_ref(), data_dir.logs)
+        };
         let fewest = state.data_dirs.iter().enumerate().min_by_key(|(_, data_dir)| rank(data_dir));
         let is_metadata = name == dir_name(METADATA_TOPIC, 0);
         let index = fewest.filter(|_| !is_metadata).map_or(0, |(index, _)| index);

@@ -72,7 +72,12 @@ impl Volume {
         let dirs = self.dirs();
         let requested =
             || pending.as_ref().map(|pending| &pending.target).filter(|dir| dirs.contains(dir));
-        let log_dir = log_dir.or_else(|| requested().or(dirs.first()).cloned());
+        // A log without a directory will not get it in a cordoned one.
+        let uncordoned = || self.shared.dirs.uncordoned().into_iter().next();
+        let log_dir = log_dir
+            .or_else(|| requested().cloned())
+            .or_else(uncordoned)
+            .or_else(|| dirs.first().cloned());
         let log = self.log(partition);
         let pending = pending.filter(|pending| Some(&pending.target) != log_dir.as_ref());
         let future = pending.map(|pending| {

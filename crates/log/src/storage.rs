@@ -10,6 +10,7 @@
 //! **Not here:** what the node remembers about missing volumes, and tells the controller (`broker`).
 
 mod conflicts;
+mod cordon;
 mod moves;
 mod replica_permits;
 mod separation;
@@ -86,16 +87,19 @@ impl Routes {
     }
 
     /// The volume for a new log: the target of its move, or the working one with the fewest logs for each directory.
+    /// A cordoned one gets it only if no other one works.
     fn place(&self, name: &str) -> Option<&Volume> {
         self.volumes.iter().min_by_key(|volume| {
             let shared = &volume.shared;
             let is_avoided = shared.is_stopped() || volume.health() != VolumeHealth::Working;
             let is_target = shared.dirs.moves.lock().contains_key(name);
             let is_full = volume.was_full();
-            let dirs = volume.dirs().len();
+            let dirs = shared.dirs.uncordoned().len();
+            let is_cordoned = dirs == 0;
             let registry = shared.registry.read();
             (
                 is_avoided,
+                is_cordoned,
                 !is_target,
                 is_full,
                 (registry.open.len() + registry.unopened.len()) / dirs.max(1),

@@ -405,3 +405,76 @@ fn a_topic_with_flush_messages_loses_nothing_on_a_node_with_write_caching() {
     let node = machine.start("a", &["write.caching=all"]);
     assert_eq!(machine.run(&node, "chronik consume orders --all | wc -l").trim(), "300");
 }
+
+impl Machine {
+    /// The setting that gives up a directory.
+    fn give_up(&self, dir: &str) -> String {
+        let id = self.shell(&format!("sed -n s/directory.id=//p {dir}/meta.properties"));
+        format!("log.dirs.lost={}", id.trim())
+    }
+
+    /// Stops a node in order.
+    fn stop(&self, node: &Node) {
+        self.shell(&format!("kill {}", node.id()));
+        let contents = || fs::read_to_string(self.0.0.join("a/directory-contents")).unwrap();
+        wait_until("the node records its directories", || contents().contains("final="));
+    }
+}
+
+#[test]
+fn a_drained_directory_stays_empty_and_is_removed_without_a_loss() {
+    for settings in [&[][..], &[ONE_JOURNAL]] {
+        let machine = Machine::with_records("dir-drain", settings);
+        let node = machine.start("a,b", settings);
+        machine.run(&node, "chronik topic create idle -p 4 && chronik topic create later -p 4");
+        machine.run(&node, "chronik partition move-dir idle:0 --node 1 --to b --yes");
+        machine.run(&node, "chronik partition drain-dir b --node 1 --yes");
+        let fill = |topic: &str| {
+            format!("for p in 0 1 2 3; do {RECORDS} | chronik produce {topic} -p $p; done")
+        };
+        machine.run(&node, &fill("idle"));
+        for (command, text) in [
+            ("partition move-dir orders --node 1 --to b --yes", "b is cordoned"),
+            ("partition drain-dir a --node 1 --yes", "no other data directory"),
+            ("config set broker/1 cordoned.log.dirs=typo --yes", "entries of log.dirs: a, b"),
+        ] {
+            let output = node.shell(&format!("chronik {command}"), &machine.0.0);
+            assert!(output.code != 0 && output.text.contains(text), "{}", output.text);
+        }
+        drop(node);
+        let node = machine.start("a,b", settings);
+        machine.run(&node, &fill("later"));
+        machine.stop(&node);
+        drop(node);
+
+        machine.refuses("a", settings, "It had no records. To give it up");
+        let node = machine.start("a", &[settings, &[&machine.give_up("b")]].concat());
+        for topic in ["orders", "idle", "later"] {
+            let count = machine.run(&node, &format!("chronik consume {topic} --all | wc -l"));
+            assert_eq!(count.trim(), "12000", "{topic}");
+        }
+        machine.run(&node, "chronik topic create new");
+    }
+}
+
+#[test]
+fn the_replicas_of_a_lost_directory_are_named_before_and_after_they_are_given_up() {
+    let machine = Machine::with_records("dir-named", &[]);
+    machine.stop(&machine.start("a,b", &[]));
+    let names = machine.shell("ls b | grep ^orders-").trim().replace('\n', ", ");
+    machine.refuses("a", &[], &format!("of this node: {names}"));
+    let node = machine.start("a", &[&machine.give_up("b")]);
+    wait_until("an event names them", || {
+        node.shell("chronik events | grep 'given up'", &machine.0.0).text.contains(&names)
+    });
+}
+
+#[test]
+fn a_node_whose_file_cordons_all_directories_gets_no_topics() {
+    let machine = Machine(Directory::new("dir-all-cordoned"));
+    let node = machine.start("a,b", &["cordoned.log.dirs=*"]);
+    let create = || node.shell("chronik topic create orders", &machine.0.0);
+    assert!(create().text.contains("cordoned"));
+    machine.run(&node, "chronik config set broker/1 cordoned.log.dirs=a --yes");
+    wait_until("the node takes replicas", || create().code == 0);
+}

@@ -15,7 +15,8 @@ use chronik_core::node::dir_moves::move_logs;
 use chronik_core::node::flush_watch::watch_flush;
 use chronik_core::node::volume_generations;
 use chronik_core::node::{
-    disk_watch, lost_quorum, offline_replicas, outdated_image, quorum_handover, retention,
+    directory_contents, disk_watch, lost_quorum, offline_replicas, outdated_image, quorum_handover,
+    retention,
 };
 use chronik_core::partition::cached_topics;
 use chronik_core::partition::orphaned_logs::OrphanedLogs;
@@ -31,6 +32,7 @@ use tokio::task::coop::consume_budget;
 
 use crate::Broker;
 use crate::node::broker_lifecycle::Lifecycle;
+use crate::node::cordon;
 
 /// Starts all tasks of a registered node.
 pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
@@ -44,6 +46,7 @@ pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
     if broker.options.cluster.roles.broker {
         broker.spawn(outdated_image::run(core()));
         broker.spawn(offline_replicas::run(core()));
+        broker.spawn(directory_contents::run(core()));
         broker.spawn(Arc::clone(lifecycle).maintain_registration(Arc::clone(broker)));
     }
 }
@@ -257,6 +260,7 @@ async fn apply_change(broker: &Arc<Broker>, topic: &TopicDelta, partition: i32, 
 
 fn apply_broker_configs(broker: &Broker, image: &MetadataImage) {
     let options = &broker.options;
+    cordon::apply(broker, image);
     broker.replication_quotas.apply(options, image);
     let listeners = options.endpoints.iter().map(|endpoint| endpoint.listener.as_str());
     let limits = options

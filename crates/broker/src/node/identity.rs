@@ -15,6 +15,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use chronik_config_keys::ConfigMap;
+use chronik_core::node::directory_contents;
 use chronik_core::node::volume_list::VolumeList;
 use chronik_env::Env;
 use chronik_journal::JournalOpenError;
@@ -120,13 +121,15 @@ pub enum IdentityError {
     },
     /// Another data directory is missing.
     #[error(
-        "the data directory {path} is empty, missing or not in log.dirs; mount its disk, and list it. To give up its records, start once with {LOST_KEY}={id} (docs/operations.md#data-directories)"
+        "the data directory {path} is empty, missing or not in log.dirs; mount its disk, and list it. {content} To give it up, start once with {LOST_KEY}={id} (docs/operations.md#data-directories)"
     )]
     Missing {
         /// Its path at the last start.
         path: String,
         /// Its ID.
         id: Uuid,
+        /// Sentences that name its records.
+        content: String,
     },
     /// The journal does not describe the logs of this directory any more.
     #[error("{} was given up as lost, or belongs to a journal that was replaced; empty it, or remove it from log.dirs. If only {LOST_KEY} names it by mistake, remove that key", .0.display())]
@@ -159,8 +162,8 @@ pub(crate) struct DataDirectories {
     /// The directories without a cluster ID in `meta.properties`.
     incomplete: Vec<(PathBuf, DirectoryId)>,
     lost: Vec<DirectoryId>,
-    /// Whether this start gives up a directory.
-    pub gives_up: bool,
+    /// For each directory that this start gives up, the sentences that say so.
+    pub given_up: Vec<String>,
     /// The volumes among `paths` that are empty or cannot be read, each with the reason.
     pub unusable: Vec<(PathBuf, String)>,
     /// The directories among `paths` that have a journal of their own.
@@ -196,7 +199,7 @@ impl DataDirectories {
             node_id,
             incomplete: Vec::new(),
             lost: Vec::new(),
-            gives_up: false,
+            given_up: Vec::new(),
             unusable: Vec::new(),
             volumes: Vec::new(),
         };
@@ -280,19 +283,26 @@ impl DataDirectories {
             }
         }
         self.lost = known.lost;
+        let primary = self.paths.first().cloned().unwrap_or_default();
+        let content = |id| directory_contents::describe(&*env.disk, &primary, id);
         for (id, path) in known.directories {
             let is_listed =
                 self.directories.contains(&id) || unusable.iter().any(|volume| volume.id == id);
             match (is_listed, given_up.contains(&id)) {
                 (true, _) => {}
                 (false, true) => {
-                    tracing::warn!(
-                        "the data directory {path} is given up; its records count as lost"
+                    let text = format!(
+                        "Node {} has given up the data directory {path}. {}",
+                        self.node_id,
+                        content(id)
                     );
+                    tracing::warn!("{text}");
                     self.lost.push(id);
-                    self.gives_up = true;
+                    self.given_up.push(text);
                 }
-                (false, false) => return Err(IdentityError::Missing { path, id: id.0 }),
+                (false, false) => {
+                    return Err(IdentityError::Missing { path, id: id.0, content: content(id) });
+                }
             }
         }
         Ok(())

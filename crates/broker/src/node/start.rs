@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use chronik_config::{NodeAuthentication, Voter};
+use chronik_core::event::Severity;
 use chronik_core::metrics::CoreMetrics;
 use chronik_core::node::offline_replicas::OfflineReplicas;
 use chronik_core::node::options::{Endpoint, Options};
@@ -44,7 +45,7 @@ use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{self, DataDirectories, Identity, IdentityError};
 use crate::node::incarnations::Incarnations;
 use crate::node::volumes::Volumes;
-use crate::node::{Node, background, journal_starts};
+use crate::node::{Node, background, cordon, journal_starts};
 use crate::request::connection_dispatcher::ConnectionDispatcher;
 
 /// The reason why a node failed to start.
@@ -235,7 +236,7 @@ impl Starting {
             let write_list =
                 || self.data_directories.write_list(&env).inspect_err(|_| storage.shutdown());
             // A directory with the only metadata log must remain usable after the start without it has failed.
-            if !self.data_directories.gives_up {
+            if self.data_directories.given_up.is_empty() {
                 write_list()?;
             }
             let completions = tokio::spawn(chronik_env::wake_through_io(completions.run()));
@@ -270,7 +271,7 @@ impl Starting {
                 peers: self.peers.clone(),
             };
             let metadata = MetadataNode::start(env.clone(), primary, quorum).await?;
-            if self.data_directories.gives_up {
+            if !self.data_directories.given_up.is_empty() {
                 write_list()?;
             }
             let follow_features = self.features.follow(
@@ -311,6 +312,9 @@ impl Starting {
             );
             let (broker, registry) = (Arc::new(broker), Arc::new(Mutex::new(registry)));
             broker.monitoring.add_start_event(&report);
+            for text in &self.data_directories.given_up {
+                broker.add_node_event(Severity::Warn, text.clone());
+            }
             self.dispatcher.quorum_started(&broker);
             // The registration needs journal space, and a flush can need open logs.
             broker.spawn(open_blocking_logs(Arc::clone(&broker.core)));
@@ -437,7 +441,9 @@ async fn forget_loss(broker: &Broker, mut journals: Vec<PathBuf>) {
 
 /// Runs between the registration and the end of the fencing, so that no offline replica is elected.
 async fn prepare_volumes(broker: &Broker, volumes: &mut Volumes) -> Result<(), StartError> {
+    cordon::check_configured(broker);
     if broker.options.log_dirs.len() == 1 {
+        cordon::apply(broker, &broker.image());
         return Ok(());
     }
     let mut committed = broker.committed.clone();
@@ -447,6 +453,7 @@ async fn prepare_volumes(broker: &Broker, volumes: &mut Volumes) -> Result<(), S
     if broker.has_recovery_level() {
         volumes.separate_empty().await?;
     }
+    cordon::apply(broker, &image);
     OfflineReplicas::find(&broker.core).report(&broker.core).await;
     Ok(())
 }

@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_core::node::directory_contents;
 use chronik_core::node::volume_generations;
 use chronik_core::node::volume_list::VolumeList;
 use chronik_core::tasks::until;
@@ -81,9 +82,11 @@ impl Volumes {
                     Err(error) => error.to_string(),
                 },
             };
+            let content = directory_contents::describe(&*this.env.disk, &this.primary, id);
             tracing::error!(
                 ?dir,
                 reason,
+                content,
                 "starting without a data directory; its replicas are offline"
             );
             report.clean = false;

@@ -1,5 +1,7 @@
 //! `chronik partition dirs` and `chronik partition move-dir`: replicas in the data directories of a node.
 
+pub(super) mod drain;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
@@ -97,6 +99,9 @@ const COLUMNS: [Column<Replica>; 7] = [
 struct Directory {
     path: String,
     is_offline: bool,
+    is_cordoned: bool,
+    /// Negative if unknown.
+    free_bytes: i64,
 }
 
 impl Directory {
@@ -106,11 +111,11 @@ impl Directory {
     }
 }
 
-/// The data directories of a node, and its replicas of the `selected` partitions.
+/// The data directories of a node, and its replicas of the `selected` partitions, or all.
 async fn describe(
     client: &Client,
     node: i32,
-    selected: &BTreeSet<PartitionName>,
+    selected: Option<&BTreeSet<PartitionName>>,
 ) -> Result<(Vec<Directory>, Vec<Replica>)> {
     let reply = client
         .broker(node)
@@ -127,7 +132,7 @@ async fn describe(
         {
             let (topic, partition) = (topic.name.to_string(), found.partition_index);
             let name = PartitionName::new(topic.as_str(), partition);
-            if !selected.contains(&name) {
+            if selected.is_some_and(|selected| !selected.contains(&name)) {
                 continue;
             }
             let replica = replicas.entry(name).or_insert(Replica {
@@ -143,10 +148,12 @@ async fn describe(
             }
         }
     }
-    let dirs = response
-        .results
-        .iter()
-        .map(|dir| Directory { path: dir.log_dir.to_string(), is_offline: dir.error_code != 0 });
+    let dirs = response.results.iter().map(|dir| Directory {
+        path: dir.log_dir.to_string(),
+        is_offline: dir.error_code != 0,
+        is_cordoned: dir.is_cordoned,
+        free_bytes: dir.usable_bytes,
+    });
     Ok((dirs.collect(), replicas.into_values().collect()))
 }
 
@@ -167,12 +174,22 @@ async fn nodes(client: &Client, only: Option<i32>) -> Result<Vec<i32>> {
     }
 }
 
+/// The data directory of a node that a user has named.
+fn directory<'d>(dirs: &'d [Directory], node: i32, path: &str) -> Result<&'d Directory> {
+    dirs.iter().find(|dir| Path::new(&dir.path) == Path::new(path)).ok_or_else(|| {
+        let failure =
+            Failure::new(Exit::NotFound, format!("node {node} has no data directory {path}"));
+        let paths: Vec<_> = dirs.iter().map(|dir| &*dir.path).collect();
+        failure.help(format!("its log.dirs are {}", paths.join(", ")))
+    })
+}
+
 pub(super) async fn list(context: &Context, args: &DirsArgs) -> Result<()> {
     let client = context.client().await?;
     let selected = select(&client, &args.topics).await?;
     let (mut rows, mut offline) = (Vec::new(), None);
     for node in nodes(&client, args.node).await? {
-        let (dirs, replicas) = describe(&client, node, &selected).await?;
+        let (dirs, replicas) = describe(&client, node, Some(&selected)).await?;
         offline = offline.or_else(|| dirs.iter().find_map(|dir| dir.failure(node)));
         rows.extend(replicas);
     }
@@ -186,13 +203,8 @@ pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> 
     let (client, node) = (context.client().await?, args.node);
     nodes(&client, Some(node)).await?;
     let selected = select(&client, &args.topics).await?;
-    let (dirs, mut replicas) = describe(&client, node, &selected).await?;
-    let Some(target) = dirs.iter().find(|dir| Path::new(&dir.path) == Path::new(&args.to)) else {
-        let failure =
-            Failure::new(Exit::NotFound, format!("node {node} has no data directory {}", args.to));
-        let paths: Vec<_> = dirs.iter().map(|dir| &*dir.path).collect();
-        return Err(failure.help(format!("its log.dirs are {}", paths.join(", "))));
-    };
+    let (dirs, mut replicas) = describe(&client, node, Some(&selected)).await?;
+    let target = directory(&dirs, node, &args.to)?;
     let to = &target.path;
     let source = || dirs.iter().find_map(|dir| dir.failure(node)).filter(|_| replicas.is_empty());
     if let Some(failure) = target.failure(node).or_else(source) {
@@ -254,6 +266,9 @@ async fn request(
                 ErrorCode::KafkaStorageError => {
                     failure.help(format!("check that {to} has enough free space and is writable"))
                 }
+                ErrorCode::InvalidReplicaAssignment => failure.help(format!(
+                    "{to} is cordoned; remove it from cordoned.log.dirs of broker/{node} first"
+                )),
                 ErrorCode::UnsupportedVersion => {
                     failure.help("finish the upgrade first: chronik cluster finish-upgrade")
                 }
@@ -272,7 +287,7 @@ async fn wait(
     moving: &BTreeSet<PartitionName>,
 ) -> Result<Vec<Failure>> {
     loop {
-        let (_, replicas) = describe(client, node, moving).await?;
+        let (_, replicas) = describe(client, node, Some(moving)).await?;
         if replicas.iter().all(|replica| replica.moving_to.as_deref() != Some(to)) {
             let failed = replicas.iter().filter(|replica| replica.directory != to).map(|replica| {
                 let Replica { topic, partition, directory, .. } = replica;

@@ -9,7 +9,7 @@ broker_table! { LOG;
     "log.dir": String = Some("./data"), Any, ReadOnly,
         "The data directory, when log.dirs is not set.";
     "cordoned.log.dirs": List = Some(""), Any, PerBroker,
-        "Accepted for compatibility: new partitions can use every data directory.";
+        "The entries of log.dirs that get no new logs, or * for all. A broker whose directories are all cordoned gets no new replicas.";
     "log.segment.bytes": Int = Some("1073741824"), AtLeast(1048576), ClusterWide,
         "The size at which a segment is closed.";
     "log.roll.ms": Long = None, Any, ClusterWide,

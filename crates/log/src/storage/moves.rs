@@ -1,6 +1,6 @@
 //! Moves between data directories of any volumes. The volume of the target has the request.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use chronik_types::{PartitionId, TopicPartition};
@@ -29,6 +29,10 @@ impl Storage {
         }
         let volume =
             self.volume_with(target).ok_or_else(|| DirMoveError::UnknownDir(target.to_owned()))?;
+        // A request for the current directory of a log only cancels its move.
+        if self.is_cordoned(target) && self.dir_of(partition, topic).as_deref() != Some(target) {
+            return Err(DirMoveError::Cordoned(target.to_owned()));
+        }
         if !volume.has_log(partition) {
             volume.shared.check_space(target, self.log_size(partition, topic).bytes)?;
         }
@@ -66,6 +70,16 @@ impl Storage {
         let target = self.target_of(&dir_name(&log.topic, log.partition.partition));
         let target = target.unwrap_or_else(|| log.volume().clone());
         DirMove::to(log, target, Some(self.clone()))
+    }
+
+    /// The data directory without which the log of a partition is lost. Does not call the disk.
+    #[must_use]
+    pub fn dir_of(&self, partition: TopicPartition, topic: &str) -> Option<PathBuf> {
+        let volume = self.volume_of(partition)?;
+        match volume.shared.dirs.find(&dir_name(topic, partition.partition)) {
+            Some(dir) => dir.parent().map(Path::to_owned),
+            None => volume.dirs().into_iter().next(),
+        }
     }
 
     /// As [`Volume::log_size`]. Nothing is known about a log that is offline.

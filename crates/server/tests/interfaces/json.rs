@@ -149,7 +149,7 @@ const NOT_RUN: &str = "\
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
     dev, group delete, group forget, healthcheck, journal inspect, journal skip, manual, \
     mirror delete, mirror resume, mirror resync, partition elect, \
-    partition move-dir, quorum inspect, quorum recover, \
+    partition drain-dir, partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
     quota set, quota unset, schema delete, schema import, start, table drop, table give-up, table rebuild, tier give-up, tier restore, top, topic alter, topic trim, user create, \
     transaction abort, transaction describe, user delete, user password, version";

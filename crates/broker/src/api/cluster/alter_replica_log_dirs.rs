@@ -69,6 +69,7 @@ async fn request_move(
     let requested = chronik_env::blocking(move || storage.request_dir_move(tp, &topic, &target));
     requested.await.map_err(|error| match error {
         DirMoveError::UnknownDir(_) => ErrorCode::LogDirNotFound,
+DirMoveError::Cordoned(_) => ErrorCode::InvalidReplicaAssignment,
         DirMoveError::NoSpace(_) | DirMoveError::Disk(_) | DirMoveError::Stopped(_) => {
             tracing::warn!(topic = name, partition, %error, "move to another data directory refused");
             ErrorCode::KafkaStorageError

@@ -47,7 +47,7 @@ pub(crate) async fn handle(
             topics,
             total_bytes,
             usable_bytes,
-            is_cordoned: false,
+            is_cordoned: broker.storage.is_cordoned(dir),
         });
     }
     DescribeLogDirsResponse { results, ..Default::default() }
@@ -74,7 +74,7 @@ fn sizes(broker: &Broker, named: Option<Named>) -> Vec<Vec<DescribeLogDirsTopic<
 }
 
 /// Adds the partitions that have a replica on this broker, unless it is offline. A partition without a log is listed
-/// in the first directory, with size 0. A replica that moves is also listed in its target.
+/// in the first uncordoned directory, with size 0. A replica that moves is also listed in its target.
 fn add(
     broker: &Broker,
     by_dir: &mut [Vec<DescribeLogDirsTopic<'static>>],
@@ -85,6 +85,9 @@ fn add(
     let is_replica = |index: &i32| {
         topic.partitions.get(*index).is_some_and(|state| state.replicas.contains(&node_id))
     };
+    let default_dir = dirs
+        .iter()
+        .position(|dir| !broker.storage.is_cordoned(dir) && !broker.storage.is_dir_offline(dir));
     for index in indexes.filter(is_replica) {
         let tp = TopicPartition { topic_id: topic.id, partition: index };
         if broker.storage.is_offline(tp) {
@@ -96,7 +99,7 @@ fn add(
             size.future.map(|copy| (Some(copy.log_dir), copy.bytes, copy.offset_lag, true));
         for (log_dir, bytes, offset_lag, is_future_key) in [current].into_iter().chain(future) {
             let dir = log_dir.and_then(|found| dirs.iter().position(|dir| *dir == found));
-            let Some(topics) = by_dir.get_mut(dir.unwrap_or(0)) else { continue };
+            let Some(topics) = by_dir.get_mut(dir.or(default_dir).unwrap_or(0)) else { continue };
             let partition = DescribeLogDirsPartition {
                 partition_index: index,
                 partition_size: i64::try_from(bytes).unwrap_or(i64::MAX),

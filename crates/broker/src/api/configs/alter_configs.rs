@@ -17,6 +17,7 @@ use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{BrokerId, ErrorCode};
 
 use crate::Broker;
+use crate::node::cordon;
 use crate::request::context::RequestContext;
 
 /// Time limit: the default `request.timeout.ms` of Kafka's clients, because the requests have no timeout
@@ -113,7 +114,13 @@ async fn alter<C>(
     let mut accepted = Vec::with_capacity(resources.len());
     for (resource, changes) in resources {
         let adoption = || unchecked_adoption(broker, &resource, changes.iter().map(name_and_value));
-        match another_broker(broker, &resource).or_else(adoption) {
+        let unknown_dir = || {
+            let (_, value) =
+                changes.iter().map(name_and_value).find(|(name, _)| *name == cordon::KEY)?;
+            let is_own = resource.resource_type == BROKER && !resource.name.is_empty();
+            cordon::invalid_entry(broker, value.as_deref().filter(|_| is_own)?)
+        };
+        match another_broker(broker, &resource).or_else(adoption).or_else(unknown_dir) {
             Some(reason) => rejected.push((resource, ErrorCode::InvalidRequest, Some(reason))),
             None => accepted.push((resource, changes)),
         }
