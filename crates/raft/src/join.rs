@@ -13,6 +13,7 @@ use chronik_peer::{Channel, Identity, Message};
 use chronik_types::{BrokerId, DirectoryId};
 use openraft::async_runtime::watch::WatchReceiver as _;
 
+use crate::foreign_log;
 use crate::membership::{MembershipError, RequestedRole};
 use crate::network::messages::{
     JoinRequestHead, JoinResponseHead, MessageError, decode_head, directory, encode_message, kind,
@@ -31,6 +32,10 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 const REPLACED: &str = "another data directory has replaced this member";
 /// A member sends its address after this time without a request from a leader.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
+
+fn needs_operator(refusal: &str) -> bool {
+    refusal.starts_with(REPLACED) || refusal.starts_with(foreign_log::REFUSAL)
+}
 
 impl MetadataNode {
     /// Starts the task that sends join requests while the membership entry of this node differs
@@ -57,7 +62,7 @@ impl MetadataNode {
             attempt += 1;
             let now = self.env.clock.monotonic();
             match result {
-                Err(error) if error.starts_with(REPLACED) && now >= next_warning_at => {
+                Err(error) if needs_operator(&error) && now >= next_warning_at => {
                     next_warning_at = now.after(LOG_INTERVAL);
                     tracing::warn!("{error}");
                 }
@@ -132,6 +137,7 @@ impl MetadataNode {
             promotable: self.own.promotable,
             is_member: self.is_joined(),
             given_up: self.given_up.iter().copied().map(directory).collect(),
+            members: self.member_directories().into_iter().map(directory).collect(),
         };
         let deadline = self.env.clock.monotonic().after(timeout);
         let request = encode_message(kind::JOIN_REQUEST, &request);
@@ -159,6 +165,10 @@ impl MetadataNode {
                     .to_owned(),
             ));
         }
+        let members = request.members.iter().map(|id| parse_directory(id));
+        let members = members.collect::<Result<Vec<_>, _>>()?;
+        self.check_same_log(from.node_id, &members).map_err(MessageError)?;
+
         let known = self.member(from.node_id).map(|known| known.member.directory);
         let given_up = request.given_up.iter().map(|id| parse_directory(id));
         let given_up = given_up.collect::<Result<Vec<_>, _>>()?;

@@ -18,6 +18,7 @@ mod departed_voters;
 mod durability_waiters;
 mod endpoint;
 mod entry_codec;
+mod foreign_log;
 #[doc(hidden)]
 pub mod fuzzing;
 mod inbound;

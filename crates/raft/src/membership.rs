@@ -266,7 +266,9 @@ impl MetadataNode {
         Ok(())
     }
 
-    pub(crate) fn member(&self, node: BrokerId) -> Option<QuorumMember> {
+    /// A voter or observer, according to the log of this node.
+    #[must_use]
+    pub fn member(&self, node: BrokerId) -> Option<QuorumMember> {
         self.members().into_iter().find(|member| member.node_id == node)
     }
 

@@ -24,6 +24,7 @@ use tokio::sync::watch;
 
 use crate::abstention::Abstention;
 use crate::bootstrap::{BootstrapDecision, DirectoryState, QuorumRole, probe_response};
+use crate::foreign_log::ForeignLogs;
 use crate::lease::{LeadershipStatus, Lease, LeaseMonitor};
 use crate::log_store::{ElectionCounts, LogStore};
 use crate::network::NetworkFactory;
@@ -154,6 +155,7 @@ pub struct MetadataNode {
     pub(crate) voters: Arc<Vec<BrokerId>>,
     pub(crate) voters_are_configured: bool,
     pub(crate) given_up: Arc<Vec<DirectoryId>>,
+    pub(crate) foreign_logs: ForeignLogs,
     pub(crate) peers: Peers,
     suspicions: Suspicions,
     /// Start time of this node. Its acknowledgements from an earlier run are older.
@@ -225,6 +227,7 @@ impl MetadataNode {
                 voters: Arc::new(options.voters),
                 voters_are_configured: options.voters_are_configured,
                 given_up: Arc::new(options.given_up),
+                foreign_logs: ForeignLogs::default(),
                 peers: options.peers,
                 started,
                 had_leader,

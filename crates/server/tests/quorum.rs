@@ -3,6 +3,7 @@
 mod abstention;
 mod addresses;
 mod damage;
+mod foreign_log;
 
 use std::fs;
 use std::io::Write as _;

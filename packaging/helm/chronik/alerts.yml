@@ -177,6 +177,16 @@ groups:
           description: >-
             Close unneeded clients, or raise the hard limit (LimitNOFILE, ulimit -Hn) and restart the node.
 
+      - alert: ChronikForeignMetadata
+        expr: max by (job) (chronik_problems{kind="foreign_metadata"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: nodes have different metadata logs"
+          description: >-
+            If the controller has started without its disk, mount that and restart it. Otherwise see
+            docs/operations.md#two-metadata-logs.
+
       - alert: ChronikJournalBlocked
         expr: max by (job) (chronik_problems{kind="journal_blocked"}) > 0
         for: 5m

@@ -19,7 +19,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_config::NodeAuthentication;
 use chronik_core::audit::Kind;
-use chronik_core::control::{detour, kind};
+use chronik_core::control::{self, detour, kind};
+use chronik_core::controller::forwarding::ForwardOutcome;
 use chronik_core::controller::unclean_recovery;
 use chronik_core::feature::Feature;
 use chronik_core::node::options::Options;
@@ -141,6 +142,14 @@ impl Inner {
         }
         if from.cluster_id != Some(broker.cluster_id) {
             return None;
+        }
+        // A node that the quorum has not admitted can have another metadata log. It must not register in this one.
+        if request.kind == kind::FORWARD && broker.metadata.member(from.node_id).is_none() {
+            return Some(control::encode(
+                kind::FORWARDED,
+                &ForwardOutcome::NotController,
+                request.version,
+            ));
         }
         respond_to_node(&broker, from.node_id, &request).await
     }

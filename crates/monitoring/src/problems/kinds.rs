@@ -49,6 +49,9 @@ kinds! {
          clock.";
     FILE_LIMIT: "file_limit", Warn,
         "Close unneeded clients, or raise the hard limit (LimitNOFILE, ulimit -Hn) and restart the node.";
+    FOREIGN_METADATA: "foreign_metadata", Bad,
+        "If the controller has started without its disk, mount that and restart it. Otherwise see \
+         docs/operations.md#two-metadata-logs.";
     JOURNAL_BLOCKED: "journal_blocked", Warn,
         "The log output of the node names the partitions. See docs/cluster.md#a-full-journal.";
     CLEANUP_FAILING: "cleanup_failing", Warn,

@@ -12,8 +12,8 @@ use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
     CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, DIRECTORY_OFFLINE, DISK_FULL,
-    DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, HANGING_TRANSACTION, JOURNAL_BLOCKED,
-    OVERRIDDEN_SETTING, REPLICAS_AWAITED, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
+    DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA, HANGING_TRANSACTION,
+    JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
 use crate::Monitoring;
 
@@ -33,6 +33,7 @@ pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
     faults.extend(awaited_replicas(monitoring));
     faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.known_problems()));
     faults.extend(abstention(monitoring));
+    faults.extend(foreign_metadata(monitoring));
     faults.extend(file_limit(monitoring));
     faults.extend(unsupported_clients(monitoring));
     let certificates = monitoring.core.options.certificates.validities();
@@ -62,6 +63,16 @@ fn abstention(monitoring: &Monitoring) -> Option<Problem> {
         "Node {node} may have lost entries of the metadata log, and does not vote: {status}."
     );
     Some(Problem { command: status.command(), ..Problem::of_node(&VOTER_ABSTAINS, node, text) })
+}
+
+fn foreign_metadata(monitoring: &Monitoring) -> Option<Problem> {
+    let node = monitoring.core.options.node_id;
+    let others = BTreeSet::from_iter(monitoring.core.metadata.nodes_with_foreign_log());
+    let text = format!(
+        "The controller, node {node}, has another metadata log than {}, although the cluster ID is the same.",
+        name_nodes(&others)
+    );
+    (!others.is_empty()).then(|| Problem::of_node(&FOREIGN_METADATA, node, text))
 }
 
 fn file_limit(monitoring: &Monitoring) -> Option<Problem> {

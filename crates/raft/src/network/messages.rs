@@ -521,6 +521,9 @@ pub(crate) struct JoinRequestHead {
     /// The directories that it can replace nevertheless.
     #[prost(bytes = "bytes", repeated, tag = "5")]
     pub given_up: Vec<Bytes>,
+    /// The directories of all members in the log of the sender.
+    #[prost(bytes = "bytes", repeated, tag = "6")]
+    pub members: Vec<Bytes>,
 }
 
 /// Response to [`JoinRequestHead`].

@@ -212,6 +212,7 @@ fn fields_for_abstentions_and_moves() {
         promotable: true,
         is_member: true,
         given_up: vec![Bytes::from_static(&[9])],
+        members: vec![Bytes::from_static(&[8])],
     };
     let response = JoinResponseHead {
         abstains: true,
@@ -223,7 +224,7 @@ fn fields_for_abstentions_and_moves() {
     // The new fields are the last ones.
     let fields: [&[u8]; 3] = [
         &[0x12, 4, 0x08, 5, 0x10, 13, 0x18, 7],
-        &[0x20, 1, 0x2a, 1, 9],
+        &[0x20, 1, 0x2a, 1, 9, 0x32, 1, 8],
         &[0x20, 1, 0x2a, 2, 1, 2, 0x30, 1],
     ];
     for (head, fields) in heads.iter().zip(fields) {
