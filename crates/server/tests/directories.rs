@@ -478,3 +478,14 @@ fn a_node_whose_file_cordons_all_directories_gets_no_topics() {
     machine.run(&node, "chronik config set broker/1 cordoned.log.dirs=a --yes");
     wait_until("the node takes replicas", || create().code == 0);
 }
+
+#[test]
+fn a_quiet_node_ends_when_its_directory_or_journal_is_unmounted() {
+    for (mount, settings) in [("a", &[][..]), ("fast", &["journal.dir=fast"])] {
+        let machine = Machine(Directory::new("dir-unmounted"));
+        let node = machine.start("a", settings);
+        machine.run(&node, "chronik cluster health --wait 20s");
+        machine.shell(&format!("mv {mount} disk; mkdir {mount}"));
+        wait_until("the node ends", || TcpStream::connect(&node.address).is_err());
+    }
+}
