@@ -21,6 +21,7 @@ pub(crate) mod measurements;
 pub(crate) mod meta_properties;
 pub(crate) mod metadata_log;
 pub(crate) mod primary_directory;
+mod reserve;
 pub(crate) mod start;
 pub(crate) mod stopped;
 mod unusable_volumes;

@@ -9,6 +9,7 @@ use chronik_env::{Disk, OpenMode};
 use parking_lot::{Condvar, Mutex};
 
 use crate::direct_io::DirectIo;
+use crate::files::SMALL_FILE_BYTES;
 use crate::writer_error::WriterError;
 
 /// The zeros of one write to a file that is needed soon.
@@ -17,6 +18,8 @@ static ZEROS: [u8; 1 << 20] = [0; 1 << 20];
 const SMALL_WRITE_BYTES: u32 = 64 << 10;
 /// Bytes of zeros between two syncs, so that a group commit does not have to sync many.
 const SYNC_BYTES: u32 = 4 << 20;
+/// The space that a large file leaves free.
+const SPARE_BYTES: u64 = 1 << 20;
 
 /// A journal file that can be overwritten.
 #[derive(Clone, Debug)]
@@ -33,6 +36,13 @@ pub fn create_file(
     bytes: u32,
     is_urgent: impl Fn() -> bool,
 ) -> Result<FreeFile, WriterError> {
+    // The attempt would take the last bytes of the disk from the small files of a start.
+    let dir = path.parent().unwrap_or(Path::new("."));
+    let needed = u64::from(bytes) + SPARE_BYTES;
+    if bytes > SMALL_FILE_BYTES && disk.free_bytes(dir).is_ok_and(|free| free < needed) {
+        return Err(WriterError::DiskFull);
+    }
+
     let result = fill(disk, direct_io, path, bytes, is_urgent);
     if result.is_err() {
         // If this fails as well, the next start removes the incomplete file.

@@ -29,7 +29,7 @@ use crate::writer_error::WriterError;
 pub const SUFFIX: &str = ".journal";
 
 /// The size of a new file if the disk has no space for a whole one. The deletions that free space need the journal.
-const SMALL_FILE_BYTES: u32 = 256 << 10;
+pub const SMALL_FILE_BYTES: u32 = 256 << 10;
 
 /// A file that recovery must read.
 #[derive(Clone, Debug)]

@@ -32,7 +32,7 @@ use tokio::task::coop::consume_budget;
 
 use crate::Broker;
 use crate::node::broker_lifecycle::Lifecycle;
-use crate::node::cordon;
+use crate::node::{cordon, reserve};
 
 /// Starts all tasks of a registered node.
 pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
@@ -40,6 +40,7 @@ pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
     spawn_unregistered(broker);
     broker.monitoring.start();
     broker.spawn(disk_watch::run(core()));
+    broker.spawn(reserve::run(core()));
     broker.spawn(volume_generations::run(core()));
     broker.spawn(quorum_handover::after_disk_faults(core()));
     broker.spawn(unclean_recovery::run(core()));

@@ -45,7 +45,7 @@ use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{self, DataDirectories, Identity, IdentityError};
 use crate::node::incarnations::Incarnations;
 use crate::node::volumes::Volumes;
-use crate::node::{Node, background, cordon, journal_starts};
+use crate::node::{Node, background, cordon, journal_starts, reserve};
 use crate::request::connection_dispatcher::ConnectionDispatcher;
 
 /// The reason why a node failed to start.
@@ -139,6 +139,7 @@ impl Starting {
         options.log_dirs.clone_from(&data_directories.paths);
         options.journal_dir.clone_from(&data_directories.journal_dir);
         let features = check_formats(&env, &options).map_err(StartError::Format)?;
+        reserve::release(&*env.disk, &options);
         data_directories.create(&env)?;
         let incarnations = Incarnations::begin(&env, primary_dir(&options));
         let incarnations = incarnations.map_err(StartError::Incarnations)?;
