@@ -124,10 +124,9 @@ impl JournalWriter {
         if self.files.is_current(oldest.sequence) || !self.in_flight.is_empty() {
             return false;
         }
-        let needed = self.is_space_needed();
-        let Some(current) = self.files.current.as_ref().filter(|_| needed) else {
+        if !self.is_space_needed() {
             return false;
-        };
+        }
         let mut table = self.shared.table.lock();
         if table.has_unflushed(oldest.sequence) || crate::mutations::forget_flush_records() {
             return false;
@@ -145,7 +144,7 @@ impl JournalWriter {
         }
         builder.repeated = repeated.len() as u64;
         for (log, record) in repeated {
-            if let Some(partition) = table.mapping_due(log, current.sequence) {
+            if let Some(partition) = table.mapping_due(log, builder.position()) {
                 builder.add_mapping(log, partition);
             }
             builder.add_record(log, record);
@@ -165,11 +164,9 @@ impl JournalWriter {
             }
             SubmissionContent::Records(records) => records,
         };
-        let Some(file) = self.files.current.as_ref().map(|current| current.sequence) else {
-            return;
-        };
+
         let mut table = self.shared.table.lock();
-        if let Some(partition) = table.mapping_due(log, file) {
+        if let Some(partition) = table.mapping_due(log, builder.position()) {
             builder.add_mapping(log, partition);
         }
         for record in records {

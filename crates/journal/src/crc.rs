@@ -15,6 +15,30 @@ pub fn salted(salt: u64, bytes: &[u8]) -> u32 {
     crc32c_of_parts(&mut [&salt.to_le_bytes(), bytes].into_iter())
 }
 
+/// Restores one wrong byte. `difference` is the XOR of the stored CRC and that of `bytes`. Returns whether a change of
+/// one byte explains it.
+///
+/// Other damage looks like such a change with a probability of 255 in 2^32 for each byte, so `bytes` must be short.
+pub fn correct_byte(bytes: &mut [u8], difference: u32) -> bool {
+    /// Reflected, as the register shifts to the right.
+    const POLYNOMIAL: u32 = 0x82F6_3B78;
+    // A CRC is linear: the difference is the wrong bits after they have passed through the register, followed by zeros.
+    // So the register runs backwards until only those bits are left.
+    let step_back = |register: u32| match register >> 31 {
+        0 => register << 1,
+        _ => ((register ^ POLYNOMIAL) << 1) | 1,
+    };
+    let mut register = difference;
+    for byte in bytes.iter_mut().rev() {
+        register = (0..8).fold(register, |register, _| step_back(register));
+        if let Ok(wrong_bits) = u8::try_from(register) {
+            *byte ^= wrong_bits;
+            return true;
+        }
+    }
+    false
+}
+
 /// CRC-32C of a whole record batch, derived from the batch's own, verified CRC; `None` when
 /// computing it from the bytes is cheaper.
 #[must_use]

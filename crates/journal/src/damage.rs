@@ -4,6 +4,7 @@
 //! as the damaged file is live. The file `lossy` beside it means that acknowledged records may be
 //! missing, until the replicas in this directory have copied them from other brokers.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::path::Path;
@@ -11,13 +12,15 @@ use std::str::FromStr;
 
 use chronik_env::Disk;
 
+use crate::LogId;
+
 /// Name of the file that exists while acknowledged records may be missing.
 pub const LOSSY: &str = "lossy";
 /// Name of the file that exists while the vote or entries of the metadata log may be missing. The metadata
 /// quorum removes it.
 pub const ABSTAIN: &str = "abstain";
 const SKIP: &str = "skip";
-const SKIP_BYTES_MAX: u64 = 1 << 20;
+const SKIP_BYTES_MAX: u64 = 64 << 20;
 
 /// A part of the journal that cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,7 +56,9 @@ impl fmt::Display for Damage {
 
 /// A line that does not describe damage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("invalid line: expected `group FILE POSITION`, `file FILE` or `header SLOT`")]
+#[error(
+    "invalid line: expected `group FILE POSITION`, `file FILE`, `header SLOT`, `salvage` and one of these, or `keep LOG FILE`"
+)]
 pub struct ParseDamageError;
 
 impl FromStr for Damage {
@@ -74,48 +79,112 @@ impl FromStr for Damage {
     }
 }
 
-/// Damage that recovery may skip.
+/// Damage that recovery may skip, and what it keeps around it. Each recovery must come to the same logs, because later
+/// runs have continued them.
 #[derive(Clone, Debug, Default)]
-pub struct AcceptedDamage(Vec<Damage>);
+pub struct AcceptedDamage {
+    /// Accepted with a release before 0.12.0, which uses nothing of a damaged group.
+    whole: Vec<Damage>,
+    /// Damage whose intact entries are used.
+    salvaged: Vec<Damage>,
+    /// The logs that keep their records behind a gap, each with the last file in which they do.
+    kept: BTreeMap<LogId, u64>,
+    /// For the plan of a skip: all damaged groups are accepted, and all logs are kept.
+    is_trial: bool,
+}
 
 impl AcceptedDamage {
     /// Reads the file `skip`; a missing file is an empty list.
-    pub fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Self> {
+    pub(crate) fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Self> {
         let path = dir.join(SKIP);
+        let mut accepted = Self::default();
         if !disk.exists(&path) {
-            return Ok(Self::default());
+            return Ok(accepted);
         }
         let bytes = disk.read(&path, SKIP_BYTES_MAX)?;
         let text = String::from_utf8(bytes).map_err(|_| io::ErrorKind::InvalidData)?;
-        let lines = text.lines().filter(|line| !line.trim().is_empty());
-        let parsed: Result<_, _> = lines.map(str::parse).collect();
-        parsed.map(Self).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+        for line in text.lines().filter(|line| !line.trim().is_empty()) {
+            accepted
+                .add_line(line)
+                .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+        }
+        Ok(accepted)
+    }
+
+    fn add_line(&mut self, line: &str) -> Result<(), ParseDamageError> {
+        match line.trim().split_once(' ') {
+            Some(("salvage", damage)) => self.add(damage.parse()?),
+            Some(("keep", numbers)) => {
+                let number = |word: &str| word.parse::<u64>().map_err(|_| ParseDamageError);
+                let (log, file) = numbers.split_once(' ').ok_or(ParseDamageError)?;
+                self.keep(LogId(number(log)?), number(file)?);
+            }
+            _ => self.whole.push(line.parse()?),
+        }
+        Ok(())
     }
 
     /// Writes the file `skip`.
-    pub fn save(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
-        let text: String = self.0.iter().map(|damage| format!("{damage}\n")).collect();
+    pub(crate) fn save(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+        let whole = self.whole.iter().map(|damage| format!("{damage}\n"));
+        let salvaged = self.salvaged.iter().map(|damage| format!("salvage {damage}\n"));
+        let kept = self.kept.iter().map(|(log, file)| format!("keep {log} {file}\n"));
+        let text: String = whole.chain(salvaged).chain(kept).collect();
         disk.write_atomically(&dir.join(SKIP), text.as_bytes())
     }
 
-    /// Removes damage in files that are no longer live, and in headers, because recovery has
+    /// Removes the items of files that are no longer live, damage in headers, because recovery has
     /// removed those files, and the `restored` groups. Returns whether it removed any.
-    pub fn prune(&mut self, oldest_live: u64, restored: &[Damage]) -> bool {
-        let before = self.0.len();
-        self.0.retain(|damage| !restored.contains(damage));
-        self.0.retain(|damage| match damage {
+    pub(crate) fn prune(&mut self, oldest_live: u64, restored: &[Damage]) -> bool {
+        let count = |this: &Self| this.whole.len() + this.salvaged.len() + this.kept.len();
+        let before = count(self);
+        let is_live = |damage: &Damage| match damage {
             Damage::Group { file, .. } | Damage::Missing { file } => *file >= oldest_live,
             Damage::Header { .. } => false,
-        });
-        self.0.len() < before
+        };
+        for list in [&mut self.whole, &mut self.salvaged] {
+            list.retain(|damage| is_live(damage) && !restored.contains(damage));
+        }
+        self.kept.retain(|_, file| *file >= oldest_live);
+        count(self) < before
     }
 
-    pub fn add(&mut self, damage: Damage) {
-        self.0.push(damage);
+    pub(crate) fn add(&mut self, damage: Damage) {
+        self.salvaged.push(damage);
     }
 
-    pub fn contains(&self, damage: Damage) -> bool {
-        self.0.contains(&damage)
+    pub(crate) fn keep(&mut self, log: LogId, last_file: u64) {
+        self.kept.insert(log, last_file);
+    }
+
+    /// The list with which a recovery shows what a skip can save.
+    pub(crate) fn for_trial(&self) -> Self {
+        Self { is_trial: true, ..self.clone() }
+    }
+
+    /// Whether an operator has accepted this damage.
+    pub(crate) fn contains(&self, damage: Damage) -> bool {
+        self.whole.contains(&damage) || self.salvaged.contains(&damage)
+    }
+
+    /// Whether recovery continues after this damaged group, with its intact entries.
+    pub(crate) fn salvages(&self, damage: Damage) -> bool {
+        self.salvaged.contains(&damage) || (self.is_trial && !self.whole.contains(&damage))
+    }
+
+    /// Whether recovery uses the records of a log whose mapping it finds only after them. Earlier releases do not.
+    pub(crate) fn uses_later_mappings(&self) -> bool {
+        self.whole.is_empty()
+    }
+
+    /// Whether any log can have gaps that a recovery has filled.
+    pub(crate) fn keeps_logs(&self) -> bool {
+        !self.kept.is_empty()
+    }
+
+    /// The last file in which a log keeps its records behind a gap; 0 for none.
+    pub(crate) fn kept_through(&self, log: LogId) -> u64 {
+        if self.is_trial { u64::MAX } else { self.kept.get(&log).copied().unwrap_or(0) }
     }
 }
 

@@ -81,6 +81,11 @@ impl GroupBuilder {
         }
     }
 
+    /// The position of the group.
+    pub fn position(&self) -> Lsn {
+        Lsn { file: self.file, position: self.position }
+    }
+
     /// Bytes so far, without padding.
     pub fn bytes(&self) -> usize {
         self.head.len() + self.payload_bytes

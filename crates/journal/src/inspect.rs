@@ -1,4 +1,4 @@
-//! Operator tools for a stopped journal: listing its content and accepting damage.
+//! Operator tools for a stopped journal: listing its content.
 
 use std::fmt;
 use std::io;
@@ -6,13 +6,11 @@ use std::path::{Path, PathBuf};
 
 use chronik_env::Disk;
 
-use crate::damage::{AcceptedDamage, Damage, LOSSY};
 use crate::directory;
 use crate::entry::Entry;
 use crate::file_header::{FileHeader, HEADER_BYTES, HeaderBlock};
 use crate::reader::{FileReader, LocatedEntry};
-use crate::recovery;
-use crate::{JournalOpenError, JournalOptions, JournalRecord};
+use crate::{JournalOpenError, JournalRecord};
 
 /// One item of a listing, in the order of file names and positions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -181,63 +179,4 @@ fn describe_entry(located: &LocatedEntry) -> String {
         Entry::Vote { .. } => format!("vote, {bytes} bytes"),
         Entry::Seal => "seal".to_owned(),
     }
-}
-
-/// Accepts all damage, so that recovery skips it, and returns the newly accepted damage. The
-/// journal then counts as lossy until [`clear_lossy`], and its node [abstains](crate::ABSTAIN).
-///
-/// # Errors
-///
-/// When recovery fails for another reason than damage.
-pub fn skip_damage(
-    disk: &dyn Disk,
-    options: &JournalOptions,
-) -> Result<Vec<Damage>, JournalOpenError> {
-    let dir = &options.dir;
-    let io = |error| JournalOpenError::Io { path: dir.clone(), error };
-    let mut accepted = AcceptedDamage::load(disk, dir).map_err(io)?;
-    let mut added = Vec::new();
-    loop {
-        match recovery::scan(disk, options, &accepted) {
-            Err(JournalOpenError::Corrupt { damage, .. }) if !accepted.contains(damage) => {
-                accepted.add(damage);
-                added.push(damage);
-            }
-            Err(error) => return Err(error),
-            Ok(_) if added.is_empty() => return Ok(added),
-            Ok(_) => {
-                // Both marks must exist before recovery can skip anything.
-                disk.write_atomically(&dir.join(crate::ABSTAIN), b"").map_err(io)?;
-                mark_lossy(disk, dir)?;
-                accepted.save(disk, dir).map_err(io)?;
-                return Ok(added);
-            }
-        }
-    }
-}
-
-/// Removes the mark that [`skip_damage`] set, after the replicas in this directory have copied
-/// their data from other brokers.
-///
-/// # Errors
-///
-/// When the file cannot be removed.
-pub fn clear_lossy(disk: &dyn Disk, dir: &Path) -> Result<(), JournalOpenError> {
-    let path = dir.join(LOSSY);
-    let io = |error| JournalOpenError::Io { path: path.clone(), error };
-    if disk.exists(&path) {
-        disk.remove_file(&path).map_err(io)?;
-        disk.sync_dir(dir).map_err(io)?;
-    }
-    Ok(())
-}
-
-/// Marks the logs of the journal in `dir` as possibly incomplete, until [`clear_lossy`].
-///
-/// # Errors
-///
-/// When the file cannot be written.
-pub fn mark_lossy(disk: &dyn Disk, dir: &Path) -> Result<(), JournalOpenError> {
-    let path = dir.join(LOSSY);
-    disk.write_atomically(&path, b"").map_err(|error| JournalOpenError::Io { path, error })
 }

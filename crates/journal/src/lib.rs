@@ -33,6 +33,7 @@ mod file_header;
 mod file_preparer;
 mod files;
 mod frame;
+mod gaps;
 mod group;
 mod group_write;
 mod inspect;
@@ -51,6 +52,7 @@ mod shared;
 #[cfg(chronik_sim)]
 mod simulated;
 mod sink;
+mod skip;
 mod stats;
 #[cfg(not(chronik_sim))]
 mod threads;
@@ -58,12 +60,12 @@ mod writer;
 mod writer_error;
 
 pub use crc::batch_crc;
-pub use damage::{ABSTAIN, Damage};
+pub use damage::{ABSTAIN, AcceptedDamage, Damage};
 pub use directory::{FoundJournal, check_format, find};
 pub use durations::Durations;
 pub use file_header::JournalFormat;
 pub use group_write::GroupWrite;
-pub use inspect::{InspectItem, clear_lossy, inspect, mark_lossy, skip_damage};
+pub use inspect::{InspectItem, inspect};
 pub use journal::Journal;
 pub use open::{JournalOpenError, OpenedJournal, RecoveredJournal, open};
 pub use options::{JournalOptions, submission_bytes_max};
@@ -71,6 +73,7 @@ pub use record::{FlushRecord, JournalRecord, LogId, Lsn};
 pub use replay::RecoveredLog;
 pub use reservation::{Reservation, ReserveError, WriteClass};
 pub use sink::{DurableGroup, DurableRecord, DurableSink, JournalError};
+pub use skip::{LogLoss, SkipPlan, clear_lossy, mark_lossy, skip_damage};
 pub use stats::JournalStats;
 pub use writer::{JournalWriter, StepOutcome};
 

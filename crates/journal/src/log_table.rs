@@ -10,14 +10,17 @@ use chronik_types::TopicPartition;
 
 use crate::{FlushRecord, LogId, Lsn};
 
+/// The least distance between the two mappings of a log in a file, in bytes.
+const MAPPING_DISTANCE: u32 = 64 << 10;
+
 /// # Invariants
 ///
 /// - `unflushed` ascends, and the [`FileReferences`] of each of its files contain this log.
 /// - The file of `flush_record` has this log in its `flush_records`.
 struct LogState {
     partition: TopicPartition,
-    /// The file in which the mapping was last written; 0 if in none.
-    mapped: u64,
+    /// The position from which the next record needs a mapping.
+    mapping_due_at: Lsn,
     /// One entry per file with unflushed records: the file, and the position of the last such
     /// record.
     unflushed: VecDeque<(u64, u32)>,
@@ -58,30 +61,39 @@ impl LogTable {
         log
     }
 
+    /// Keeps an id from being assigned again.
+    pub fn mark_assigned(&mut self, log: LogId) {
+        self.next_log = self.next_log.max(log.0.saturating_add(1));
+    }
+
     /// Adds a log whose id is already assigned.
     pub fn register(&mut self, log: LogId, partition: TopicPartition) {
-        self.next_log = self.next_log.max(log.0.saturating_add(1));
+        self.mark_assigned(log);
         self.logs.entry(log).or_insert_with(|| LogState {
             partition,
-            mapped: 0,
+            mapping_due_at: Lsn::ZERO,
             unflushed: VecDeque::new(),
             flush_record: None,
         });
     }
 
-    /// The partition of `log` if `file` has no mapping for it yet; the caller then writes one.
+    /// The partition of `log` if a group at `position` needs its mapping; the caller then writes one. Each file has two,
+    /// some blocks apart, so that one damaged block does not make all later records of the log useless.
     ///
     /// # Panics
     ///
     /// When the id was never assigned, or its log was dropped.
-    pub fn mapping_due(&mut self, log: LogId, file: u64) -> Option<TopicPartition> {
+    pub fn mapping_due(&mut self, log: LogId, position: Lsn) -> Option<TopicPartition> {
         let state = self.logs.get_mut(&log);
         assert!(state.is_some(), "log id {log} was dropped, or never assigned by new_log");
         let state = state?;
-        if state.mapped == file {
+        if position < state.mapping_due_at {
             return None;
         }
-        state.mapped = file;
+        let is_first = state.mapping_due_at.file < position.file;
+        let next =
+            if is_first { position.position.saturating_add(MAPPING_DISTANCE) } else { u32::MAX };
+        state.mapping_due_at = Lsn { position: next, ..position };
         Some(state.partition)
     }
 
@@ -223,8 +235,9 @@ mod tests {
     #[test]
     fn mapping_is_due_once_per_file() {
         let mut table = table();
-        assert!(table.mapping_due(A, 1).is_some());
-        assert!(table.mapping_due(A, 1).is_none());
-        assert!(table.mapping_due(A, 2).is_some());
+        for (position, is_due) in [(0, true), (4_096, false), (65_536, true), (1 << 20, false)] {
+            assert_eq!(table.mapping_due(A, Lsn { file: 1, position }).is_some(), is_due);
+        }
+        assert!(table.mapping_due(A, Lsn { file: 2, position: 0 }).is_some());
     }
 }

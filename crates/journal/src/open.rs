@@ -10,7 +10,7 @@ use chronik_env::Env;
 use chronik_types::NewerFormat;
 
 use crate::damage::{AcceptedDamage, Damage, LOSSY};
-use crate::files::JournalFiles;
+use crate::files::{JournalFiles, RecoveredFiles};
 use crate::recovery;
 use crate::replay::RecoveredLog;
 use crate::shared::JournalShared;
@@ -52,8 +52,8 @@ pub enum JournalOpenError {
     /// Acknowledged data cannot be read.
     #[error(
         "the journal is damaged: {path:?}, {damage}: {reason}. \
-         Run `chronik-server journal inspect` for details. If other replicas hold the data, or the loss \
-         is acceptable, run `chronik-server journal skip` to start without it"
+         `chronik journal skip --dry-run` names the records that this costs. If other replicas have them, or the loss \
+         is acceptable, run `chronik journal skip` to start without them. Both take the --config or --data-dir of this node"
     )]
     Corrupt {
         /// The file, or the directory with a missing file.
@@ -108,14 +108,22 @@ pub fn open(
     let dir = options.dir.clone();
     let io = |error| JournalOpenError::Io { path: dir.clone(), error };
     disk.create_dir_all_durably(&dir).map_err(io)?;
-    let mut accepted = AcceptedDamage::load(disk, &dir).map_err(io)?;
+    let is_trial = options.trial.is_some();
+    let mut accepted =
+        options.trial.clone().map_or_else(|| AcceptedDamage::load(disk, &dir), Ok).map_err(io)?;
     let mut scan = recovery::scan(disk, &options, &accepted)?;
     // Earlier releases then refuse the journal by its version. Otherwise they would misread it.
     options.format = options.format.max(scan.format);
-    scan.make_durable(disk, &options)?;
-    let files = scan.recovered_files(disk)?;
+    let files = if is_trial {
+        RecoveredFiles::default()
+    } else {
+        scan.make_durable(disk, &options)?;
+        scan.recovered_files(disk)?
+    };
     let is_new = files.live.is_empty();
-    if accepted.prune(files.live.front().map_or(u64::MAX, |file| file.sequence), &scan.restored) {
+    if !is_trial
+        && accepted.prune(files.live.front().map_or(u64::MAX, |file| file.sequence), &scan.restored)
+    {
         accepted.save(disk, &dir).map_err(io)?;
     }
     let table = scan.replay.table;
@@ -125,7 +133,7 @@ pub fn open(
         vote: scan.replay.vote.clone(),
         clean: is_new || scan.replay.sealed,
         lossy: disk.exists(&dir.join(LOSSY)),
-        has_gaps: scan.skipped,
+        has_gaps: scan.skipped && !is_trial,
         bytes_read: scan.bytes_read,
     };
     let live: VecDeque<u64> = files.live.iter().map(|file| file.sequence).collect();

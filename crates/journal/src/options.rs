@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use chronik_types::{BrokerId, DirectoryId, Uuid};
 
-use crate::JournalFormat;
 use crate::frame::BLOCK_BYTES;
+use crate::{AcceptedDamage, JournalFormat};
 
 /// Settings of a journal.
 #[derive(Clone, Debug)]
@@ -45,6 +45,9 @@ pub struct JournalOptions {
     /// The format of new files, unless a live file has a newer one. See also
     /// [`Journal::raise_format`](crate::Journal::raise_format).
     pub format: JournalFormat,
+    /// From [`SkipPlan::trial`](crate::SkipPlan::trial): recovery skips this damage and changes no file. Such a journal
+    /// must not be started or stepped.
+    pub trial: Option<AcceptedDamage>,
 }
 
 /// The size limit of a submission to a journal of `max_bytes`. Flushes keep half of the journal free, of which the
@@ -79,6 +82,7 @@ impl JournalOptions {
             recycle: true,
             direct: true,
             format: JournalFormat::V1,
+            trial: None,
         }
     }
 

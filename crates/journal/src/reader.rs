@@ -2,6 +2,8 @@
 //!
 //! The reads bypass the page cache, which may contain data that a failed sync lost.
 
+mod salvage;
+
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -22,6 +24,7 @@ const READ_BYTES: usize = 4 << 20;
 pub struct LocatedEntry {
     pub position: u32,
     pub entry: Entry,
+    /// Also empty if it is lost in a damaged group.
     pub payload: Bytes,
 }
 
@@ -132,12 +135,7 @@ impl FileReader {
         else {
             return Ok(None);
         };
-        let layouts: &[Layout] = match self.header.format() {
-            JournalFormat::V1 => &[Layout::Long, Layout::Short],
-            JournalFormat::V2 | JournalFormat::V3 => &[Layout::Long],
-        };
-        let decoded = |layout: &Layout| Some((read_entries(&header, directory, *layout)?, *layout));
-        let (mut entries, layout) = layouts.iter().find_map(decoded).ok_or_else(|| {
+        let (mut entries, layout) = self.decode_directory(&header, directory).ok_or_else(|| {
             let text = format!(
                 "the group at position {position} was written by a newer version of Chronik; \
                  start that version again, see docs/upgrading.md"
@@ -146,6 +144,18 @@ impl FileReader {
         })?;
         let is_whole = attach_payloads(&header, &bytes, &mut entries);
         Ok(is_whole.then_some(ReadGroup { header, entries, layout, bytes }))
+    }
+
+    fn decode_directory(
+        &self,
+        header: &FrameHeader,
+        directory: &[u8],
+    ) -> Option<(Vec<LocatedEntry>, Layout)> {
+        let layouts: &[Layout] = match self.header.format() {
+            JournalFormat::V1 => &[Layout::Long, Layout::Short],
+            JournalFormat::V2 | JournalFormat::V3 => &[Layout::Long],
+        };
+        layouts.iter().find_map(|layout| Some((read_entries(header, directory, *layout)?, *layout)))
     }
 
     fn read_frame_header(&mut self, position: u32) -> io::Result<Option<FrameHeader>> {

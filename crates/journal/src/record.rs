@@ -53,7 +53,8 @@ pub enum JournalRecord {
         last_offset: Offset,
         /// Epoch of the leader that appended the batch.
         epoch: LeaderEpoch,
-        /// The batch in the format of segments and consumers.
+        /// The batch in the format of segments and consumers. After recovery it is empty if skipped damage has
+        /// destroyed these offsets.
         batch: Bytes,
         /// CRC-32C of the whole `batch`, if the caller knows it; see
         /// [`batch_crc`](crate::batch_crc). `None` after recovery.

@@ -16,7 +16,7 @@ use crate::file_header::{HEADER_BYTES, JournalFormat};
 use crate::files::{LiveFile, RecoveredFiles};
 use crate::reader::{FileReader, ReadGroup};
 use crate::replay::JournalReplay;
-use crate::{JournalOpenError, JournalOptions};
+use crate::{JournalOpenError, JournalOptions, gaps};
 
 /// Total size from which files are read in parallel.
 const PARALLEL_BYTES_MIN: u64 = 16 << 20;
@@ -48,6 +48,8 @@ pub struct JournalScan {
     pub restored: Vec<Damage>,
     /// Whether accepted damage was skipped.
     pub skipped: bool,
+    /// The damaged groups among it, each with whether its entries are known.
+    pub damaged_groups: Vec<(Damage, bool)>,
     /// The last valid group's number; 0 if there is none.
     last_group_number: u64,
     /// The groups of the newest file that no later one proves to be durable.
@@ -60,6 +62,8 @@ struct FileScanJob<'a> {
     last_group: Option<u64>,
     /// Whether to replay valid groups that were accepted as damage.
     restores: bool,
+    /// See [`AcceptedDamage::uses_later_mappings`].
+    uses_later_mappings: bool,
 }
 
 /// A valid group of a file.
@@ -74,7 +78,7 @@ struct FoundGroup {
 struct FileScan {
     bytes_read: u64,
     restored: Vec<Damage>,
-    skipped: bool,
+    damaged_groups: Vec<(Damage, bool)>,
 }
 
 /// Reads all live files without changing them.
@@ -113,13 +117,20 @@ fn scan_files(
         format: files.iter().map(|file| file.header.format()).max().unwrap_or(JournalFormat::V1),
         restored: Vec::new(),
         skipped: directory.skipped,
+        damaged_groups: Vec::new(),
         last_group_number: files.first().map_or(0, |oldest| oldest.header.previous_last_group),
         last_groups: VecDeque::new(),
         directory,
     };
     let last_groups = files.iter().skip(1).map(|next| Some(next.header.previous_last_group));
     let jobs = files.iter().zip(last_groups.chain([None]));
-    let jobs = jobs.map(|(file, last_group)| FileScanJob { file, last_group, restores });
+    let uses_later_mappings = accepted.uses_later_mappings();
+    let jobs = jobs.map(|(file, last_group)| FileScanJob {
+        file,
+        last_group,
+        restores,
+        uses_later_mappings,
+    });
     if files.iter().map(|file| u64::from(file.bytes)).sum::<u64>() < PARALLEL_BYTES_MIN
         || options.recovery_buffer_bytes / PARALLEL_FILES < options.file_bytes as usize
     {
@@ -131,8 +142,11 @@ fn scan_files(
     } else {
         scan.scan_in_parallel(disk, jobs, accepted)?;
     }
-    if scan.skipped {
-        scan.replay.truncate_at_gaps();
+    // The file with the damage can be gone before the records behind it.
+    if scan.skipped || accepted.keeps_logs() {
+        for (id, log) in &mut scan.replay.logs {
+            gaps::close(log, accepted.kept_through(*id));
+        }
     }
     Ok(scan)
 }
@@ -144,10 +158,10 @@ fn scan_file(
     accepted: &AcceptedDamage,
     mut add: impl FnMut(FoundGroup) -> Result<(), JournalOpenError>,
 ) -> Result<FileScan, JournalOpenError> {
-    let FileScanJob { file, last_group: end, restores } = job;
+    let FileScanJob { file, last_group: end, restores, .. } = job;
     let io = |error| JournalOpenError::Io { path: file.path.clone(), error };
     let mut reader = FileReader::open(disk, &file.path, file.header).map_err(io)?;
-    let mut scan = FileScan { bytes_read: 0, restored: Vec::new(), skipped: false };
+    let mut scan = FileScan { bytes_read: 0, restored: Vec::new(), damaged_groups: Vec::new() };
     let (mut position, mut number) = (HEADER_BYTES, file.header.first_group);
     let mut last_group = file.header.previous_last_group;
     while end.is_none_or(|end| last_group < end) {
@@ -159,7 +173,8 @@ fn scan_file(
             let group_position = position;
             last_group = number;
             (position, number) = (position + group.header.padded(), number + 1);
-            add(FoundGroup { position: group_position, group, follows_damage: scan.skipped })?;
+            let follows_damage = !scan.damaged_groups.is_empty();
+            add(FoundGroup { position: group_position, group, follows_damage })?;
             continue;
         }
         // The next group is missing or invalid. In the newest file this is a torn write, unless a
@@ -173,11 +188,25 @@ fn scan_file(
             }
             break;
         }
-        if !is_accepted {
+        if !is_accepted && !accepted.salvages(damage) {
             let reason = "a durable group is damaged";
             return Err(JournalOpenError::Corrupt { path: file.path.clone(), damage, reason });
         }
-        scan.skipped = true;
+
+        let salvaged = if accepted.salvages(damage) {
+            reader.salvage(position, number).map_err(io)?
+        } else {
+            None
+        };
+        scan.damaged_groups.push((damage, salvaged.is_some()));
+        if let Some(group) = salvaged {
+            let next_position = position + group.header.padded();
+            add(FoundGroup { position, group, follows_damage: true })?;
+            last_group = number;
+            position = next_position;
+            number += 1;
+            continue;
+        }
         match later {
             Some(later) => (position, number) = later,
             None => break,
@@ -242,6 +271,9 @@ impl JournalScan {
         self.last_groups.retain(|last| rewrites_all && !group.header.follows_durable(last.number));
         let (number, bytes) = (group.header.group, group.bytes.clone());
         self.last_groups.push_back(LastGroup { number, position, bytes });
+        if follows_damage && job.uses_later_mappings {
+            self.replay.unmapped.get_or_insert_default();
+        }
         match self.replay.apply_group(group) {
             // After skipped damage a record may refer to a log whose mapping was lost.
             Err(reason) if !self.skipped && !follows_damage => {
@@ -253,7 +285,8 @@ impl JournalScan {
     }
 
     fn end_file(&mut self, job: &FileScanJob<'_>, file: FileScan) {
-        self.skipped |= file.skipped;
+        self.skipped |= !file.damaged_groups.is_empty();
+        self.damaged_groups.extend(file.damaged_groups);
         self.restored.extend(file.restored);
         self.bytes_read += file.bytes_read;
         self.last_group_number = self.last_group_number.max(job.last_group.unwrap_or(0));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use chronik_types::{Offset, TopicPartition};
+use chronik_types::TopicPartition;
 
 use crate::entry::Entry;
 use crate::log_table::LogTable;
@@ -35,12 +35,20 @@ pub struct JournalReplay {
     pub vote: Option<Bytes>,
     /// Whether the last group seals the journal.
     pub sealed: bool,
+    /// Set after skipped damage: the records of logs whose mapping was lost, until it is repeated.
+    pub unmapped: Option<BTreeMap<LogId, Vec<(Lsn, JournalRecord)>>>,
 }
 
 impl JournalReplay {
     /// Starts a replay in which all log ids below `next_log` count as assigned.
     pub fn new(next_log: u64) -> Self {
-        Self { table: LogTable::new(next_log), logs: BTreeMap::new(), vote: None, sealed: false }
+        Self {
+            table: LogTable::new(next_log),
+            logs: BTreeMap::new(),
+            vote: None,
+            sealed: false,
+            unmapped: None,
+        }
     }
 
     /// Applies one group. The error describes an entry that the writer never produces.
@@ -52,6 +60,8 @@ impl JournalReplay {
             let lsn = Lsn { file: group.header.file, position };
             match entry {
                 Entry::Mapping { log, partition } => self.apply_mapping(log, partition)?,
+                // A vote that is lost leaves the previous one.
+                Entry::Vote { payload: stored } if stored.bytes as usize != payload.len() => {}
                 Entry::Vote { .. } => self.vote = Some(payload),
                 Entry::Seal => self.sealed = true,
                 Entry::Append { log, base_offset, last_offset, epoch, .. } => {
@@ -76,11 +86,15 @@ impl JournalReplay {
         if !known.dropped {
             self.table.register(log, partition);
         }
-        if known.partition == partition {
-            Ok(())
-        } else {
-            Err("a log id is mapped to two partitions")
+        if known.partition != partition {
+            return Err("a log id is mapped to two partitions");
         }
+
+        let earlier = self.unmapped.as_mut().and_then(|unmapped| unmapped.remove(&log));
+        earlier
+            .into_iter()
+            .flatten()
+            .try_for_each(|(lsn, record)| self.apply_record(log, lsn, record))
     }
 
     fn apply_record(
@@ -89,7 +103,13 @@ impl JournalReplay {
         lsn: Lsn,
         record: JournalRecord,
     ) -> Result<(), &'static str> {
-        let state = self.logs.get_mut(&log).ok_or("a log id is mapped to no partition")?;
+        let Some(state) = self.logs.get_mut(&log) else {
+            let unmapped = self.unmapped.as_mut().ok_or("a log id is mapped to no partition")?;
+            unmapped.entry(log).or_default().push((lsn, record));
+            // A new log with this ID would get these records at the next recovery.
+            self.table.mark_assigned(log);
+            return Ok(());
+        };
         if state.dropped {
             return Ok(());
         }
@@ -117,30 +137,8 @@ impl JournalReplay {
         Ok(())
     }
 
-    /// After skipped damage: truncates each log at its first gap. A log whose mapping was lost is
-    /// not recovered.
-    pub fn truncate_at_gaps(&mut self) {
-        for log in self.logs.values_mut() {
-            let mut end = log.flushed.as_ref().map_or(Offset::ZERO, |flushed| flushed.end);
-            let mut gap = false;
-            log.records.retain(|(_, record)| {
-                match record {
-                    JournalRecord::Append { base_offset, last_offset, .. } => {
-                        // A later run continues the log where it was truncated.
-                        gap = *base_offset > end || gap && *base_offset < end;
-                        if !gap {
-                            end = last_offset.next();
-                        }
-                    }
-                    JournalRecord::ResetTo { start, .. } => (gap, end) = (false, *start),
-                    JournalRecord::TruncateTo { end: to } if *to <= end => {
-                        (gap, end) = (false, *to);
-                    }
-                    JournalRecord::EpochStart { start, .. } if end == *start => gap = false,
-                    _ => {}
-                }
-                !gap
-            });
-        }
+    /// The number of logs with records whose partition is unknown.
+    pub fn unmapped_logs(&self) -> usize {
+        self.unmapped.as_ref().map_or(0, BTreeMap::len)
     }
 }

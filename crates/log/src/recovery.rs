@@ -174,7 +174,9 @@ fn find_segments(
         // files of earlier segments are obsolete too.
         segments.drop_below(flushed.end);
     }
-    if let Some(active) = active.filter(|active| segments.list().last() == Some(active)) {
+    if let Some(active) = active.filter(|active| segments.list().last() == Some(active))
+        && shared.options.journal.trial.is_none()
+    {
         trim(env, &dir, &listing, &active)?;
     }
     Ok(segments)

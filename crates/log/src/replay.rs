@@ -8,10 +8,12 @@
 //!
 //! **Not here:** the files of the flushed part (`recovery`).
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use chronik_journal::{JournalRecord, Lsn, RecoveredLog};
-use chronik_protocol::batch::BatchHeader;
-use chronik_types::{Offset, Purged, TopicPartition};
+use chronik_protocol::batch::{BatchHeader, placeholder};
+use chronik_types::{LeaderEpoch, Offset, Purged, TopicPartition};
 
 use crate::error::LogError;
 use crate::leader_epochs::LeaderEpochs;
@@ -64,6 +66,11 @@ pub(crate) fn replay(
 impl ReplayedLog {
     fn apply(&mut self, partition: TopicPartition, record: &JournalRecord) -> Result<(), LogError> {
         match record {
+            JournalRecord::Append { base_offset, last_offset, epoch, batch, .. }
+                if batch.is_empty() =>
+            {
+                self.append_lost(partition, *base_offset..last_offset.next(), *epoch)?;
+            }
             JournalRecord::Append { base_offset, batch, .. } => {
                 self.append(partition, *base_offset, batch)?;
             }
@@ -98,6 +105,23 @@ impl ReplayedLog {
                 self.epochs.assign(*epoch, *start);
             }
             JournalRecord::Flushed(_) | JournalRecord::Drop => {}
+        }
+        Ok(())
+    }
+
+    /// Appends batches without records for offsets that skipped damage has destroyed. Their epoch can be unknown.
+    fn append_lost(
+        &mut self,
+        partition: TopicPartition,
+        offsets: Range<Offset>,
+        epoch: LeaderEpoch,
+    ) -> Result<(), LogError> {
+        let epoch = epoch.max(self.epochs.latest().unwrap_or(LeaderEpoch::ZERO));
+        let mut base = offsets.start;
+        while base < offsets.end {
+            let last_offset_delta = i32::try_from(offsets.end.since(base) - 1).unwrap_or(i32::MAX);
+            self.append(partition, base, &placeholder(base, last_offset_delta, epoch).freeze())?;
+            base = self.end;
         }
         Ok(())
     }

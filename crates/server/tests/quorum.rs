@@ -75,7 +75,9 @@ fn damage(dir: &Path, extension: &str, text: &str) -> bool {
         let found = bytes.windows(text.len()).position(|window| window == text.as_bytes());
         let change = |at: usize| {
             let file = fs::File::options().write(true).open(path).unwrap();
-            std::os::unix::fs::FileExt::write_all_at(&file, &[bytes[at] ^ 1], at as u64).unwrap();
+            // `journal skip` would restore one wrong byte.
+            let wrong = [bytes[at] ^ 1, bytes[at + 1] ^ 1];
+            std::os::unix::fs::FileExt::write_all_at(&file, &wrong, at as u64).unwrap();
         };
         found.map(change).is_some()
     })

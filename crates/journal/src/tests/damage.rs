@@ -2,13 +2,15 @@
 
 use std::path::PathBuf;
 
+use bytes::Bytes;
 use chronik_env::{CrashKind, Disk as _};
+use chronik_types::Offset;
 use proptest::prelude::*;
 
 use super::harness::{TestJournal, append, batch};
 use crate::{
-    Damage, FlushRecord, InspectItem, JournalOpenError, JournalRecord, LogId, Lsn, clear_lossy,
-    inspect, skip_damage,
+    Damage, FlushRecord, InspectItem, JournalOpenError, JournalRecord, LogId, Lsn, SkipPlan,
+    clear_lossy, inspect, skip_damage,
 };
 
 /// Three groups in one file, at positions 4096, 8192 and 12288.
@@ -24,6 +26,28 @@ fn three_groups() -> (TestJournal, LogId) {
 
 fn file() -> PathBuf {
     PathBuf::from("/data/journal/0000000000.journal")
+}
+
+/// Changes more than can be corrected.
+fn destroy(test: &TestJournal, position: u64) {
+    (position..position + 2).for_each(|at| test.disk.flip_bits(&file(), at, 1).unwrap());
+}
+
+/// Accepts the damage, and keeps the records behind it.
+fn skip_and_keep(test: &TestJournal) -> SkipPlan {
+    let plan = SkipPlan::new(&test.disk, &test.options).unwrap();
+    plan.accept(&test.disk, &|_| true).unwrap();
+    plan
+}
+
+/// The batches of a log after a recovery.
+fn batches(test: &TestJournal, log: LogId) -> Vec<Bytes> {
+    let (recovery, _) = test.try_open().unwrap();
+    let batch = |(_, record): &(Lsn, JournalRecord)| match record {
+        JournalRecord::Append { batch, .. } => batch.clone(),
+        other => panic!("{other:?}"),
+    };
+    recovery.logs[&log].records.iter().map(batch).collect()
 }
 
 fn corrupt(test: &TestJournal) -> Damage {
@@ -81,7 +105,7 @@ fn accepted_damage_is_skipped_and_marks_the_journal_lossy() {
     let other = test.new_log();
     test.submit(other, vec![append(0, batch(9, 100))]);
     test.step();
-    test.disk.flip_bits(&file(), 8_192 + 200, 1).unwrap();
+    destroy(&test, 8_192 + 200);
     let damage = Damage::Group { file: 1, position: 8_192 };
     assert_eq!(skip_damage(&test.disk, &test.options).unwrap(), [damage]);
     let (recovery, _) = test.try_open().unwrap();
@@ -97,7 +121,7 @@ fn accepted_damage_is_skipped_and_marks_the_journal_lossy() {
 #[test]
 fn appends_after_skipped_damage_survive_the_next_recovery() {
     let (mut test, log) = three_groups();
-    test.disk.flip_bits(&file(), 8_192 + 200, 1).unwrap();
+    destroy(&test, 8_192 + 200);
     skip_damage(&test.disk, &test.options).unwrap();
     test.reopen(CrashKind::PowerCut);
     for offset in 1..4 {
@@ -106,6 +130,75 @@ fn appends_after_skipped_damage_survive_the_next_recovery() {
     }
     let (recovery, _) = test.try_open().unwrap();
     assert_eq!(recovery.logs[&log].records.len(), 4);
+}
+
+#[test]
+fn one_wrong_byte_in_a_small_group_loses_nothing() {
+    // The header, the mapping, the entry and the batch.
+    for at in 0..64 + 29 + 37 + 108 {
+        let (test, log) = three_groups();
+        test.disk.flip_bits(&file(), 4_096 + at, (at % 255) as u8 + 1).unwrap();
+        let plan = skip_and_keep(&test);
+        assert!(
+            plan.damage.len() == 1 && plan.losses.is_empty() && !plan.has_unknown_entries,
+            "{at}"
+        );
+        assert_eq!(batches(&test, log), [0, 1, 2].map(|offset| batch(offset, 100)), "{at}");
+    }
+}
+
+#[test]
+fn a_kept_log_loses_only_the_damaged_entry_in_every_later_recovery() {
+    for (at, has_unknown_entries) in [(0, true), (70, true), (200, false)] {
+        let (mut test, log) = three_groups();
+        destroy(&test, 8_192 + at);
+        let plan = skip_and_keep(&test);
+        assert_eq!(plan.losses[0].offsets, [Offset(1)..Offset(2)]);
+        assert_eq!(plan.has_unknown_entries, has_unknown_entries);
+        let skip = test.disk.read(&test.options.dir.join("skip"), 1 << 10).unwrap();
+        chronik_golden::check("node/journal-skip-2", "file", &skip);
+
+        test.reopen(CrashKind::PowerCut);
+        test.submit(log, vec![append(3, batch(3, 100))]);
+        test.step();
+        assert_eq!(
+            batches(&test, log),
+            [batch(0, 100), Bytes::new(), batch(2, 100), batch(3, 100)]
+        );
+    }
+}
+
+#[test]
+fn the_other_entries_of_a_damaged_group_remain() {
+    let mut test = TestJournal::new(1);
+    let logs = [test.new_log(), test.new_log()];
+    for log in logs {
+        test.submit(log, vec![append(0, batch(0, 2_000))]);
+    }
+    test.shutdown();
+    test.disk.flip_bits(&file(), 4_096 + 1_000, 1).unwrap();
+    assert_eq!(skip_and_keep(&test).losses.len(), 1);
+    assert_eq!(logs.map(|log| batches(&test, log)), [[Bytes::new()], [batch(0, 2_000)]]);
+}
+
+#[test]
+fn records_whose_mapping_is_lost_use_a_later_one() {
+    let (mut test, log) = three_groups();
+    for offset in 3..20 {
+        test.submit(log, vec![append(offset, batch(offset, 100))]);
+        test.step();
+    }
+    destroy(&test, 4_096);
+    assert_eq!(skip_and_keep(&test).losses[0].offsets, [Offset(0)..Offset(1)]);
+    assert_eq!(batches(&test, log).len(), 20);
+}
+
+#[test]
+fn damage_that_an_earlier_release_has_accepted_keeps_its_effect() {
+    let (test, log) = three_groups();
+    test.disk.flip_bits(&file(), 8_192 + 200, 1).unwrap();
+    test.disk.write_atomically(&test.options.dir.join("skip"), b"group 1 8192\n").unwrap();
+    assert_eq!(batches(&test, log), [batch(0, 100)]);
 }
 
 #[test]

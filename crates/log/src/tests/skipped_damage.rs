@@ -39,7 +39,8 @@ fn a_log_without_its_first_entries_starts_empty_and_keeps_its_segments_aside() {
         groups.sort();
         groups.pop();
         for (_, file, position) in groups {
-            disk.flip_bits(&file, position.into(), 1).unwrap();
+            // One wrong byte would be corrected.
+            (0..2).for_each(|at| disk.flip_bits(&file, u64::from(position) + at, 1).unwrap());
         }
         assert!(!skip_damage(&disk, &options).unwrap().is_empty());
 

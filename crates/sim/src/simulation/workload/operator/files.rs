@@ -65,7 +65,7 @@ pub fn damage_metadata(machine: &Machine, rng: &Rng) {
     }
 }
 
-/// Changes a bit in a recent group of the journal, in half of the cases in one with a metadata entry.
+/// Changes bits in a recent group of the journal, in half of the cases in one with a metadata entry.
 pub fn damage_journal(machine: &Machine, rng: &Rng) {
     let (mut groups, mut file, mut logs) = (Vec::new(), PathBuf::new(), BTreeSet::<String>::new());
     let mapping = format!(" is {}", TopicPartition::METADATA);
@@ -91,7 +91,10 @@ pub fn damage_journal(machine: &Machine, rng: &Rng) {
         groups.retain(|(_, has_metadata, ..)| *has_metadata);
     }
     if let Some((.., path, position)) = groups.get(rng.below(groups.len().max(1) as u64) as usize) {
-        flip_bit(machine, rng, path, u64::from(*position) + rng.below(48));
+        // One wrong byte is corrected.
+        let first = u64::from(*position) + rng.below(48);
+        let count = if rng.chance(0.2) { 1 } else { 2 };
+        (first..first + count).for_each(|at| flip_bit(machine, rng, path, at));
     }
 }
 
