@@ -15,6 +15,7 @@ mod dynamic_config;
 pub(crate) mod feature_levels;
 pub(crate) mod identity;
 pub(crate) mod incarnations;
+pub(crate) mod journal_skip;
 mod journal_starts;
 mod kafka_directory;
 pub(crate) mod measurements;

@@ -304,5 +304,15 @@ pub enum JournalCommand {
     /// Print every file, group and entry (read-only)
     Inspect(NodeArgs),
     /// Skip damaged parts, so that the node can start; acknowledged records in them are lost on this node
-    Skip(NodeArgs),
+    Skip {
+        /// Only name the records that are lost
+        #[arg(long)]
+        dry_run: bool,
+        /// In a partition whose other replicas were not in sync, keep the records behind the damage instead of copying from those
+        #[arg(long)]
+        keep_later_records: bool,
+        /// The node
+        #[command(flatten)]
+        node: NodeArgs,
+    },
 }

@@ -95,6 +95,21 @@ impl MetadataImage {
         Ok(BatchOutcome::Applied)
     }
 
+    /// Applies a batch although earlier ones are lost. Records that depend on those are left out.
+    pub fn apply_after_loss(&mut self, batch: &MetadataBatch) {
+        for record in &batch.records {
+            // The deletion of the earlier topic with this name is lost.
+            if let Some(Change::Topic(created)) = &record.change
+                && let Some(deleted) = self.topic_named(&created.name)
+            {
+                let removal = record::RemoveTopic { topic_id: deleted.id.into() };
+                let _ = self.replay(&Change::RemoveTopic(removal).into());
+            }
+            let _ = self.replay(record);
+        }
+        self.last_batch = BatchId { term: batch.term, sequence: batch.sequence };
+    }
+
     /// Replays one record.
     ///
     /// # Errors

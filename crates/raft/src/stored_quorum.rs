@@ -10,6 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 
 use chronik_env::Env;
@@ -49,7 +50,8 @@ pub struct StoredQuorum {
 }
 
 impl StoredQuorum {
-    /// Reads the newest snapshot and all later entries, up to the first damaged one. Writes nothing.
+    /// Reads the newest snapshot and all later entries, up to the first damaged one. Passes over the entries that are
+    /// known to be `lost`, in ascending order. Writes nothing.
     ///
     /// # Errors
     /// When the log, the vote or the snapshot cannot be read.
@@ -58,6 +60,7 @@ impl StoredQuorum {
         storage: Volume,
         snapshot_dir: &Path,
         journal_dir: &Path,
+        lost: &[Range<Offset>],
     ) -> Result<Self, StartError> {
         let StoredState { files, abstention, term, snapshot, store, loss, .. } =
             StoredState::read(env, storage, snapshot_dir, journal_dir).await?;
@@ -82,16 +85,29 @@ impl StoredQuorum {
         let end = last_in_log.filter(|_| last_in_log > stored.last);
         let end = end.map_or(Offset::ZERO, |last| offset_of(last.index).next());
         let end = lost_from.map_or(end, |from| from.min(end));
+        let mut follows_loss = false;
         while stored.end() < end {
             let from = stored.end();
-            let until = Offset(from.0.saturating_add(READ_ENTRIES)).min(end);
+            let next_lost = lost.iter().find(|offsets| offsets.end > from);
+            if let Some(offsets) = next_lost.filter(|offsets| offsets.start <= from) {
+                stored.last = Some(log_id(stored.last_epoch(), Offset(offsets.end.0 - 1)));
+                follows_loss = true;
+                continue;
+            }
+
+            let readable_end = next_lost.map_or(end, |offsets| offsets.start.min(end));
+            let until = Offset(from.0.saturating_add(READ_ENTRIES)).min(readable_end);
             for read in store.reader().read_disk(from, until).await? {
                 match read.entry.payload {
                     EntryPayload::Blank => {}
                     EntryPayload::Membership(membership) => stored.membership = membership,
                     EntryPayload::Normal(proposal) => {
                         let batch = proposal.batch().map_err(io::Error::other)?;
-                        stored.image.apply_batch(&batch).map_err(io::Error::other)?;
+                        if follows_loss {
+                            stored.image.apply_after_loss(&batch);
+                        } else {
+                            stored.image.apply_batch(&batch).map_err(io::Error::other)?;
+                        }
                     }
                 }
                 stored.last = Some(read.entry.log_id);

@@ -1,14 +1,19 @@
 //! `chronik journal`: inspect the journals of a stopped node, and skip damaged parts.
 
+mod losses;
+
 use std::{
     io::{self, BufWriter, Write},
     path::PathBuf,
 };
 
-use chronik_broker::{MetaProperties, VOLUME_JOURNAL, find_journal, find_primary_directory};
+use chronik_broker::{
+    JournalSkip, MetaProperties, VOLUME_JOURNAL, find_journal, find_primary_directory,
+};
 use chronik_cli::{Exit, JournalCommand, NodeArgs, print_error};
 use chronik_config::NodeConfig;
-use chronik_env::{Disk, RealDisk};
+use chronik_env::{Disk, Env, RealDisk};
+use chronik_journal::SkipPlan;
 
 use crate::config_command::{self, NoConfig};
 
@@ -37,7 +42,9 @@ enum JournalError {
 pub(crate) fn run(command: &JournalCommand) -> Exit {
     let done = match command {
         JournalCommand::Inspect(node) => inspect(&RealDisk, node),
-        JournalCommand::Skip(node) => skip(&RealDisk, node),
+        JournalCommand::Skip { node, dry_run, keep_later_records } => {
+            skip(node, *dry_run, *keep_later_records)
+        }
     };
     match done {
         Ok(()) => Exit::Done,
@@ -67,16 +74,42 @@ fn inspect(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
     Ok(())
 }
 
-fn skip(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
-    let (config, dir) = journal(disk, node)?;
+fn skip(node: &NodeArgs, is_dry_run: bool, keeps_uncertain: bool) -> Result<(), JournalError> {
+    let env = Env::real();
+    let (config, dir) = journal(&*env.disk, node)?;
+    let journals = find_damage(&*env.disk, &config, dir.clone())?;
+    // A closed pipe is not an error.
+    let print = |text: &str| _ = writeln!(io::stdout(), "{text}");
+    if journals.iter().all(|journal| journal.damage.is_empty()) {
+        print("no damage found");
+        return Ok(());
+    }
+
+    let failed = |error| JournalError::Io { path: dir.clone(), error };
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
+    let skip = runtime.block_on(JournalSkip::plan(env, &config, journals, keeps_uncertain));
+    if !is_dry_run {
+        runtime.block_on(skip.carry_out()).map_err(failed)?;
+    }
+    print(&losses::describe(&skip, is_dry_run));
+    Ok(())
+}
+
+/// Reads the primary journal in `dir`, and then those of the other volumes.
+fn find_damage(
+    disk: &dyn Disk,
+    config: &NodeConfig,
+    dir: PathBuf,
+) -> Result<Vec<SkipPlan>, JournalError> {
     let (data, _) = find_primary_directory(disk, &config.log_dirs, config.journal.dir.as_deref())?;
     let lock = data.join(LOCK);
-    let locked = disk.lock_exclusive(&lock).map_err(|error| match error.kind() {
+    let _locked = disk.lock_exclusive(&lock).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => JournalError::Running(lock.clone()),
         _ => JournalError::Io { path: lock.clone(), error },
     })?;
-    let mut skipped = Vec::new();
-    let others = volumes(disk, &config).map(|data| (data, data.join(VOLUME_JOURNAL)));
+    let mut journals = Vec::new();
+    let others = volumes(disk, config).map(|data| (data, data.join(VOLUME_JOURNAL)));
     for (data, dir) in [(&data, dir)].into_iter().chain(others) {
         let properties = MetaProperties::read(disk, data)?;
         let identity = properties.and_then(|found| Some((found.cluster_id?, found.directory_id)));
@@ -86,18 +119,9 @@ fn skip(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
             chronik_journal::JournalOptions::new(dir, cluster_id, config.node_id, directory_id);
         options.file_bytes = config.journal.file_bytes;
         options.max_bytes = config.journal.max_bytes;
-        skipped.extend(chronik_journal::skip_damage(disk, &options)?);
+        journals.push(SkipPlan::new(disk, &options)?);
     }
-    drop(locked);
-    // A closed pipe is not an error.
-    let mut out = io::stdout().lock();
-    if skipped.is_empty() {
-        let _ = writeln!(out, "no damage found");
-    }
-    for damage in skipped {
-        let _ = writeln!(out, "skipped: {damage}");
-    }
-    Ok(())
+    Ok(journals)
 }
 
 /// The data directories with a journal of their own.

@@ -1,8 +1,130 @@
 //! The procedure for a damaged journal in `docs/operations.md`.
 
-use std::fs;
+use std::{fs, os::unix::fs::FileExt as _, path::Path};
 
-use crate::program::Cluster;
+use crate::program::{Cluster, Directory, Node};
+
+/// Changes bytes of the first occurrence of a text in the journal, in place.
+fn damage(data: &Path, text: &str, bytes: usize) {
+    let files = fs::read_dir(data.join("journal")).unwrap().map(|entry| entry.unwrap().path());
+    let mut files: Vec<_> = files.collect();
+    files.sort();
+    let find = |path| {
+        let content = fs::read(path).unwrap();
+        Some((path, content.windows(text.len()).position(|it| it == text.as_bytes())?))
+    };
+    let (path, at) = files.iter().find_map(find).unwrap();
+    let file = fs::File::options().write(true).open(path).unwrap();
+    file.write_all_at(&vec![b'#'; bytes], at as u64).unwrap();
+}
+
+/// The only node of a cluster, with six topics and 10,000 records in `orders`.
+struct QuietNode {
+    directory: Directory,
+    node: Option<Node>,
+}
+
+impl QuietNode {
+    fn new(name: &str, settings: &[&str]) -> Self {
+        let mut this = Self { directory: Directory::new(name), node: None };
+        this.restart(settings);
+        this.run(
+            "for name in first-topic a b c d orders; do chronik topic create $name -p 1; done",
+        );
+        this.run("chronik produce first-topic record");
+        this.run("for range in '1 9' '10 209' '210 10000'; do seq -f order-%05.0f $range | chronik produce orders; done");
+        this
+    }
+
+    fn restart(&mut self, settings: &[&str]) {
+        self.node = None;
+        let settings =
+            [&["listeners=PLAINTEXT://127.0.0.1:0", "admin.listener="], settings].concat();
+        self.node = Some(Node::start_with(&self.directory.0.join("data"), &settings));
+    }
+
+    #[track_caller]
+    fn run(&self, command: &str) -> String {
+        let output = self.node.as_ref().unwrap().shell(command, &self.directory.0);
+        assert_eq!(output.code, 0, "{command}: {}", output.text);
+        output.text
+    }
+
+    fn damage(&self, text: &str, bytes: usize) {
+        damage(&self.directory.0.join("data"), text, bytes);
+    }
+
+    /// Kills the node, and skips the damage after a dry run. Returns the output.
+    fn skip(&mut self) -> String {
+        self.node = None;
+        let shell = |command: &str| {
+            let mut shell = std::process::Command::new("sh");
+            shell
+                .args(["-c", command, env!("CARGO_BIN_EXE_chronik")])
+                .current_dir(&self.directory.0);
+            let output = shell.output().unwrap();
+            assert!(output.status.success(), "{output:?}");
+            String::from_utf8(output.stdout).unwrap()
+        };
+        let files = || shell("find data -type f | sort | xargs cksum");
+        let before = files();
+        let planned = shell("$0 journal skip --data-dir data --dry-run");
+        assert_eq!(files(), before);
+
+        let skipped = shell("$0 journal skip --data-dir data");
+        assert_eq!(planned.lines().nth(1), skipped.lines().nth(1));
+        self.restart(&[]);
+        skipped
+    }
+
+    fn orders(&self) -> usize {
+        self.run("chronik consume orders --all").lines().count()
+    }
+}
+
+#[test]
+fn the_only_replica_loses_exactly_the_named_records() {
+    let mut node = QuietNode::new("journal-record", &[]);
+    node.restart(&[]);
+    node.damage("order-00100", 2);
+    let output = node.skip();
+    let named = output.split_once("orders-0: loses offsets ").expect(&output).1;
+    let (first, last) = named.split_once('.').unwrap().0.split_once(" to ").unwrap();
+    let lost = first.parse::<usize>().unwrap()..=last.parse().unwrap();
+    assert!(lost.contains(&99) && lost.clone().count() <= 200, "{output}");
+
+    node.run("chronik produce orders order-10001");
+    let remaining = (0..=10_000).filter(|offset| !lost.contains(offset));
+    let expected: String =
+        remaining.map(|offset| format!("{offset} order-{:05}\n", offset + 1)).collect();
+    for _ in 0..2 {
+        node.restart(&[]);
+        assert!(node.run(r"chronik consume orders --all -f '%o %s\n'") == expected);
+        node.run("chronik partition verify && chronik cluster health --wait 20s");
+    }
+}
+
+#[test]
+fn damage_in_the_creation_of_a_topic_costs_no_other_topic() {
+    for (bytes, text, topics) in
+        [(1, "No record is lost", 6), (4, "__chronik_metadata-0: loses offset ", 5)]
+    {
+        let mut node = QuietNode::new("journal-metadata", &[]);
+        node.restart(&[]);
+        node.damage("first-topic", bytes);
+        let output = node.skip();
+        assert!(output.contains(text), "{output}");
+        assert_eq!(output.contains("-stray"), topics == 5, "{output}");
+        for _ in 0..2 {
+            assert_eq!(
+                node.run(r"chronik topic list -f '%{name}\n'").split_whitespace().count(),
+                topics
+            );
+            assert_eq!(node.orders(), 10_000);
+            node.restart(&[]);
+        }
+    }
+}
 
 #[test]
 fn a_node_skips_a_damaged_group_and_gets_its_records_from_the_others() {
@@ -14,17 +136,7 @@ fn a_node_skips_a_damaged_group_and_gets_its_records_from_the_others() {
         cluster.run(&format!("produce orders {value}"));
     }
     cluster.kill(3);
-    let mut damaged = 0;
-    for entry in fs::read_dir(cluster.directory.0.join("3/journal")).unwrap() {
-        let path = entry.unwrap().path();
-        let mut bytes = fs::read(&path).unwrap();
-        if let Some(at) = bytes.windows(12).position(|window| window == b"second-order") {
-            bytes[at] ^= 1;
-            fs::write(&path, bytes).unwrap();
-            damaged += 1;
-        }
-    }
-    assert_eq!(damaged, 1);
+    damage(&cluster.directory.0.join("3"), "second-order", 2);
 
     cluster.start_node(3, &[]);
     cluster.wait_for_log(3, "journal skip");

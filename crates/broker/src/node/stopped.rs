@@ -15,10 +15,10 @@ use std::sync::Arc;
 use chronik_config::NodeConfig;
 use chronik_controller::{RecoveredImage, recover_image};
 use chronik_env::Env;
-use chronik_journal::JournalOptions;
+use chronik_journal::{JournalOptions, SkipPlan};
 use chronik_log::{OpenError, Volume};
-use chronik_raft::StoredQuorum;
-use chronik_types::{BrokerId, DirectoryId};
+use chronik_raft::{Member, StoredQuorum};
+use chronik_types::{BrokerId, DirectoryId, TopicPartition};
 
 use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{DataDirectories, IdentityError};
@@ -81,6 +81,15 @@ impl StoppedNode {
     /// # Errors
     /// See [`StoppedNodeError`].
     pub async fn open(env: Env, config: &NodeConfig) -> Result<Self, StoppedNodeError> {
+        Self::open_with(env, config, None).await
+    }
+
+    /// The same for a journal with damage: reads all entries that `skip` can save.
+    pub(super) async fn open_with(
+        env: Env,
+        config: &NodeConfig,
+        skip: Option<&SkipPlan>,
+    ) -> Result<Self, StoppedNodeError> {
         let (node_id, configured) =
             (config.node_id, (&*config.log_dirs, config.journal.dir.as_deref()));
         let data = DataDirectories::read(&env, node_id, configured, &config.static_configs)?;
@@ -98,6 +107,7 @@ impl StoppedNode {
         FeatureFile::read(&env, &primary)?;
         let mut journal = JournalOptions::new(journal_dir.clone(), cluster_id, node_id, directory);
         journal.direct = config.journal.direct_io;
+        journal.trial = skip.map(SkipPlan::trial);
         let options = chronik_log::Options::new(shared, journal);
         // A journal that is not stepped writes nothing.
         let (storage, ..) =
@@ -105,9 +115,17 @@ impl StoppedNode {
                 OpenError::Locked { path } => StoppedNodeError::Running(path),
                 other => StoppedNodeError::Storage(other),
             })?;
-        let quorum =
-            StoredQuorum::read(&env, storage.clone(), &primary.join(SNAPSHOT_DIR), &journal_dir)
-                .await?;
+        let mut losses = skip.into_iter().flat_map(|skip| &skip.losses);
+        let loss = losses.find(|loss| loss.partition == TopicPartition::METADATA);
+        let lost = loss.map_or(&[][..], |loss| &loss.offsets);
+        let quorum = StoredQuorum::read(
+            &env,
+            storage.clone(),
+            &primary.join(SNAPSHOT_DIR),
+            &journal_dir,
+            lost,
+        )
+        .await?;
         // Nodes with empty directories look for the cluster only at the configured voters.
         let voters = &config.cluster.quorum.voters;
         let is_found = voters.is_empty() || voters.iter().any(|voter| voter.id == node_id);
@@ -165,6 +183,18 @@ impl StoppedNode {
         let recovered =
             recover_image(&self.controller, image, self.quorum.recovery_term(), &directories);
         Ok(Some(QuorumRecoveryPlan { lost, recovered }))
+    }
+
+    /// Makes the metadata that was read the start of a new log, for the only node of a cluster. It continues far above
+    /// all epochs and producer IDs, which lost entries can have assigned.
+    pub(super) async fn continue_alone(&self) -> io::Result<()> {
+        let mut members = self.quorum.members();
+        // The entry with the members can be lost. The start corrects the address.
+        let own = Member { directory: self.directory, endpoint: String::new(), promotable: true };
+        members.entry(self.node_id).or_insert(own);
+        let recovered =
+            recover_image(&self.controller, self.quorum.image(), self.quorum.recovery_term(), &[]);
+        self.quorum.recover(&self.env, self.node_id, members, recovered.image).await
     }
 
     /// Carries out a plan, atomically.
