@@ -193,6 +193,7 @@ pub(crate) fn broker(
         producers_per_partition_max: config.producers_per_partition_max,
         compaction: config.compaction,
         retention_check: config.retention_check_interval,
+        journal_flush_interval: config.journal_flush_interval,
         groups: groups(config),
         transactions: transactions(config),
     }

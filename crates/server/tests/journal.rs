@@ -2,6 +2,7 @@
 
 use std::{fs, os::unix::fs::FileExt as _, path::Path};
 
+use crate::disks::wait_until;
 use crate::program::{Cluster, Directory, Node};
 
 /// Changes bytes of the first occurrence of a text in the journal, in place.
@@ -150,4 +151,19 @@ fn a_node_skips_a_damaged_group_and_gets_its_records_from_the_others() {
     cluster.run("partition move orders:0 --to 3 --yes");
     let records = cluster.run("consume orders --all");
     assert!(values.iter().all(|value| records.contains(value)), "{records}");
+}
+
+#[test]
+fn records_and_metadata_of_earlier_runs_leave_the_journal_by_age() {
+    let mut node = QuietNode::new("journal-age", &[]);
+    node.restart(&["journal.flush.interval.ms=200"]);
+    for flushed in ["flushed 0..10000 ", "log 1 flushed"] {
+        wait_until(flushed, || {
+            node.run("chronik journal inspect --data-dir data || true").contains(flushed)
+        });
+    }
+    node.damage("order-00100", 8);
+    node.damage("first-topic", 8);
+    assert!(node.skip().contains("No record is lost"));
+    assert_eq!(node.orders(), 10_000);
 }

@@ -16,7 +16,7 @@ use chronik_core::node::flush_watch::watch_flush;
 use chronik_core::node::volume_generations;
 use chronik_core::node::{
     directory_contents, disk_watch, lost_quorum, offline_replicas, outdated_image, quorum_handover,
-    retention,
+    retention, timed_flush,
 };
 use chronik_core::partition::cached_topics;
 use chronik_core::partition::orphaned_logs::OrphanedLogs;
@@ -41,6 +41,7 @@ pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
     broker.monitoring.start();
     broker.spawn(disk_watch::run(core()));
     broker.spawn(reserve::run(core()));
+    broker.spawn(timed_flush::run(core()));
     broker.spawn(volume_generations::run(core()));
     broker.spawn(quorum_handover::after_disk_faults(core()));
     broker.spawn(unclean_recovery::run(core()));

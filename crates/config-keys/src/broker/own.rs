@@ -78,6 +78,8 @@ broker_table! { OWN;
         "The size of a journal file. A larger batch gets a file of its own. The default is lower on a disk below 4 GiB.";
     "journal.max.bytes": Long = Some("1073741824"), AtLeast(67108864), ReadOnly,
         "The maximum size of each journal. It limits the recovery time; appends wait while the journal is full. A batch can have at most a quarter of this size. The default is at most a quarter of the smallest disk.";
+    "journal.flush.interval.ms": Long = Some("600000"), AtLeast(100), ReadOnly,
+        "The time after which records and metadata are written to segments, although the journal has space. A node whose flush takes more than a twentieth of this time waits longer.";
     "journal.group.max.bytes": Int = Some("4194304"), AtLeast(65536), ReadOnly,
         "The maximum size of a group commit: the bytes that are written and synced together.";
     "journal.recycle": Bool = Some("true"), Any, ReadOnly,

@@ -119,6 +119,8 @@ pub struct Options {
     pub compaction: bool,
     /// `log.retention.check.interval.ms`.
     pub retention_check: Duration,
+    /// `journal.flush.interval.ms`.
+    pub journal_flush_interval: Duration,
     /// Consumer groups: timeouts, sizes and offset retention.
     pub groups: GroupCoordinatorConfig,
     /// Transactions: timeouts and the expiration of transactional IDs.
