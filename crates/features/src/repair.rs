@@ -15,6 +15,7 @@
 pub mod api;
 mod copy;
 mod handover;
+mod journal;
 pub mod messages;
 mod metadata;
 pub mod metrics;
@@ -59,6 +60,7 @@ pub struct Repairs {
     verify_requested: Notify,
     slots: Semaphore,
     metadata: metadata::MetadataRepair,
+    journals: journal::JournalRepairs,
     pub progress: ProgressFile,
 }
 
@@ -67,6 +69,8 @@ struct State {
     logs: BTreeMap<TopicPartition, SuspectLog>,
     without_task: Vec<TopicPartition>,
     to_verify: BTreeSet<TopicPartition>,
+    /// Whether an operator has requested a check since the journals were read.
+    verifies_journals: bool,
     /// The work since an operator requested it, until its end is reported.
     totals: BTreeMap<TopicPartition, Totals>,
 }
@@ -139,6 +143,8 @@ pub struct Totals {
     pub skip_error: Option<String>,
     /// The check was not completed, because the data directory is offline.
     pub was_offline: bool,
+    /// Set for the first log of a request.
+    pub journals: journal::JournalCheck,
 }
 
 impl Repairs {
@@ -152,6 +158,7 @@ impl Repairs {
             verify_requested: Notify::new(),
             slots: Semaphore::new(LOGS_AT_ONCE),
             metadata: metadata::MetadataRepair::default(),
+            journals: journal::JournalRepairs::default(),
             progress: ProgressFile::default(),
         }
     }
@@ -165,7 +172,8 @@ impl Repairs {
             self.run_tasks(),
             scrubber::run(&self),
             scrubber::verify(&self),
-            metadata::run(&self)
+            metadata::run(&self),
+            journal::run(&self)
         );
     }
 
@@ -232,11 +240,14 @@ impl Repairs {
         self.state.lock().totals.get_mut(&tp).map(add);
     }
 
-    /// Starts to check all segments of a log, and to repair them.
-    pub fn verify(&self, tp: TopicPartition) {
+    /// Starts to check the journals and all segments of these logs, and to repair them.
+    pub fn verify(&self, logs: &[TopicPartition]) {
         let mut state = self.state.lock();
-        if state.to_verify.insert(tp) {
-            state.totals.insert(tp, Totals::default());
+        state.verifies_journals = true;
+        for tp in logs {
+            if state.to_verify.insert(*tp) {
+                state.totals.insert(*tp, Totals::default());
+            }
         }
         self.verify_requested.notify_one();
     }
@@ -317,7 +328,7 @@ impl Feature for Repairs {
     }
 
     fn known_problems(&self) -> Vec<Problem> {
-        problems::of(self)
+        problems::of(self).into_iter().chain(journal::problem(self)).collect()
     }
 
     fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {

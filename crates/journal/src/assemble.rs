@@ -1,6 +1,8 @@
 //! Group assembly: selects the submissions of the next group and starts a new file when one is
 //! needed.
 
+use std::sync::atomic::Ordering;
+
 use chronik_types::Offset;
 
 use crate::entry;
@@ -22,8 +24,20 @@ impl JournalWriter {
         if !self.in_flight.is_empty() {
             // A header names the last group of the previous file as durable. And a repeated flush
             // record must not follow a newer one, which the table has only when it is durable.
-            let must_wait = !self.files.has_free_handle() || self.new_file_frees_space();
+            let must_wait = !self.files.has_free_handle()
+                || self.new_file_frees_space()
+                || self.replacement_needs_file();
             return Ok(if must_wait { None } else { self.build_group(false) });
+        }
+        if self.replacement_needs_file() {
+            match self.start_file(FRAME_BYTES) {
+                Ok(()) => return Ok(self.build_group(true)),
+                // The current file can still take the deletions that free space. The owner repeats its request.
+                Err(WriterError::DiskFull) => {
+                    self.shared.replaced_through.store(0, Ordering::Relaxed)
+                }
+                Err(error) => return Err(error),
+            }
         }
         if let Some(group) = self.build_group(false) {
             return Ok(Some(group));
@@ -66,6 +80,7 @@ impl JournalWriter {
 
     fn is_space_needed(&self) -> bool {
         self.files.used_bytes() > self.shared.options.max_bytes / 2
+            || self.replaces_oldest_file()
             || self.shared.queue.lock().reservation_refused
     }
 

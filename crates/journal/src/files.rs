@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use chronik_env::{Disk, Rng};
+use parking_lot::Mutex;
 
 use crate::JournalOptions;
 use crate::direct_io::{DirectIo, FileHandle};
@@ -35,6 +36,8 @@ pub const SMALL_FILE_BYTES: u32 = 256 << 10;
 #[derive(Clone, Debug)]
 pub struct LiveFile {
     pub sequence: u64,
+    /// The number of the last group before this file.
+    pub previous_last_group: u64,
     pub path: PathBuf,
     pub bytes: u32,
 }
@@ -68,13 +71,15 @@ pub struct JournalFiles {
     pub direct_io: DirectIo,
     pub preparer: Arc<FilePreparer>,
     pub live: VecDeque<LiveFile>,
+    /// The live files according to the last durable header, which also has those that were retired since.
+    pub recovered: Arc<Mutex<VecDeque<LiveFile>>>,
     retired: Vec<FreeFile>,
     free: Vec<FreeFile>,
     next_slot: u64,
     next_sequence: u64,
     pub current: Option<CurrentFile>,
     /// The number of the last group that was begun.
-    last_group: u64,
+    pub last_group: u64,
     pub next_group: u64,
     /// Files started, new and recycled.
     pub begun: u64,
@@ -95,6 +100,7 @@ impl JournalFiles {
             rng,
             options,
             preparer: Arc::default(),
+            recovered: Arc::new(Mutex::new(recovered.live.clone())),
             live: recovered.live,
             retired: Vec::new(),
             free: recovered.free,
@@ -232,10 +238,16 @@ impl JournalFiles {
         }
         self.next_sequence += 1;
         self.begun += 1;
-        self.live.push_back(LiveFile { sequence, path, bytes });
+        self.live.push_back(LiveFile {
+            sequence,
+            previous_last_group: self.last_group,
+            path,
+            bytes,
+        });
         let (salt, position) = (header.salt, HEADER_BYTES);
         self.current = Some(CurrentFile { handles, sequence, salt, position, bytes });
         // The header that is now durable excludes the retired files from recovery.
+        self.recovered.lock().clone_from(&self.live);
         self.free.append(&mut self.retired);
         self.remove_surplus();
         self.prepare_next();

@@ -21,6 +21,7 @@
 //! (`broker`). `docs/formats/journal.md` describes the bytes on disk.
 
 mod assemble;
+mod check;
 mod crc;
 mod damage;
 mod direct_io;
@@ -59,6 +60,7 @@ mod threads;
 mod writer;
 mod writer_error;
 
+pub use check::JournalFileCheck;
 pub use crc::batch_crc;
 pub use damage::{ABSTAIN, AcceptedDamage, Damage};
 pub use directory::{FoundJournal, check_format, find};

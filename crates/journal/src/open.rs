@@ -1,6 +1,6 @@
 //! Opening a journal: recovers its files and prepares the writer.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -136,11 +136,10 @@ pub fn open(
         has_gaps: scan.skipped && !is_trial,
         bytes_read: scan.bytes_read,
     };
-    let live: VecDeque<u64> = files.live.iter().map(|file| file.sequence).collect();
     let rng = env.rng.fork(&format!("journal salt {}", env.rng.u64()));
     let files = JournalFiles::new(Arc::clone(&env.disk), rng, options.clone(), files);
     let (disk, clock) = (Arc::clone(&env.disk), Arc::clone(&env.clock));
-    let shared = JournalShared::new(options, disk, clock, table, live, files.used_bytes());
+    let shared = JournalShared::new(options, disk, clock, table, &files);
     let (shared, vote, sealed) = (Arc::new(shared), scan.replay.vote, recovered.clean);
     Ok((recovered, OpenedJournal { shared, files, vote, sealed }))
 }

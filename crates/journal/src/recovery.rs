@@ -334,6 +334,7 @@ impl JournalScan {
         let newest = self.directory.live.values().next_back().map(|file| file.header);
         let live = self.directory.live.values().map(|file| LiveFile {
             sequence: file.header.sequence,
+            previous_last_group: file.header.previous_last_group,
             path: file.path.clone(),
             bytes: file.bytes,
         });

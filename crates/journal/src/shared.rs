@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::task::Waker;
 use std::thread::JoinHandle;
 
@@ -11,6 +12,7 @@ use chronik_env::{Clock, Disk};
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
+use crate::files::{JournalFiles, LiveFile};
 use crate::log_table::LogTable;
 use crate::{JournalFormat, JournalOptions, JournalRecord, JournalStats, LogId, WriteClass};
 
@@ -82,6 +84,11 @@ pub struct JournalShared {
 
     /// Sequences of the live files, oldest first.
     pub live: Mutex<VecDeque<u64>>,
+    /// See [`JournalFiles::recovered`].
+    pub recovered: Arc<Mutex<VecDeque<LiveFile>>>,
+    pub last_durable_group: AtomicU64,
+    /// The newest file that must be replaced; 0 for none.
+    pub replaced_through: AtomicU64,
     pub threads: Mutex<Vec<JoinHandle<()>>>,
     #[cfg(chronik_sim)]
     pub simulated_writer: Mutex<crate::simulated::SimulatedWriter>,
@@ -93,8 +100,7 @@ impl JournalShared {
         disk: Arc<dyn Disk>,
         clock: Arc<dyn Clock>,
         table: LogTable,
-        live: VecDeque<u64>,
-        used: u64,
+        files: &JournalFiles,
     ) -> Self {
         let queue = SubmissionQueue {
             metadata: VecDeque::new(),
@@ -103,7 +109,7 @@ impl JournalShared {
 
             state: RunState::Running,
             reserved: 0,
-            used,
+            used: files.used_bytes(),
             waiting_for_space: false,
             disk_low: false,
 
@@ -122,7 +128,10 @@ impl JournalShared {
             queue: Mutex::new(queue),
             table: Mutex::new(table),
             stats: Mutex::new(stats),
-            live: Mutex::new(live),
+            live: Mutex::new(files.live.iter().map(|file| file.sequence).collect()),
+            recovered: Arc::clone(&files.recovered),
+            last_durable_group: files.last_group.into(),
+            replaced_through: AtomicU64::new(0),
             threads: Mutex::new(Vec::new()),
             #[cfg(chronik_sim)]
             simulated_writer: Mutex::default(),

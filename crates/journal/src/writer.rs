@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -243,6 +244,7 @@ impl JournalWriter {
         let GroupWrite { group, handle, write_time, sync_time, .. } = write;
         let (write_micros, sync_micros) = (micros(write_time), micros(sync_time));
         self.files.release(handle);
+        self.shared.last_durable_group.store(group.number, Ordering::Release);
         if !group.effects.is_empty() {
             let mut table = self.shared.table.lock();
             for (log, lsn, effect) in group.effects {

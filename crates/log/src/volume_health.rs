@@ -46,6 +46,12 @@ impl Volume {
         self.shared.check_mounted()
     }
 
+    /// The journal, for checks of its files.
+    #[must_use]
+    pub fn journal(&self) -> &chronik_journal::Journal {
+        &self.shared.journal
+    }
+
     /// The data directories.
     #[must_use]
     pub fn dirs(&self) -> Vec<PathBuf> {

@@ -73,6 +73,7 @@ impl QuietNode {
         assert_eq!(files(), before);
 
         let skipped = shell("$0 journal skip --data-dir data");
+        let planned = planned.replace("would skip", "skipped");
         assert_eq!(planned.lines().nth(1), skipped.lines().nth(1));
         self.restart(&[]);
         skipped
@@ -118,7 +119,7 @@ fn damage_in_the_creation_of_a_topic_costs_no_other_topic() {
         assert_eq!(output.contains("-stray"), topics == 5, "{output}");
         for _ in 0..2 {
             assert_eq!(
-                node.run(r"chronik topic list -f '%{name}\n'").split_whitespace().count(),
+                node.run(r"chronik topic list -f '%{topic}\n'").split_whitespace().count(),
                 topics
             );
             assert_eq!(node.orders(), 10_000);
@@ -165,5 +166,44 @@ fn records_and_metadata_of_earlier_runs_leave_the_journal_by_age() {
     node.damage("order-00100", 8);
     node.damage("first-topic", 8);
     assert!(node.skip().contains("No record is lost"));
+    assert_eq!(node.orders(), 10_000);
+}
+
+#[test]
+fn verify_finds_damage_in_the_journal_and_repairs_it_from_memory() {
+    for (command, is_of_earlier_run) in [("verify", true), ("verify orders", false)] {
+        let mut node = QuietNode::new("journal-verify", &[]);
+        if is_of_earlier_run {
+            node.restart(&[]);
+        }
+        let verify = format!("chronik partition {command}");
+        assert!(node.run(&verify).contains("They are intact"));
+        node.damage("order-00100", 8);
+        let output = node.run(&verify);
+        assert!(output.contains("Repaired the journal of node 1"), "{output}");
+        node.restart(&[]);
+        assert_eq!(node.orders(), 10_000);
+    }
+}
+
+#[test]
+fn the_scrubber_repairs_the_journal_and_finds_no_damage_in_a_busy_one() {
+    let settings = [
+        "log.scrub.interval.ms=100",
+        "log.scrub.bytes.per.second=1000000000",
+        "journal.file.bytes=16777216",
+        "journal.max.bytes=67108864",
+    ];
+    let mut node = QuietNode::new("journal-scrubber", &settings);
+    node.damage("first-topic", 8);
+    wait_until("the journal is repaired", || {
+        node.run("chronik events || true").contains("journal of node 1 is repaired")
+    });
+
+    node.run(
+        "chronik topic create busy -p 50 && seq -f %01000.0f: 100000 | chronik produce busy -K :",
+    );
+    assert_eq!(node.run("chronik events").matches("has damage").count(), 1);
+    node.restart(&[]);
     assert_eq!(node.orders(), 10_000);
 }

@@ -187,6 +187,16 @@ groups:
             If the controller has started without its disk, mount that and restart it. Otherwise see
             docs/operations.md#two-metadata-logs.
 
+      - alert: ChronikDamagedJournal
+        expr: max by (job) (chronik_problems{kind="damaged_journal"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a running node has a damaged journal"
+          description: >-
+            Do not stop the node. It repeats the repair by itself; resolve its other problems, such as a full disk or a damaged
+            log.
+
       - alert: ChronikJournalBlocked
         expr: max by (job) (chronik_problems{kind="journal_blocked"}) > 0
         for: 5m

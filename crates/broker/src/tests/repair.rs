@@ -127,7 +127,7 @@ async fn a_consumer_reads_all_records_although_each_replica_is_damaged() {
     }
     assert!(test.consume().await.unwrap() == test.content);
     for node in 1..=3 {
-        test.cluster.broker(node).features.repairs.verify(test.tp);
+        test.cluster.broker(node).features.repairs.verify(&[test.tp]);
         test.becomes_intact(node).await;
     }
     assert_eq!(test.cluster.state(test.tp).isr.len(), 3);

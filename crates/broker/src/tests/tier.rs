@@ -324,7 +324,7 @@ async fn a_damaged_segment_of_a_sole_replica_is_repaired_from_the_tier() {
     // The journal then knows the segment.
     broker.storage.primary().save_vote(broker.storage.primary().vote().unwrap()).await.unwrap();
     test.cluster.disk(1).flip_bits(segment.as_ref(), 100, 1).unwrap();
-    broker.features.repairs.verify(test.tp);
+    broker.features.repairs.verify(&[test.tp]);
     eventually("the repair", || broker.features.repairs.metrics.repaired_records.get() > 0).await;
     assert_eq!(content(&log), written);
     test.cluster.stop().await;

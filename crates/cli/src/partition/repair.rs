@@ -78,10 +78,28 @@ pub(super) async fn verify(context: &Context, args: &VerifyArgs) -> Result<()> {
     checks.run(&client, DescribeLogDirsRequest::VERIFY).await?;
     let bytes = units::bytes(checks.replicas().map(|replica| replica.checked_bytes).sum());
     let replicas = plural(checks.replicas().count(), "replica");
-    let is_intact =
-        checks.is_complete() && checks.replicas().all(|replica| replica.damage.is_empty());
+    for (node, place) in &checks.repaired_journals {
+        write_error(&format!(
+            "Repaired the journal of node {node}, which had damage in {place}.\n"
+        ));
+    }
+    let damaged_journal = checks.damaged_journals.pop_first();
+
+    let is_intact = checks.is_complete()
+        && damaged_journal.is_none()
+        && checks.repaired_journals.is_empty()
+        && checks.replicas().all(|replica| replica.damage.is_empty());
     let result = if is_intact { " They are intact." } else { "" };
-    finish(context, checks, &format!("Checked {replicas} with {bytes} in segments.{result}"))
+    finish(
+        context,
+        checks,
+        &format!("Checked {replicas} with {bytes} in segments and journals.{result}"),
+    )?;
+    damaged_journal.map_or(Ok(()), |(node, place)| {
+let message = format!("the journal of node {node} is still damaged: {place}");
+let help = "do not stop that node; it repeats the repair when the problems of `chronik cluster health` are resolved";
+Err(Failure::new(Exit::ConditionNotMet, message).help(help))
+})
 }
 
 pub(super) async fn repair(context: &Context, args: &RepairArgs) -> Result<()> {

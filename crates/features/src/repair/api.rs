@@ -40,7 +40,7 @@ pub fn handle(
         (DescribeLogDirsRequest::REPORT, _) => {}
         (DescribeLogDirsRequest::VERIFY, _) => {
             let written = replicas.iter().filter(|(_, tp)| repairs.core.storage.is_written(*tp));
-            written.for_each(|(_, tp)| repairs.verify(*tp));
+            repairs.verify(&written.map(|(_, tp)| *tp).collect::<Vec<_>>());
         }
         (DescribeLogDirsRequest::REPAIR, _) => {
             replicas.iter().for_each(|(_, tp)| repairs.retry(*tp));
@@ -76,12 +76,14 @@ pub fn handle(
             topic: topic.to_string().into(),
             partition_index: tp.partition,
             is_running,
-            checked_bytes: count(totals.checked_bytes),
+            checked_bytes: count(totals.checked_bytes + totals.journals.checked_bytes),
             repaired_records: count(totals.repaired_records),
             skipped_records: count(totals.skipped_records),
             damage: Vec::new(),
             unproven_transactions: unproven.collect(),
             skip_error: totals.skip_error.unwrap_or_default().into(),
+            repaired_journals: totals.journals.repaired.join(", ").into(),
+            damaged_journals: totals.journals.remaining.join(", ").into(),
         };
         checks.insert(tp, check);
     }

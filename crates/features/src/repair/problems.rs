@@ -10,6 +10,9 @@ use crate::repair::{DamagedLog, Obstacle, Repairs, describe_offsets};
 kinds! {
     DAMAGED_LOG: "damaged_log", Warn,
         "The node repeats the repair by itself. Remove what prevents it (docs/operations.md#damaged-records).";
+    DAMAGED_JOURNAL: "damaged_journal", Warn,
+        "Do not stop the node. It repeats the repair by itself; resolve its other problems, such as a full disk or a \
+         damaged log.";
     LOST_RECORDS: "lost_records", Bad,
         "Restore the file from a backup, or give up these records, so that consumers continue \
          (docs/operations.md#records-without-an-intact-copy).";

@@ -1,4 +1,4 @@
-//! Scrubber: reads all segments, so that damage is repaired while other replicas still have the records.
+//! Scrubber: reads the journals and all segments, so that damage is repaired while other replicas still have the records.
 //!
 //! **Invariants**
 //! - A pass starts every `log.scrub.interval.ms`, and reads at most `log.scrub.bytes.per.second` on a
@@ -14,7 +14,7 @@ use chronik_log::{Log, ReadError};
 use chronik_types::{Offset, TopicPartition};
 
 use crate::repair::progress_file::Pass;
-use crate::repair::{Repairs, metadata};
+use crate::repair::{Repairs, journal, metadata};
 
 /// The wait before the first pass of a node, so that it does not compete with the catch-up after a start.
 const FIRST_PASS_DELAY: Duration = Duration::from_mins(10);
@@ -49,6 +49,7 @@ pub(super) async fn run(repairs: &Arc<Repairs>) {
             tokio::time::sleep(wait).await;
             progress.pass.lock().started = Some(clock.wall());
         }
+        journal::scrub(repairs, Some(rate)).await;
         metadata::scrub(repairs).await;
         let mut saved = clock.monotonic();
         let mut logs = repairs.core.storage.written_logs();
@@ -84,6 +85,11 @@ pub(super) async fn verify(repairs: &Arc<Repairs>) {
             repairs.verify_requested.notified().await;
             continue;
         };
+        let verifies_journals = std::mem::take(&mut repairs.state.lock().verifies_journals);
+        if verifies_journals {
+            let check = journal::scrub(repairs, None).await;
+            repairs.count(tp, |totals| totals.journals = check);
+        }
         if tp == TopicPartition::METADATA {
             metadata::scrub(repairs).await;
         } else if let Some(log) = open(repairs, tp).await {
@@ -156,10 +162,7 @@ async fn scrub_online(
         let bytes = check.checked_bytes() - before;
         repairs.metrics.scrubbed_bytes.inc_by(bytes);
         match rate {
-            Some(rate) => {
-                let micros = bytes.max(SEGMENT_BYTES_MIN).saturating_mul(1_000_000) / rate;
-                tokio::time::sleep(Duration::from_micros(micros)).await;
-            }
+            Some(rate) => pace(bytes, rate).await,
             None => repairs.count(tp, |totals| totals.checked_bytes += bytes),
         }
         match result {
@@ -178,8 +181,14 @@ async fn scrub_online(
     }
 }
 
+/// Waits for as long as the read of `bytes` takes at this rate.
+pub(super) async fn pace(bytes: u64, rate: u64) {
+    let micros = bytes.max(SEGMENT_BYTES_MIN).saturating_mul(1_000_000) / rate;
+    tokio::time::sleep(Duration::from_micros(micros)).await;
+}
+
 /// Runs a step, with low priority if the rate is limited.
-async fn work<T: Send + 'static>(
+pub(super) async fn work<T: Send + 'static>(
     rate: Option<u64>,
     step: impl FnOnce() -> T + Send + 'static,
 ) -> T {

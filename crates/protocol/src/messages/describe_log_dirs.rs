@@ -52,6 +52,8 @@ messages! {
         damage: Vec<DescribeLogDirsDamage<'a>>;
         unproven_transactions: Vec<DescribeLogDirsTransaction>, 2+ ignorable, tag 0;
         skip_error: Cow<'a, str>, 2+ ignorable, tag 1;
+        repaired_journals: Cow<'a, str>, 2+ ignorable, tag 2;
+        damaged_journals: Cow<'a, str>, 2+ ignorable, tag 3;
     }
 
     /// A transaction whose marker can be among the skipped offsets, which begin at `end_offset`.

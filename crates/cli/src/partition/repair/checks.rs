@@ -85,11 +85,15 @@ pub(super) struct Damage {
 }
 
 /// The selected replicas and their results.
+#[derive(Default)]
 pub(super) struct Checks {
     by_node: BTreeMap<i32, Vec<PartitionName>>,
     results: BTreeMap<(String, i32, i32), Replica>,
     /// The nodes that have not responded or have offline replicas, and the errors.
     failures: BTreeMap<i32, String>,
+    /// The damage in the journals of each node that was repaired, and that which remains.
+    pub repaired_journals: BTreeMap<i32, String>,
+    pub damaged_journals: BTreeMap<i32, String>,
 }
 
 impl Checks {
@@ -100,7 +104,7 @@ impl Checks {
                 by_node.entry(*node).or_default().push(name.clone());
             }
         }
-        Self { by_node, results: BTreeMap::new(), failures: BTreeMap::new() }
+        Self { by_node, ..Self::default() }
     }
 
     /// Adds the metadata logs of these nodes.
@@ -199,6 +203,12 @@ impl Checks {
         }
         let mut running = Vec::new();
         for check in &response.checks {
+            if !check.repaired_journals.is_empty() {
+                self.repaired_journals.insert(node, check.repaired_journals.to_string());
+            }
+            if !check.damaged_journals.is_empty() {
+                self.damaged_journals.insert(node, check.damaged_journals.to_string());
+            }
             if check.damage.is_empty() && offline.contains(&(&*check.topic, check.partition_index))
             {
                 continue;
