@@ -32,6 +32,7 @@ mod interfaces;
 mod journal;
 mod large_records;
 mod logins;
+mod machine_faults;
 mod membership;
 mod mirror;
 mod monitoring;

@@ -34,6 +34,8 @@ pub struct Cluster {
     settings: Vec<String>,
     controller_ports: BTreeMap<i32, u16>,
     nodes: BTreeMap<i32, Node>,
+    /// The disks and clocks of the first nodes.
+    envs: BTreeMap<i32, Env>,
 }
 
 /// A running node.
@@ -50,12 +52,18 @@ impl Cluster {
 
     /// Starts nodes 1 to `count`, all voters, with these roles.
     pub async fn of(count: i32, roles: &str, settings: &[&str]) -> Self {
+        Self::in_envs((0..count).map(|_| Env::real()).collect(), roles, settings).await
+    }
+
+    /// The same with a node for each environment.
+    pub async fn in_envs(envs: Vec<Env>, roles: &str, settings: &[&str]) -> Self {
+        let envs: BTreeMap<i32, Env> = (1..).zip(envs).collect();
         static NUMBER: AtomicU32 = AtomicU32::new(0);
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let name = format!("chronik-cluster-{}-{number}", std::process::id());
         let directory = std::env::temp_dir().join(name);
         let _ = std::fs::remove_dir_all(&directory);
-        let controller_ports: BTreeMap<_, _> = (1..=count).map(|id| (id, free_port())).collect();
+        let controller_ports: BTreeMap<_, _> = envs.keys().map(|id| (*id, free_port())).collect();
         let voters = controller_ports.iter().map(|(id, port)| format!("{id}@127.0.0.1:{port}"));
         let mut cluster = Self {
             directory,
@@ -63,14 +71,20 @@ impl Cluster {
             settings: settings.iter().map(|setting| (*setting).to_owned()).collect(),
             controller_ports,
             nodes: BTreeMap::new(),
+            envs,
         };
         let ids: Vec<i32> = cluster.controller_ports.keys().copied().collect();
         let configs: Vec<_> = ids.iter().map(|id| cluster.config(*id, roles, &[])).collect();
-        let starting = ids.iter().zip(&configs).map(|(id, config)| Node::start(*id, config));
+        let starting =
+            ids.iter().zip(&configs).map(|(id, config)| Node::start(*id, cluster.env(*id), config));
         for node in futures_util::future::join_all(starting).await {
             cluster.nodes.insert(node.id, node);
         }
         cluster
+    }
+
+    fn env(&self, id: i32) -> Env {
+        self.envs.get(&id).cloned().unwrap_or_else(Env::real)
     }
 
     fn config(&self, id: i32, roles: &str, settings: &[&str]) -> NodeConfig {
@@ -100,7 +114,7 @@ impl Cluster {
 
     /// Adds a node with these roles.
     pub async fn add(&mut self, id: i32, roles: &str, settings: &[&str]) {
-        let node = Node::start(id, &self.config(id, roles, settings)).await;
+        let node = Node::start(id, self.env(id), &self.config(id, roles, settings)).await;
         self.nodes.insert(id, node);
     }
 
@@ -114,7 +128,7 @@ impl Cluster {
     }
 
     pub async fn start_node(&mut self, id: i32) {
-        let node = Node::start(id, &self.config(id, "broker,controller", &[])).await;
+        let node = Node::start(id, self.env(id), &self.config(id, "broker,controller", &[])).await;
         self.nodes.insert(id, node);
     }
 
@@ -153,8 +167,8 @@ impl Drop for Cluster {
 }
 
 impl Node {
-    async fn start(id: i32, config: &NodeConfig) -> Self {
-        let running = Running::start(Env::real(), config, 4_096, None).await;
+    async fn start(id: i32, env: Env, config: &NodeConfig) -> Self {
+        let running = Running::start(env, config, 4_096, None).await;
         Self { id, running: running.unwrap_or_else(|error| panic!("node {id}: {error}")) }
     }
 
