@@ -105,7 +105,8 @@ const SOAK: Lane = &[
         60,
         "cargo xtask sim --with half-failures --groups none --detect elect_without_comparison,ignore_stalled_disks,\
          never_suspect_the_controller,lead_with_outdated_image,wait_for_unreachable_followers,\
-         vote_after_loss,lost_entries_not_resent,stored_address_wins,give_up_slow_responses,forget_missing_replicas",
+         vote_after_loss,lost_entries_not_resent,stored_address_wins,give_up_slow_responses,forget_missing_replicas,\
+         leave_claims_to_unheard,fill_node_with_one_volume",
     ),
     Stage::new(
         "group-mutations",

@@ -19,4 +19,6 @@ chronik_types::define_mutations! {
     lead_with_outdated_image;
     /// A node assumes that a missing data directory had no replica.
     forget_missing_replicas;
+    /// A node with one full volume reports itself as full.
+    fill_node_with_one_volume;
 }

@@ -37,6 +37,7 @@ use chronik_types::{BrokerEpoch, ErrorCode, Monotonic, Offset, TopicId};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use crate::mutations;
 use crate::node::identity::Identity;
 use crate::node::incarnations::Incarnations;
 
@@ -246,9 +247,11 @@ impl Lifecycle {
         edit: impl FnOnce(BrokerHeartbeat) -> BrokerHeartbeat,
     ) -> Result<(BrokerHeartbeatReply, Offset), HeartbeatError> {
         let epoch = (*self.controller.broker_epoch().borrow()).ok_or(HeartbeatError::Stale)?;
+        let is_full = self.storage.is_full()
+            || (mutations::fill_node_with_one_volume() && !self.storage.full_disks().is_empty());
         let request = Request::BrokerHeartbeat(edit(BrokerHeartbeat {
             // A controller of an earlier release rejects a request with this field.
-            disk_full: self.storage.is_full()
+            disk_full: is_full
                 && self.metadata.image().feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL),
             cordoned: self.storage.is_all_cordoned()
                 && self.metadata.image().feature(RECORD_VERSION) >= Some(CORDON_LEVEL),

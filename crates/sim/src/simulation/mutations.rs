@@ -159,6 +159,8 @@ table! {
     date_snapshots_now: "a snapshot of a table has the time of its commit";
     elect_without_comparison: "if no replica is known to be complete, the last leader is elected without a comparison of the logs";
     forget_missing_replicas: "a node assumes that a missing data directory had no replica";
+    leave_claims_to_unheard: "a complete replica leaves its claim to brokers that the controller does not hear";
+    fill_node_with_one_volume: "a node with one full volume reports itself as full";
     ignore_stalled_disks: "a broker whose disk is stalled keeps its partitions";
     never_suspect_the_controller: "a controller that receives no heartbeats fences all other brokers";
     lead_with_outdated_image: "a broker whose image cannot follow the controller keeps its partitions and its clients";

@@ -535,6 +535,10 @@ fn settings(rng: &Rng, nodes: u64, fast_path: bool) -> String {
         format!("replica.lag.time.max.ms={}", between(rng, 1_000, 10_000)),
         format!("controller.quorum.election.timeout.ms={}", between(rng, 500, 1_500)),
         "journal.free.bytes.floor=0".to_owned(),
+        format!(
+            "journal.flush.interval.ms={}",
+            between(&rng.fork("flush interval"), 2_000, 100_000)
+        ),
         format!("journal.recycle={}", rng.chance(0.9)),
         format!("journal.direct.io={}", rng.fork("direct io").chance(0.7)),
         format!("log.segment.bytes={}", between(rng, 1 << 20, 2 << 20)),

@@ -27,11 +27,13 @@ pub enum Scenario {
     NewAddresses,
     ReorderedDirectories,
     DamagedMetadata,
+    Outage,
+    FullVolume,
 }
 
 impl Scenario {
     /// All scenarios, with their names on the command line.
-    pub const ALL: [(&str, Self); 16] = [
+    pub const ALL: [(&str, Self); 18] = [
         ("one-way-link", Self::OneWayLink),
         ("new-connections", Self::NewConnections),
         ("controller-firewall", Self::ControllerFirewall),
@@ -48,6 +50,8 @@ impl Scenario {
         ("new-addresses", Self::NewAddresses),
         ("reordered-directories", Self::ReorderedDirectories),
         ("damaged-metadata", Self::DamagedMetadata),
+        ("outage", Self::Outage),
+        ("full-volume", Self::FullVolume),
     ];
 }
 
@@ -82,6 +86,9 @@ impl Plan {
             self.sizes.cached_bytes = 0;
             self.sizes.snapshot_every *= if rng.chance(0.6) { 1_000 } else { 1 };
             self.settings += &format!("\nlog.scrub.interval.ms={}", between(rng, 2_000, 60_000));
+        }
+        if self.scenarios.contains(&Scenario::FullVolume) {
+            self.settings = self.settings.replace("floor=0", "floor=1");
         }
         self.keep_defaults(&TIME_LIMITS);
     }

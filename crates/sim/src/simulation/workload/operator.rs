@@ -70,6 +70,8 @@ impl Operator {
             Scenario::NewAddresses => self.change_addresses().await,
             Scenario::ReorderedDirectories => self.reorder_directories().await,
             Scenario::DamagedMetadata => self.damage_metadata().await,
+            Scenario::Outage => self.lose_node_in_outage().await,
+            Scenario::FullVolume => self.fill_volumes().await,
         }
     }
 

@@ -1,4 +1,4 @@
-//! Scenarios with the second data directory: a start without it, and moves of replicas between the two.
+//! Scenarios with the second data directory: a start without it, a full one, and moves of replicas between the two.
 
 use std::path::Path;
 use std::time::Duration;
@@ -8,6 +8,7 @@ use chronik_log::VOLUME_JOURNAL;
 use chronik_protocol::messages::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
+use chronik_types::TopicPartition;
 
 use super::{NAME, Operator};
 use crate::simulation::history::NodeId;
@@ -67,24 +68,67 @@ impl Operator {
         self.start(&[node]).await;
     }
 
+    /// The same directory is full on one node, or on all. Each partition with space for a majority accepts writes.
+    pub(super) async fn fill_volumes(&mut self) {
+        let nodes = self.nodes();
+        if !nodes.iter().all(|node| self.has_volume(*node)) {
+            return self.fail_directory().await;
+        }
+        let (full, free) =
+            if self.rng.chance(0.7) { (SECOND_DIR, FIRST_DIR) } else { (FIRST_DIR, SECOND_DIR) };
+        let is_everywhere = self.rng.chance(0.7);
+
+        let mut writable = Vec::from_iter(settle::all_partitions(&self.cluster));
+        if is_everywhere {
+            writable.retain(|tp| tp.partition == 0);
+            for node in nodes {
+                self.request_moves(node, &writable, free).await;
+            }
+            self.wait(10_000, 10_000).await;
+        }
+
+        let filled = if is_everywhere { &nodes[..] } else { &nodes[..1] };
+        let set_full = |dir: Option<&str>| {
+            note(NAME, format_args!("the full directory of the nodes {filled:?} is {dir:?}"));
+            for node in filled {
+                self.machine(*node).disk.borrow().set_full_directory(dir.map(Path::new));
+            }
+        };
+        set_full(Some(full));
+        self.probe_partitions(writable).await;
+        set_full(None);
+    }
+
+    /// Requests moves of replicas to the directory `path`.
+    async fn request_moves(
+        &mut self,
+        node: NodeId,
+        partitions: &[TopicPartition],
+        path: &'static str,
+    ) {
+        let topics = partitions.iter().map(|tp| AlterReplicaLogDirTopic {
+            name: self.cluster.topics[&tp.topic_id.0].name.clone().into(),
+            partitions: vec![tp.partition],
+        });
+        let request = AlterReplicaLogDirsRequest {
+            dirs: vec![AlterReplicaLogDir { path: path.into(), topics: topics.collect() }],
+        };
+        note(NAME, format_args!("moves replicas of node {node} to {path}"));
+        // The first call can find a connection from before a restart.
+        for _ in 0..2 {
+            if self.cluster.call(node, 2, &request, Duration::from_secs(3)).await.is_ok() {
+                break;
+            }
+        }
+    }
+
     /// Replicas move back and forth, and their nodes crash meanwhile.
     pub(super) async fn move_between_directories(&mut self) {
         for _ in 0..6 {
             let [node, ..] = self.nodes();
             let path = if self.rng.chance(0.5) { FIRST_DIR } else { SECOND_DIR };
-            let topics = settle::all_partitions(&self.cluster).into_iter().map(|tp| {
-                AlterReplicaLogDirTopic {
-                    name: self.cluster.topics[&tp.topic_id.0].name.clone().into(),
-                    partitions: vec![tp.partition],
-                }
-            });
-            let dirs = vec![AlterReplicaLogDir { path: path.into(), topics: topics.collect() }];
-            note(NAME, format_args!("moves the replicas of node {node} to {path}"));
-            // A lost request only leaves the replicas where they are.
-            _ = self
-                .cluster
-                .call(node, 2, &AlterReplicaLogDirsRequest { dirs }, Duration::from_secs(3))
-                .await;
+            let partitions = Vec::from_iter(settle::all_partitions(&self.cluster));
+            self.request_moves(node, &partitions, path).await;
             self.wait(1, 1_500).await;
             if self.rng.chance(0.5) {
                 self.crash(&[node]).await;

@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chronik_env::{CrashKind, DiskFault, DiskLatency};
+use chronik_types::TopicPartition;
 use tokio::task::JoinSet;
 
 use super::{NAME, Operator, probes};
@@ -107,6 +108,15 @@ impl Operator {
         self.start(&[node]).await;
     }
 
+    /// All nodes crash at once, and one stays down for the duration of a fault.
+    pub(super) async fn lose_node_in_outage(&self) {
+        let nodes @ [lost, one, other] = self.nodes();
+        self.crash(&nodes).await;
+        self.start(&[one, other]).await;
+        self.probe().await;
+        self.start(&[lost]).await;
+    }
+
     pub(super) fn often_the_controller(&self) -> NodeId {
         self.controller_first()[usize::from(self.rng.chance(0.4))]
     }
@@ -119,8 +129,16 @@ impl Operator {
 
     /// Writes to each partition of the permanent topics for the duration of a fault.
     pub(super) async fn probe(&self) {
+        self.probe_partitions(settle::all_partitions(&self.cluster)).await;
+    }
+
+    /// The same for those among `partitions`.
+    pub(super) async fn probe_partitions(
+        &self,
+        partitions: impl IntoIterator<Item = TopicPartition>,
+    ) {
         let (end, mut probes) = (trace::now() + FAULT_MS, JoinSet::new());
-        for tp in settle::all_partitions(&self.cluster) {
+        for tp in partitions {
             let name = &self.cluster.topics[&tp.topic_id.0].name;
             if self.stage.plan.topics.iter().any(|topic| topic.name == *name) {
                 let (stage, rng) = (&self.stage, self.rng.fork(&format!("{tp} until {end}")));
