@@ -8,7 +8,6 @@ use std::sync::Arc;
 use chronik_config::ConnectionLimits;
 use chronik_config_keys::ConfigMap;
 use chronik_coordinator_runtime::coordinator::ShareCoordinator;
-use chronik_core::audit;
 use chronik_core::controller::unclean_recovery;
 use chronik_core::node::compaction::compact;
 use chronik_core::node::dir_moves::move_logs;
@@ -23,6 +22,7 @@ use chronik_core::partition::orphaned_logs::OrphanedLogs;
 use chronik_core::replication::Replication;
 use chronik_core::replication::follower::LeaderLinks;
 use chronik_core::tasks::until;
+use chronik_core::{Core, audit};
 use chronik_log::{LogError, Volume};
 use chronik_metadata::{MetadataDelta, MetadataImage, TopicDelta};
 use chronik_raft::CommittedImage;
@@ -33,6 +33,10 @@ use tokio::task::coop::consume_budget;
 use crate::Broker;
 use crate::node::broker_lifecycle::Lifecycle;
 use crate::node::{cordon, reserve};
+
+/// The maximum number of logs that one blocking call deletes. On busy cores each call waits for the scheduler, so
+/// with a call for each log, clients could create logs faster than the node deletes them.
+const DELETED_AT_ONCE: usize = 1_024;
 
 /// Starts all tasks of a registered node.
 pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
@@ -180,22 +184,7 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
     for topic in &changes.created {
         tracing::debug!("Applied CreateTopic('{}') to state machine", topic.name);
     }
-    for topic in &changes.deleted {
-        for (partition, state) in topic.partitions.iter() {
-            let tp = TopicPartition { topic_id: topic.id, partition };
-            delete(broker, tp).await;
-            Replication::image_changed(&broker.core, tp, Some(state), None);
-            consume_budget().await;
-        }
-        forget(broker, topic.id);
-    }
-    for tp in broker.partitions.take_removed(image) {
-        delete(broker, tp).await;
-        if image.topic(tp.topic_id).is_none() {
-            forget(broker, tp.topic_id);
-        }
-        consume_budget().await;
-    }
+    apply_deletions(broker, image, changes).await;
     for topic in &changes.created {
         // A request can have opened a partition with an image that this task has skipped.
         let mut has_open = false;
@@ -243,6 +232,27 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
     }
 }
 
+/// Deletes the replicas of deleted topics, and those that existed only in images that this task has skipped.
+async fn apply_deletions(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDelta) {
+    let mut deleted = Vec::new();
+    for topic in &changes.deleted {
+        for (partition, state) in topic.partitions.iter() {
+            let tp = TopicPartition { topic_id: topic.id, partition };
+            Replication::image_changed(&broker.core, tp, Some(state), None);
+            deleted.push(tp);
+            consume_budget().await;
+        }
+    }
+    delete(broker, &deleted).await;
+    changes.deleted.iter().for_each(|topic| forget(broker, topic.id));
+
+    let skipped = broker.partitions.take_removed(image);
+    delete(broker, &skipped).await;
+    for tp in skipped.iter().filter(|tp| image.topic(tp.topic_id).is_none()) {
+        forget(broker, tp.topic_id);
+    }
+}
+
 /// Applies the change of one partition. If it was not open, it opens with the change.
 async fn apply_change(broker: &Arc<Broker>, topic: &TopicDelta, partition: i32, was_open: bool) {
     let tp = TopicPartition { topic_id: topic.new.id, partition };
@@ -251,7 +261,7 @@ async fn apply_change(broker: &Arc<Broker>, topic: &TopicDelta, partition: i32, 
         .map(|state| state.is_some_and(|state| state.replicas.contains(&broker.options.node_id)));
     let concerns_table = was_open || (had_replica && !has_replica);
     if concerns_table && !broker.partitions.apply_image(tp) && had_replica {
-        delete(broker, tp).await;
+        delete(broker, &[tp]).await;
     }
     broker.coordinators.partition_changed(&topic.new.name, tp);
     if let Some((old, new)) = old.zip(new).filter(|(old, new)| old.leader != new.leader) {
@@ -277,19 +287,35 @@ fn forget(broker: &Broker, topic: TopicId) {
     broker.metrics.traffic.forget(topic);
 }
 
-/// Closes a partition and deletes its log, if there is one.
-async fn delete(broker: &Arc<Broker>, tp: TopicPartition) {
-    broker.partitions.close(tp);
-    // Partitions that were never written have no log and need no blocking call.
-    if broker.storage.has_log(tp) {
-        let storage = broker.storage.clone();
-        match chronik_env::blocking(move || storage.delete_log(tp)).await {
+/// Closes partitions and deletes their logs, if they have any.
+async fn delete(broker: &Arc<Broker>, partitions: &[TopicPartition]) {
+    for chunk in partitions.chunks(DELETED_AT_ONCE) {
+        let mut with_log = Vec::new();
+        for &tp in chunk {
+            broker.partitions.close(tp);
+            if broker.storage.has_log(tp) {
+                with_log.push(tp);
+            }
+            consume_budget().await;
+        }
+        // Partitions that were never written have no log and need no blocking call.
+        if !with_log.is_empty() {
+            let core = Arc::clone(&broker.core);
+            chronik_env::blocking(move || delete_logs(&core, &with_log)).await;
+        }
+    }
+}
+
+/// Deletes the logs of closed partitions. Blocks.
+fn delete_logs(core: &Core, partitions: &[TopicPartition]) {
+    for &tp in partitions {
+        match core.storage.delete_log(tp) {
             Ok(()) | Err(LogError::NotFound(_)) => {}
             Err(error) => {
                 tracing::error!(%tp, %error, "failed to delete the log of a removed replica");
             }
         }
+        // Another task may have opened the partition meanwhile, and its log is now deleted.
+        core.partitions.close(tp);
     }
-    // Another task may have opened the partition meanwhile, and its log is now deleted.
-    broker.partitions.close(tp);
 }

@@ -91,3 +91,35 @@ async fn a_topic_that_is_deleted_right_after_its_creation_leaves_no_log() {
     assert!(broker.partitions.opened(tp).is_none());
     cluster.stop().await;
 }
+
+#[test]
+fn one_blocking_call_deletes_the_logs_of_many_topics() {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    let runtime = builder.max_blocking_threads(1).enable_all().build().unwrap();
+    runtime.block_on(async {
+        // After a first deletion, the task that follows the image has completed its start.
+        let (cluster, first) = cluster_with_partition().await;
+        let broker = cluster.broker(1);
+        cluster.delete_topic("t");
+        eventually("the first log is deleted", || broker.storage.log(first.tp).is_none()).await;
+
+        let (release, released) = std::sync::mpsc::channel::<()>();
+        let _busy = tokio::task::spawn_blocking(move || released.recv());
+        let partitions = ["a", "b", "c"].map(|name| {
+            let tp = TopicPartition { topic_id: cluster.create_topic(name, 1, &[1]), partition: 0 };
+            append(broker, tp, "first").unwrap();
+            cluster.delete_topic(name);
+            tp
+        });
+        let is_closed = |tp| broker.partitions.opened(tp).is_none();
+        eventually("the deletion has begun", || partitions.into_iter().any(is_closed)).await;
+
+        // The only blocking thread runs this call after the first call of the deletion.
+        let storage = broker.storage.clone();
+        let are_deleted =
+            tokio::task::spawn_blocking(move || partitions.map(|tp| storage.log(tp).is_none()));
+        drop(release);
+        assert_eq!(are_deleted.await.unwrap(), [true; 3]);
+        cluster.stop().await;
+    });
+}
