@@ -251,6 +251,7 @@ async fn apply_deletions(broker: &Arc<Broker>, image: &MetadataImage, changes: &
     for tp in skipped.iter().filter(|tp| image.topic(tp.topic_id).is_none()) {
         forget(broker, tp.topic_id);
     }
+    broker.partitions.prune_settings();
 }
 
 /// Applies the change of one partition. If it was not open, it opens with the change.

@@ -123,3 +123,22 @@ fn one_blocking_call_deletes_the_logs_of_many_topics() {
         cluster.stop().await;
     });
 }
+
+/// Runs on one thread, so that the task that follows the image sees none with the topics.
+#[tokio::test]
+async fn settings_that_are_resolved_during_deletions_do_not_accumulate() {
+    let (cluster, _) = cluster_with_partition().await;
+    let broker = cluster.broker(1);
+    let mut resolved = Vec::new();
+    for number in 0..10 {
+        let name = format!("short{number}");
+        let topic_id = cluster.create_topic(&name, 1, &[1]);
+        let image = broker.core.image();
+        cluster.delete_topic(&name);
+        let settings = broker.partitions.settings_of(&image, image.topic(topic_id).unwrap());
+        resolved.push(Arc::downgrade(&settings));
+    }
+    let are_dropped = || resolved.iter().all(|settings| settings.strong_count() == 0);
+    eventually("the settings are dropped", are_dropped).await;
+    cluster.stop().await;
+}

@@ -303,6 +303,13 @@ impl Partitions {
         self.settings.forget(topic);
     }
 
+    /// Limits the cached settings of deleted topics that [`Partitions::forget`] has missed: a task with an older image
+    /// can add them afterwards, and a short-lived topic can be in no difference of two images.
+    pub fn prune_settings(&self) {
+        let image = self.committed.borrow().image.clone();
+        self.settings.prune(&image);
+    }
+
     /// Applies the newest committed image to an open partition. Returns `false` if this broker has no
     /// replica of it in the image.
     pub fn apply_image(&self, tp: TopicPartition) -> bool {

@@ -224,6 +224,16 @@ impl SettingsSource {
         self.cache.write().clear();
     }
 
+    /// Removes the topics that `image` lacks, if the cache has more than twice as many topics as `image`. The cost
+    /// for each removed topic is therefore constant.
+    pub fn prune(&self, image: &MetadataImage) {
+        let mut cache = self.cache.write();
+        if cache.len() > 2 * image.topic_count() {
+            cache.retain(|topic, _| image.topic(*topic).is_some());
+            cache.shrink_to_fit();
+        }
+    }
+
     /// Removes a deleted topic from the cache.
     pub fn forget(&self, topic: TopicId) {
         let mut cache = self.cache.write();
