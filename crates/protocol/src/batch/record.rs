@@ -1,6 +1,6 @@
 //! Records of a batch: decoding without copying, and encoding.
 
-use bytes::BufMut;
+use bytes::{BufMut, BytesMut};
 use chronik_types::{Offset, Timestamp};
 
 use super::{BatchHeader, TimestampType};
@@ -159,14 +159,17 @@ pub(crate) struct RecordFields<'a> {
 }
 
 /// Appends a record to `out`. Returns `None` without writing if a length exceeds 32 bits.
-pub(crate) fn write_record(out: &mut impl BufMut, record: &RecordFields<'_>) -> Option<()> {
+pub(crate) fn write_record(out: &mut BytesMut, record: &RecordFields<'_>) -> Option<()> {
     let mut size = 1 + varlong_bytes(record.timestamp_delta) + varint_bytes(record.offset_delta);
     size += encoded_length(record.key)? + encoded_length(record.value)?;
     size += varint_bytes(i32::try_from(record.headers.len()).ok()?);
     for header in record.headers {
         size += encoded_length(Some(header.key))? + encoded_length(header.value)?;
     }
-    write_varint(out, i32::try_from(size).ok()?);
+    let length = i32::try_from(size).ok()?;
+    // Otherwise a large value fills the buffer exactly, and the next byte doubles it.
+    out.reserve(varint_bytes(length) + size);
+    write_varint(out, length);
     out.put_i8(0);
     write_varlong(out, record.timestamp_delta);
     write_varint(out, record.offset_delta);

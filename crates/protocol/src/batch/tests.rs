@@ -531,3 +531,11 @@ proptest! {
         let _ = find_timestamp(&batch, Timestamp(0), Offset(0), usize::MAX);
     }
 }
+
+#[test]
+fn a_batch_of_one_large_record_has_no_spare_capacity() {
+    let mut builder = BatchBuilder::new();
+    builder.append(Timestamp(1), None, Some(&[0; 10_000]), &[]).unwrap();
+    let batch = builder.build().unwrap();
+    assert_eq!(batch.capacity(), batch.len());
+}
