@@ -105,6 +105,9 @@ impl JournalCompletions {
                 && let Some(durable_end) = log.on_records_durable(&self.shared, records)
             {
                 log.notify_durable(durable_end);
+                if log.is_metadata_flush_due() {
+                    self.shared.request_flush();
+                }
             }
         }
         self.shared.progress.notify_waiters();

@@ -24,7 +24,7 @@ use chronik_journal::{
     FlushRecord, JournalRecord, LogId, Lsn, Reservation, ReserveError, WriteClass,
 };
 use chronik_protocol::batch::BatchHeader;
-use chronik_types::Offset;
+use chronik_types::{Offset, TopicPartition};
 
 use crate::config::LogConfig;
 use crate::dirs::dir_name;
@@ -43,6 +43,8 @@ pub(crate) const LOGS_PER_BATCH: usize = 64;
 const DIRECT_SNAPSHOT_BYTES: u64 = 64 << 20;
 /// Limit for the bytes of batches in one round.
 const ROUND_BYTES_MAX: usize = 256 << 20;
+/// The metadata log is flushed this often while it grows by the size of a journal file: every 2 MiB by default.
+const METADATA_FLUSHES_PER_FILE: usize = 32;
 
 /// The result of a flush round.
 #[derive(Debug, Default)]
@@ -116,7 +118,7 @@ pub(crate) enum FlushScope {
 
 impl Volume {
     /// Runs a flush round: continues deletions, writes cached appends that are due, and flushes logs if memory or the
-    /// journal is filling up. Blocks.
+    /// journal is filling up. The metadata log has a lower limit of its own. Blocks.
     pub fn flush_round(&self) -> FlushReport {
         let mut report = FlushReport::default();
         if self.shared.is_stopped() {
@@ -126,6 +128,11 @@ impl Volume {
             report.errors.push(error.into());
         }
         self.shared.write_cached(FlushScope::Pressure, &mut report);
+        if let Some(log) = self.log(TopicPartition::METADATA)
+            && log.is_metadata_flush_due()
+        {
+            self.shared.lock_and_flush(&[log], FlushExtent::Durable, &mut report);
+        }
         if self.shared.under_pressure() {
             self.shared.flush(FlushScope::Pressure, &mut report);
         }
@@ -388,6 +395,13 @@ impl SharedVolume {
 }
 
 impl Log {
+    /// Whether this is the metadata log, and enough of it is unflushed. Without this limit, the history of the
+    /// metadata would fill the memory for unflushed records.
+    pub(crate) fn is_metadata_flush_due(&self) -> bool {
+        let bytes_max = self.shared.options.journal.file_bytes as usize / METADATA_FLUSHES_PER_FILE;
+        self.partition == TopicPartition::METADATA && self.unflushed_bytes() >= bytes_max
+    }
+
     /// Bytes of batches that are not in segments.
     fn unflushed_bytes(&self) -> usize {
         let state = self.lock();
@@ -562,7 +576,9 @@ impl Log {
         written.segments.prune_snapshots(offsets.high_watermark());
         written.newest_aborted().forget_flushed(plan.end);
         written.memory.release(charge);
-        written.tail.drop_below(offsets.start().min(plan.end));
+        // The quorum has its own cache of the newest entries.
+        let is_cached = self.partition != TopicPartition::METADATA;
+        written.tail.drop_below(if is_cached { offsets.start().min(plan.end) } else { plan.end });
         if let Some(oldest) = written.oldest_unflushed.take() {
             self.shared.dirty.remove(oldest, written.id);
         }
@@ -572,7 +588,7 @@ impl Log {
         }
         let end = plan.end;
         drop(state);
-        if charge > 0 {
+        if is_cached && charge > 0 {
             self.shared.cache.add(self, end, charge);
         }
         true

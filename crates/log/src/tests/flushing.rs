@@ -466,6 +466,27 @@ fn start_requests_a_round_for_interrupted_deletions() {
 }
 
 #[test]
+fn the_metadata_log_leaves_the_memory_without_pressure() {
+    let mut test = TestStorage::open(SimDisk::new(1));
+    let (class, listener) = (WriteClass::Metadata, Arc::<TestListener>::default());
+    test.log = test
+        .storage
+        .open_log(TopicPartition::METADATA, "metadata", Arc::default(), class, listener)
+        .unwrap();
+    test.append(1);
+    test.sync_journal();
+    assert_eq!(test.storage.flush_round().flushed_logs, 0);
+
+    test.append_value(1, &[0; 4_096]);
+    test.sync_journal();
+    let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+    assert!(std::pin::pin!(test.storage.flush_needed()).poll(&mut context).is_ready());
+    assert_eq!(test.storage.flush_round().flushed_logs, 1);
+    assert_eq!(test.log.lock().written.as_ref().unwrap().tail.first(), None);
+    assert_eq!(test.storage.shared.cache.bytes(), 0);
+}
+
+#[test]
 fn the_metadata_log_is_reset_although_the_journal_is_full() {
     let test = TestStorage::open(SimDisk::new(1));
     let (class, listener) = (WriteClass::Metadata, Arc::<TestListener>::default());
