@@ -103,6 +103,8 @@ impl Volume {
         drop(state);
         shared.registry.write().dropping.insert(partition, id);
         shared.deletions.lock().push(Deletion::DropPending { log: Arc::clone(&log), ticket, dir });
+        // The record can have become durable before the deletion was in the list.
+        shared.request_flush();
         shared.registry.write().close(partition);
         shared.admission.grant_waiting();
         Ok(())
