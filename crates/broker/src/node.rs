@@ -21,6 +21,7 @@ mod kafka_directory;
 pub(crate) mod measurements;
 pub(crate) mod meta_properties;
 pub(crate) mod metadata_log;
+mod mount_watch;
 pub(crate) mod primary_directory;
 mod reserve;
 pub(crate) mod start;

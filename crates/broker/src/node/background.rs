@@ -32,6 +32,7 @@ use tokio::task::coop::consume_budget;
 
 use crate::Broker;
 use crate::node::broker_lifecycle::Lifecycle;
+use crate::node::mount_watch;
 use crate::node::{cordon, reserve};
 
 /// The maximum number of logs that one blocking call deletes. On busy cores each call waits for the scheduler, so
@@ -44,6 +45,7 @@ pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
     spawn_unregistered(broker);
     broker.monitoring.start();
     broker.spawn(disk_watch::run(core()));
+    broker.spawn(mount_watch::run(core()));
     broker.spawn(reserve::run(core()));
     broker.spawn(timed_flush::run(core()));
     broker.spawn(volume_generations::run(core()));

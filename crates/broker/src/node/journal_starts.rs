@@ -51,6 +51,11 @@ pub(super) fn count(
     })
 }
 
+/// Whether `journal.dir` lacks the file that this start has written. An error proves nothing.
+pub(super) fn is_missing(disk: &dyn Disk, journal: &Path) -> bool {
+    matches!(read(disk, journal), Ok(0))
+}
+
 fn read(disk: &dyn Disk, dir: &Path) -> Result<u64, IdentityError> {
     let path = dir.join(FILE);
     let lines =

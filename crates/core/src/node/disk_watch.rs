@@ -18,7 +18,7 @@ use std::time::Duration;
 use chronik_env::{Disk, OpenMode};
 use chronik_log::{Volume, VolumeHealth};
 use chronik_types::Monotonic;
-use futures_util::future::{join_all, join3};
+use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 
 use crate::Core;
@@ -111,38 +111,7 @@ pub async fn run(core: Arc<Core>) {
     let has_other_disks = options.log_dirs.len() > 1 || options.journal_dir.is_some();
     let directories = options.log_dirs.iter().filter(|_| has_other_disks);
     let probes = join_all(directories.map(|directory| probe_regularly(&core, directory)));
-    join3(probes, watch_volumes(&core), watch_mounts(&core)).await;
-}
-
-/// Ends the node when a disk of the primary volume is unmounted. The journal would continue in its open file, which
-/// the next start does not find. The probes do this for the other volumes.
-async fn watch_mounts(core: &Core) {
-    loop {
-        tokio::time::sleep(PROBE_INTERVAL).await;
-        let volume = core.storage.primary().clone();
-        let disk = Arc::clone(&core.env.disk);
-        let journal_dir = core.options.journal_dir.clone();
-        let check = move || {
-            if let Some(dir) = journal_dir.filter(|dir| is_bare(&*disk, dir)) {
-                volume.fail(format!(
-                    "the journal in {} is gone; was the disk unmounted?",
-                    dir.display()
-                ));
-            }
-            volume.check_mounted()
-        };
-        if chronik_env::blocking(check).await.is_err() {
-            return;
-        }
-    }
-}
-
-/// Whether a directory is missing or empty. Another error proves neither.
-fn is_bare(disk: &dyn Disk, dir: &Path) -> bool {
-    match disk.read_dir(dir) {
-        Ok(entries) => entries.is_empty(),
-        Err(error) => error.kind() == ErrorKind::NotFound,
-    }
+    join(probes, watch_volumes(&core)).await;
 }
 
 async fn watch_volumes(core: &Core) {
