@@ -16,7 +16,7 @@
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -32,6 +32,7 @@ use tokio::sync::{Notify, watch};
 use crate::admission::{Admission, AdmissionOutcome, AppendPermit};
 use crate::cache::BatchCache;
 use crate::cleanup_failures::{Cleanup, CleanupFailures};
+use crate::cleanup_time::ConfirmedTime;
 use crate::compaction::schedule::CompactionSchedule;
 use crate::completions::{self, JournalCompletions};
 use crate::config::{LogConfig, Options};
@@ -131,8 +132,8 @@ pub(crate) struct SharedVolume {
     pub(crate) counters: FlushCounters,
     pub(crate) compactions: CompactionSchedule,
     pub(crate) cleanup_failures: Arc<CleanupFailures>,
-    /// See [`Storage::set_clock_ahead`](crate::Storage::set_clock_ahead).
-    pub(crate) clock_ahead_ms: Arc<AtomicI64>,
+    /// See [`Storage::confirm_time`](crate::Storage::confirm_time).
+    pub(crate) confirmed_time: Arc<Mutex<Option<ConfirmedTime>>>,
     pub(crate) rebuilds: Rebuilds,
     pub(crate) suspects: Arc<Suspects>,
     /// Limits the warnings about damaged indexes, which each read would repeat.
@@ -675,8 +676,8 @@ impl PreparedVolume {
             cleanup_failures: primary
                 .map(|primary| Arc::clone(&primary.cleanup_failures))
                 .unwrap_or_default(),
-            clock_ahead_ms: primary
-                .map(|primary| Arc::clone(&primary.clock_ahead_ms))
+            confirmed_time: primary
+                .map(|primary| Arc::clone(&primary.confirmed_time))
                 .unwrap_or_default(),
             rebuilds: Rebuilds::default(),
             suspects: primary.map(|primary| Arc::clone(&primary.suspects)).unwrap_or_default(),

@@ -90,7 +90,7 @@ fn a_follower_whose_clock_is_ahead_deletes_nothing_and_is_a_problem() {
         );
         wait_for(&cluster, "chronik events", "The clock of node 2");
 
-        // It also keeps the records as the leader, because it knows by now that its clock is wrong.
+        // It also keeps the records as the leader, because no other node has confirmed its time.
         cluster.stop_node(1).await;
         run(&cluster, "chronik produce orders last");
         assert_eq!(run(&cluster, "chronik consume orders --all | wc -l"), "1001");

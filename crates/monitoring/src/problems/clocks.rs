@@ -25,6 +25,11 @@ impl ClockOffsets {
         self.0.insert(node, reported.0.saturating_sub(nearest.0));
     }
 
+    /// Whether any other node has reported its time.
+    pub fn has_others(&self) -> bool {
+        self.0.len() > 1
+    }
+
     /// How far the clock of a node is ahead of the median, or 0 if the difference is tolerated. Of two clocks in the
     /// middle the earlier one counts, because that deletes less.
     pub fn skew_ms(&self, node: BrokerId) -> i64 {
@@ -44,7 +49,8 @@ impl ClockOffsets {
             let amount = match skew.unsigned_abs() / 1_000 {
                 0 => return None,
                 seconds @ ..120 => format!("{seconds} seconds"),
-                seconds => format!("{} minutes", (seconds + 30) / 60),
+                seconds @ ..36_000 => format!("{} minutes", (seconds + 30) / 60),
+                seconds => format!("{} hours", (seconds + 1_800) / 3_600),
             };
             let text = format!(
                 "The clock of node {node} is about {amount} {direction} those of the other nodes."

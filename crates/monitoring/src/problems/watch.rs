@@ -168,6 +168,7 @@ fn compare_clocks(
     monitoring: &Monitoring,
     responses: &BTreeMap<BrokerId, Response>,
     asked_at: Timestamp,
+    began: Monotonic,
 ) -> ClockOffsets {
     let core = &monitoring.core;
     let during = asked_at..=core.env.clock.wall();
@@ -178,13 +179,17 @@ fn compare_clocks(
         }
     }
 
-    core.storage.set_clock_ahead(clocks.skew_ms(core.options.node_id));
+    if clocks.has_others() {
+        let skew_ms = clocks.skew_ms(core.options.node_id);
+        core.storage.confirm_time(Timestamp(asked_at.0.saturating_sub(skew_ms)), began);
+    }
     clocks
 }
 
 impl Checker {
     async fn check(&mut self, monitoring: &Monitoring) -> Outcome {
         let (me, clock) = (monitoring.core.options.node_id, &monitoring.core.env.clock);
+        let asked_at = clock.wall();
         let began = clock.monotonic();
         let members = monitoring.core.metadata.members().into_iter();
         let voters: BTreeSet<_> = members.filter(|one| one.voter).map(|one| one.node_id).collect();
@@ -197,9 +202,9 @@ impl Checker {
             let timeout = if was_silent { SILENT_TIMEOUT } else { TIMEOUT };
             (*node, request_report(monitoring, *node, timeout).await)
         });
-        let asked_at = clock.wall();
+
         let mut responses: BTreeMap<_, _> = join_all(requests).await.into_iter().collect();
-        let clocks = compare_clocks(monitoring, &responses, asked_at);
+        let clocks = compare_clocks(monitoring, &responses, asked_at, began);
         let ids = |is_silent: bool| {
             let nodes =
                 responses.iter().filter(|(_, one)| (**one == Response::Silent) == is_silent);
