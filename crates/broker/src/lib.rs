@@ -45,7 +45,7 @@ pub use chronik_features as features;
 pub use chronik_features::queues::states::QueueReport;
 pub use chronik_features::registry::SchemaRegistry;
 pub use chronik_features::tables::{TableCatalog, TableOptions};
-pub use chronik_log::VOLUME_JOURNAL;
+pub use chronik_log::{VOLUME_JOURNAL, rebuild_flush_records};
 pub use chronik_monitoring::measurements::TrafficReport;
 pub use chronik_monitoring::metrics::clients::{ClientName, ClientReport, Usage};
 pub use chronik_monitoring::metrics::disk_times::DiskTimes;

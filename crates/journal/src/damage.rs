@@ -12,7 +12,7 @@ use std::str::FromStr;
 
 use chronik_env::Disk;
 
-use crate::LogId;
+use crate::{LogId, RebuiltFlush};
 
 /// Name of the file that exists while acknowledged records may be missing.
 pub const LOSSY: &str = "lossy";
@@ -57,7 +57,7 @@ impl fmt::Display for Damage {
 /// A line that does not describe damage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "invalid line: expected `group FILE POSITION`, `file FILE`, `header SLOT`, `salvage` and one of these, or `keep LOG FILE`"
+    "invalid line: expected `group FILE POSITION`, `file FILE`, `header SLOT`, `salvage` and one of these, `keep LOG FILE`, or `flushed FILE ENTRIES`"
 )]
 pub struct ParseDamageError;
 
@@ -89,6 +89,7 @@ pub struct AcceptedDamage {
     salvaged: Vec<Damage>,
     /// The logs that keep their records behind a gap, each with the last file in which they do.
     kept: BTreeMap<LogId, u64>,
+    pub(crate) rebuilt: Vec<RebuiltFlush>,
     /// For the plan of a skip: all damaged groups are accepted, and all logs are kept.
     is_trial: bool,
 }
@@ -119,6 +120,9 @@ impl AcceptedDamage {
                 let (log, file) = numbers.split_once(' ').ok_or(ParseDamageError)?;
                 self.keep(LogId(number(log)?), number(file)?);
             }
+            Some(("flushed", text)) => {
+                self.rebuilt.push(RebuiltFlush::parse(text).ok_or(ParseDamageError)?)
+            }
             _ => self.whole.push(line.parse()?),
         }
         Ok(())
@@ -129,14 +133,17 @@ impl AcceptedDamage {
         let whole = self.whole.iter().map(|damage| format!("{damage}\n"));
         let salvaged = self.salvaged.iter().map(|damage| format!("salvage {damage}\n"));
         let kept = self.kept.iter().map(|(log, file)| format!("keep {log} {file}\n"));
-        let text: String = whole.chain(salvaged).chain(kept).collect();
+        let rebuilt = self.rebuilt.iter().map(|flush| format!("flushed {flush}\n"));
+        let text: String = whole.chain(salvaged).chain(kept).chain(rebuilt).collect();
         disk.write_atomically(&dir.join(SKIP), text.as_bytes())
     }
 
     /// Removes the items of files that are no longer live, damage in headers, because recovery has
     /// removed those files, and the `restored` groups. Returns whether it removed any.
     pub(crate) fn prune(&mut self, oldest_live: u64, restored: &[Damage]) -> bool {
-        let count = |this: &Self| this.whole.len() + this.salvaged.len() + this.kept.len();
+        let count = |this: &Self| {
+            this.whole.len() + this.salvaged.len() + this.kept.len() + this.rebuilt.len()
+        };
         let before = count(self);
         let is_live = |damage: &Damage| match damage {
             Damage::Group { file, .. } | Damage::Missing { file } => *file >= oldest_live,
@@ -146,6 +153,7 @@ impl AcceptedDamage {
             list.retain(|damage| is_live(damage) && !restored.contains(damage));
         }
         self.kept.retain(|_, file| *file >= oldest_live);
+        self.rebuilt.retain(|flush| flush.file >= oldest_live);
         count(self) < before
     }
 

@@ -137,7 +137,7 @@ fn scan_files(
         for job in jobs {
             scan.last_groups.clear();
             let file = scan_file(disk, &job, accepted, |found| scan.add_group(&job, found))?;
-            scan.end_file(&job, file);
+            scan.end_file(&job, file, accepted)?;
         }
     } else {
         scan.scan_in_parallel(disk, jobs, accepted)?;
@@ -251,7 +251,7 @@ impl JournalScan {
                     oldest.join().unwrap_or_else(|panic| resume_unwind(panic));
                 self.last_groups.clear();
                 groups.into_iter().try_for_each(|found| self.add_group(&job, found))?;
-                self.end_file(&job, file?);
+                self.end_file(&job, file?, accepted)?;
             }
         })
     }
@@ -284,12 +284,26 @@ impl JournalScan {
         }
     }
 
-    fn end_file(&mut self, job: &FileScanJob<'_>, file: FileScan) {
+    fn end_file(
+        &mut self,
+        job: &FileScanJob<'_>,
+        file: FileScan,
+        accepted: &AcceptedDamage,
+    ) -> Result<(), JournalOpenError> {
         self.skipped |= !file.damaged_groups.is_empty();
         self.damaged_groups.extend(file.damaged_groups);
         self.restored.extend(file.restored);
         self.bytes_read += file.bytes_read;
         self.last_group_number = self.last_group_number.max(job.last_group.unwrap_or(0));
+
+        let mut rebuilt =
+            accepted.rebuilt.iter().filter(|flush| flush.file == job.file.header.sequence);
+        rebuilt.try_for_each(|flush| self.replay.apply_rebuilt(flush)).map_err(|reason| {
+            let error = std::io::Error::other(format!(
+                "the file `skip` belongs to another journal: {reason}"
+            ));
+            JournalOpenError::Io { path: job.file.path.clone(), error }
+        })
     }
 
     /// Makes the recovered data durable: after a crash between a write and its sync, the data can

@@ -8,7 +8,7 @@ use chronik_types::TopicPartition;
 use crate::entry::Entry;
 use crate::log_table::LogTable;
 use crate::reader::{LocatedEntry, ReadGroup};
-use crate::{FlushRecord, JournalRecord, LogId, Lsn};
+use crate::{FlushRecord, JournalRecord, LogId, Lsn, RebuiltFlush};
 
 /// Content of one log in the journal.
 #[derive(Debug)]
@@ -74,6 +74,13 @@ impl JournalReplay {
             }
         }
         Ok(())
+    }
+
+    /// Applies a rebuilt flush record, after the last group of its file.
+    pub fn apply_rebuilt(&mut self, flush: &RebuiltFlush) -> Result<(), &'static str> {
+        self.apply_mapping(flush.log, flush.partition)?;
+        let lsn = Lsn { file: flush.file, position: u32::MAX };
+        self.apply_record(flush.log, lsn, JournalRecord::Flushed(flush.record.clone()))
     }
 
     fn apply_mapping(&mut self, log: LogId, partition: TopicPartition) -> Result<(), &'static str> {

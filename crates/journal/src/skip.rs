@@ -1,6 +1,7 @@
 //! `journal skip`: finds out what the damage of a stopped journal costs, and then accepts it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
@@ -8,7 +9,16 @@ use chronik_env::Disk;
 use chronik_types::{Offset, TopicPartition};
 
 use crate::damage::{ABSTAIN, AcceptedDamage, Damage, LOSSY};
-use crate::{JournalOpenError, JournalOptions, JournalRecord, LogId, RecoveredLog, gaps, recovery};
+use crate::recovery::JournalScan;
+use crate::{
+    FlushRecord, JournalOpenError, JournalOptions, JournalRecord, LogId, RebuiltFlush,
+    RecoveredLog, gaps, recovery,
+};
+
+/// Gets the logs of a journal, and returns a flush record for each partition whose segments have records that those lack.
+pub type FlushRebuilder<'a> = &'a dyn Fn(
+    &BTreeMap<TopicPartition, &RecoveredLog>,
+) -> io::Result<BTreeMap<TopicPartition, FlushRecord>>;
 
 /// The damage of a journal that has not been accepted yet, and its effects.
 #[derive(Debug)]
@@ -21,6 +31,8 @@ pub struct SkipPlan {
     pub damage: Vec<Damage>,
     /// Whether entries are lost whose content is unknown. If they were the last ones of a log, no gap shows them.
     pub has_unknown_entries: bool,
+    /// The flush records that were among those entries.
+    pub rebuilt: Vec<RebuiltFlush>,
     /// The logs that lack records.
     pub losses: Vec<LogLoss>,
     /// The partitions that still have a log.
@@ -46,7 +58,11 @@ impl SkipPlan {
     ///
     /// # Errors
     /// When recovery fails for another reason than damage.
-    pub fn new(disk: &dyn Disk, options: &JournalOptions) -> Result<Self, JournalOpenError> {
+    pub fn new(
+        disk: &dyn Disk,
+        options: &JournalOptions,
+        rebuild: FlushRebuilder<'_>,
+    ) -> Result<Self, JournalOpenError> {
         let dir = options.dir.clone();
         let loaded = AcceptedDamage::load(disk, &dir);
         let mut accepted =
@@ -54,7 +70,7 @@ impl SkipPlan {
 
         // A damaged header or a missing file ends a scan before it reads a group.
         let mut found = Vec::new();
-        let scan = loop {
+        let mut scan = loop {
             match recovery::scan(disk, options, &accepted.for_trial()) {
                 Err(JournalOpenError::Corrupt { damage, .. }) if !accepted.contains(damage) => {
                     accepted.add(damage);
@@ -64,7 +80,7 @@ impl SkipPlan {
             }
         };
         let mut has_unknown_entries = !found.is_empty();
-        for (damage, has_entries) in scan.damaged_groups {
+        for (damage, has_entries) in scan.damaged_groups.iter().copied() {
             if !accepted.contains(damage) {
                 accepted.add(damage);
                 found.push(damage);
@@ -72,13 +88,22 @@ impl SkipPlan {
             }
         }
 
+        let newest_file = scan.directory.live.keys().next_back().copied();
+        let mut rebuilt = Vec::new();
+        if let Some(file) = newest_file.filter(|_| has_unknown_entries) {
+            rebuilt = rebuild_flushes(scan, file, rebuild)
+                .map_err(|error| JournalOpenError::Io { path: dir.clone(), error })?;
+            scan = recovery::scan(disk, options, &trial_with(&accepted, &rebuilt))?;
+        }
+
         let logs = || scan.replay.logs.iter().filter(|(_, log)| !log.dropped);
         Ok(Self {
             dir,
             accepted,
-            newest_file: scan.directory.live.keys().next_back().copied().unwrap_or(0),
+            newest_file: newest_file.unwrap_or(0),
             damage: found,
             has_unknown_entries,
+            rebuilt,
             losses: logs().filter_map(|(id, log)| LogLoss::of(*id, log)).collect(),
             partitions: logs().map(|(_, log)| log.partition).collect(),
             unmapped_logs: scan.replay.unmapped_logs(),
@@ -88,11 +113,12 @@ impl SkipPlan {
     /// The value of [`JournalOptions::trial`] that shows all intact records.
     #[must_use]
     pub fn trial(&self) -> AcceptedDamage {
-        self.accepted.for_trial()
+        trial_with(&self.accepted, &self.rebuilt)
     }
 
-    /// Lets recovery skip the damage. A log ends at its first loss, unless it `keeps_later_records`. The journal then
-    /// counts as lossy until [`clear_lossy`], and its node [abstains](crate::ABSTAIN).
+    /// Lets recovery skip the damage. A log ends at its first loss, unless it `keeps_later_records`. It gets a rebuilt flush
+    /// record only if it `keeps_segments`. The journal then counts as lossy until [`clear_lossy`], and its node
+    /// [abstains](crate::ABSTAIN).
     ///
     /// # Errors
     /// When a file cannot be written.
@@ -100,11 +126,15 @@ impl SkipPlan {
         &self,
         disk: &dyn Disk,
         keeps_later_records: &dyn Fn(TopicPartition) -> bool,
+        keeps_segments: &dyn Fn(TopicPartition) -> bool,
     ) -> Result<(), JournalOpenError> {
         if self.damage.is_empty() {
             return Ok(());
         }
         let mut accepted = self.accepted.clone();
+        accepted
+            .rebuilt
+            .extend(self.rebuilt.iter().filter(|flush| keeps_segments(flush.partition)).cloned());
         for loss in self.losses.iter().filter(|loss| keeps_later_records(loss.partition)) {
             accepted.keep(loss.log, self.newest_file);
         }
@@ -115,6 +145,33 @@ impl SkipPlan {
         mark_lossy(disk, &self.dir)?;
         accepted.save(disk, &self.dir).map_err(io)
     }
+}
+
+fn trial_with(accepted: &AcceptedDamage, rebuilt: &[RebuiltFlush]) -> AcceptedDamage {
+    let mut trial = accepted.for_trial();
+    trial.rebuilt.extend_from_slice(rebuilt);
+    trial
+}
+
+fn rebuild_flushes(
+    mut scan: JournalScan,
+    file: u64,
+    rebuild: FlushRebuilder<'_>,
+) -> io::Result<Vec<RebuiltFlush>> {
+    // A newer log of the same partition has a larger ID, and replaces the older one here.
+    let mut ids = BTreeMap::new();
+    let mut logs = BTreeMap::new();
+    for (id, log) in &scan.replay.logs {
+        ids.insert(log.partition, *id);
+        logs.insert(log.partition, log);
+    }
+
+    let with_log = |(partition, record)| {
+        let log =
+            ids.get(&partition).copied().unwrap_or_else(|| scan.replay.table.new_log(partition));
+        RebuiltFlush { file, log, partition, record }
+    };
+    Ok(rebuild(&logs)?.into_iter().map(with_log).collect())
 }
 
 impl LogLoss {
@@ -148,8 +205,8 @@ pub fn skip_damage(
     disk: &dyn Disk,
     options: &JournalOptions,
 ) -> Result<Vec<Damage>, JournalOpenError> {
-    let plan = SkipPlan::new(disk, options)?;
-    plan.accept(disk, &|_| false)?;
+    let plan = SkipPlan::new(disk, options, &|_| Ok(BTreeMap::new()))?;
+    plan.accept(disk, &|_| false, &|_| false)?;
     Ok(plan.damage)
 }
 

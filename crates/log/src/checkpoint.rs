@@ -1,7 +1,7 @@
 //! Kafka's text files in the directory of a log: `partition.metadata` and
 //! `leader-epoch-checkpoint`.
 //!
-//! The journal stores the leader epochs; the checkpoint is written for tools only.
+//! The journal stores the leader epochs; the checkpoint is written for tools, and for `journal skip`.
 //! `partition.metadata` identifies the topic of a directory.
 
 use std::fmt::Write as _;
@@ -62,12 +62,21 @@ pub(crate) fn leader_epochs(epochs: &[(LeaderEpoch, Offset)]) -> String {
 
 /// Whether `bytes` have the form of [`leader_epochs`].
 pub(crate) fn is_leader_epochs(bytes: &[u8]) -> bool {
+    parse_leader_epochs(bytes).is_some()
+}
+
+/// The epochs of a log directory; `None` if the file is missing or invalid.
+pub(crate) fn read_leader_epochs(env: &Env, dir: &Path) -> Option<Vec<(LeaderEpoch, Offset)>> {
+    parse_leader_epochs(&env.disk.read(&dir.join(LEADER_EPOCHS), BYTES_MAX).ok()?)
+}
+
+fn parse_leader_epochs(bytes: &[u8]) -> Option<Vec<(LeaderEpoch, Offset)>> {
     let entry = |line: &str| {
         let (epoch, start) = line.split_once(' ')?;
         Some((LeaderEpoch(epoch.parse().ok()?), Offset(start.parse().ok()?)))
     };
     let epochs: Vec<_> = String::from_utf8_lossy(bytes).lines().filter_map(entry).collect();
-    leader_epochs(&epochs).as_bytes() == bytes
+    (leader_epochs(&epochs).as_bytes() == bytes).then_some(epochs)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use std::{
 
 use chronik_broker::{
     JournalSkip, MetaProperties, VOLUME_JOURNAL, find_journal, find_primary_directory,
+    rebuild_flush_records,
 };
 use chronik_cli::{Exit, JournalCommand, NodeArgs, print_error};
 use chronik_config::NodeConfig;
@@ -77,7 +78,7 @@ fn inspect(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
 fn skip(node: &NodeArgs, is_dry_run: bool, keeps_uncertain: bool) -> Result<(), JournalError> {
     let env = Env::real();
     let (config, dir) = journal(&*env.disk, node)?;
-    let journals = find_damage(&*env.disk, &config, dir.clone())?;
+    let journals = find_damage(&env, &config, dir.clone())?;
     // A closed pipe is not an error.
     let print = |text: &str| _ = writeln!(io::stdout(), "{text}");
     if journals.iter().all(|journal| journal.damage.is_empty()) {
@@ -98,10 +99,11 @@ fn skip(node: &NodeArgs, is_dry_run: bool, keeps_uncertain: bool) -> Result<(), 
 
 /// Reads the primary journal in `dir`, and then those of the other volumes.
 fn find_damage(
-    disk: &dyn Disk,
+    env: &Env,
     config: &NodeConfig,
     dir: PathBuf,
 ) -> Result<Vec<SkipPlan>, JournalError> {
+    let disk = &*env.disk;
     let (data, _) = find_primary_directory(disk, &config.log_dirs, config.journal.dir.as_deref())?;
     let lock = data.join(LOCK);
     let _locked = disk.lock_exclusive(&lock).map_err(|error| match error.kind() {
@@ -109,8 +111,12 @@ fn find_damage(
         _ => JournalError::Io { path: lock.clone(), error },
     })?;
     let mut journals = Vec::new();
-    let others = volumes(disk, config).map(|data| (data, data.join(VOLUME_JOURNAL)));
-    for (data, dir) in [(&data, dir)].into_iter().chain(others) {
+    let shares_journal =
+        |data: &&PathBuf| disk.exists(data) && !disk.exists(&data.join(VOLUME_JOURNAL));
+    let shared: Vec<PathBuf> = config.log_dirs.iter().filter(shares_journal).cloned().collect();
+    let others =
+        volumes(disk, config).map(|data| (data, data.join(VOLUME_JOURNAL), vec![data.clone()]));
+    for (data, dir, data_dirs) in [(&data, dir, shared)].into_iter().chain(others) {
         let properties = MetaProperties::read(disk, data)?;
         let identity = properties.and_then(|found| Some((found.cluster_id?, found.directory_id)));
         let (cluster_id, directory_id) =
@@ -119,7 +125,9 @@ fn find_damage(
             chronik_journal::JournalOptions::new(dir, cluster_id, config.node_id, directory_id);
         options.file_bytes = config.journal.file_bytes;
         options.max_bytes = config.journal.max_bytes;
-        journals.push(SkipPlan::new(disk, &options)?);
+        journals.push(SkipPlan::new(disk, &options, &|logs| {
+            rebuild_flush_records(env, &data_dirs, logs).map_err(io::Error::other)
+        })?);
     }
     Ok(journals)
 }

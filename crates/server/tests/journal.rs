@@ -55,6 +55,26 @@ impl QuietNode {
         damage(&self.directory.0.join("data"), text, bytes);
     }
 
+    /// Kills the node, and zeroes the first block of each group with such an entry.
+    fn erase_groups(&mut self, entry: &str) {
+        self.node = None;
+        let mut inspect = std::process::Command::new(env!("CARGO_BIN_EXE_chronik"));
+        inspect.args(["journal", "inspect", "--data-dir"]).arg(self.directory.0.join("data"));
+        let listing = String::from_utf8(inspect.output().unwrap().stdout).unwrap();
+        let (mut path, mut position) = ("", 0);
+        for line in listing.lines() {
+            match line.split_whitespace().collect::<Vec<_>>()[..] {
+                [name, ..] if name.ends_with(".journal") => path = name,
+                [at, "group", ..] => position = at.parse().unwrap(),
+                _ if line.contains(entry) => {
+                    let file = fs::File::options().write(true).open(path).unwrap();
+                    file.write_all_at(&[0; 4096], position).unwrap();
+                }
+                _ => {}
+            }
+        }
+    }
+
     /// Kills the node, and skips the damage after a dry run. Returns the output.
     fn skip(&mut self) -> String {
         self.node = None;
@@ -206,4 +226,42 @@ fn the_scrubber_repairs_the_journal_and_finds_no_damage_in_a_busy_one() {
     assert_eq!(node.run("chronik events").matches("has damage").count(), 1);
     node.restart(&[]);
     assert_eq!(node.orders(), 10_000);
+}
+
+#[test]
+fn lost_flush_records_are_rebuilt_from_the_segments() {
+    for is_recycled in [false, true] {
+        let mut node = QuietNode::new("journal-flushed", &[]);
+        // Such batches go to the segment without the journal.
+        node.run("seq -f %01000.0f 30000 | chronik produce orders");
+        if is_recycled {
+            node.damage("order-00100", 8);
+            node.run("chronik partition verify");
+        } else {
+            node.restart(&["journal.flush.interval.ms=200"]);
+            wait_until("the flush", || {
+                node.run("chronik journal inspect --data-dir data || true")
+                    .contains("flushed 0..40000 ")
+            });
+        }
+        node.restart(&[]);
+        node.run("chronik produce orders later");
+        node.erase_groups(" flushed ");
+
+        let output = node.skip();
+        assert!(
+            output.contains("They are read instead, and have the offsets below 40000."),
+            "{output}"
+        );
+        for count in 40_001..40_004 {
+            assert_eq!(node.orders(), count);
+            assert_eq!(node.run("chronik consume first-topic --all").trim(), "record");
+            // The second time, the journal leaves the damaged files behind.
+            if count > 40_001 {
+                node.run("chronik partition verify");
+            }
+            node.run("chronik produce orders later");
+            node.restart(&[]);
+        }
+    }
 }

@@ -131,6 +131,13 @@ impl JournalSkip {
         }
     }
 
+    /// Whether a log whose flush record is lost gets a rebuilt one. A complete copy is better, because segments show
+    /// neither the exact log start offset nor what compaction has removed.
+    #[must_use]
+    pub fn keeps_segments(&self, tp: TopicPartition) -> bool {
+        self.other_copies(tp) != OtherCopies::Complete
+    }
+
     /// The logs that the node will not use any more: the journal has lost all their entries, or the only copy of the
     /// metadata has lost their topic. Reads the data directories.
     #[must_use]
@@ -186,7 +193,9 @@ impl JournalSkip {
         }
         let keeps = |tp| tp != TopicPartition::METADATA && self.keeps_later_records(tp);
         self.journals()
-            .try_for_each(|journal| journal.accept(&*self.env.disk, &keeps))
+            .try_for_each(|journal| {
+                journal.accept(&*self.env.disk, &keeps, &|tp| self.keeps_segments(tp))
+            })
             .map_err(io::Error::other)
     }
 }

@@ -35,8 +35,8 @@ fn destroy(test: &TestJournal, position: u64) {
 
 /// Accepts the damage, and keeps the records behind it.
 fn skip_and_keep(test: &TestJournal) -> SkipPlan {
-    let plan = SkipPlan::new(&test.disk, &test.options).unwrap();
-    plan.accept(&test.disk, &|_| true).unwrap();
+    let plan = SkipPlan::new(&test.disk, &test.options, &|_| Ok([].into())).unwrap();
+    plan.accept(&test.disk, &|_| true, &|_| true).unwrap();
     plan
 }
 

@@ -28,6 +28,17 @@ pub(super) fn describe(skip: &JournalSkip, is_dry_run: bool) -> String {
 
 fn effects(skip: &JournalSkip) -> Vec<String> {
     let mut lines: Vec<String> = skip.losses().map(|loss| describe_loss(skip, loss)).collect();
+    for flush in skip.journals().flat_map(|journal| &journal.rebuilt) {
+        let effect = if skip.keeps_segments(flush.partition) {
+            format!("They are read instead, and have the offsets below {}.", flush.record.end)
+        } else {
+            "The node copies their records from another replica.".to_owned()
+        };
+        lines.push(format!(
+            "{}: the entry that describes its segments is lost. {effect}",
+            skip.name(flush.partition)
+        ));
+    }
     for name in skip.stray_logs() {
         lines.push(format!("{name}: the node no longer knows this log. Its records stay in a directory with the suffix -stray."));
     }
