@@ -311,6 +311,9 @@ pub enum JournalCommand {
         /// In a partition whose other replicas were not in sync, keep the records behind the damage instead of copying from those
         #[arg(long)]
         keep_later_records: bool,
+        /// In such a partition, drop the records behind the damage, and copy those that the other replicas have
+        #[arg(long, conflicts_with = "keep_later_records")]
+        drop_later_records: bool,
         /// The node
         #[command(flatten)]
         node: NodeArgs,

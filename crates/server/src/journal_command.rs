@@ -35,6 +35,10 @@ enum JournalError {
     Identity(#[from] chronik_broker::IdentityError),
     #[error("{0}: the file is missing or has no cluster.id; restore it")]
     NoClusterId(PathBuf),
+    #[error(
+        "intact records behind the damage can be the only copy; add --keep-later-records to keep them, or --drop-later-records to copy what the other replicas have"
+    )]
+    NoChoice,
     #[error(transparent)]
     Journal(#[from] chronik_journal::JournalOpenError),
 }
@@ -43,8 +47,10 @@ enum JournalError {
 pub(crate) fn run(command: &JournalCommand) -> Exit {
     let done = match command {
         JournalCommand::Inspect(node) => inspect(&RealDisk, node),
-        JournalCommand::Skip { node, dry_run, keep_later_records } => {
-            skip(node, *dry_run, *keep_later_records)
+        JournalCommand::Skip { node, dry_run, keep_later_records, drop_later_records } => {
+            let keeps_uncertain =
+                (*keep_later_records || *drop_later_records).then_some(*keep_later_records);
+            skip(node, *dry_run, keeps_uncertain)
         }
     };
     match done {
@@ -75,7 +81,12 @@ fn inspect(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
     Ok(())
 }
 
-fn skip(node: &NodeArgs, is_dry_run: bool, keeps_uncertain: bool) -> Result<(), JournalError> {
+/// `keeps_uncertain` is `None` if the operator has not chosen.
+fn skip(
+    node: &NodeArgs,
+    is_dry_run: bool,
+    keeps_uncertain: Option<bool>,
+) -> Result<(), JournalError> {
     let env = Env::real();
     let (config, dir) = journal(&*env.disk, node)?;
     let journals = find_damage(&env, &config, dir.clone())?;
@@ -89,8 +100,13 @@ fn skip(node: &NodeArgs, is_dry_run: bool, keeps_uncertain: bool) -> Result<(), 
     let failed = |error| JournalError::Io { path: dir.clone(), error };
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
-    let skip = runtime.block_on(JournalSkip::plan(env, &config, journals, keeps_uncertain));
+    let skip =
+        runtime.block_on(JournalSkip::plan(env, &config, journals, keeps_uncertain == Some(true)));
     if !is_dry_run {
+        if keeps_uncertain.is_none() && skip.needs_choice() {
+            print(&losses::describe(&skip, true));
+            return Err(JournalError::NoChoice);
+        }
         runtime.block_on(skip.carry_out()).map_err(failed)?;
     }
     print(&losses::describe(&skip, is_dry_run));

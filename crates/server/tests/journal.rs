@@ -265,3 +265,34 @@ fn lost_flush_records_are_rebuilt_from_the_segments() {
         }
     }
 }
+
+#[test]
+fn the_only_complete_replica_drops_nothing_without_a_choice() {
+    let mut cluster = Cluster::start("journal-choice", &[]);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 1 -r 2 -c min.insync.replicas=1 --if-missing");
+    cluster.run("partition move orders:0 --to 3,2 --yes");
+    cluster.kill(2);
+    for value in ["first-order", "second-order", "third-order", "fourth-order"] {
+        cluster.run(&format!("produce orders {value}"));
+    }
+    cluster.kill(3);
+    damage(&cluster.directory.0.join("3"), "second-order", 2);
+
+    let skip =
+        "journal skip --data-dir 3 --override node.id=3 --override journal.file.bytes=16777216";
+    let mut program = std::process::Command::new(env!("CARGO_BIN_EXE_chronik"));
+    let refused = program.args(skip.split(' ')).current_dir(&cluster.directory.0).output().unwrap();
+    assert!(
+        String::from_utf8_lossy(&refused.stderr).contains("add --keep-later-records"),
+        "{refused:?}"
+    );
+    assert!(
+        cluster.run(&format!("{skip} --keep-later-records")).contains("orders-0: loses offset 1.")
+    );
+
+    cluster.start_node(2, &[]);
+    cluster.start_node(3, &[]);
+    cluster.run("cluster health --nodes 3 --wait 60s");
+    assert!(cluster.run("consume orders --all").contains("fourth-order"));
+}

@@ -131,6 +131,15 @@ impl JournalSkip {
         }
     }
 
+    /// Whether a log has intact records behind a loss that no other replica is known to have.
+    #[must_use]
+    pub fn needs_choice(&self) -> bool {
+        self.losses().any(|loss| {
+            let has_later = loss.offsets.first().is_some_and(|lost| lost.end <= loss.last_offset);
+            has_later && self.other_copies(loss.partition) == OtherCopies::Uncertain
+        })
+    }
+
     /// Whether a log whose flush record is lost gets a rebuilt one. A complete copy is better, because segments show
     /// neither the exact log start offset nor what compaction has removed.
     #[must_use]

@@ -17,7 +17,7 @@ pub(super) fn describe(skip: &JournalSkip, is_dry_run: bool) -> String {
     } else {
         lines.extend(effects);
         lines.push(
-            "See docs/operations.md#a-damaged-journal for lost transaction markers and metadata."
+            "If the only copy of a transaction marker is lost, aborted records can become visible. See docs/operations.md#a-damaged-journal."
                 .to_owned(),
         );
     }
@@ -62,6 +62,8 @@ fn describe_loss(skip: &JournalSkip, loss: &LogLoss) -> String {
     if skip.keeps_later_records(loss.partition) {
         let rest = if loss.partition == TopicPartition::METADATA {
             "The other changes of the metadata remain. Compare topics, settings and rights with `chronik events`."
+        } else if skip.other_copies(loss.partition) == OtherCopies::Uncertain {
+            "The other records keep their offsets. A replica that has the lost ones keeps them, and serves them while it leads."
         } else {
             "The other records keep their offsets."
         };
@@ -73,7 +75,7 @@ fn describe_loss(skip: &JournalSkip, loss: &LogLoss) -> String {
     let source = match skip.other_copies(loss.partition) {
         OtherCopies::Complete => "The node copies them from another replica.",
         OtherCopies::Uncertain => {
-            "No other replica was in sync, so those that the others lack are lost. With --keep-later-records, only the damaged ones are."
+            "No other replica was in sync, so those that the others lack are lost. That needs --drop-later-records; with --keep-later-records, only the damaged ones are lost."
         }
         OtherCopies::None => "They are lost.",
     };
