@@ -296,3 +296,20 @@ fn the_only_complete_replica_drops_nothing_without_a_choice() {
     cluster.run("cluster health --nodes 3 --wait 60s");
     assert!(cluster.run("consume orders --all").contains("fourth-order"));
 }
+
+#[test]
+fn retention_waits_for_the_operator_after_a_lost_setting() {
+    let mut node = QuietNode::new("journal-setting", &[]);
+    node.run("chronik config set topic/orders retention.ms=987654321 --yes");
+    node.restart(&[]);
+    node.damage("987654321", 4);
+    assert!(node.skip().contains("Retention and compaction pause"));
+
+    node.restart(&["log.retention.ms=1", "log.retention.check.interval.ms=10"]);
+    wait_until("the problem", || {
+        node.run("chronik events || true").contains("cleanup-paused exists")
+    });
+    assert_eq!(node.orders(), 10_000);
+    node.run("rm data/cleanup-paused");
+    wait_until("retention", || node.run("chronik consume orders --all -q || true").is_empty());
+}

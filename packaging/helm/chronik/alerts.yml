@@ -197,6 +197,16 @@ groups:
             Do not stop the node. It repeats the repair by itself; resolve its other problems, such as a full disk or a damaged
             log.
 
+      - alert: ChronikCleanupPaused
+        expr: max by (job) (chronik_problems{kind="cleanup_paused"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: retention and compaction pause after a loss of metadata"
+          description: >-
+            Check the topics, their retention and cleanup.policy, and the rights, and repeat the changes that are missing. Then
+            remove the file cleanup-paused.
+
       - alert: ChronikJournalBlocked
         expr: max by (job) (chronik_problems{kind="journal_blocked"}) > 0
         for: 5m

@@ -198,6 +198,9 @@ impl JournalSkip {
         if let Ok(node) = &self.node
             && self.replaces_metadata()
         {
+            if self.losses().any(|loss| loss.partition == TopicPartition::METADATA) {
+                node.pause_cleanup()?;
+            }
             node.continue_alone().await?;
         }
         let keeps = |tp| tp != TopicPartition::METADATA && self.keeps_later_records(tp);

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use chronik_config::NodeConfig;
 use chronik_controller::{RecoveredImage, recover_image};
+use chronik_core::node::cleanup_pause;
 use chronik_env::Env;
 use chronik_journal::{JournalOptions, SkipPlan};
 use chronik_log::{OpenError, Volume};
@@ -62,6 +63,7 @@ pub struct StoppedNode {
     controller: chronik_controller::Options,
     node_id: BrokerId,
     directory: DirectoryId,
+    primary: PathBuf,
     can_vote: bool,
     quorum: StoredQuorum,
     /// Holds the locks.
@@ -132,7 +134,16 @@ impl StoppedNode {
         let can_vote = config.cluster.roles.controller && is_found;
         let controller =
             chronik_controller::Options::new(node_id, Arc::new(config.static_configs.clone()));
-        Ok(Self { env, controller, node_id, directory, can_vote, quorum, _storage: storage })
+        Ok(Self {
+            env,
+            controller,
+            node_id,
+            directory,
+            primary,
+            can_vote,
+            quorum,
+            _storage: storage,
+        })
     }
 
     /// The metadata log.
@@ -183,6 +194,11 @@ impl StoppedNode {
         let recovered =
             recover_image(&self.controller, image, self.quorum.recovery_term(), &directories);
         Ok(Some(QuorumRecoveryPlan { lost, recovered }))
+    }
+
+    /// See [`cleanup_pause`].
+    pub(super) fn pause_cleanup(&self) -> io::Result<()> {
+        cleanup_pause::begin(&*self.env.disk, &self.primary)
     }
 
     /// Makes the metadata that was read the start of a new log, for the only node of a cluster. It continues far above

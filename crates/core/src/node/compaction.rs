@@ -18,6 +18,7 @@ use chronik_metadata::ConfigResource;
 use tokio::task::JoinSet;
 
 use crate::Core;
+use crate::node::cleanup_pause;
 
 /// The wait for a journal record, which takes about one sync.
 const JOURNAL_WAIT: Duration = Duration::from_millis(2);
@@ -84,6 +85,7 @@ impl CleanerSettings {
 
 /// Compacts logs for as long as the broker runs.
 pub async fn compact(core: Arc<Core>) {
+    cleanup_pause::ended(&core).await;
     let (mut running, mut next) = (JoinSet::new(), 0);
     loop {
         let settings = CleanerSettings::read(&core);

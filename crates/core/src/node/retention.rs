@@ -11,6 +11,7 @@ use chronik_types::Offset;
 use tokio::time::MissedTickBehavior;
 
 use crate::Core;
+use crate::node::cleanup_pause;
 use crate::partition::orphaned_logs::OrphanedLogs;
 use crate::tasks::Backoff;
 
@@ -21,6 +22,7 @@ const OPENED_AT_ONCE: usize = 64;
 
 /// Applies retention, and retries the removal of orphaned logs.
 pub async fn run(core: Arc<Core>, orphaned: Arc<OrphanedLogs>) {
+    cleanup_pause::ended(&core).await;
     let interval = core.options.retention_check;
     let mut every = tokio::time::interval(interval);
     every.reset_after(interval.min(FIRST_ROUND_DELAY));

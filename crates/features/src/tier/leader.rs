@@ -10,6 +10,7 @@ use std::sync::atomic::Ordering;
 
 use chronik_controller::PointerChange;
 use chronik_core::error::RequestError;
+use chronik_core::node::cleanup_pause;
 use chronik_core::partition::Partition;
 use chronik_core::partition::topic_settings::TopicSettings;
 use chronik_core::tasks::Backoff;
@@ -333,6 +334,7 @@ async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> 
     let start = partition.wanted_start().max(partition.log_start());
     commits.delete_before(partition, start).await.map_err(|code| code.to_string())?;
 
+    let expires = expires && !cleanup_pause::is_paused(&tier.core).await;
     let (ms, bytes) =
         if expires { (config.retention_ms, config.retention_bytes) } else { (-1, -1) };
     let old = pointer_for(partition, TierKind::Tiered);

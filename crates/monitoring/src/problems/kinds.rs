@@ -52,6 +52,9 @@ kinds! {
     FOREIGN_METADATA: "foreign_metadata", Bad,
         "If the controller has started without its disk, mount that and restart it. Otherwise see \
          docs/operations.md#two-metadata-logs.";
+    CLEANUP_PAUSED: "cleanup_paused", Warn,
+        "Check the topics, their retention and cleanup.policy, and the rights, and repeat the changes that are \
+         missing. Then remove the file cleanup-paused.";
     JOURNAL_BLOCKED: "journal_blocked", Warn,
         "The log output of the node names the partitions. See docs/cluster.md#a-full-journal.";
     CLEANUP_FAILING: "cleanup_failing", Warn,

@@ -6,13 +6,14 @@ use std::path::Path;
 
 use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
 use chronik_core::controller::unclean_recovery::Waiting;
+use chronik_core::node::cleanup_pause;
 use chronik_core::problem::{Problem, by_count, name_nodes};
 use chronik_log::{Volume, VolumeHealth};
 use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
-    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, DIRECTORY_OFFLINE, DISK_FULL,
-    DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA, HANGING_TRANSACTION,
+    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, CLEANUP_PAUSED, DIRECTORY_OFFLINE,
+    DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA, HANGING_TRANSACTION,
     JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
 use crate::Monitoring;
@@ -46,6 +47,7 @@ pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
     let mut faults = disk_space(monitoring);
     faults.extend(blocked_journal(monitoring));
     faults.extend(failing_cleanup(monitoring));
+    faults.extend(paused_cleanup(monitoring));
     faults.extend(hanging_transactions(monitoring));
     faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.measured_problems()));
     let image = monitoring.core.image();
@@ -55,6 +57,16 @@ pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
     let others = [known(monitoring), faults.clone()].concat();
     faults.extend(monitoring.core.failures.problems(monitoring.core.options.node_id, &others));
     faults
+}
+
+fn paused_cleanup(monitoring: &Monitoring) -> Option<Problem> {
+    let node = monitoring.core.options.node_id;
+    let file = cleanup_pause::file(&monitoring.core)?;
+    let text = format!(
+        "Node {node} has lost changes of the metadata. Retention and compaction pause while {} exists.",
+        file.display()
+    );
+    Some(Problem::of_node(&CLEANUP_PAUSED, node, text))
 }
 
 fn abstention(monitoring: &Monitoring) -> Option<Problem> {

@@ -61,7 +61,7 @@ fn describe_loss(skip: &JournalSkip, loss: &LogLoss) -> String {
     let damaged = loss.offsets.iter().map(describe_offsets).collect::<Vec<_>>().join(", ");
     if skip.keeps_later_records(loss.partition) {
         let rest = if loss.partition == TopicPartition::METADATA {
-            "The other changes of the metadata remain. Compare topics, settings and rights with `chronik events`."
+            "The changes of the metadata that do not depend on these remain. Retention and compaction pause until you have checked topics, settings and rights; `chronik cluster health` says how to resume them."
         } else if skip.other_copies(loss.partition) == OtherCopies::Uncertain {
             "The other records keep their offsets. A replica that has the lost ones keeps them, and serves them while it leads."
         } else {
