@@ -154,6 +154,8 @@ pub struct Now {
     pub monotonic: Monotonic,
     /// The wall clock time; it can jump.
     pub wall: Timestamp,
+    /// The time by which offsets and transactional IDs expire. It is earlier if other nodes do not confirm `wall`.
+    pub cleanup: Timestamp,
 }
 
 /// The reason why a record cannot be replayed.

@@ -72,8 +72,17 @@ fn a_follower_whose_clock_is_ahead_deletes_nothing_and_is_a_problem() {
             Env { clock: Arc::<ShiftedClock>::clone(&clock), ..Env::real() },
             Env::real(),
         ];
-        let mut cluster =
-            Cluster::in_envs(envs, ROLES, &["log.retention.check.interval.ms=20"]).await;
+        let mut cluster = Cluster::in_envs(
+            envs,
+            ROLES,
+            &[
+                "log.retention.check.interval.ms=20",
+                "offsets.retention.check.interval.ms=100",
+                "offsets.retention.minutes=60",
+                "offsets.topic.num.partitions=3",
+            ],
+        )
+        .await;
         run(&cluster, "chronik topic create orders -p 1 -r 1 -c retention.ms=3600000");
         run(
             &cluster,
@@ -81,6 +90,12 @@ fn a_follower_whose_clock_is_ahead_deletes_nothing_and_is_a_problem() {
         );
         wait_for(&cluster, "chronik partition list orders -f %{leader}", "1");
         run(&cluster, "chronik cluster health --wait 30s && seq 1000 | chronik produce orders");
+
+        // Each node coordinates one of these groups.
+        run(
+            &cluster,
+            "for group in a b c; do chronik consume orders -g $group --from start -n 1; done",
+        );
 
         clock.ahead_ms.store(7_200_000, Ordering::Relaxed);
         wait_for(
@@ -94,6 +109,7 @@ fn a_follower_whose_clock_is_ahead_deletes_nothing_and_is_a_problem() {
         cluster.stop_node(1).await;
         run(&cluster, "chronik produce orders last");
         assert_eq!(run(&cluster, "chronik consume orders --all | wc -l"), "1001");
+        wait_for(&cluster, "chronik group list -f %{group}, | tr -d '\\n'", "a,b,c,");
         cluster.stop().await;
     });
 }

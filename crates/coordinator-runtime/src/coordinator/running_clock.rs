@@ -96,7 +96,7 @@ mod tests {
     const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 
     fn context(clock: &RunningClock, image: &'static MetadataImage) -> CallContext<'static> {
-        let now = Now { monotonic: clock.now(), wall: Timestamp(0) };
+        let now = Now { monotonic: clock.now(), wall: Timestamp(0), cleanup: Timestamp(0) };
         CallContext {
             now,
             image,

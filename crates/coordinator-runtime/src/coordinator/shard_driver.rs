@@ -209,7 +209,11 @@ impl<S: ExecuteActions> ShardDriver<S> {
         state: &mut ShardState<S>,
         call: impl FnOnce(&mut S, CallContext<'_>) -> Effects<S::Action>,
     ) -> Effects<S::Action> {
-        let now = Now { monotonic: self.clock.now(), wall: runtime.core.env.clock.wall() };
+        let now = Now {
+            monotonic: self.clock.now(),
+            wall: runtime.core.env.clock.wall(),
+            cleanup: runtime.core.storage.cleanup_time(),
+        };
         let image = runtime.core.image();
         let ShardState { shard, waiting, appended_end } = state;
         let (log_end, high_watermark) = (*appended_end, self.partition.replicated_end());

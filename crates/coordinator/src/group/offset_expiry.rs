@@ -32,9 +32,9 @@ pub(super) fn on_timer(call: &mut Call<'_>, groups: &mut Groups, id: &GroupId) {
     let mut expired = Vec::new();
     for (topic, partition, offset) in group.offsets.iter() {
         match expiry_time(call, group, topic, partition, offset) {
-            Some(at) if at <= call.now.wall => {
+            Some(at) if at <= call.now.cleanup => {
                 if expired.len() == call.tombstones_max() {
-                    next = call.now.wall;
+                    next = call.now.cleanup;
                     break;
                 }
                 expired.push((Arc::clone(topic), partition));
@@ -48,7 +48,7 @@ pub(super) fn on_timer(call: &mut Call<'_>, groups: &mut Groups, id: &GroupId) {
         remove_group(call, groups, id);
         return;
     }
-    let is_incomplete = next <= call.now.wall;
+    let is_incomplete = next <= call.now.cleanup;
     let wait = if is_incomplete { Duration::ZERO } else { call.expiry_check_delay(next) };
     call.timers.set(Timer::Expiry(GroupId::clone(id)), call.now.monotonic.after(wait));
 }
@@ -61,7 +61,7 @@ impl Call<'_> {
 
     /// The time until the expiry check for an offset that expires at `at`.
     pub(super) fn expiry_check_delay(&self, at: Timestamp) -> Duration {
-        let wait_ms = u64::try_from(at.millis_since(self.now.wall)).unwrap_or(0);
+        let wait_ms = u64::try_from(at.millis_since(self.now.cleanup)).unwrap_or(0);
         let min = self.config.offsets_retention_check_interval.min(CHECK_INTERVAL_MAX);
         Duration::from_millis(wait_ms).clamp(min, CHECK_INTERVAL_MAX)
     }
@@ -79,7 +79,7 @@ fn expiry_time(
         return None;
     }
     if !offset.is_valid(call.image.topic_named(topic).map(|topic| topic.id)) {
-        return Some(call.now.wall);
+        return Some(call.now.cleanup);
     }
     let retention_start = group.membership.retention_start(offset.committed_at)?;
     if group.membership.is_subscribed_to(topic) {

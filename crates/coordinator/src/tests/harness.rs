@@ -347,6 +347,7 @@ pub(crate) fn at(ms: u64) -> CallContext<'static> {
     let now = Now {
         monotonic: Monotonic(Duration::from_millis(ms)),
         wall: Timestamp(i64::try_from(ms).unwrap()),
+        cleanup: Timestamp(i64::try_from(ms).unwrap()),
     };
     let (log_end, high_watermark) = (Offset::ZERO, Offset::ZERO);
     CallContext { now, image: &TOPICS, log_end, high_watermark, requests: &() }

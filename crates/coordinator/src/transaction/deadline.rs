@@ -37,7 +37,7 @@ pub(super) fn on_timer(call: &mut Call<'_>, timer: &Timer) {
 /// can be used again, with a new producer ID.
 fn remove_unused_ids(call: &mut Call<'_>) {
     let expiration_ms = i64::try_from(call.config.id_expiration.as_millis()).unwrap_or(i64::MAX);
-    let now = call.ctx.now.wall;
+    let now = call.ctx.now.cleanup;
     let is_unused = |transaction: &Transaction| {
         matches!(transaction.stored.state, State::Empty | State::Complete(_))
             && now.millis_since(transaction.stored.updated_at) >= expiration_ms

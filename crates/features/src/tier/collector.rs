@@ -28,7 +28,8 @@ pub(super) async fn run(tier: &Tier) {
         let mut retry = tier.core.retry("delete old objects", Backoff::new(interval, interval));
         tokio::time::sleep(interval).await;
         loop {
-            let (listed, now) = (tier.listing.lock().catalogs.clone(), tier.core.env.clock.wall());
+            let (listed, now) =
+                (tier.listing.lock().catalogs.clone(), tier.core.storage.cleanup_time());
             let result =
                 match due_base(&tier.core.image(), &listed, now.0, tier.options.delete_delay) {
                     Some(base) => collect(tier, base).await.map_err(|cause| cause.text),
