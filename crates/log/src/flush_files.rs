@@ -121,6 +121,7 @@ impl<'s> FlushFiles<'s> {
             None => self.create_dir(plan)?,
         };
         written.dir = Some(Arc::clone(&dir));
+        self.shared.check_space_for_flush(&dir, plan.bytes as u64)?;
         let now = self.shared.env.clock.wall().0;
         let continues = continues_segment(plan, active.as_ref());
         let mut tracker = match continues && plan.postpones_snapshot {

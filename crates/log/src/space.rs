@@ -1,8 +1,27 @@
 //! Free space: whether a disk of a volume is full.
 
-use std::path::PathBuf;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 
-use crate::volume::Volume;
+use crate::error::DiskError;
+use crate::volume::{SharedVolume, Volume};
+
+/// The space that flushes leave, unless the floor is small. It is less than the file `.reserve` frees.
+const SPARED_BYTES_MAX: u64 = 1 << 20;
+
+impl SharedVolume {
+    /// Refuses a flush that would take the last bytes of its disk. Retention needs them for a producer snapshot, before
+    /// it can remove a segment.
+    pub(crate) fn check_space_for_flush(&self, dir: &Path, bytes: u64) -> Result<(), DiskError> {
+        let spared = SPARED_BYTES_MAX.min(self.options.journal.free_bytes_floor / 16);
+        // Indexes add less than a hundredth.
+        let needed = bytes + bytes / 100 + spared;
+        if spared > 0 && self.env.disk.free_bytes(dir).is_ok_and(|free| free < needed) {
+            return Err(DiskError::io(dir)(ErrorKind::StorageFull.into()));
+        }
+        Ok(())
+    }
+}
 
 impl Volume {
     /// Whether a disk has less than twice `journal.free.bytes.floor`.
