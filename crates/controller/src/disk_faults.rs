@@ -181,6 +181,8 @@ pub(crate) mod tests {
             assert!(error_of(cluster.create(refused)).1.contains("cordoned"));
         }
 
+        cluster.create(topic(5, "__consumer_offsets", 1, 3)).unwrap();
+
         cluster.send_heartbeat(1);
         cluster.create(topic(3, "three", 1, 3)).unwrap();
     }

@@ -77,7 +77,17 @@ pub(crate) fn place_partitions(
     count: i32,
     replication_factor: i16,
 ) -> Result<NewPartitions, ApiError> {
-    let placement = Placement::new(image, seed);
+    place_with(&Placement::new(image, seed), image, first, count, replication_factor)
+}
+
+/// The same with a given placement.
+pub(crate) fn place_with(
+    placement: &Placement,
+    image: &MetadataImage,
+    first: usize,
+    count: i32,
+    replication_factor: i16,
+) -> Result<NewPartitions, ApiError> {
     placement.check(replication_factor)?;
     let factor = usize::try_from(replication_factor).unwrap_or(1);
     let count = usize::try_from(count).unwrap_or(0);

@@ -38,13 +38,23 @@ pub(crate) struct Placement {
 impl Placement {
     /// Placement on the brokers of `image`; `seed` determines the first broker.
     pub(crate) fn new(image: &MetadataImage, seed: u64) -> Self {
+        Self::among(image, seed, false)
+    }
+
+    /// The same for a topic that the cluster needs: cordoned brokers are the last choice.
+    pub(crate) fn with_cordoned(image: &MetadataImage, seed: u64) -> Self {
+        Self::among(image, seed, true)
+    }
+
+    fn among(image: &MetadataImage, seed: u64, uses_cordoned: bool) -> Self {
         let mut racks: BTreeMap<Option<&str>, (Vec<BrokerId>, Vec<BrokerId>)> = BTreeMap::new();
         let has_cordoned = image.brokers().any(|broker| broker.cordoned);
-        let uncordoned = || image.brokers().filter(|broker| !broker.cordoned);
-        let has_space = uncordoned().any(|broker| broker.accepts_records());
-        for broker in uncordoned().filter(|broker| !broker.in_controlled_shutdown) {
+        let has_space = image.brokers().any(|broker| broker.accepts_records() && !broker.cordoned);
+        let usable = image.brokers().filter(|broker| uses_cordoned || !broker.cordoned);
+        for broker in usable.filter(|broker| !broker.in_controlled_shutdown) {
             let (active, avoided) = racks.entry(broker.rack.as_deref()).or_default();
-            let is_avoided = broker.fenced || (!broker.accepts_records() && has_space);
+            let takes_replicas = broker.accepts_records() && !broker.cordoned;
+            let is_avoided = broker.fenced || (!takes_replicas && has_space);
             if is_avoided { avoided } else { active }.push(broker.id);
         }
         let active = interleaved(racks.values().map(|(active, _)| active.as_slice()));

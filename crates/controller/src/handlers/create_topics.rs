@@ -13,10 +13,12 @@ use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
 use crate::config_rules::check_topic_caching;
 use crate::error::ApiError;
 use crate::handlers::NamedValues;
+use crate::internal_topics::is_internal;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::{MutatingClient, MutationQuota};
-use crate::new_partitions::{NewPartitions, assign_partitions, place_partitions};
+use crate::new_partitions::{NewPartitions, assign_partitions, place_partitions, place_with};
 use crate::options::Options;
+use crate::placement::Placement;
 use crate::topic_configs::TopicConfigs;
 use crate::topic_name::validate_topic_name;
 use crate::{schema_topic, tiers};
@@ -270,6 +272,9 @@ fn partitions(
         -1 => i16::try_from(options.number("default.replication.factor")).unwrap_or(1),
         factor => factor,
     };
+    if is_internal(&topic.name) {
+        return place_with(&Placement::with_cordoned(image, seed), image, 0, count, factor);
+    }
     place_partitions(image, seed, 0, count, factor)
 }
 
