@@ -1,7 +1,7 @@
 //! Acquisition of records: reads the batches that the state machine selects, and locks their records.
 //!
-//! **Zero copy:** only headers are inspected, and responses contain slices of the buffers that were read. A read is
-//! larger than what most fetches acquire, so its rest serves the next members.
+//! **Zero copy:** first deliveries inspect only headers, and responses contain slices of the buffers that were read.
+//! A read is larger than what most fetches acquire, so its rest serves the next members.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -14,7 +14,7 @@ use chronik_core::reader::Source;
 use chronik_core::reader::isolation::IsolationLevel;
 use chronik_core::reader::remote::{self, Download, OldRecords};
 use chronik_log::{AbortedTransaction, ReadError, ReadLimit};
-use chronik_protocol::batch::{BatchHeader, batches};
+use chronik_protocol::batch::{BatchHeader, batches, records};
 use chronik_share::{AcquireLimits, AcquiredRange, Selection, SharePartition};
 use chronik_types::{ErrorCode, Offset};
 
@@ -61,6 +61,48 @@ struct LogBatch {
     /// `None` if the group receives no record of the batch.
     bytes: Option<Bytes>,
     source: Source,
+    present: Present,
+}
+
+/// The offsets of a batch that compaction has left a record.
+enum Present {
+    All,
+    /// Not all, and the records have not been read.
+    Unknown,
+    /// Ascending.
+    Only(Vec<Offset>),
+}
+
+impl LogBatch {
+    /// The first offset from `next` on that has a record, or the end. `None` before [`LogBatch::read_offsets`].
+    fn next_record(&self, next: Offset) -> Option<Offset> {
+        match &self.present {
+            Present::All => Some(next),
+            Present::Unknown => None,
+            Present::Only(offsets) => {
+                Some(offsets.iter().copied().find(|at| *at >= next).unwrap_or(self.offsets.end))
+            }
+        }
+    }
+
+    async fn read_offsets(&mut self, queues: &Queues) {
+        let options = &queues.core.options;
+        let batch = self.bytes.clone().unwrap_or_default();
+        let batch_bytes = batch.len();
+        let read = move |limit| {
+            records(&batch, limit).map(|all| {
+                all.iter().map(|record| Some(record.ok()?.offset)).collect::<Option<Vec<Offset>>>()
+            })
+        };
+        let offsets = options.decompression.run(
+            batch_bytes,
+            options.decompressed_batch_max_bytes,
+            read,
+            |read| read.as_ref().is_err_and(|error| error.is_over_limit()),
+        );
+        // Records that cannot be read may exist.
+        self.present = offsets.await.ok().flatten().map_or(Present::All, Present::Only);
+    }
 }
 
 /// The batches of the log from an offset on.
@@ -80,11 +122,11 @@ impl ReadBatches {
     }
 
     /// The first batch that ends after `offset`, which is not below `from`. Earlier batches are dropped.
-    fn advance_to(&mut self, offset: Offset) -> Option<&LogBatch> {
+    fn advance_to(&mut self, offset: Offset) -> Option<&mut LogBatch> {
         while let Some(passed) = self.batches.pop_front_if(|batch| batch.offsets.end <= offset) {
             self.from = passed.offsets.end;
         }
-        self.batches.front()
+        self.batches.front_mut()
     }
 
     async fn read(
@@ -120,6 +162,7 @@ impl ReadBatches {
                             offsets: from..start,
                             bytes: None,
                             source: Source::Memory,
+                            present: Present::All,
                         });
                         return Ok(this);
                     }
@@ -135,7 +178,9 @@ impl ReadBatches {
                 let (header, bytes) = batch.map_err(|_| ErrorCode::CorruptMessage)?;
                 let bytes = is_delivered(&header, &fetched.aborted).then(|| chunk.slice_ref(bytes));
                 let offsets = header.base_offset..header.next_offset();
-                this.batches.push_back(LogBatch { offsets, bytes, source });
+                let has_gaps = bytes.is_some() && header.record_count <= header.last_offset_delta;
+                let present = if has_gaps { Present::Unknown } else { Present::All };
+                this.batches.push_back(LogBatch { offsets, bytes, source, present });
             }
         }
         Ok(this)
@@ -178,6 +223,10 @@ impl Acquisition<'_> {
                     ((ahead.read_bytes * 2).clamp(READ_BYTES_MIN, READ_BYTES_MAX), &mut *ahead)
                 }
             };
+            if let Some(batch) = batches.advance_to(missing) {
+                batch.read_offsets(self.queues).await;
+                continue;
+            }
             let limit = ReadLimit { max_bytes, end: self.readable.end, at_least_one: true };
             let partition = &self.driver.partition;
             *batches =
@@ -192,7 +241,7 @@ impl Acquisition<'_> {
         Ok(())
     }
 
-    /// Selects records in the batches that were read. Returns the offset whose batch is missing, if any.
+    /// Selects records in the batches that were read. Returns the offset whose batch must be read or decoded, if any.
     fn select_from(
         &mut self,
         ahead: &mut ReadBatches,
@@ -206,9 +255,16 @@ impl Acquisition<'_> {
                 continue;
             }
             let batches = if next < ahead.from { &mut *retried } else { &mut *ahead };
-            let Some(LogBatch { offsets, bytes, source }) = batches.advance_to(next) else {
-                return Some(next);
-            };
+            let Some(batch) = batches.advance_to(next) else { return Some(next) };
+            // Otherwise each offset that compaction has emptied would get a delivery of its own.
+            if share.is_throttled(selection, next) {
+                let Some(record) = batch.next_record(next) else { return Some(next) };
+                if record > next {
+                    selection.skip(next..record);
+                    continue;
+                }
+            }
+            let LogBatch { offsets, bytes, source, .. } = batch;
             match bytes {
                 _ if next < offsets.start => selection.skip(next..offsets.start),
                 None => selection.skip(next..offsets.end),

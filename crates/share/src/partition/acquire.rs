@@ -171,6 +171,14 @@ impl SharePartition {
         }
     }
 
+    /// Whether an offset has failed so often that it is delivered apart from most of its batch.
+    #[must_use]
+    pub fn is_throttled(&self, selection: &Selection, offset: Offset) -> bool {
+        self.ranges
+            .within(offset..offset.next())
+            .any(|(_, delivery)| selection.throttle(delivery).is_some())
+    }
+
     /// Selects the available records among `offsets`, which reach from the next selectable offset to the end of its
     /// batch.
     pub fn select(&self, selection: &mut Selection, offsets: Range<Offset>) {

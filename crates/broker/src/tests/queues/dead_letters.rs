@@ -131,7 +131,7 @@ async fn letters_are_split_by_the_size_limit_and_lose_a_value_that_exceeds_it() 
 
 #[tokio::test]
 async fn offsets_that_compaction_has_emptied_get_no_letters() {
-    for copies in ["true", "false"] {
+    for (copies, verdict) in [("true", REJECT), ("false", REJECT), ("true", RELEASE)] {
         let queue = Queue::start().await;
         let topic_id = queue.cluster.create_topic_with(DEAD, 1, &[1], &[ENABLED]);
         queue.configure(&[
@@ -149,12 +149,13 @@ async fn offsets_that_compaction_has_emptied_get_no_letters() {
 
         let mut member = queue.member("first");
         assert_eq!(member.fetch(&[]).await, [(0, 299, 1)]);
-        // The last attempt delivers the offsets in parts.
-        let mut acquired = member.fetch(&[(0, 299, RELEASE)]).await;
-        while !acquired.is_empty() {
-            let released: Vec<_> =
-                acquired.iter().map(|(first, last, _)| (*first, *last, RELEASE)).collect();
-            acquired = member.fetch(&released).await;
+        if verdict == REJECT {
+            member.acknowledge(&[(0, 299, REJECT)]).await;
+        } else {
+            assert_eq!(member.fetch(&[(0, 299, RELEASE)]).await, [(7, 7, 2)]);
+            assert_eq!(member.fetch(&[(7, 7, RELEASE)]).await, [(150, 150, 2)]);
+            assert_eq!(member.fetch(&[(150, 150, RELEASE)]).await, [(299, 299, 2)]);
+            member.acknowledge(&[(299, 299, RELEASE)]).await;
         }
         queue.wait_for_start(300).await;
 
