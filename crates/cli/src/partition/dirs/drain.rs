@@ -66,7 +66,13 @@ pub(in crate::partition) async fn run(context: &Context, args: &DrainDirArgs) ->
         if moves.is_empty() {
             break;
         }
-        carry_out(context, &client, node, &moves).await?;
+        if let Err(failure) = carry_out(context, &client, node, &moves).await {
+            // The move of a topic that is deleted meanwhile fails, and leaves nothing behind.
+            let (dirs, replicas) = describe(&client, node, None).await?;
+            if !plan(&dirs, replicas, node, drained)?.is_empty() {
+                return Err(failure);
+            }
+        }
     }
 
     let is_primary = dirs.first().is_some_and(|first| first.path == *drained);
