@@ -3,7 +3,7 @@
 //!
 //! **Invariants**
 //! - Only a leader advances the log start offset here. All replicas remove the segments below it.
-//! - Only complete segments below the high watermark and all holds are removed.
+//! - The log start offset stays at or below the high watermark and all holds. Only complete segments are removed.
 //! - A segment expires only by a timestamp that a checksum covers, because all replicas follow the log
 //!   start offset of the leader. A corrupt segment is removed together with the next one.
 //! - The new log start offset is durable before a segment is unlinked.
@@ -226,6 +226,12 @@ impl Log {
                     max_timestamp: tail().map(|batch| batch.max_timestamp).max().unwrap_or(-1),
                 });
             }
+        }
+        // Followers with a full disk stop the high watermark inside a segment. They must be able to remove their part of it.
+        if let Some(unit) = units.iter_mut().find(|unit| unit.end >= high_watermark)
+            && is_expired(unit.max_timestamp, config, now)
+        {
+            unit.end = high_watermark;
         }
         Ok(new_start(&units, config, now, high_watermark.min(state.held_from()))
             .filter(|to| *to > start))
