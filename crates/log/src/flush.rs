@@ -576,9 +576,10 @@ impl Log {
         written.segments.prune_snapshots(offsets.high_watermark());
         written.newest_aborted().forget_flushed(plan.end);
         written.memory.release(charge);
-        // The quorum has its own cache of the newest entries.
+        // The quorum has its own cache. The entries of this flush stay until the next one, for the history of changes.
         let is_cached = self.partition != TopicPartition::METADATA;
-        written.tail.drop_below(if is_cached { offsets.start().min(plan.end) } else { plan.end });
+        let start = offsets.start().min(plan.end);
+        written.tail.drop_below(if is_cached { start } else { start.max(plan.from) });
         if let Some(oldest) = written.oldest_unflushed.take() {
             self.shared.dirty.remove(oldest, written.id);
         }

@@ -482,7 +482,11 @@ fn the_metadata_log_leaves_the_memory_without_pressure() {
     let mut context = std::task::Context::from_waker(std::task::Waker::noop());
     assert!(std::pin::pin!(test.storage.flush_needed()).poll(&mut context).is_ready());
     assert_eq!(test.storage.flush_round().flushed_logs, 1);
-    assert_eq!(test.log.lock().written.as_ref().unwrap().tail.first(), None);
+
+    test.append_value(1, &[0; 4_096]);
+    test.sync_journal();
+    assert_eq!(test.storage.flush_round().flushed_logs, 1);
+    assert_eq!(test.log.lock().written.as_ref().unwrap().tail.first(), Some(Offset(2)));
     assert_eq!(test.storage.shared.cache.bytes(), 0);
 }
 
