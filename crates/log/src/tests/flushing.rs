@@ -504,3 +504,34 @@ fn the_metadata_log_is_reset_although_the_journal_is_full() {
     assert!(reset(&test.log).is_err());
     reset(&log).unwrap();
 }
+
+#[test]
+fn an_expired_segment_is_deleted_up_to_the_high_watermark() {
+    let mut test = TestStorage::open(SimDisk::new(1));
+    test.log.set_config(Arc::new(LogConfig { retention_ms: 1_000, ..LogConfig::default() }));
+    (0..3).for_each(|_| test.append(1));
+    test.sync_journal();
+    test.storage.flush_all().unwrap();
+    test.log.advance_high_watermark(Offset(2));
+    for start in [0, 2] {
+        test.clock.advance(Duration::from_millis(600));
+        test.storage.retention_round();
+        assert_eq!(test.log.start(), Offset(start));
+    }
+}
+
+#[test]
+fn a_flush_leaves_the_last_bytes_of_the_disk() {
+    let with_floor = |options: &mut Options| options.journal.free_bytes_floor = 1 << 20;
+    let mut test = TestStorage::with_options(SimDisk::new(1), with_floor).unwrap();
+    test.append_value(1, &[0; 20_000]);
+    test.sync_journal();
+    let free = || chronik_env::Disk::free_bytes(&test.disk, "/data/a".as_ref()).unwrap();
+    test.disk.set_capacity(1 << 30);
+    test.disk.set_capacity((1 << 30) - free() + 80_000);
+    assert!(test.storage.flush_all().is_err());
+    assert!(free() >= 64 << 10);
+
+    test.disk.set_capacity(1 << 30);
+    test.storage.flush_all().unwrap();
+}
