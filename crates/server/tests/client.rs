@@ -85,7 +85,8 @@ fn records_arrive_once_and_in_order_while_leaders_change() {
     const KEYS: u64 = 16;
     const RECORDS: u64 = 30_000;
     multi_threaded(async {
-        let mut cluster = Cluster::start(3, &["default.replication.factor=3"]).await;
+        let mut cluster =
+            Cluster::start(3, &["default.replication.factor=3", "log.retention.ms=-1"]).await;
         let client = connect(&cluster).await;
         create(&client, "t", 4, 3).await;
         let options = ProducerOptions {

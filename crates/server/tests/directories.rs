@@ -371,6 +371,8 @@ fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
 fn a_disk_returns_after_a_start_without_it() {
     let mut cluster = Cluster::start("dir-late-mount", &[]);
     cluster.run("cluster health --nodes 3 --wait 40s");
+    // A node that has not become a voter yet would join again like a new one.
+    cluster.run_until("cluster voters -f %{node}", "3");
     cluster.run("topic create replicated -p 1 -r 3 --if-missing");
     cluster.run("topic create orders -p 1 -r 1 --if-missing");
     cluster.run("partition move orders:0 --to 3 --yes");
