@@ -253,6 +253,7 @@ fn lost_flush_records_are_rebuilt_from_the_segments() {
             output.contains("They are read instead, and have the offsets below 40000."),
             "{output}"
         );
+        assert!(node.directory.0.join("data/cleanup-paused").exists());
         for count in 40_001..40_004 {
             assert_eq!(node.orders(), count);
             assert_eq!(node.run("chronik consume first-topic --all").trim(), "record");

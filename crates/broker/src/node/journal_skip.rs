@@ -1,4 +1,4 @@
-//! `chronik journal skip` for a whole node: what becomes of each log that has lost records.
+//! `chronik journal skip` for a whole node: decides which records each damaged log keeps.
 //!
 //! **Invariants**
 //! - A log with a gap would pass for a complete copy of its leader's. So a replicated one ends at its first loss, unless
@@ -180,8 +180,10 @@ impl JournalSkip {
         strays
     }
 
-    /// Whether a snapshot of the intact entries replaces the metadata log, which cannot have a gap.
-    fn replaces_metadata(&self) -> bool {
+    /// Whether a snapshot of the intact entries replaces the metadata log, which cannot have a gap. Retention and
+    /// compaction then pause, also without a visible gap: the last changes can be lost.
+    #[must_use]
+    pub fn replaces_metadata(&self) -> bool {
         let metadata = TopicPartition::METADATA;
         let can_lack_entries = self.losses().any(|loss| loss.partition == metadata)
             || self.journals.first().is_some_and(|primary| primary.has_unknown_entries);
@@ -198,9 +200,7 @@ impl JournalSkip {
         if let Ok(node) = &self.node
             && self.replaces_metadata()
         {
-            if self.losses().any(|loss| loss.partition == TopicPartition::METADATA) {
-                node.pause_cleanup()?;
-            }
+            node.pause_cleanup()?;
             node.continue_alone().await?;
         }
         let keeps = |tp| tp != TopicPartition::METADATA && self.keeps_later_records(tp);

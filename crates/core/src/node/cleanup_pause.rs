@@ -1,4 +1,4 @@
-//! The pause of retention and compaction after `journal skip` has lost changes of the only copy of the metadata.
+//! The pause of retention and compaction after `journal skip` may have lost changes of the only copy of the metadata.
 //!
 //! One of them can have raised a retention. The pause lasts until an operator removes its file.
 

@@ -63,7 +63,7 @@ fn paused_cleanup(monitoring: &Monitoring) -> Option<Problem> {
     let node = monitoring.core.options.node_id;
     let file = cleanup_pause::file(&monitoring.core)?;
     let text = format!(
-        "Node {node} has lost changes of the metadata. Retention and compaction pause while {} exists.",
+        "Node {node} may have lost changes of the metadata. Retention and compaction pause while {} exists.",
         file.display()
     );
     Some(Problem::of_node(&CLEANUP_PAUSED, node, text))

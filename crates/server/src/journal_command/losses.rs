@@ -50,6 +50,9 @@ fn effects(skip: &JournalSkip) -> Vec<String> {
     if skip.journals().any(|journal| journal.has_unknown_entries) {
         lines.push("Some entries cannot be read at all. If they had the last records of a log, those are lost too, and are not named here.".to_owned());
     }
+    if skip.replaces_metadata() {
+        lines.push("Retention and compaction pause until you have checked topics, settings and rights; `chronik cluster health` says how to resume them.".to_owned());
+    }
     lines.extend(
         skip.metadata_error().map(|error| format!("The metadata cannot be read: {error}.")),
     );
@@ -61,7 +64,7 @@ fn describe_loss(skip: &JournalSkip, loss: &LogLoss) -> String {
     let damaged = loss.offsets.iter().map(describe_offsets).collect::<Vec<_>>().join(", ");
     if skip.keeps_later_records(loss.partition) {
         let rest = if loss.partition == TopicPartition::METADATA {
-            "The changes of the metadata that do not depend on these remain. Retention and compaction pause until you have checked topics, settings and rights; `chronik cluster health` says how to resume them."
+            "The changes of the metadata that do not depend on these remain."
         } else if skip.other_copies(loss.partition) == OtherCopies::Uncertain {
             "The other records keep their offsets. A replica that has the lost ones keeps them, and serves them while it leads."
         } else {
