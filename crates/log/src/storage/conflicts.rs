@@ -77,14 +77,28 @@ impl Storage {
         let names: Vec<_> = volumes.iter().flat_map(|volume| volume.shared.dirs.names()).collect();
         let mut seen = BTreeSet::new();
         let repeated: BTreeSet<_> = names.iter().filter(|name| !seen.insert(*name)).collect();
-        // Of equal logs, the last one stays. After a separation, only that one has the directory.
+        // Of equal logs, the last one with a directory stays. One lacks it after a separation, or if `journal skip` has
+        // lost its deletion after a move.
+        let contested: BTreeSet<_> = copies
+            .iter()
+            .filter(|(_, all)| all.len() > 1)
+            .map(|(partition, _)| *partition)
+            .collect();
+        let dirs_by_volume: Vec<_> = volumes
+            .iter()
+            .map(|volume| volume.shared.dirs.find_partitions(&volume.shared.env, &contested))
+            .collect();
         let best = |partition: TopicPartition| {
-            let all = copies.get(&partition)?.iter();
-            all.max_by_key(|volume| volume.extent(partition))
+            let all =
+                volumes.iter().zip(&dirs_by_volume).filter(|(volume, _)| volume.has_log(partition));
+            let (volume, _) = all.max_by_key(|(volume, dirs)| {
+                (volume.extent(partition), dirs.contains_key(&partition))
+            })?;
+            Some(volume)
         };
-        let shared_by_two = copies.iter().filter(|(_, all)| all.len() > 1);
-        let kept: Vec<_> = shared_by_two
-            .filter_map(|(partition, _)| Some((*partition, best(*partition)?)))
+        let kept: Vec<_> = contested
+            .iter()
+            .filter_map(|partition| Some((*partition, best(*partition)?)))
             .collect();
         for volume in &volumes {
             let is_elsewhere =

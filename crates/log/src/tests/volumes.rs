@@ -535,3 +535,25 @@ fn a_handover_waits_for_the_end_of_a_stall() {
         assert_eq!(verified_end(&log), 8);
     }
 }
+
+#[test]
+fn a_moved_log_survives_if_the_journal_of_the_source_loses_its_deletion() {
+    let mut node = Node::start(&SimDisk::new(1)).unwrap();
+    let log = node.create_in(B, tp(0));
+    append(&log, 8);
+    node.flush();
+    let journal = Path::new(B).join(VOLUME_JOURNAL);
+    let paths =
+        node.disk.read_dir(&journal).unwrap().into_iter().map(|entry| journal.join(entry.name));
+    let earlier: Vec<_> =
+        paths.map(|path| (node.disk.read(&path, 1 << 20).unwrap(), path)).collect();
+    node.storage.request_dir_move(tp(0), "topic", Path::new(A)).unwrap();
+    node.complete_move(&log);
+    node.flush();
+    node.storage.volumes()[1].flush_round();
+    assert!(!node.disk.exists(&Path::new(B).join("topic-0")));
+
+    let disk = node.crash(CrashKind::PowerCut);
+    earlier.iter().for_each(|(bytes, path)| disk.write_atomically(path, bytes).unwrap());
+    assert_eq!(verified_end(&Node::start(&disk).unwrap().open(tp(0))), 8);
+}
