@@ -3,7 +3,8 @@
 //! Without its last flush record, recovery would take the later batches of a log for those of an interrupted flush.
 //!
 //! **Invariants**
-//! - The journal has precedence: segments count only if they have offsets that it lacks, and has not removed.
+//! - The journal has precedence: segments count only if they have offsets that it lacks and has not removed, or
+//!   begin after its log start offset.
 //! - No file changes.
 
 use std::collections::BTreeMap;
@@ -51,22 +52,35 @@ fn rebuild(env: &Env, dir: &Path, log: &RecoveredLog) -> Result<Option<FlushReco
         return Ok(None);
     }
     let mut rebuilt = log.flushed.clone().unwrap_or_default();
+    let flushed_end = rebuilt.end;
     read_files(env, dir, &mut rebuilt)?;
-    if rebuilt.end <= intact_end(log) {
+    let starts_later = rebuilt.start > known_start(log) && rebuilt.end >= flushed_end;
+    if rebuilt.end <= intact_end(log) && !starts_later {
         return Ok(None);
     }
+    rebuilt.start = rebuilt.start.max(known_start(log)).min(rebuilt.end);
+
+    // Compaction can have removed tombstones from any closed segment, so a follower that ends there must be refilled.
+    let closed_end = rebuilt.active_segment.map_or(Offset::ZERO, |(base, _)| base);
+    rebuilt.purged.end = rebuilt.purged.end.max(closed_end);
 
     // The segments replace the journal records before the first append that reaches beyond them.
     let is_beyond = |record: &JournalRecord| matches!(record, JournalRecord::Append { last_offset, .. } if *last_offset >= rebuilt.end);
     let first_beyond =
         log.records.iter().find(|(_, record)| is_beyond(record)).map(|(lsn, _)| *lsn);
-    for (lsn, record) in log.records.iter().take_while(|(lsn, _)| Some(*lsn) != first_beyond) {
-        rebuilt.lsn = *lsn;
-        if let JournalRecord::StartOffset { start } = record {
-            rebuilt.start = rebuilt.start.max(*start).min(rebuilt.end);
-        }
-    }
+    let replaced =
+        log.records.iter().map(|(lsn, _)| *lsn).take_while(|lsn| Some(*lsn) != first_beyond);
+    rebuilt.lsn = replaced.last().unwrap_or(rebuilt.lsn);
     Ok(Some(rebuilt))
+}
+
+/// The log start offset according to the journal.
+fn known_start(log: &RecoveredLog) -> Offset {
+    let advanced = log.records.iter().filter_map(|(_, record)| match record {
+        JournalRecord::StartOffset { start } => Some(*start),
+        _ => None,
+    });
+    advanced.chain(log.flushed.as_ref().map(|flushed| flushed.start)).max().unwrap_or(Offset::ZERO)
 }
 
 /// The offset up to which the journal accounts for all records of a log without truncations.
@@ -86,9 +100,10 @@ fn intact_end(log: &RecoveredLog) -> Offset {
 fn read_files(env: &Env, dir: &Path, record: &mut FlushRecord) -> Result<(), DiskError> {
     let listing = env.disk.read_dir(dir).map_err(DiskError::io(dir))?;
     let segments = lengths_by_offset(&listing, &["log"]);
-    // If retention has removed all segments, only the name of a snapshot has the offset.
+    // If retention has removed all segments, only the name of a snapshot can show a later offset.
     let last_snapshot = lengths_by_offset(&listing, &PRODUCER_SUFFIXES).into_keys().next_back();
-    let first = segments.keys().next().copied().or(last_snapshot).unwrap_or(Offset::ZERO);
+    let emptied_at = last_snapshot.unwrap_or(Offset::ZERO).max(record.end);
+    let first = segments.keys().next().copied().unwrap_or(emptied_at);
     record.start = record.start.max(first);
     record.end = record.end.max(first);
 

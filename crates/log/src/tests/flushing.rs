@@ -535,3 +535,35 @@ fn a_flush_leaves_the_last_bytes_of_the_disk() {
     test.disk.set_capacity(1 << 30);
     test.storage.flush_all().unwrap();
 }
+
+#[test]
+fn a_rebuilt_flush_record_follows_retention_and_assumes_compaction() {
+    let mut test = TestStorage::open(SimDisk::new(1));
+    test.log.set_config(Arc::new(LogConfig {
+        segment_bytes: 100,
+        retention_bytes: 100,
+        ..LogConfig::default()
+    }));
+    (0..5).for_each(|_| test.append(1));
+    test.sync_journal();
+    test.log.advance_high_watermark(Offset(5));
+    test.storage.flush_all().unwrap();
+    let (env, dirs, partition) =
+        (test.storage.shared.env.clone(), test.storage.dirs(), test.log.partition);
+    let rebuild = |flushed| {
+        let log =
+            chronik_journal::RecoveredLog { partition, flushed, records: vec![], dropped: false };
+        crate::rebuild_flush_records(&env, &dirs, &[(partition, &log)].into())
+            .unwrap()
+            .remove(&partition)
+    };
+    let first = rebuild(None).unwrap();
+    assert_eq!([first.start, first.purged.end, first.end], [0, 4, 5].map(Offset));
+    assert_eq!(rebuild(Some(first.clone())), None);
+
+    for _ in 0..2 {
+        test.sync_journal();
+        test.storage.retention_round();
+    }
+    assert_eq!(rebuild(Some(first)).unwrap().start, Offset(3));
+}

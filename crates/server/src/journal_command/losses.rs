@@ -40,7 +40,7 @@ fn effects(skip: &JournalSkip) -> Vec<String> {
         ));
     }
     for name in skip.stray_logs() {
-        lines.push(format!("{name}: the node no longer knows this log. Its records stay in a directory with the suffix -stray."));
+        lines.push(format!("{name}: the node no longer knows this log. Its records stay in a directory that gets the suffix -stray. If the partition still exists and has no other replica, it starts again at offset 0: reset the offsets of its groups."));
     }
 
     let unmapped: usize = skip.journals().map(|journal| journal.unmapped_logs).sum();
