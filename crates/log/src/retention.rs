@@ -240,6 +240,7 @@ impl Log {
     /// Unlinks segments below a durable log start offset. The caller has locked the files.
     fn remove_below_start(&self) -> Result<usize, DiskError> {
         self.write_snapshot_before_removal()?;
+        self.record_end_before_removal();
         let (dir, stale, removed) = {
             let mut state = self.lock();
             let start = state.offsets.start();
@@ -270,6 +271,23 @@ impl Log {
         Ok(removed)
     }
 
+    /// Creates an empty producer snapshot before the last file is removed. `journal skip` takes the log end offset from its
+    /// name. A failure must not keep retention from freeing a full disk.
+    fn record_end_before_removal(&self) {
+        let (dir, end, generation) = {
+            let state = self.lock();
+            let Some(written) = &state.written else { return };
+            if !written.may_remove() || !written.segments.leaves_no_file(state.offsets.start()) {
+                return;
+            }
+            let Some(dir) = written.segments.dir.clone() else { return };
+            (dir, written.segments.end(), written.generation.load(Ordering::Acquire))
+        };
+        if self.shared.env.disk.write_atomically(&path_of(&dir, end, "noproducers"), b"").is_ok() {
+            self.add_snapshot(end, generation);
+        }
+    }
+
     /// Writes a producer snapshot at the first remaining segment. Without it, the state from the
     /// batches of removed segments would be lost.
     fn write_snapshot_before_removal(&self) -> Result<(), DiskError> {
@@ -295,13 +313,18 @@ impl Log {
             written.map_err(DiskError::io(&path))?;
             self.shared.files.forget(&path);
         }
+        self.add_snapshot(at, generation);
+        Ok(())
+    }
+
+    /// Adds a written snapshot to the log, unless its segments have changed since `generation`.
+    fn add_snapshot(&self, at: Offset, generation: u64) {
         let mut state = self.lock();
         if let Some(written) = &mut state.written
             && written.generation.load(Ordering::Acquire) == generation
         {
             written.segments.add_snapshots([at].into_iter());
         }
-        Ok(())
     }
 }
 

@@ -295,6 +295,12 @@ impl Segments {
         self.snapshots.is_empty() || is_synced
     }
 
+    /// Whether no file would show the offsets of the log after the removal of the segments below `start`.
+    pub(crate) fn leaves_no_file(&self, start: Offset) -> bool {
+        let (count, _) = self.below(start);
+        count > 0 && count == self.list.len() && self.snapshots.is_empty()
+    }
+
     /// Adds snapshots that a flush has written.
     pub(crate) fn add_snapshots(&mut self, at: impl Iterator<Item = Offset>) {
         let at: Vec<Offset> = at.collect();

@@ -566,4 +566,12 @@ fn a_rebuilt_flush_record_follows_retention_and_assumes_compaction() {
         test.storage.retention_round();
     }
     assert_eq!(rebuild(Some(first)).unwrap().start, Offset(3));
+
+    test.log.set_config(Arc::new(LogConfig { retention_bytes: 0, ..LogConfig::default() }));
+    for _ in 0..2 {
+        test.sync_journal();
+        test.storage.retention_round();
+    }
+    let emptied = rebuild(None).unwrap();
+    assert_eq!((emptied.start, emptied.end, emptied.active_segment), (Offset(5), Offset(5), None));
 }
