@@ -59,7 +59,7 @@ kinds! {
         "The log output of the node names the partitions. See docs/cluster.md#a-full-journal.";
     CLEANUP_FAILING: "cleanup_failing", Warn,
         "Remove the cause of the error. The node repeats retention and compaction by itself. Until then, these logs \
-         grow, and keep records beyond their time.";
+         grow, and keep records beyond their time. If the disk has no free byte, restart the node.";
     HANGING_TRANSACTION: "hanging_transaction", Warn,
         "Abort the transaction (docs/operations.md#hanging-transactions).",
         "chronik transaction list --hanging";
