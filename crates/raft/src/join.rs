@@ -66,7 +66,8 @@ impl MetadataNode {
                     next_warning_at = now.after(LOG_INTERVAL);
                     tracing::warn!("{error}");
                 }
-                Err(error) if now >= next_log_at => {
+                // A response that only names the leader would hide the reason of the leader, which comes next.
+                Err(error) if now >= next_log_at && named_leader.is_none() => {
                     next_log_at = now.after(LOG_INTERVAL);
                     tracing::info!(error, "waiting to join the metadata quorum");
                 }
