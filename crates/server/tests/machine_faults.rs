@@ -115,6 +115,36 @@ fn a_follower_whose_clock_is_ahead_deletes_nothing_and_is_a_problem() {
 }
 
 #[test]
+fn commits_keep_their_age_if_the_only_other_clock_is_behind() {
+    multi_threaded(async {
+        let clock = Arc::<ShiftedClock>::default();
+        let envs =
+            vec![Env::real(), Env { clock: Arc::<ShiftedClock>::clone(&clock), ..Env::real() }];
+        let settings = [
+            "offsets.retention.check.interval.ms=10",
+            "offsets.retention.minutes=60",
+            "offsets.topic.num.partitions=1",
+        ];
+        let mut cluster = Cluster::in_envs(envs, ROLES, &settings).await;
+        run(&cluster, "chronik topic create orders -p 1 -r 1 && chronik produce orders first");
+        run(&cluster, "chronik consume orders -g before --from start -n 1");
+        run(&cluster, "chronik partition move __consumer_offsets:0 --to 1 --yes");
+
+        clock.ahead_ms.store(-7_200_000, Ordering::Relaxed);
+        wait_for(&cluster, "chronik events", "The clock of node");
+        run(&cluster, "chronik consume orders -g during --from start -n 1");
+        clock.ahead_ms.store(0, Ordering::Relaxed);
+
+        // The load of the coordinator checks all groups.
+        cluster.stop_node(1).await;
+        cluster.start_node(1).await;
+        run(&cluster, "chronik consume orders -g after --from start -n 1");
+        assert!(run(&cluster, "chronik group list").contains("during"));
+        cluster.stop().await;
+    });
+}
+
+#[test]
 fn a_full_volume_stops_only_its_partitions() {
     for (full, free) in [("/b", "/a"), ("/a", "/b")] {
         multi_threaded(async {
