@@ -58,6 +58,8 @@ struct Damage {
     /// Whether a replica has lost its end. Like a lost disk, this happens once: a second loss can
     /// remove the other copy of an acknowledged record.
     has_lost_an_end: bool,
+    /// The files `partition.metadata` that have been damaged.
+    damaged_metadata: Vec<(NodeId, PathBuf)>,
     /// The damaged batches of each replica.
     damaged: BTreeMap<(NodeId, PathBuf), Vec<BatchHeader>>,
 }
@@ -68,7 +70,15 @@ pub async fn run(stage: Rc<Stage>, machines: Vec<Rc<Machine>>, rng: Rng) -> turm
     tokio::task::spawn_local(fill_disks(Rc::clone(&stage), machines.clone(), rng.fork("full")));
     let mean = between(&rng, 50, 500);
     let (victims, damaged) = (BTreeMap::new(), BTreeMap::new());
-    let mut damage = Damage { stage, machines, rng, victims, has_lost_an_end: false, damaged };
+    let mut damage = Damage {
+        stage,
+        machines,
+        rng,
+        victims,
+        has_lost_an_end: false,
+        damaged_metadata: Vec::new(),
+        damaged,
+    };
     while damage.stage.phase.get() == Phase::Chaos {
         // Fails without power, or if the file has been removed.
         let _ = damage.strike();
@@ -232,6 +242,16 @@ impl Damage {
             let damaged = self.damaged.entry((machine.id, target.dir.clone())).or_default();
             damaged.extend(headers.filter(|header| covers(&copies, header)));
             trace::count("damaged_segments");
+        }
+        if path.ends_with("partition.metadata") {
+            // With a higher version and a second change, the file is one of a newer release, which a node must not touch.
+            let file = (machine.id, path.clone());
+            let has_higher_version =
+                matches!(after.strip_prefix(b"version: "), Some([b'1'..=b'9', ..]));
+            if has_higher_version && self.damaged_metadata.contains(&file) {
+                return Ok(());
+            }
+            self.damaged_metadata.push(file);
         }
         let what = ["a wrong bit", "a zeroed sector", "truncated", "missing"][how as usize];
         trace::count("damaged_files");
