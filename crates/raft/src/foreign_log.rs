@@ -31,16 +31,14 @@ impl MetadataNode {
     }
 
     /// Checks the `directories` of the members in the log of `node`, which has none while that log is empty.
+    /// Only the leader calls this, because the membership of a follower can be outdated.
     pub(crate) fn check_same_log(
         &self,
         node: BrokerId,
         directories: &[DirectoryId],
     ) -> Result<(), String> {
         let own = self.member_directories();
-        // The membership of a follower can be outdated.
-        let is_foreign = self.is_elected()
-            && !directories.is_empty()
-            && directories.iter().all(|id| !own.contains(id));
+        let is_foreign = !directories.is_empty() && directories.iter().all(|id| !own.contains(id));
         let mut refused = self.foreign_logs.0.lock();
         if !is_foreign {
             refused.remove(&node);

@@ -168,13 +168,17 @@ impl MetadataNode {
         }
         let members = request.members.iter().map(|id| parse_directory(id));
         let members = members.collect::<Result<Vec<_>, _>>()?;
-        self.check_same_log(from.node_id, &members).map_err(MessageError)?;
+        // Read once: a node that is elected after the checks must not add the sender unchecked.
+        let is_leader = self.is_elected();
+        if is_leader {
+            self.check_same_log(from.node_id, &members).map_err(MessageError)?;
+        }
 
         let known = self.member(from.node_id).map(|known| known.member.directory);
         let given_up = request.given_up.iter().map(|id| parse_directory(id));
         let given_up = given_up.collect::<Result<Vec<_>, _>>()?;
         let other = known.filter(|known| *known != directory && !given_up.contains(known));
-        if let Some(DirectoryId(other)) = other.filter(|_| request.is_member && self.is_elected()) {
+        if let Some(DirectoryId(other)) = other.filter(|_| request.is_member && is_leader) {
             return Err(MessageError(format!(
                 "{REPLACED}, for example after a start without its disk; to keep this directory and give up the \
                  other one, start once with log.dirs.lost={other} (docs/operations.md#data-directories)"
@@ -190,7 +194,11 @@ impl MetadataNode {
             voters,
             ..Default::default()
         };
-        match self.add_and_promote(Some(from), member).await {
+        let joined = match is_leader {
+            true => self.add_and_promote(Some(from), member).await,
+            false => Err(self.not_leader()),
+        };
+        match joined {
             Ok(()) => {}
             Err(MembershipError::NotLeader(leader)) => {
                 response.leader = leader.map(|leader| leader.0);
@@ -214,6 +222,11 @@ impl MetadataNode {
         Ok(encode_message(kind::JOIN_RESPONSE, &response))
     }
 
+    fn not_leader(&self) -> MembershipError {
+        let other = self.leadership().leader.filter(|leader| *leader != self.node_id);
+        MembershipError::NotLeader(other)
+    }
+
     /// Performs the next membership steps for the sender `from`, or for this node: adds it or updates
     /// its entry, then promotes it to voter if it has caught up.
     async fn add_and_promote(
@@ -221,10 +234,8 @@ impl MetadataNode {
         from: Option<&Identity>,
         member: Member,
     ) -> Result<(), MembershipError> {
-        let leadership = self.leadership();
         if !self.is_elected() || !self.leadership_status().has_lease {
-            let other = leadership.leader.filter(|leader| *leader != self.node_id);
-            return Err(MembershipError::NotLeader(other));
+            return Err(self.not_leader());
         }
         let node = from.map_or(self.node_id, |from| from.node_id);
         let steps = async {

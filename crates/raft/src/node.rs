@@ -207,6 +207,9 @@ impl MetadataNode {
             let network = NetworkFactory::new(env.clone(), options.peers.clone());
             let raft = Raft::new(id, config, network, store.clone(), state);
             let raft = seeded(&env.rng, raft).await?;
+            // Until its task has begun, openraft reports a log without members. A join request with that
+            // report would pass for one of a new node, which any leader accepts.
+            raft.with_raft_state(|_| ()).await.map_err(RaftError::Fatal)?;
             tokio::spawn(tick::pause_while_alone(raft.clone()));
             let lease_time = options.timeouts.election_timeout_max;
             let lease_monitor = LeaseMonitor::new(raft.clone(), id, lease_time);
