@@ -40,8 +40,8 @@ pub(crate) struct ProblemWatch {
     /// Locked during a check.
     checker: tokio::sync::Mutex<Checker>,
     last: Mutex<Outcome>,
-    /// The last result of [`local::measured`].
-    measured: Mutex<Vec<Problem>>,
+    /// The last result of [`local::measured`]; `None` before the first one.
+    measured: tokio::sync::watch::Sender<Option<Vec<Problem>>>,
 }
 
 /// The state between checks.
@@ -81,7 +81,7 @@ pub(crate) async fn run(monitoring: Arc<Monitoring>) {
         loop {
             let own = Arc::clone(&monitoring);
             let faults = chronik_env::blocking(move || local::measured(&own)).await;
-            *watch.measured.lock() = faults;
+            watch.measured.send_replace(Some(faults));
             tokio::time::sleep(MEASURE_INTERVAL).await;
         }
     };
@@ -113,6 +113,12 @@ pub(crate) async fn run(monitoring: Arc<Monitoring>) {
 /// The problems according to a check that begins after this call.
 pub async fn current(monitoring: &Monitoring) -> Vec<Problem> {
     let (watch, called) = (&monitoring.problems, monitoring.core.now());
+    if monitoring.core.is_registered(&monitoring.core.image()) {
+        // Before its first measurement, a node would pass for healthy. A disk that hangs has a problem of its own.
+        let mut measured = watch.measured.subscribe();
+        let _ = tokio::time::timeout(TIMEOUT, measured.wait_for(Option::is_some)).await;
+    }
+
     let mut checker = watch.checker.lock().await;
     if watch.last.lock().began <= called {
         let outcome = checker.check(monitoring).await;
@@ -129,7 +135,7 @@ pub(crate) fn describe_health(monitoring: &Monitoring, version: u32) -> Message 
 fn own_report(monitoring: &Monitoring) -> NodeReport {
     let watch = &monitoring.problems;
     let mut faults = local::known(monitoring);
-    faults.extend(watch.measured.lock().iter().cloned());
+    faults.extend(watch.measured.borrow().iter().flatten().cloned());
     let last = watch.last.lock();
     let start = |one: &Problem| Some(Start { id: one.id.clone(), since_ms: one.since_ms? });
     let age = monitoring.core.now().since(last.began);

@@ -189,6 +189,8 @@ fn the_only_voter_continues_after_a_skip() {
     cluster.kill(1);
     skip_entry(&cluster, 1);
     cluster.start_node(1, &["min.insync.replicas=1"]);
+    cluster.run_until("events", "cleanup-paused exists");
+    std::fs::remove_file(data(&cluster, 1).join("cleanup-paused")).unwrap();
     wait_until_healthy(&cluster);
     assert_eq!(records(&cluster, "orders"), 200);
     assert!(!cluster.run("topic list").contains("late-topic"));
