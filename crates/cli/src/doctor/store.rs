@@ -64,6 +64,10 @@ fn fault(broker: i32, Probe { url, failures }: &Probe) -> Option<(String, &'stat
         .map(|(_, permission)| *permission)
         .collect();
     let first = denied.chain(failures).next()?;
+    if first.error.starts_with("no credentials from") {
+        let help = "The store was not asked yet. Check remote.log.storage.credentials, and the identity of the node at that service.";
+        return Some((format!("broker {broker} cannot log in for {url}: {}", first.error), help));
+    }
     if url.starts_with("s3:") && !permissions.is_empty() {
         let finding = format!("broker {broker} lacks {} for {url}", permissions.join(", "));
         let help = match permissions.len() == failures.len() && first.operation != "put" {

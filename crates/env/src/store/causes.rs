@@ -33,6 +33,8 @@ pub(super) fn one_line(text: &str) -> String {
 /// The error for a failed request to a source of credentials.
 pub(super) fn of_login(error: &object_store::Error, source: &str) -> StoreError {
     let (kind, cause) = of_request(error, "it");
+    // The permissions for the bucket play no part in a login.
+    let cause = cause.replacen(NO_PERMISSION, "it refuses the login", 1);
     StoreError {
         kind: if kind == NotFound { Denied } else { kind },
         message: one_line(&format!("no credentials from {source}: {cause}")),
@@ -68,11 +70,14 @@ pub(super) fn of_request(error: &object_store::Error, server: &str) -> (StoreErr
     (Other, text)
 }
 
+const NO_PERMISSION: &str = "the credentials lack a permission";
 const WRONG_REGION: &str = "the bucket is in another region; correct remote.log.storage.region";
 
 /// Only code and message of the body are shown, because its other elements can repeat the token of a session.
 fn of_response(status: &str, body: &str) -> (StoreErrorKind, String) {
-    let code = element(body, "Code");
+    let code = element(body, "Code").or_else(|| field(body, &["/error", "/error/status"]));
+    let message =
+        element(body, "Message").or_else(|| field(body, &["/error_description", "/error/message"]));
     let number = status.split(' ').next().unwrap_or_default();
     let (kind, cause) = match (code.as_deref().unwrap_or_default(), number) {
         ("NoSuchBucket" | "ContainerNotFound", _) => {
@@ -97,15 +102,21 @@ fn of_response(status: &str, body: &str) -> (StoreErrorKind, String) {
         }
         ("AuthorizationHeaderMalformed" | "InvalidRegion", _) => (Other, WRONG_REGION),
         ("RequestTimeTooSkewed", _) => (Other, "the clocks of this node and of the store differ"),
-        (_, "401" | "403") => (Denied, "the credentials lack a permission"),
+        (_, "401" | "403") => (Denied, NO_PERMISSION),
         (_, "404") => (NotFound, "not found"),
         (_, "416") => (NotFound, "the object is too short"),
         (_, "429" | "503") => (Throttled, "the server is overloaded or unavailable"),
         _ => (Other, "the server has refused the request"),
     };
-    let details = [Some(format!("HTTP {status}")), code, element(body, "Message")];
+    let details = [Some(format!("HTTP {status}")), code, message];
     let details: Vec<_> = details.into_iter().flatten().collect();
     (kind, format!("{cause} ({})", details.join(": ")))
+}
+
+/// The first text at one of these JSON pointers. Token services answer as in RFC 6749, and Google nests its errors.
+fn field(json: &str, pointers: &[&str]) -> Option<String> {
+    let document: serde_json::Value = serde_json::from_str(json).ok()?;
+    pointers.iter().find_map(|pointer| Some(document.pointer(pointer)?.as_str()?.to_owned()))
 }
 
 /// The text of the first XML element with this name.
