@@ -48,15 +48,16 @@ clients!(AmazonS3, MicrosoftAzure, GoogleCloudStorage);
 /// The URL of the server of a bucket.
 pub(super) fn server(bucket: &Bucket) -> String {
     bucket.endpoint.clone().unwrap_or_else(|| match &bucket.service {
-        Service::S3(S3 { region, .. }) => {
-            format!(
-                "https://s3.{region}.amazonaws.com{}",
-                if region.starts_with("cn-") { ".cn" } else { "" }
-            )
-        }
+        Service::S3(S3 { region, .. }) => aws_endpoint("s3", region),
         Service::Azure { account, .. } => format!("https://{account}.blob.core.windows.net"),
         Service::Google { .. } => "https://storage.googleapis.com".to_owned(),
     })
+}
+
+/// The regions in China have a domain of their own, which the library does not know.
+fn aws_endpoint(service: &str, region: &str) -> String {
+    let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
+    format!("https://{service}.{region}.{domain}")
 }
 
 fn invalid(error: &object_store::Error) -> StoreError {
@@ -90,8 +91,11 @@ pub(super) fn build(
                 .with_client_options(options)
                 .with_http_connector(connector)
                 .with_retry(retry);
-            let (builder, source) =
-                with_credentials(with_bucket(builder, &bucket.name, &server, s3), &s3.credentials);
+            let (builder, source) = with_credentials(
+                with_bucket(builder, &bucket.name, &server, s3),
+                &s3.region,
+                &s3.credentials,
+            );
             (builder.build().map(|client| Box::new(client) as _), source)
         }
         Service::Azure { account, credentials } => {
@@ -144,6 +148,7 @@ pub(super) async fn aws_key(region: &str, credentials: &Credentials) -> Result<A
         .with_bucket_name("unused");
     let (builder, source) = with_credentials(
         builder.with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() }),
+        region,
         credentials,
     );
     let client = builder.build().map_err(|error| invalid(&error))?;
@@ -304,6 +309,7 @@ fn with_proxy(
 
 fn with_credentials(
     builder: AmazonS3Builder,
+    region: &str,
     credentials: &Credentials,
 ) -> (AmazonS3Builder, &'static str) {
     match credentials {
@@ -318,6 +324,7 @@ fn with_credentials(
             builder
                 .with_config(Key::WebIdentityTokenFile, token_file)
                 .with_config(Key::RoleArn, role)
+                .with_config(Key::StsEndpoint, aws_endpoint("sts", region))
                 .with_config(Key::RoleSessionName, session),
             "the token service of AWS (STS)",
         ),
@@ -335,5 +342,25 @@ fn with_credentials(
             endpoint.iter().fold(builder, AmazonS3Builder::with_metadata_endpoint),
             "the instance metadata service",
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_web_identity_uses_the_token_service_of_its_region() {
+        let identity = Credentials::WebIdentity {
+            token_file: "token".into(),
+            role: "role".into(),
+            session: "node".into(),
+        };
+        let endpoint = |region| {
+            let (builder, _) = with_credentials(AmazonS3Builder::new(), region, &identity);
+            builder.get_config_value(&Key::StsEndpoint).unwrap()
+        };
+        assert_eq!(endpoint("cn-north-1"), "https://sts.cn-north-1.amazonaws.com.cn");
+        assert_eq!(endpoint("eu-west-1"), "https://sts.eu-west-1.amazonaws.com");
     }
 }
