@@ -199,12 +199,19 @@ pub(crate) fn broker(
     }
 }
 
-/// The TLS settings for the object store, if the configuration names certificates.
+/// The TLS settings for a bucket: the configured certificates, or else those of the system or of `SSL_CERT_FILE`.
 pub(crate) fn store_tls(
     env: &Env,
     tier: &chronik_config::Tier,
 ) -> Result<Option<Arc<ClientConfig>>, StoreError> {
-    let Some(path) = &tier.ca_file else { return Ok(None) };
+    if !matches!(tier.location, Some(chronik_env::store::StoreLocation::Bucket(_))) {
+        return Ok(None);
+    }
+    let Some(path) = &tier.ca_file else {
+        // A machine without certificates can still use HTTP.
+        return Ok(ClientTls::new(TlsSettings::default()).ok().map(|tls| tls.config()));
+    };
+
     let read = || -> Result<_, Box<dyn std::error::Error>> {
         let trusted = parse_store(&env.disk.read(path, STORE_BYTES_MAX)?, None, None)?;
         Ok(ClientTls::new(TlsSettings { trusted: Some(trusted), ..TlsSettings::default() })?
