@@ -103,7 +103,7 @@ impl Appends {
     }
 }
 
-fn corrupt(at: Offset, reason: impl std::fmt::Display) -> Cause {
+pub(crate) fn corrupt(at: Offset, reason: impl std::fmt::Display) -> Cause {
     CauseKind::CorruptBatch
         .because(format!("The source returns a damaged batch at offset {at}: {reason}."))
 }
@@ -147,21 +147,13 @@ pub(crate) fn next_batch<'r>(
     Ok(Some((header, batch)))
 }
 
-/// Checks the fields that the CRC does not cover against the state of the source.
-pub(crate) fn check_position(
-    header: &BatchHeader,
-    end: Offset,
-    epoch: LeaderEpoch,
-) -> Result<(), Cause> {
+/// Checks the leader epoch, which the CRC does not cover, against that of the source.
+pub(crate) fn check_epoch(header: &BatchHeader, epoch: LeaderEpoch) -> Result<(), Cause> {
     if header.leader_epoch > epoch && epoch >= LeaderEpoch::ZERO {
         return Err(corrupt(
             header.base_offset,
             format_args!("its leader epoch {} is in the future", header.leader_epoch),
         ));
-    }
-    // A high watermark can be inside a placeholder, which a Chronik source then does not return.
-    if header.base_offset >= end && end >= Offset::ZERO {
-        return Err(corrupt(header.base_offset, format_args!("the partition ends at {end}")));
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use chronik_protocol::batch::BatchHeader;
 use chronik_types::{LeaderEpoch, Monotonic, Offset};
 
-use crate::batches::{Appends, Limits, check_position, next_batch};
+use crate::batches::{Appends, Limits, check_epoch, corrupt, next_batch};
 use crate::cause::{Cause, CauseKind};
 use crate::lag::Watermarks;
 use crate::mutations;
@@ -63,7 +63,8 @@ pub enum Step {
     Wait,
 }
 
-/// A partition in a fetch response.
+/// A partition in a fetch response. It is no snapshot: `Partition.readRecords` of Kafka reads the high watermark, the
+/// log start offset, the last stable offset and the records in this order, while producers append.
 #[derive(Clone, Copy, Debug)]
 pub struct Fetched<'r> {
     /// The log start offset.
@@ -97,6 +98,8 @@ enum Phase {
 struct SourceOffsets {
     end: Offset,
     last_stable: Offset,
+    /// The last stable offset of the response before. Only for that one, all markers are known to be below `end`.
+    earlier_last_stable: Offset,
 }
 
 /// See the module. It lasts as long as the leadership of the local partition.
@@ -119,6 +122,8 @@ pub struct PartitionCopy {
     refusals: u32,
     /// The end of the epoch of the last copied batch in the source, at the last comparison.
     epoch_end: Offset,
+    /// The offset of a batch that the last response had after a gap and beyond its high watermark.
+    unconfirmed_batch: Option<Offset>,
 }
 
 impl PartitionCopy {
@@ -139,6 +144,7 @@ impl PartitionCopy {
             skipped: None,
             refusals: 0,
             epoch_end: Offset::UNKNOWN,
+            unconfirmed_batch: None,
         }
     }
 
@@ -146,6 +152,11 @@ impl PartitionCopy {
     pub fn follow(&mut self, epoch: LeaderEpoch) {
         if std::mem::replace(&mut self.source_epoch, epoch) != epoch {
             self.phase = Phase::Validate;
+            // The high watermark of a new leader can be lower for a moment.
+            if let Some(source) = &mut self.source {
+                source.last_stable = Offset::UNKNOWN;
+                source.earlier_last_stable = Offset::UNKNOWN;
+            }
         }
     }
 
@@ -252,6 +263,13 @@ impl PartitionCopy {
 
     /// Handles a response to [`Step::Fetch`] that does not list the partition, because nothing has changed.
     pub fn on_unchanged(&mut self, at: Monotonic) {
+        if let Some(source) = &mut self.source {
+            source.earlier_last_stable = source.last_stable;
+        }
+        self.on_response(at);
+    }
+
+    fn on_response(&mut self, at: Monotonic) {
         if let Some(source) = self.source {
             self.watermarks.add(source.end, at);
         }
@@ -279,11 +297,14 @@ impl PartitionCopy {
             self.source = Some(SourceOffsets {
                 end: fetched.high_watermark,
                 last_stable: fetched.last_stable,
+                earlier_last_stable: self
+                    .source
+                    .map_or(Offset::UNKNOWN, |earlier| earlier.last_stable),
             });
         } else {
             self.source = None;
         }
-        self.on_unchanged(at);
+        self.on_response(at);
         if let Err(cause) = result {
             self.stop(at, cause);
         }
@@ -299,7 +320,7 @@ impl PartitionCopy {
 
     /// Adds the batches before the first one that cannot be copied.
     fn collect(
-        &self,
+        &mut self,
         at: Monotonic,
         local: &LocalLog,
         limits: &Limits,
@@ -307,10 +328,25 @@ impl PartitionCopy {
         appends: &mut Appends,
     ) -> Result<(), Cause> {
         let is_stale = local.delete_retention.filter(|limit| self.behind_for(at) > *limit);
+        let unconfirmed = self.unconfirmed_batch.take();
         let mut rest = fetched.records;
         while let Some((header, batch)) = next_batch(rest, appends.end, limits)? {
             rest = rest.get(batch.len()..).unwrap_or_default();
-            check_position(&header, fetched.high_watermark, self.source_epoch)?;
+            check_epoch(&header, self.source_epoch)?;
+
+            // The CRC does not cover the offset. A batch can be newer than the high watermark of its own response, but
+            // not than that of the next one. Without a gap before it, its offset needs no confirmation.
+            let is_beyond_end =
+                (Offset::ZERO..=header.base_offset).contains(&fetched.high_watermark);
+            if is_beyond_end && header.base_offset > appends.end {
+                self.unconfirmed_batch = Some(header.base_offset);
+                if self.unconfirmed_batch != unconfirmed {
+                    return Ok(());
+                }
+                let reason = format!("the partition ends at {}", fetched.high_watermark);
+                return Err(corrupt(header.base_offset, reason));
+            }
+
             if header.base_offset < appends.end {
                 let text = format!(
                     "The source has replaced records: its batch at offset {} overlaps the copy.",
@@ -360,7 +396,7 @@ impl PartitionCopy {
         if let (Some(source), Some(stable), Phase::Fetch) =
             (self.source, local.last_stable, self.phase)
             && local.high_watermark >= source.end
-            && stable < source.last_stable
+            && stable.max(local.start) < source.earlier_last_stable.min(source.end)
             && !mutations::continue_stale_partition()
         {
             let text = format!(

@@ -80,7 +80,6 @@ fn the_copy_stops_before_a_batch_that_it_cannot_take() {
         (70, 0xFF, CauseKind::CorruptBatch),
         (16, 1, CauseKind::OldFormat),
         (12, 0x7F, CauseKind::CorruptBatch),
-        (0, 0x7F, CauseKind::CorruptBatch),
     ] {
         let mut second = batch(11, 3);
         second[position] = value;
@@ -91,6 +90,50 @@ fn the_copy_stops_before_a_batch_that_it_cannot_take() {
         );
     }
     assert_eq!(fetch(1, &batch(9, 3)), (Vec::new(), Some(CauseKind::Diverged)));
+}
+
+/// A response with this high watermark and last stable offset.
+fn response(high_watermark: i64, last_stable: i64, records: &[u8]) -> Fetched<'_> {
+    Fetched {
+        start: Offset(0),
+        high_watermark: Offset(high_watermark),
+        last_stable: Offset(last_stable),
+        records,
+    }
+}
+
+#[test]
+fn a_last_stable_offset_counts_only_with_the_next_high_watermark() {
+    let open = LocalLog { last_stable: Some(Offset(7)), ..local() };
+    let halts = |local: LocalLog, responses: &[(i64, i64)]| {
+        let mut copy = validated((3, 10));
+        for &(high_watermark, last_stable) in responses {
+            copy.on_fetched(at(1), &local, &LIMITS, &response(high_watermark, last_stable, &[]));
+            copy.observe(at(1), &local);
+        }
+        copy.final_cause().is_some()
+    };
+    assert!(!halts(local(), &[(10, 11), (11, 11)]), "a record has arrived between the two reads");
+    assert!(!halts(open, &[(10, 9), (11, 9)]), "a marker has arrived between the two reads");
+    assert!(halts(open, &[(10, 10), (10, 10)]), "the marker is missing here");
+}
+
+#[test]
+fn a_batch_beyond_the_high_watermark_is_damaged_only_if_it_stays_there() {
+    let outcome = |offset, high_watermarks: &[i64]| {
+        let mut copy = validated((3, 10));
+        let records = batch(offset, 3);
+        let mut appends = Vec::new();
+        for &end in high_watermarks {
+            appends =
+                copy.on_fetched(at(1), &local(), &LIMITS, &response(end, end, &records)).appends;
+        }
+        (appends.len(), copy.causes(at(1)).next().map(|cause| cause.kind))
+    };
+    assert_eq!(outcome(10, &[10]), (1, None));
+    assert_eq!(outcome(20, &[20]), (0, None));
+    assert_eq!(outcome(20, &[20, 21]), (1, None));
+    assert_eq!(outcome(20, &[11, 11]), (0, Some(CauseKind::CorruptBatch)));
 }
 
 #[test]
