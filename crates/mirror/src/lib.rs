@@ -2,7 +2,8 @@
 //! clock, no randomness.
 //!
 //! **Invariants**
-//! - A copied batch has the bytes of the source. Offsets that the source has removed become placeholders.
+//! - A copied batch has the bytes of the source. Offsets that the source has removed become placeholders, and
+//!   markers for the transactions that are open before them.
 //! - No record is skipped without a [`Cause`], and no decision removes a record that the source still has.
 //!
 //! **Not here:** the definition and the states (`chronik-metadata`, `chronik-controller`); requests to the source and
@@ -10,6 +11,7 @@
 
 mod batches;
 mod cause;
+mod gap;
 mod lag;
 mod mutations;
 mod partition;
@@ -22,6 +24,7 @@ mod tests;
 
 pub use batches::{Appends, Limits};
 pub use cause::{Cause, CauseKind};
+pub use gap::{OpenTransaction, is_gap_marker};
 pub use lag::CatchUp;
 pub use partition::{Action, Fetched, LocalLog, PartitionCopy, Step};
 pub use promotion::{PartitionEnds, prevents_promotion};

@@ -18,6 +18,7 @@ use chronik_types::{LeaderEpoch, Monotonic, Offset};
 
 use crate::batches::{Appends, Limits, check_epoch, corrupt, next_batch};
 use crate::cause::{Cause, CauseKind};
+use crate::gap::{self, OpenTransaction};
 use crate::lag::Watermarks;
 use crate::mutations;
 
@@ -124,6 +125,8 @@ pub struct PartitionCopy {
     epoch_end: Offset,
     /// The offset of a batch that the last response had after a gap and beyond its high watermark.
     unconfirmed_batch: Option<Offset>,
+    /// The transactions that were open when the log start of the source has last passed the local end.
+    open_before_gap: Vec<OpenTransaction>,
 }
 
 impl PartitionCopy {
@@ -145,6 +148,7 @@ impl PartitionCopy {
             refusals: 0,
             epoch_end: Offset::UNKNOWN,
             unconfirmed_batch: None,
+            open_before_gap: Vec::new(),
         }
     }
 
@@ -220,12 +224,12 @@ impl PartitionCopy {
         self.phase = Phase::FindStart;
     }
 
-    /// Handles the response to [`Step::FindStart`].
+    /// Handles the response to [`Step::FindStart`]. `open` are the transactions of the local log, the oldest first.
     pub fn on_start(
         &mut self,
         now: Monotonic,
         local: &LocalLog,
-        has_open_transaction: bool,
+        open: Vec<OpenTransaction>,
         start: Offset,
     ) {
         let from = local.end.max(self.source_start);
@@ -242,14 +246,6 @@ impl PartitionCopy {
             };
             return self.stop(now, cause);
         }
-        if has_open_transaction && !mutations::continue_stale_partition() {
-            let text = format!(
-                "The source has deleted the offsets {from} to {} before they were copied. They can contain the end \
-                 of a transaction that is open here.",
-                start.0 - 1
-            );
-            return self.stop(now, CauseKind::Stale.because(text));
-        }
         if local.end > Offset::ZERO {
             let text = format!(
                 "The source has deleted the offsets {} to {} before they were copied.",
@@ -258,6 +254,7 @@ impl PartitionCopy {
             );
             self.skipped = Some(CauseKind::Skipped.because(text));
         }
+        self.open_before_gap = open;
         (self.source_start, self.phase) = (start, Phase::Fetch);
     }
 
@@ -313,7 +310,7 @@ impl PartitionCopy {
             self.retry_at = at.after(RETRY);
             return Action { appends: Vec::new(), raise_above: Some(epoch) };
         }
-        // A higher start is applied only through `on_start`, which checks for open transactions.
+        // A higher start is applied only through `on_start`, which notes the open transactions.
         self.source_start = self.source_start.max(fetched.start.min(local.end));
         Action { appends: appends.finish(), raise_above: None }
     }
@@ -371,15 +368,27 @@ impl PartitionCopy {
                     appends.end
                 )));
             }
+            self.fill_deleted(appends, header.base_offset, limits)?;
             appends.push(&header, batch, rest.len(), limits)?;
         }
         // A response without batches proves nothing, unless the source has no records at all.
         let is_empty =
             fetched.start == fetched.high_watermark && fetched.start == self.source_start;
         if is_empty || (fetched.records.is_empty() && mutations::fill_gap_of_empty_response()) {
+            self.fill_deleted(appends, fetched.high_watermark, limits)?;
             appends.fill(fetched.high_watermark)?;
         }
         Ok(())
+    }
+
+    /// Fills the offsets before `next` that are below the log start of the source.
+    fn fill_deleted(
+        &self,
+        appends: &mut Appends,
+        next: Offset,
+        limits: &Limits,
+    ) -> Result<(), Cause> {
+        gap::fill(appends, next.min(self.source_start), &self.open_before_gap, limits)
     }
 
     /// Handles the current state of the local log. Returns its new log start offset, if that advances.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use chronik_config_keys::{ConfigMap, Layers};
 use chronik_protocol::batch::{BatchBuilder, BatchHeader, batches};
 use chronik_types::mutations::is_detected_by;
-use chronik_types::{LeaderEpoch, Monotonic, Offset, Timestamp, Uuid};
+use chronik_types::{LeaderEpoch, Monotonic, Offset, ProducerEpoch, ProducerId, Timestamp, Uuid};
 
 use super::*;
 
@@ -155,22 +155,41 @@ fn a_changed_history_stops_the_copy_for_good() {
 }
 
 #[test]
-fn a_start_beyond_the_copy_is_followed_unless_a_transaction_is_open() {
-    for (is_open, start, step) in [(false, 30, Step::Fetch(Offset(30))), (true, 30, Step::Wait)] {
+fn a_start_beyond_the_copy_is_followed_and_ends_the_open_transactions() {
+    let open = [5, 6].map(|id| OpenTransaction {
+        producer_id: ProducerId(id),
+        epoch: ProducerEpoch(2),
+        coordinator_epoch: -1,
+    });
+    // The offset and the producer of each marker.
+    let markers = |start: i64, end: i64, records: &[u8]| {
         let mut copy = validated((3, 10));
         copy.on_out_of_range();
-        copy.on_start(at(1), &local(), is_open, Offset(start));
-        assert_eq!(copy.step(at(100), Offset(10)), step);
-        let new_start = (step != Step::Wait).then_some(Offset(10));
-        assert_eq!(copy.observe(at(100), &local()), new_start);
-    }
+        copy.on_start(at(1), &local(), open.to_vec(), Offset(start));
+        assert_eq!(copy.step(at(1), Offset(10)), Step::Fetch(Offset(start)));
+        assert_eq!(copy.observe(at(1), &local()), Some(Offset(10)));
+
+        let fetched = Fetched { start: Offset(start), ..response(end, end, records) };
+        let bytes = copy.on_fetched(at(1), &local(), &LIMITS, &fetched).appends.concat();
+        let headers: Vec<_> = batches(&bytes).map(|batch| batch.unwrap().0).collect();
+        assert_eq!(headers.last().unwrap().next_offset().0, end);
+        assert!(copy.causes(at(1)).map(|cause| cause.kind).eq([CauseKind::Skipped]));
+        headers
+            .into_iter()
+            .filter(is_gap_marker)
+            .map(|one| (one.base_offset.0, one.producer_id.0))
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(markers(30, 32, &[batch(30, 3), batch(31, 3)].concat()), [(28, 5), (29, 6)]);
+    assert_eq!(markers(30, 30, &[]), [(28, 5), (29, 6)]);
+    assert_eq!(markers(11, 12, &batch(11, 3)), [(10, 5)]);
 }
 
 #[test]
 fn only_an_offset_that_stays_out_of_range_is_lost() {
     let refuse = |copy: &mut PartitionCopy| {
         copy.on_out_of_range();
-        copy.on_start(at(1), &local(), false, Offset(0));
+        copy.on_start(at(1), &local(), Vec::new(), Offset(0));
         copy.step(at(100), Offset(10))
     };
     let mut copy = validated((3, 10));

@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use chronik_client::{Connection, ConnectionOptions, Error, Rejection};
 use chronik_controller::unassigned_producer_ids;
-use chronik_mirror::{Cause, CauseKind, Fetched, Limits, PartitionCopy, Step};
+use chronik_log::ProducerSummary;
+use chronik_mirror::{Cause, CauseKind, Fetched, Limits, OpenTransaction, PartitionCopy, Step};
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{
     FetchPartitionData, FetchRequest, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -277,11 +278,10 @@ impl Fetcher {
                     .map_err(|error| rejected("find the first offset", error));
                 match checked.and(producers) {
                     Ok(producers) => {
-                        let is_open =
-                            producers.iter().any(|producer| producer.transaction_start.is_some());
+                        let open = open_transactions(producers);
                         let (now, local) = (self.now(), one.copy.local());
                         one.update(now, Step::FindStart, |state| {
-                            state.on_start(now, &local, is_open, Offset(found.offset))
+                            state.on_start(now, &local, open, Offset(found.offset))
                         });
                     }
                     Err(cause) => self.fail(one, cause),
@@ -461,4 +461,16 @@ impl Fetcher {
             let _ = self.ctx.core.until_replicated(&copy.partition, end, deadline).await;
         }
     }
+}
+
+/// The oldest first.
+fn open_transactions(mut producers: Vec<ProducerSummary>) -> Vec<OpenTransaction> {
+    producers.retain(|producer| producer.transaction_start.is_some());
+    producers.sort_by_key(|producer| producer.transaction_start);
+    let open = |producer: ProducerSummary| OpenTransaction {
+        producer_id: producer.producer_id,
+        epoch: producer.epoch,
+        coordinator_epoch: producer.coordinator_epoch,
+    };
+    producers.into_iter().map(open).collect()
 }

@@ -7,7 +7,7 @@ use chronik_core::Core;
 use chronik_core::partition::Partition;
 use chronik_log::{Log, ReadLimit, Visibility};
 use chronik_metadata::TopicMirror;
-use chronik_mirror::{Cause, CauseKind, LocalLog, PartitionCopy};
+use chronik_mirror::{Cause, CauseKind, LocalLog, PartitionCopy, is_gap_marker};
 use chronik_protocol::batch::BatchHeader;
 use chronik_types::{LeaderEpoch, Monotonic, Offset, Timestamp, TopicPartition, Uuid};
 use parking_lot::Mutex;
@@ -85,7 +85,7 @@ pub(super) fn local_error(error: impl std::fmt::Display) -> Cause {
     CauseKind::LocalPartition.because(format!("The local log cannot be used: {error}."))
 }
 
-/// The last batch below `end` that is not a placeholder, if the log has one.
+/// The last batch below `end` that has come from the source, if the log has one.
 pub(super) async fn last_batch(
     core: &Core,
     log: &Arc<Log>,
@@ -107,7 +107,7 @@ pub(super) async fn last_batch(
             break;
         }
         let last = batch_at(end - 1).await?;
-        if !last.is_placeholder() {
+        if !last.is_placeholder() && !is_gap_marker(&last) {
             return Ok(Some(last));
         }
         // A read returns a placeholder from the requested offset on, so its first offset needs a search.

@@ -109,7 +109,7 @@ impl Model {
                 self.copy.on_validated(now, last, (LeaderEpoch(epoch), Offset(end as i64)));
             }
             Step::FindStart => {
-                self.copy.on_start(now, &self.local, false, Offset(self.source_start))
+                self.copy.on_start(now, &self.local, Vec::new(), Offset(self.source_start))
             }
             Step::Fetch(from) if !(self.source_start..=self.source_end()).contains(&from.0) => {
                 self.copy.on_out_of_range();
