@@ -12,6 +12,7 @@ use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::Error;
 use crate::Result;
 
 /// An object with configuration keys.
@@ -136,6 +137,9 @@ fn source(source: i8) -> &'static str {
     }
 }
 
+/// The first version of DescribeConfigs with the documentation of keys.
+const WITH_DOCUMENTATION: i16 = 3;
+
 /// Requests the configuration of several objects. `keys` selects some keys.
 ///
 /// # Errors
@@ -153,10 +157,13 @@ pub async fn describe(
             configuration_keys: keys.map(|keys| keys.iter().map(|key| (*key).into()).collect()),
         }
     });
+    let version = client.any().await?.version::<DescribeConfigsRequest<'_>>(i16::MAX);
     let request = DescribeConfigsRequest {
         resources: resources.collect(),
         include_synonyms: true,
-        include_documentation: keys.is_none() && targets.len() == 1,
+        include_documentation: keys.is_none()
+            && targets.len() == 1
+            && version >= Some(WITH_DOCUMENTATION),
     };
     // A broker describes only itself.
     let reply = match targets {
@@ -201,6 +208,7 @@ const TOPICS_PER_REQUEST: usize = 200;
 pub type Changes = Vec<(String, Option<String>)>;
 
 /// Requests some keys of many topics. Topics that were deleted or that the user cannot describe are left out.
+/// So are all, if the cluster has no API for settings.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
@@ -213,7 +221,9 @@ pub async fn of_topics(
     let mut found = BTreeMap::new();
     for names in names.chunks(TOPICS_PER_REQUEST) {
         let targets: Vec<_> = names.iter().cloned().map(Target::Topic).collect();
-        for (name, settings) in names.iter().zip(describe(client, &targets, Some(keys)).await?) {
+        let described =
+            describe(client, &targets, Some(keys)).await.or_else(Error::empty_if_unsupported)?;
+        for (name, settings) in names.iter().zip(described) {
             found.extend(settings.ok().map(|settings| (name.clone(), settings)));
         }
     }

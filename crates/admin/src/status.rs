@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use chronik_client::{Client, Error, Metadata, Topics};
-use chronik_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
+use chronik_protocol::messages::{
+    DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
+};
 use chronik_types::HostPort;
 
 use crate::{
@@ -104,13 +106,16 @@ pub async fn read_nodes(client: &Client, metadata: &Metadata) -> Result<Status> 
         include_fenced_brokers: version >= Some(WITH_FENCED_BROKERS),
         ..Default::default()
     };
-    let cluster = client.call(&request).await?;
+    let reply = client.call(&request).await.map(Some).or_else(Error::empty_if_unsupported)?;
     let quorum = match quorum::read(client).await {
         // Not all users may describe the quorum.
         Err(Error::Rejected { .. }) => None,
         quorum => quorum?,
     };
-    let cluster = cluster.decode()?;
+    let cluster = match &reply {
+        Some(reply) => reply.decode()?,
+        None => described_by(metadata),
+    };
     let problems = problems::reported(client).await?.unwrap_or_default();
     let down = problems::down_nodes(&problems);
     // The metadata cannot show these failures, because it does not change without a quorum.
@@ -126,6 +131,23 @@ pub async fn read_nodes(client: &Client, metadata: &Metadata) -> Result<Status> 
         }
     }
     Ok(status)
+}
+
+/// The description of a cluster without DescribeCluster, such as Kafka before 2.8.
+fn described_by(metadata: &Metadata) -> DescribeClusterResponse<'_> {
+    let brokers = metadata.brokers.iter().map(|broker| DescribeClusterBroker {
+        broker_id: broker.id,
+        host: broker.address.host.as_str().into(),
+        port: broker.address.port.into(),
+        rack: broker.rack.as_deref().map(Into::into),
+        ..Default::default()
+    });
+    DescribeClusterResponse {
+        cluster_id: metadata.cluster_id.as_deref().unwrap_or_default().into(),
+        controller_id: metadata.controller.unwrap_or(-1),
+        brokers: brokers.collect(),
+        ..Default::default()
+    }
 }
 
 /// The metadata in which these nodes lead nothing and are not in sync.

@@ -146,6 +146,9 @@ pub async fn finish(client: &Client, versions: &Versions, validate_only: bool) -
 
 /// The versions of all nodes; `None` if the broker does not report them.
 async fn reported_by(broker: &Connection) -> Result<Option<Vec<NodeVersion>>> {
+    if !broker.supports::<DescribeClusterRequest>() {
+        return Ok(None);
+    }
     let request = DescribeClusterRequest { include_node_versions: true, ..Default::default() };
     let reply = broker.call(&request).await?;
     let response = reply.decode()?;

@@ -34,7 +34,7 @@ use tokio::{
 
 use crate::{
     error::{ConnectError, ConnectFailure, Error},
-    handshake::{Handshake, SupportedVersions},
+    handshake::{Handshake, SupportedVersions, authenticate_version},
     race::first_success,
     socket::{IN_FLIGHT_MAX, NewSocket, Outgoing, Session, drive},
     tls::ClientTls,
@@ -190,6 +190,12 @@ impl Connection {
         (version >= M::MIN.max(*broker_min)).then_some(version)
     }
 
+    /// Whether both sides have a version of a request in common.
+    #[must_use]
+    pub fn supports<'m, M: Request<'m> + Versioned>(&self) -> bool {
+        self.version::<M>(i16::MAX).is_some()
+    }
+
     /// Sends a request in the highest version that both sides support.
     ///
     /// # Errors
@@ -288,7 +294,9 @@ impl Inner {
         if let Some(credentials) = &options.security.login {
             let (client_id, credentials) = (options.client_id.clone(), credentials.clone());
             let tokens = options.security.tokens.clone();
-            let renew = handshake.log_in(&credentials, tokens.as_deref()).await?;
+            let renew = handshake
+                .log_in(&credentials, tokens.as_deref(), authenticate_version(&supported))
+                .await?;
             session = renew.map(|renew| Session { client_id, credentials, tokens, renew });
         }
         if let Some(expected) = &options.cluster_id {

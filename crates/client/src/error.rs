@@ -207,6 +207,17 @@ fn describe(code: ErrorCode, message: Option<&str>) -> String {
 }
 
 impl Error {
+    /// The empty result for a broker without the API, which has no such objects. For [`Result::or_else`].
+    ///
+    /// # Errors
+    /// Any other error.
+    pub fn empty_if_unsupported<T: Default>(self) -> Result<T, Self> {
+        match self {
+            Self::Unsupported { .. } => Ok(T::default()),
+            other => Err(other),
+        }
+    }
+
     /// The error after failed attempts at these addresses.
     #[must_use]
     pub fn of_attempts(mut errors: Vec<ConnectError>) -> Self {

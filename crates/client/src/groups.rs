@@ -25,6 +25,8 @@ use crate::{
     routing::Results,
 };
 
+/// The first version of OffsetFetch that knows the offsets of open transactions.
+const STABLE_OFFSETS: i16 = 7;
 /// The first version of OffsetFetch with several groups.
 const MANY_GROUPS: i16 = 8;
 /// Later versions of OffsetCommit and OffsetFetch identify topics by ID.
@@ -246,7 +248,9 @@ async fn fetch_offsets_of_one(
     let request = OffsetFetchRequest {
         group_id: group.into(),
         topics: None,
-        require_stable,
+        // An older broker cannot tell the offsets of open transactions.
+        require_stable: require_stable
+            && coordinator.version::<OffsetFetchRequest<'_>>(BY_NAME) >= Some(STABLE_OFFSETS),
         ..Default::default()
     };
     let reply = coordinator.call_up_to(BY_NAME, &request, Duration::ZERO).await?;

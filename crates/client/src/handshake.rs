@@ -24,7 +24,7 @@ const API_VERSIONS_VERSIONS: [i16; 2] = [3, 0];
 /// The first version of SaslHandshake after which the messages of the mechanism are in SaslAuthenticate requests.
 const HANDSHAKE_VERSION: i16 = 1;
 /// The first version of SaslAuthenticate with the length of the session.
-const AUTHENTICATE_VERSION: i16 = 1;
+pub(crate) const SESSION_VERSION: i16 = 1;
 /// Responses are assigned by their order, so these requests need no IDs of their own.
 const CORRELATION_ID: i32 = 0;
 
@@ -68,16 +68,19 @@ impl<T: Transport> Handshake<'_, T> {
         Err(ConnectFailure::NotKafka(reason))
     }
 
-    /// Logs in. Returns the time after which the login must be repeated before the next request, if the session ends.
+    /// Logs in with this version of SaslAuthenticate.
+    /// Returns the time after which the login must be repeated before the next request, if the session ends.
     pub async fn log_in(
         &mut self,
         credentials: &ClientCredentials,
         tokens: Option<&Tokens>,
+        version: i16,
     ) -> Result<Option<Duration>, ConnectFailure> {
-        let Some(tokens) = tokens else { return self.authenticate(credentials).await };
+        let Some(tokens) = tokens else { return self.authenticate(credentials, version).await };
         let password = tokens.get().await.map_err(ConnectFailure::Login)?;
-        let result =
-            self.authenticate(&ClientCredentials { password, ..credentials.clone() }).await;
+        let result = self
+            .authenticate(&ClientCredentials { password, ..credentials.clone() }, version)
+            .await;
         if matches!(result, Err(ConnectFailure::Login(_))) {
             tokens.discard().await;
         }
@@ -87,6 +90,7 @@ impl<T: Transport> Handshake<'_, T> {
     async fn authenticate(
         &mut self,
         credentials: &ClientCredentials,
+        version: i16,
     ) -> Result<Option<Duration>, ConnectFailure> {
         let malformed = |error: DecodeError| ConnectFailure::NotKafka(error.to_string());
         let mechanism = credentials.mechanism.name();
@@ -107,11 +111,8 @@ impl<T: Transport> Handshake<'_, T> {
         let (mut exchange, mut message) = ClientExchange::begin(credentials, nonce);
         loop {
             let request = SaslAuthenticateRequest { auth_bytes: message.into() };
-            let frame = self.exchange(AUTHENTICATE_VERSION, &request).await?;
-            let response = header::decode_response::<SaslAuthenticateRequest<'_>>(
-                &frame,
-                AUTHENTICATE_VERSION,
-            );
+            let frame = self.exchange(version, &request).await?;
+            let response = header::decode_response::<SaslAuthenticateRequest<'_>>(&frame, version);
             let (_, response) = response.map_err(malformed)?;
             Rejection::check(response.error_code, response.error_message.as_deref())
                 .map_err(|rejection| ConnectFailure::Login(rejection.to_string()))?;
@@ -153,6 +154,12 @@ impl<T: Transport> Handshake<'_, T> {
         let frame = header::encode_request(CORRELATION_ID, Some(self.client_id), version, request);
         self.transport.round_trip(frame.map_err(io::Error::other)?.freeze()).await
     }
+}
+
+/// The version of SaslAuthenticate for a broker. Kafka has the one with sessions since 2.2.
+pub(crate) fn authenticate_version(supported: &SupportedVersions) -> i16 {
+    let versions = supported.get(&SaslAuthenticateRequest::KEY.code());
+    versions.map_or(SESSION_VERSION, |(_, max)| SESSION_VERSION.min(*max))
 }
 
 /// The last quarter of a session is left for requests that wait behind others. 0 is a session without an end.

@@ -16,6 +16,8 @@ use crate::{
 
 /// The replica ID of clients.
 const NO_REPLICA: i32 = -1;
+/// The first version of ListOffsets with transactions.
+const WITH_ISOLATION: i16 = 2;
 
 /// Which records a reader receives.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -100,6 +102,9 @@ async fn request(
         });
     }
     let topics = topics.into_iter();
+    let has_transactions =
+        leader.version::<ListOffsetsRequest<'_>>(i16::MAX) >= Some(WITH_ISOLATION);
+    let isolation = if has_transactions { isolation } else { Isolation::ReadUncommitted };
     let request = ListOffsetsRequest {
         replica_id: NO_REPLICA,
         isolation_level: isolation.level(),

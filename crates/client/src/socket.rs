@@ -15,7 +15,7 @@ use tokio::{
 
 use crate::{
     error::ConnectFailure,
-    handshake::{Handshake, Transport},
+    handshake::{Handshake, SESSION_VERSION, Transport},
     tokens::Tokens,
 };
 
@@ -119,7 +119,9 @@ async fn write_requests(
         // An idle connection needs no session.
         let Some(request) = outgoing.recv().await else { return Ok(()) };
         let mut handshake = Handshake { transport: &mut writer, client_id: &current.client_id };
-        let renew = handshake.log_in(&current.credentials, current.tokens.as_deref()).await?;
+        let renew = handshake
+            .log_in(&current.credentials, current.tokens.as_deref(), SESSION_VERSION)
+            .await?;
         session = renew.map(|renew| Session { renew, ..current });
         writer.write(request).await?;
     }

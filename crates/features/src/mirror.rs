@@ -21,6 +21,7 @@ mod fetcher;
 mod groups;
 mod led_copy;
 mod metrics;
+mod missing_apis;
 pub(crate) mod problems;
 pub(crate) mod promotion;
 mod records;

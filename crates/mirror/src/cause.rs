@@ -70,6 +70,7 @@ kinds! {
     SourceWritten: "source_written",
         "These records are not in this cluster. Stop their producers, and copy the records by hand. \
          `chronik mirror delete` ends the watch.";
+    NotOffered: "not_offered", "The rest is copied. Before the clients move, set up here by hand what they need.";
     Paused: "paused", "Run `chronik mirror resume`.";
     NotCopied: "not_copied", "Wait; new topics and partitions follow within 10 s.";
     Lag: "lag", "Wait until the copy has caught up.";
@@ -86,6 +87,12 @@ impl CauseKind {
     #[must_use]
     pub fn is_final(self) -> bool {
         matches!(self, Self::Diverged | Self::Stale)
+    }
+
+    /// Whether the copy works as designed, and an operator should know what it leaves out.
+    #[must_use]
+    pub fn is_notice(self) -> bool {
+        matches!(self, Self::NotOffered)
     }
 
     /// Whether such a cause is usual for a few seconds, for example during an election.

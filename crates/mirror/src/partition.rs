@@ -203,8 +203,8 @@ impl PartitionCopy {
             (epoch, end) if epoch >= LeaderEpoch::ZERO => {
                 epoch < last.leader_epoch || end < last.next_offset()
             }
-            // Brokers have no epochs for the logs of old formats.
-            _ => last.leader_epoch > self.source_epoch.max(LeaderEpoch::ZERO),
+            // Brokers have no epochs for the logs of old formats, and old ones have none in their metadata.
+            _ => (LeaderEpoch::ZERO..last.leader_epoch).contains(&self.source_epoch),
         });
         match differs.filter(|_| !mutations::skip_source_validation()) {
             Some(last) => {

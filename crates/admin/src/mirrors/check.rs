@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 
 use super::{Mirror, Selection, batches::BY_NAME};
-use crate::{Result, explanation::explain, units::plural, versions};
+use crate::{Error, Result, explanation::explain, units::plural, versions};
 
 /// Limit of the names in a finding.
 const NAMES_MAX: usize = 5;
@@ -106,11 +106,7 @@ pub async fn run(plan: Plan<'_>) -> Result<Vec<Finding>> {
     macro_rules! step {
         ($what:literal, $step:expr) => {
             if let Err(error) = $step.await {
-                let error = explain(error).message;
-                check.error(
-                    format!("{} cannot be checked: {error}", $what),
-                    "Remove the cause, and repeat the check.",
-                );
+                check.unchecked($what, error);
             }
         };
     }
@@ -165,6 +161,22 @@ impl Check<'_> {
 
     fn error(&mut self, finding: impl Into<String>, help: &str) {
         self.add(Level::Error, finding, Some(help));
+    }
+
+    /// Adds the finding for a check that has failed.
+    fn unchecked(&mut self, what: &str, error: Error) {
+        match error {
+            // A mirror can do without any other API.
+            Error::Unsupported { api, .. } if !["Fetch", "ListOffsets"].contains(&api) => self
+                .warning(
+                    format!("{what} cannot be read, because the source has no {api} API"),
+                    "The rest is copied. `chronik mirror status` names what the mirror leaves out.",
+                ),
+            error => self.error(
+                format!("{what} cannot be checked: {}", explain(error).message),
+                "Remove the cause, and repeat the check.",
+            ),
+        }
     }
 
     /// Adds one finding for all these names. Returns whether there is any.

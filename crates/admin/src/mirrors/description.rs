@@ -117,6 +117,8 @@ pub struct Mirror {
     pub totals: Totals,
     /// Why parts of the copy have stopped.
     pub causes: Vec<Cause>,
+    /// What the copy leaves out without a fault.
+    pub notices: Vec<Cause>,
     /// The topics, ordered by name.
     pub topics: Vec<MirroredTopic>,
 }
@@ -264,6 +266,7 @@ impl Mirror {
             copied_quotas: mirror.copied_quotas,
             totals,
             causes,
+            notices: mirror.notices.iter().map(Cause::new).collect(),
             topics,
         }
     }

@@ -145,12 +145,9 @@ fn text(mirror: &Mirror, is_wide: bool, width: Option<usize>) -> String {
     if let others @ 1.. = mirror.topics.len() - topics.len() {
         let _ = writeln!(text, "{others} more with at most this lag; `-f wide` shows all.");
     }
-    if !mirror.causes.is_empty() {
-        let _ = write!(
-            text,
-            "\n{}",
-            causes(&mirror.causes, if is_wide { usize::MAX } else { CAUSES_MAX })
-        );
+    let limit = if is_wide { usize::MAX } else { CAUSES_MAX };
+    for list in [&mirror.causes, &mirror.notices].into_iter().filter(|list| !list.is_empty()) {
+        let _ = write!(text, "\n{}", causes(list, limit));
     }
     text
 }

@@ -43,6 +43,8 @@ pub(crate) struct MirrorRow {
 pub(crate) struct MirrorDetail {
     summary: MirrorRow,
     causes: Vec<Cause>,
+    /// What the copy leaves out without a fault.
+    notices: Vec<Cause>,
     failover: Option<MirrorFailover>,
     source_cluster_id: String,
     uses_tls: bool,
@@ -96,6 +98,7 @@ async fn describe(Extension(view): Caller, Path(name): Path<String>) -> Result<J
     Ok(Json(MirrorDetail {
         summary: row(&mirror),
         causes: mirror.causes.clone(),
+        notices: mirror.notices.clone(),
         failover: failover(&mirror),
         source_cluster_id: mirror.source_cluster_id.clone(),
         uses_tls: mirror.uses_tls,

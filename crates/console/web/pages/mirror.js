@@ -23,12 +23,13 @@ export function Mirror({ mirror }) {
   return [
     use(Head, { title: mirror, state: data.value && [stateOf(data.value.summary), " ", events] }),
     whenLoaded(data, (detail) => {
-      const { summary, causes, failover } = detail;
+      const { summary, causes, notices, failover } = detail;
       const copies = summary.state === "copying" || summary.state === "paused";
       return [
         copies && progress(summary),
         summary.state === "promoted" && lastStep(mirror),
         causes.length > 0 && diagnosis(causes),
+        notices.length > 0 && section("Not copied", el("div", null, causeList(notices))),
         failover && losses(failover),
         copies && use(Cutover, { mirror }),
         settings(detail),

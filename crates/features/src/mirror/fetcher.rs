@@ -192,7 +192,12 @@ impl Fetcher {
         let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
         for one in unchecked {
             let log = &one.copy.partition.log;
-            match last_batch(&self.ctx.core, log, log.end()).await {
+            let last = match connection.supports::<OffsetForLeaderEpochRequest<'_>>() {
+                true => last_batch(&self.ctx.core, log, log.end()).await,
+                // A shorter log and an overlapping batch still show a loss. See `missing_apis`.
+                false => Ok(None),
+            };
+            match last {
                 Err(cause) => self.fail(one, cause),
                 Ok(None) => {
                     let unknown = (LeaderEpoch::NONE, Offset::UNKNOWN);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_client::{
-    Client, GroupOffsets, GroupType, PartitionName, Results, StableOffsets, Topics,
+    Client, Error, GroupOffsets, GroupType, PartitionName, Results, StableOffsets, Topics,
 };
 use chronik_controller::MirrorChange;
 use chronik_coordinator::group::{
@@ -135,7 +135,8 @@ async fn copy_offsets(
         return Ok(Vec::new());
     };
     let client = ctx.source.client().await?;
-    let groups = client.list_groups().await.map_err(cause)?.into_iter();
+    let groups =
+        client.list_groups().await.or_else(Error::empty_if_unsupported).map_err(cause)?.into_iter();
     let groups = groups.filter(|group| {
         group.kind != GroupType::Share && own.contains(&partition_of(&group.id, count))
     });

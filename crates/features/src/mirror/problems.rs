@@ -23,7 +23,7 @@ pub(super) fn of(mirrors: &Mirrors) -> Vec<Problem> {
     for mirror in mirrors.all() {
         let (name, causes) = (&mirror.name, mirror.causes(mirrors.core.now()));
         let mut topics: BTreeMap<_, Vec<&str>> = BTreeMap::new();
-        for cause in &causes {
+        for cause in causes.iter().filter(|cause| !cause.kind.is_notice()) {
             let topic = Some(cause.topic.as_str()).filter(|topic| !topic.is_empty());
             topics.entry(cause.kind).or_default().extend(topic);
         }

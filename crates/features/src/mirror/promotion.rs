@@ -212,7 +212,13 @@ impl Proof<'_> {
         topics: &BTreeSet<&str>,
         obstacles: &mut BTreeSet<Cause>,
     ) -> Result<(), Cause> {
-        let groups = self.client.list_groups().await.map_err(cause)?.into_iter();
+        let groups = self
+            .client
+            .list_groups()
+            .await
+            .or_else(Error::empty_if_unsupported)
+            .map_err(cause)?
+            .into_iter();
         let active =
             groups.filter(|group| !matches!(group.state.as_deref(), Some("Empty" | "Dead")));
         let active: Vec<_> = active.map(|group| group.id).collect();

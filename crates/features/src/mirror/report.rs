@@ -44,6 +44,9 @@ struct MirrorReport {
     /// Absent while the lag does not decrease.
     #[prost(sint64, optional, tag = "4")]
     remaining_ms: Option<i64>,
+    /// Apart from the causes, because an older node takes each cause that it does not know for a fault.
+    #[prost(message, repeated, tag = "5")]
+    notices: Vec<ReportedCause>,
 }
 
 /// A copying partition on its leader.
@@ -90,6 +93,23 @@ struct ReportedCause {
     text: String,
 }
 
+impl ReportedCause {
+    fn all(causes: BTreeSet<Cause>) -> Vec<Self> {
+        let reported = |Cause { kind, topic, partition, text }| Self {
+            kind: kind.name().to_owned(),
+            topic,
+            partition,
+            text,
+        };
+        causes.into_iter().take(CAUSES_MAX).map(reported).collect()
+    }
+
+    fn into_cause(self) -> Cause {
+        let kind = CauseKind::from_name(&self.kind).unwrap_or(CauseKind::LocalPartition);
+        kind.because(self.text).of_partition(&self.topic, self.partition)
+    }
+}
+
 fn millis(time: Duration) -> i64 {
     i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }
@@ -120,19 +140,19 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
                 .map(|last| LastBatch { last_offset: last.last_offset().0, crc: last.crc }),
         });
     }
-    let causes = state.causes(now).into_iter().take(CAUSES_MAX).map(
-        |Cause { kind, topic, partition, text }| ReportedCause {
-            kind: kind.name().to_owned(),
-            topic,
-            partition,
-            text,
-        },
-    );
-    let (causes, lag) = (causes.collect(), state.totals(now).lag_records);
+
+    let (notices, causes) = state.causes(now).into_iter().partition(|cause| cause.kind.is_notice());
+    let lag = state.totals(now).lag_records;
     let is_known = partitions.iter().all(|status| status.source_end.is_some());
     let catch_up = state.catch_up.lock();
     let remaining_ms = catch_up.remaining(lag).filter(|_| is_known).map(millis);
-    MirrorReport { partitions, causes, bytes_per_second: catch_up.bytes_per_second(), remaining_ms }
+    MirrorReport {
+        partitions,
+        causes: ReportedCause::all(causes),
+        notices: ReportedCause::all(notices),
+        bytes_per_second: catch_up.bytes_per_second(),
+        remaining_ms,
+    }
 }
 
 /// Handles [`kind::DESCRIBE_MIRROR`]; `None` if the message is malformed.
@@ -162,6 +182,7 @@ async fn report_of(
 pub(super) struct Reports {
     pub partitions: BTreeMap<TopicPartition, PartitionStatus>,
     pub causes: BTreeSet<Cause>,
+    pub notices: BTreeSet<Cause>,
     /// The rate of each broker that has no lag; `None` for the others.
     pub loads: Vec<Option<u64>>,
     bytes_per_second: u64,
@@ -182,6 +203,7 @@ impl Reports {
         let mut all = Self {
             partitions: BTreeMap::new(),
             causes: BTreeSet::new(),
+            notices: BTreeSet::new(),
             loads: Vec::new(),
             bytes_per_second: 0,
             remaining_ms: Some(0),
@@ -214,14 +236,8 @@ impl Reports {
                     all.partitions.insert(tp, status);
                 }
             }
-            all.causes.extend(report.causes.into_iter().map(
-                |ReportedCause { kind, topic, partition, text }| {
-                    CauseKind::from_name(&kind)
-                        .unwrap_or(CauseKind::LocalPartition)
-                        .because(text)
-                        .of_partition(&topic, partition)
-                },
-            ));
+            all.causes.extend(report.causes.into_iter().map(ReportedCause::into_cause));
+            all.notices.extend(report.notices.into_iter().map(ReportedCause::into_cause));
             all.bytes_per_second = all.bytes_per_second.saturating_add(report.bytes_per_second);
             all.remaining_ms =
                 all.remaining_ms.zip(report.remaining_ms).map(|(one, other)| one.max(other));
@@ -289,6 +305,7 @@ pub(crate) async fn describe(
         copied_acls: count(mirror.acls.len()),
         copied_quotas: count(mirror.quotas.len()),
         causes: wire_causes(reports.causes),
+        notices: wire_causes(reports.notices),
         topics,
     }
 }

@@ -43,7 +43,7 @@ fn causes(result: Result<Refusals, Cause>) -> Vec<Cause> {
     result.map_or_else(|cause| vec![cause], |refusals| refusals.into_iter().map(refused).collect())
 }
 
-/// The entries of the source that this cluster knows; `None` if it has no authorizer.
+/// The entries of the source that this cluster knows; `None` if it has no authorizer, or no API for them.
 pub(super) async fn list_acls(client: &Client) -> Result<Option<BTreeSet<Acl>>, Cause> {
     let request = DescribeAclsRequest {
         resource_type_filter: ANY,
@@ -54,7 +54,10 @@ pub(super) async fn list_acls(client: &Client) -> Result<Option<BTreeSet<Acl>>, 
         operation: ANY,
         permission_type: ANY,
     };
-    let reply = client.call(&request).await.map_err(cause)?;
+    let reply = match client.call(&request).await {
+        Err(chronik_client::Error::Unsupported { .. }) => return Ok(None),
+        reply => reply.map_err(cause)?,
+    };
     let response = reply.decode().map_err(cause)?;
     match Rejection::check(response.error_code, response.error_message.as_deref()) {
         Err(rejection) if rejection.code == ErrorCode::SecurityDisabled => return Ok(None),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_client::{Client, LeaderEpochs, Metadata, Rejection, Topic, Topics};
+use chronik_client::{Client, Error, LeaderEpochs, Metadata, Rejection, Topic, Topics};
 use chronik_config_keys::ConfigMap;
 use chronik_controller::{CopiedTopic, MirrorChange, is_compacted};
 use chronik_core::controller::client::split_by_weight;
@@ -14,9 +14,9 @@ use chronik_mirror::{COPIED_KEYS, Cause, CauseKind, Selection, SourceSetting, se
 use chronik_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResource};
 use chronik_types::TopicId;
 
-use super::Context;
 use super::source::{cause, original, rejected};
 use super::state::Task;
+use super::{Context, missing_apis};
 
 /// The interval of the tasks that concern the whole mirror.
 pub(super) const INTERVAL: Duration = Duration::from_secs(10);
@@ -73,10 +73,12 @@ async fn copy(ctx: &Context) -> Result<Vec<Cause>, Cause> {
         return Ok(Vec::new());
     }
     let client = ctx.source.client().await?;
+    let broker = client.any().await.map_err(cause)?;
     let (metadata, epochs) = client.metadata_with_epochs(Topics::All).await.map_err(cause)?;
     let image = ctx.image();
     let Some(mirror) = image.mirror(ctx.name()) else { return Ok(Vec::new()) };
-    let (mut causes, mut topics) = (Vec::new(), Vec::new());
+    let mut causes = missing_apis::notices(&broker, ctx.definition.copies_acls);
+    let mut topics = Vec::new();
     for topic in missing(&image, mirror, &metadata) {
         match conflict(&image, &topic.name) {
             Some(cause) => causes.push(cause),
@@ -131,7 +133,15 @@ async fn describe_settings(client: &Client, topics: &[&Topic]) -> Result<Setting
         configuration_keys: Some(COPIED_KEYS.iter().map(|key| (*key).into()).collect()),
     });
     let request = DescribeConfigsRequest { resources: resources.collect(), ..Default::default() };
-    let reply = client.call(&request).await.map_err(cause)?;
+    let reply = match client.call(&request).await {
+        Err(Error::Unsupported { .. }) => {
+            return Ok(topics
+                .iter()
+                .map(|topic| (topic.name.to_string(), Ok(keeping_all_records())))
+                .collect());
+        }
+        reply => reply.map_err(cause)?,
+    };
     let results = reply.decode().map_err(cause)?.results.into_iter().map(|result| {
         let settings = result.configs.iter().filter_map(|one| {
             let (key, value) = (one.name.to_string(), one.value.as_ref()?.to_string());
@@ -141,6 +151,17 @@ async fn describe_settings(client: &Client, topics: &[&Topic]) -> Result<Setting
         (result.resource_name.to_string(), checked.map(|()| settings.collect()))
     });
     Ok(results.collect())
+}
+
+/// The settings in place of unknown ones. The local defaults could delete records that the source keeps.
+fn keeping_all_records() -> Vec<SourceSetting> {
+    let values = [("cleanup.policy", "delete"), ("retention.bytes", "-1"), ("retention.ms", "-1")];
+    let setting = |(key, value): (&str, &str)| SourceSetting {
+        key: key.to_owned(),
+        value: value.to_owned(),
+        is_on_topic: true,
+    };
+    values.map(setting).to_vec()
 }
 
 /// The change that makes the local topic like that of the source, with its weight.

@@ -22,7 +22,8 @@ messages! {
     }
 
     /// A mirror without its credentials. It has ended when all topics were cut over at once; it then copies no new
-    /// topics, ACLs or quotas. `remaining_ms` is -1 while the lag does not decrease.
+    /// topics, ACLs or quotas. `remaining_ms` is -1 while the lag does not decrease. `notices` name what the
+    /// copy leaves out without a fault.
     struct DescribedMirror<'a> {
         name: Cow<'a, str>;
         bootstrap: Vec<Cow<'a, str>>;
@@ -42,6 +43,7 @@ messages! {
         copied_quotas: i32;
         causes: Vec<MirrorCause<'a>>;
         topics: Vec<DescribedMirrorTopic<'a>>;
+        notices: Vec<MirrorCause<'a>>, tag 0;
     }
 
     /// A topic, whose state is `copying`, `stopping` or `promoted`. `lowered_offsets` counts the committed offsets that

@@ -47,7 +47,9 @@ pub(super) async fn ranges(check: &mut Check<'_>) -> Result<()> {
     if own.is_empty() {
         return Ok(());
     }
-    let theirs = producers(check.source, check.topics.iter().copied()).await?;
+    let theirs = producers(check.source, check.topics.iter().copied())
+        .await
+        .or_else(crate::Error::empty_if_unsupported)?;
     if share_a_range(&own, &theirs) {
         check.error(
             "both clusters assign producer IDs from the same range",

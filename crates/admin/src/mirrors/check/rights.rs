@@ -46,6 +46,7 @@ pub(super) async fn acls(check: &mut Check<'_>) -> Result<()> {
             check.error(finding, "Give the user of the mirror Describe on the cluster.");
             return Ok(());
         }
+        Err(crate::Error::Unsupported { .. }) if !check.plan.copies_acls => return Ok(()),
         listed => listed?,
     };
     if !check.plan.copies_acls || listed.is_empty() {

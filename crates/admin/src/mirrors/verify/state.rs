@@ -13,7 +13,7 @@ use chronik_types::ErrorCode;
 
 use super::{Side, Verification};
 use crate::{
-    Result,
+    Error, Result,
     acls::{self, Entry},
     mirrors::{Mirror, Selection, State},
     quotas,
@@ -161,9 +161,11 @@ async fn values(client: &Client, scope: &Scope<'_>) -> Result<Values> {
         }
         existing.extend(is_copied.then(|| topic.name.to_string()));
     }
-    add_settings(client, &existing, &mut values).await?;
+    add_settings(client, &existing, &mut values).await.or_else(Error::empty_if_unsupported)?;
     if !existing.is_empty() {
-        add_offsets(client, &scope.topics, &mut values).await?;
+        add_offsets(client, &scope.topics, &mut values)
+            .await
+            .or_else(Error::empty_if_unsupported)?;
     }
     if scope.is_whole && mirror.copies_acls {
         add_rights(client, &mut values).await?;
@@ -227,14 +229,11 @@ async fn add_offsets(client: &Client, topics: &BTreeSet<&str>, values: &mut Valu
 async fn add_rights(client: &Client, values: &mut Values) -> Result<()> {
     let acls = match acls::read(client).await {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Vec::new(),
-        other => other?,
+        other => other.or_else(Error::empty_if_unsupported)?,
     };
     let copied = acls.iter().filter(|acl| !is_write_fence(acl));
     values.extend(copied.map(|acl| (Item::Acl(Entry::from(acl).text()), "present".to_owned())));
-    let quotas = match quotas::read(client).await {
-        Err(crate::Error::Unsupported { .. }) => Vec::new(),
-        other => other?,
-    };
+    let quotas = quotas::read(client).await.or_else(Error::empty_if_unsupported)?;
     let known = quotas.into_iter().filter(|one| Quota::from_key(&one.key).is_some());
     values.extend(
         known.map(|one| (Item::Quota { entity: one.entity, key: one.key }, one.value.to_string())),
