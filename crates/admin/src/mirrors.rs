@@ -49,6 +49,10 @@ pub enum Action<'a> {
     Resync(&'a [String]),
     /// Begins the cutover of these topics, unless there are obstacles.
     Promote(&'a [String]),
+    /// The same, although groups have committed lower offsets here than in the source.
+    PromoteKeepingOffsets(&'a [String]),
+    /// Gives this group the offsets of the source again. The warnings of the outcome describe the changes.
+    Follow(&'a str),
     /// Begins the cutover of these topics without the source.
     Failover(&'a [String]),
     /// Deletes the mirror.
@@ -117,7 +121,11 @@ pub async fn validate(broker: &Connection, name: &str, action: Action<'_>) -> Re
 /// # Errors
 /// As [`describe`].
 pub async fn alter(client: &Client, name: &str, action: Action<'_>) -> Result<Outcome> {
-    send(&client.any().await?, request(name, action)).await
+    let broker = match action {
+        Action::Follow(group) => client.coordinator(group).await?,
+        _ => client.any().await?,
+    };
+    send(&broker, request(name, action)).await
 }
 
 fn request<'r>(name: &'r str, action: Action<'r>) -> AlterMirrorRequest<'r> {
@@ -143,6 +151,12 @@ fn request<'r>(name: &'r str, action: Action<'r>) -> AlterMirrorRequest<'r> {
         Action::Resume => new(AlterMirrorRequest::RESUME, &[]),
         Action::Resync(topics) => new(AlterMirrorRequest::RESYNC, topics),
         Action::Promote(topics) => new(AlterMirrorRequest::PROMOTE, topics),
+        Action::PromoteKeepingOffsets(topics) => {
+            AlterMirrorRequest { keeps_offsets: true, ..new(AlterMirrorRequest::PROMOTE, topics) }
+        }
+        Action::Follow(group) => {
+            AlterMirrorRequest { group: group.into(), ..new(AlterMirrorRequest::FOLLOW, &[]) }
+        }
         Action::Failover(topics) => new(AlterMirrorRequest::FAILOVER, topics),
         Action::Delete { with_topics: deletes_topics } => {
             AlterMirrorRequest { deletes_topics, ..new(AlterMirrorRequest::DELETE, &[]) }

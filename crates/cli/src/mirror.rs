@@ -6,6 +6,7 @@ mod change;
 mod check;
 mod create;
 mod cutover;
+mod follow;
 mod source;
 mod status;
 mod verify;
@@ -42,6 +43,8 @@ pub enum MirrorCommand {
     Promote(cutover::PromoteArgs),
     /// Make the topics writable without the source, and report what is lost
     Failover(cutover::FailoverArgs),
+    /// Let a group follow the source again after a rehearsal; replaces the offsets that it has committed here
+    Follow(follow::FollowArgs),
     /// Change the source, the selected topics or the rate
     Alter(change::AlterArgs),
     /// Stop all requests to the source
@@ -75,6 +78,7 @@ pub(crate) async fn run(context: &Context, command: &MirrorCommand) -> Result<()
         MirrorCommand::Verify(args) => verify::run(context, args).await,
         MirrorCommand::Promote(args) => cutover::promote(context, args).await,
         MirrorCommand::Failover(args) => cutover::failover(context, args).await,
+        MirrorCommand::Follow(args) => follow::run(context, args).await,
         MirrorCommand::Alter(args) => change::alter(context, args).await,
         MirrorCommand::Pause(target) => change::pause(context, target).await,
         MirrorCommand::Resume(target) => change::resume(context, target).await,

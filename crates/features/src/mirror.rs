@@ -3,7 +3,7 @@
 //! | owner | task | module |
 //! |---|---|---|
 //! | each partition leader | records; the final offset | `records`, `fetcher`; `cutover` |
-//! | each group coordinator | committed offsets | `groups` |
+//! | each group coordinator | committed offsets | `groups`, `detached` |
 //! | the active broker with the lowest ID | topics, settings, ACLs, quotas; the watch after the cutover | `topics`, `rights` |
 //! | the broker of the request | the conditions of a promotion | `promotion` |
 //!
@@ -16,6 +16,7 @@
 pub mod api;
 mod cutover;
 pub(crate) mod definition;
+mod detached;
 mod fetch_session;
 mod fetcher;
 mod groups;

@@ -71,6 +71,12 @@ kinds! {
         "These records are not in this cluster. Stop their producers, and copy the records by hand. \
          `chronik mirror delete` ends the watch.";
     NotOffered: "not_offered", "The rest is copied. Before the clients move, set up here by hand what they need.";
+    GroupBehind: "group_behind",
+        "If that was a rehearsal, stop its consumers here, and run `chronik mirror follow MIRROR GROUP`. To let the \
+         group read these records again, promote with --keep-offsets.";
+    GroupAhead: "group_ahead",
+        "This is right if its consumers have moved. If it was a rehearsal, the group would skip records: stop its \
+         consumers here, and run `chronik mirror follow MIRROR GROUP` before the cutover.";
     Paused: "paused", "Run `chronik mirror resume`.";
     NotCopied: "not_copied", "Wait; new topics and partitions follow within 10 s.";
     Lag: "lag", "Wait until the copy has caught up.";
@@ -92,7 +98,7 @@ impl CauseKind {
     /// Whether the copy works as designed, and an operator should know what it leaves out.
     #[must_use]
     pub fn is_notice(self) -> bool {
-        matches!(self, Self::NotOffered)
+        matches!(self, Self::NotOffered | Self::GroupBehind | Self::GroupAhead)
     }
 
     /// Whether such a cause is usual for a few seconds, for example during an election.
@@ -106,7 +112,7 @@ impl CauseKind {
     pub fn because(self, text: impl AsRef<str>) -> Cause {
         let plain = |c: char| if c.is_control() { ' ' } else { c };
         let text = text.as_ref().chars().take(TEXT_CHARS_MAX).map(plain).collect();
-        Cause { kind: self, topic: String::new(), partition: -1, text }
+        Cause { kind: self, topic: String::new(), partition: -1, group: String::new(), text }
     }
 }
 
@@ -119,6 +125,8 @@ pub struct Cause {
     pub topic: String,
     /// The partition; -1 for the whole topic.
     pub partition: i32,
+    /// The group whose offsets do not follow the source; otherwise empty.
+    pub group: String,
     /// A sentence with the details.
     pub text: String,
 }

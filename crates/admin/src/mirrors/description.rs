@@ -1,5 +1,7 @@
 //! The state of a mirror, with the totals of its topics.
 
+use std::collections::BTreeSet;
+
 use chronik_mirror::CauseKind;
 use chronik_protocol::messages::{
     DescribedMirror, DescribedMirrorPartition, DescribedMirrorTopic, MirrorCause,
@@ -119,6 +121,8 @@ pub struct Mirror {
     pub causes: Vec<Cause>,
     /// What the copy leaves out without a fault.
     pub notices: Vec<Cause>,
+    /// The groups that have committed other offsets here than in the source, and no longer follow it.
+    pub detached_groups: BTreeSet<String>,
     /// The topics, ordered by name.
     pub topics: Vec<MirroredTopic>,
 }
@@ -267,6 +271,12 @@ impl Mirror {
             totals,
             causes,
             notices: mirror.notices.iter().map(Cause::new).collect(),
+            detached_groups: mirror
+                .notices
+                .iter()
+                .map(|notice| notice.group.to_string())
+                .filter(|group| !group.is_empty())
+                .collect(),
             topics,
         }
     }

@@ -35,6 +35,9 @@ pub struct PromoteArgs {
     /// Only show what the promotion would wait for
     #[arg(long, conflicts_with = "wait")]
     dry_run: bool,
+    /// Promote although groups have committed lower offsets here than in the source; they read records again
+    #[arg(long)]
+    keep_offsets: bool,
     /// The time to wait for the conditions
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "2m")]
     wait: Duration,
@@ -89,6 +92,18 @@ impl FailoverArgs {
         }
     }
 
+    /// Shows what the copy of these topics leaves out, as far as it is not among the `obstacles`.
+    fn show_notices(&self, context: &Context, mirror: &Mirror, obstacles: &[Cause]) {
+        let is_selected = |topic: &String| self.topics.is_empty() || self.topics.contains(topic);
+        let mut notices = mirror.notices.clone();
+        notices.retain(|notice| {
+            notice.topic.as_ref().is_none_or(is_selected) && !obstacles.contains(notice)
+        });
+        if !notices.is_empty() {
+            context.output.note(&format!("Warning: {}", causes(&notices, usize::MAX).trim_end()));
+        }
+    }
+
     async fn describe(&self, client: &Client) -> Result<Mirror> {
         let mirror = mirrors::describe(client, &self.target.name).await?;
         require_topics(&mirror, &self.topics)?;
@@ -100,8 +115,13 @@ pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()>
     let (cutover, Target { name, yes }) = (&args.cutover, &args.cutover.target);
     let client = context.client().await?;
     let mut mirror = cutover.describe(&client).await?;
+    let action = match args.keep_offsets {
+        true => Action::PromoteKeepingOffsets(&cutover.topics),
+        false => Action::Promote(&cutover.topics),
+    };
     if args.dry_run {
-        let obstacles = mirrors::obstacles(&client, name, &cutover.topics).await?;
+        let obstacles = mirrors::validate(&client.any().await?, name, action).await?.obstacles;
+        cutover.show_notices(context, &cutover.describe(&client).await?, &obstacles);
         context.output.object(&serde_json::json!({ "obstacles": obstacles }), || match obstacles.is_empty() {
             true => "No obstacle now. The promotion also requires 10 s without writes to the source.\n".to_owned(),
             false => causes(&obstacles, CAUSES_MAX),
@@ -110,6 +130,11 @@ pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()>
         return if obstacles.is_empty() { Ok(()) } else { Err(failure) };
     }
     if cutover.state(&mirror) != State::Promoted {
+        // This check renews the notices. The attempts below show its obstacles and errors.
+        let checked =
+            mirrors::validate(&client.any().await?, name, action).await.unwrap_or_default();
+        cutover.show_notices(context, &cutover.describe(&client).await?, &checked.obstacles);
+
         let topics = plural(cutover.open(&mirror).count(), "topic");
         let effect =
             format!("End the copy of {topics}, and accept writes here. This cannot be undone.");
@@ -117,8 +142,7 @@ pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()>
         context.output.note(
             "Checking that the copy is complete, and that the source gets no record for 10 s.",
         );
-        mirror = complete(context, &client, cutover, Action::Promote(&cutover.topics), args.wait)
-            .await?;
+        mirror = complete(context, &client, cutover, action, args.wait).await?;
     }
     let topics = plural(cutover.topics(&mirror).count(), "topic");
     context.output.object(&mirror, || {
@@ -131,6 +155,7 @@ pub(super) async fn failover(context: &Context, args: &FailoverArgs) -> Result<(
     let client = context.client().await?;
     let mut mirror = args.describe(&client).await?;
     if args.state(&mirror) != State::Promoted {
+        args.show_notices(context, &mirror, &[]);
         let topics = plural(args.open(&mirror).count(), "topic");
         let lag = last_lag(Totals::of(args.open(&mirror).flat_map(|topic| &topic.partitions)));
         let effect = format!(

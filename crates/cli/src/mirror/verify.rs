@@ -65,7 +65,7 @@ pub(super) async fn run(context: &Context, args: &VerifyArgs) -> Result<()> {
     let Some(difference) = &result.difference else { return Ok(()) };
     Err(Failure::new(Exit::ConditionNotMet, format!("the clusters differ: {}", line(difference))).help(format!(
         "`chronik mirror status {}` shows whether the copy has stopped. `mirror resync` copies a topic again.\n\
-         Offsets and quotas that were set in this cluster are not overwritten.",
+         Offsets and quotas that were set in this cluster are not overwritten; `mirror follow` does that for a group.",
         args.name
     )))
 }

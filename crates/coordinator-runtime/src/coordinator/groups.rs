@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use chronik_coordinator::Request;
 use chronik_coordinator::group::ListCopies;
+use chronik_coordinator::group::MirroredOffset;
 use chronik_coordinator::group::{
     GroupAction, GroupPosition, GroupShard, GroupType, OffsetsChanged,
 };
 use chronik_coordinator::share_state::SharePartitionKey;
 use chronik_metadata::MetadataImage;
 use chronik_protocol::validate::ValidBatch;
-use chronik_types::TopicPartition;
+
 use chronik_types::{ErrorCode, Offset, PartitionId};
 
 use crate::Coordinators;
@@ -60,13 +61,13 @@ impl GroupCoordinator {
         keys
     }
 
-    /// The offsets in a shard that a mirror has copied.
+    /// The offsets in a shard that belong to mirrored topics.
     pub async fn copies(
         &self,
         runtime: &Arc<Coordinators>,
         shard: PartitionId,
         request: ListCopies<'_>,
-    ) -> Result<Vec<(Arc<str>, TopicPartition)>, ErrorCode> {
+    ) -> Result<Vec<MirroredOffset>, ErrorCode> {
         self.submit_to(runtime, internal_client(), shard, &request).await?.response().await?.0
     }
 

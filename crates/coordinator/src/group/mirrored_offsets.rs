@@ -1,8 +1,8 @@
 //! Committed offsets of mirrored topics: copies from the source, and their limit at the cutover or in a restore.
 //!
 //! **Invariants**
-//! - A copy never replaces an offset that was committed in this cluster, and has no leader epoch: with an epoch above
-//!   that of the partition, Java's consumer receives nothing.
+//! - Only an operator lets a copy replace an offset that was committed in this cluster.
+//! - A copy has no leader epoch: with an epoch above that of the partition, Java's consumer receives nothing.
 //! - A call uses the state of the topic in its own image, so a late copy has no effect after the promotion.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,13 +36,30 @@ pub struct CopiedOffset {
 #[derive(Clone, Copy, Debug)]
 pub struct CopyOffsets<'r>(pub &'r [CopiedOffset]);
 
-/// Lists the copied offsets of a shard in these topics.
+/// The same, also in place of offsets that were committed in this cluster. The groups must have no members.
+#[derive(Clone, Copy, Debug)]
+pub struct ReplaceOffsets<'r>(pub &'r [CopiedOffset]);
+
+/// Lists the offsets of a shard in these mirrored topics.
 #[derive(Clone, Copy, Debug)]
 pub struct ListCopies<'r>(pub &'r BTreeSet<TopicId>);
 
-/// The group and the partition of each copied offset.
+/// A committed offset in a mirrored topic.
+#[derive(Clone, Debug)]
+pub struct MirroredOffset {
+    /// The group.
+    pub group: Arc<str>,
+    /// The local partition.
+    pub tp: TopicPartition,
+    /// The offset.
+    pub offset: i64,
+    /// Whether it follows the source. Otherwise it was committed in this cluster.
+    pub is_copied: bool,
+}
+
+/// The response to [`ListCopies`].
 #[derive(Debug)]
-pub struct Copies(pub Result<Vec<(Arc<str>, TopicPartition)>, ErrorCode>);
+pub struct Copies(pub Result<Vec<MirroredOffset>, ErrorCode>);
 
 impl Response for Copies {}
 
@@ -50,7 +67,7 @@ impl Response for Copies {}
 #[derive(Clone, Copy, Debug)]
 pub struct LowerOffsets<'r>(pub &'r BTreeSet<TopicId>);
 
-/// The response to both requests, which is sent when their records are replicated.
+/// The response to the requests that change offsets, which is sent when their records are replicated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OffsetsChanged {
     /// The reason why offsets were not stored.
@@ -72,6 +89,8 @@ impl Response for OffsetsChanged {
 struct Changes {
     response: OffsetsChanged,
     bytes: usize,
+    /// Whether copies replace the offsets that were committed in this cluster.
+    replaces_own: bool,
 }
 
 impl Changes {
@@ -88,6 +107,14 @@ impl Changes {
         call.append_offset(group, record);
     }
 
+    fn copy_all(&mut self, call: &mut Call<'_>, groups: &mut Groups, offsets: &[CopiedOffset]) {
+        for copied in offsets {
+            if !self.response.has_more {
+                self.copy(call, groups, copied);
+            }
+        }
+    }
+
     fn copy(&mut self, call: &mut Call<'_>, groups: &mut Groups, copied: &CopiedOffset) {
         let CopiedOffset { group: id, tp, offset, metadata } = copied;
         let image = call.image;
@@ -97,7 +124,10 @@ impl Changes {
         };
         if *offset < 0 {
             let is_copy = |group: &Group| {
-                group.offsets.get(&topic.name, tp.partition).is_some_and(|old| old.is_copied)
+                group
+                    .offsets
+                    .get(&topic.name, tp.partition)
+                    .is_some_and(|old| old.is_copied || self.replaces_own)
             };
             if let Some(group) = groups.get_mut(id).filter(|group| is_copy(group)) {
                 self.store(call, group, (&topic.name, tp.partition), None);
@@ -122,7 +152,8 @@ impl Changes {
                 let renewal = old.expiry_time(old.committed_at, call.config.offsets_retention / 2);
                 let is_same = (old.offset, &old.metadata) == (new.offset, &new.metadata)
                     && call.now.wall < renewal;
-                is_same || !(old.is_copied || mutations::overwrite_local_commits())
+                let is_replaced = self.replaces_own || mutations::overwrite_local_commits();
+                if old.is_copied { is_same } else { !is_replaced }
             };
             if old.filter(|old| old.is_valid(Some(tp.topic_id))).is_some_and(stays)
                 || group.offsets.is_unstable(&topic.name, tp.partition)
@@ -191,11 +222,33 @@ impl Request<GroupShard> for CopyOffsets<'_> {
     ) -> Effects {
         shard.call(ctx, |call, groups| {
             let mut changes = Changes::default();
-            for copied in self.0 {
-                if !changes.response.has_more {
-                    changes.copy(call, groups, copied);
-                }
+            changes.copy_all(call, groups, self.0);
+            call.respond(id, changes.response);
+        })
+    }
+
+    fn error_response(&self, code: ErrorCode, _: i16) -> OffsetsChanged {
+        OffsetsChanged { error: Some(code), ..OffsetsChanged::default() }
+    }
+}
+
+impl Request<GroupShard> for ReplaceOffsets<'_> {
+    type Response = OffsetsChanged;
+
+    fn handle(
+        &self,
+        shard: &mut GroupShard,
+        ctx: CallContext<'_>,
+        id: RequestId<OffsetsChanged>,
+        _: &ClientInfo<'_>,
+    ) -> Effects {
+        shard.call(ctx, |call, groups| {
+            let mut affected = self.0.iter().filter_map(|copied| groups.get(&copied.group));
+            if affected.any(|group| !group.membership.is_empty()) {
+                return call.respond(id, self.error_response(ErrorCode::NonEmptyGroup, 0));
             }
+            let mut changes = Changes { replaces_own: true, ..Changes::default() };
+            changes.copy_all(call, groups, self.0);
             call.respond(id, changes.response);
         })
     }
@@ -218,12 +271,12 @@ impl Request<GroupShard> for ListCopies<'_> {
         shard.call(ctx, |call, groups| {
             let mut copies = Vec::new();
             for group in groups.values() {
-                let offsets = group
-                    .offsets
-                    .iter()
-                    .filter(|(.., it)| it.is_copied && self.0.contains(&it.topic_id));
-                copies.extend(offsets.map(|(_, partition, it)| {
-                    (Arc::clone(&group.id), TopicPartition { topic_id: it.topic_id, partition })
+                let offsets = group.offsets.iter().filter(|(.., it)| self.0.contains(&it.topic_id));
+                copies.extend(offsets.map(|(_, partition, it)| MirroredOffset {
+                    group: Arc::clone(&group.id),
+                    tp: TopicPartition { topic_id: it.topic_id, partition },
+                    offset: it.offset,
+                    is_copied: it.is_copied,
                 }));
             }
             call.respond(id, Copies(Ok(copies)));

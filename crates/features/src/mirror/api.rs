@@ -20,7 +20,7 @@ use futures_util::future::join_all;
 
 use crate::mirror::definition::{self, next_version};
 use crate::mirror::report::{self, wire_causes};
-use crate::mirror::{self, Mirrors, promotion};
+use crate::mirror::{self, Mirrors, detached, promotion};
 
 pub const ALTER: ClusterRight = ClusterRight {
     operation: acl::Operation::Alter,
@@ -104,6 +104,7 @@ pub fn alter<'a>(
                 return command.stop(&command.topics(MirrorState::Stopping)?, true).await;
             }
             AlterMirrorRequest::RESYNC => return command.resync().await,
+            AlterMirrorRequest::FOLLOW => return command.follow().await,
             AlterMirrorRequest::DELETE => return command.delete().await,
             AlterMirrorRequest::PAUSE | AlterMirrorRequest::RESUME => {
                 let is_paused = request.action == AlterMirrorRequest::PAUSE;
@@ -212,14 +213,7 @@ impl Command<'_> {
         if topics.is_empty() && (!is_whole || self.mirror.definition.has_ended) {
             return Ok(AlterMirrorResponse::default());
         }
-        let findings = promotion::prove(
-            self.mirrors,
-            self.mirror,
-            &topics,
-            is_whole,
-            !self.request.validate_only,
-        )
-        .await;
+        let findings = promotion::prove(self.mirrors, self.mirror, &topics, self.request).await;
         let response = match findings.obstacles.is_empty() {
             true => self.stop(&topics, false).await?,
             false => AlterMirrorResponse {
@@ -247,6 +241,18 @@ impl Command<'_> {
             self.send(MirrorChange::Stop { topics, is_failover }).await?;
         }
         Ok(with_names(topics))
+    }
+
+    async fn follow(&self) -> Outcome {
+        let AlterMirrorRequest { name, group, validate_only, .. } = self.request;
+        let changes = detached::follow(self.mirrors, self.mirror, group, *validate_only).await?;
+        if !validate_only && !changes.is_empty() {
+            self.caller.audit_change(&format!("let group {group} follow mirror {name}"));
+        }
+        Ok(AlterMirrorResponse {
+            warnings: changes.into_iter().map(Into::into).collect(),
+            ..Default::default()
+        })
     }
 
     async fn delete_topics(&self, topics: &[Arc<Topic>]) -> Outcome {

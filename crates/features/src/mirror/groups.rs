@@ -12,6 +12,7 @@ use chronik_coordinator::group::{
     CopiedOffset, CopyOffsets, ListCopies, LowerOffsets, OffsetsChanged,
 };
 use chronik_coordinator::partition_of;
+use chronik_core::Core;
 use chronik_core::controller::auto_create::create_internal_topic;
 use chronik_core::controller::client::ITEMS_PER_REQUEST;
 use chronik_metadata::record::MirrorState;
@@ -21,26 +22,26 @@ use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicPartition};
 use futures_util::future::join_all;
 
-use super::Context;
 use super::source::{cause, original, rejected};
 use super::state::Task;
+use super::{Context, detached};
 
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The time for which the copy can fail before that is a fault.
 const STALE_TIME: Duration = Duration::from_secs(30);
 /// The interval of attempts during a cutover.
 const RETRY: Duration = Duration::from_millis(200);
-const GROUPS_PER_REQUEST: usize = 500;
+pub(super) const GROUPS_PER_REQUEST: usize = 500;
 
 type Shards = Vec<(PartitionId, LeaderEpoch)>;
 /// The number of lowered offsets of each topic.
 type Lowered = BTreeMap<TopicId, u32>;
 
 /// The partitions of `__consumer_offsets` that this broker leads.
-fn own_shards(ctx: &Context, image: &MetadataImage) -> Shards {
+pub(super) fn own_shards(core: &Core, image: &MetadataImage) -> Shards {
     let shards =
         image.topic_named(CONSUMER_OFFSETS).into_iter().flat_map(|topic| topic.partitions.iter());
-    let own = shards.filter(|(_, state)| state.leader == ctx.core.options.node_id);
+    let own = shards.filter(|(_, state)| state.leader == core.options.node_id);
     own.map(|(index, state)| (index, state.leader_epoch)).collect()
 }
 
@@ -98,6 +99,10 @@ pub(super) async fn copy(ctx: Arc<Context>) {
             });
         }
         ctx.state.set_causes(Task::Groups, lasting);
+        // After an error, which the copy reports too, the last notices stay: a failover must show them.
+        if let Ok(notices) = detached::find(&ctx.mirrors, &ctx.source, ctx.name()).await {
+            ctx.state.set_causes(Task::Detached, notices);
+        }
         tokio::time::sleep(INTERVAL).await;
     }
 }
@@ -127,7 +132,8 @@ async fn copy_offsets(
     topics: &[Arc<Topic>],
     lowered: Option<&mut Lowered>,
 ) -> Result<Vec<Cause>, Cause> {
-    let own: BTreeSet<_> = own_shards(ctx, image).into_iter().map(|(index, _)| index).collect();
+    let own: BTreeSet<_> =
+        own_shards(&ctx.core, image).into_iter().map(|(index, _)| index).collect();
     let count = image
         .topic_named(CONSUMER_OFFSETS)
         .and_then(|topic| i32::try_from(topic.partitions.len()).ok());
@@ -147,7 +153,8 @@ async fn copy_offsets(
         match coordinators.groups.copies(coordinators, *shard, ListCopies(&ids)).await {
             Ok(found) => found
                 .into_iter()
-                .for_each(|(group, tp)| copies.entry(group.to_string()).or_default().push(tp)),
+                .filter(|one| one.is_copied)
+                .for_each(|one| copies.entry(one.group.to_string()).or_default().push(one.tp)),
             Err(code) => causes.push(not_stored(code)),
         }
     }
@@ -236,7 +243,7 @@ async fn copy_offsets(
     Ok(causes)
 }
 
-fn not_stored(code: ErrorCode) -> Cause {
+pub(super) fn not_stored(code: ErrorCode) -> Cause {
     CauseKind::LocalPartition.because(format!("A group coordinator cannot store offsets: {code}."))
 }
 
@@ -262,7 +269,7 @@ pub(super) async fn settle(ctx: Arc<Context>) {
                 return false;
             };
             image.topic_named(CONSUMER_OFFSETS).is_none()
-                || own_shards(&ctx, image)
+                || own_shards(&ctx.core, image)
                     .iter()
                     .any(|(index, _)| !mirror.record.settled_shards.contains(index))
         };
@@ -293,8 +300,10 @@ async fn lower_and_report(
     topics: &[Arc<Topic>],
     lowered: &mut Lowered,
 ) -> Result<(), Cause> {
-    let (shards, ids) =
-        (own_shards(ctx, image), topics.iter().map(|topic| topic.id).collect::<BTreeSet<_>>());
+    let (shards, ids) = (
+        own_shards(&ctx.core, image),
+        topics.iter().map(|topic| topic.id).collect::<BTreeSet<_>>(),
+    );
     let coordinators = &ctx.mirrors.coordinators;
     let calls: Vec<_> = shards
         .iter()

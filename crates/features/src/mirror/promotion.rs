@@ -13,10 +13,10 @@ use chronik_metadata::{MetadataImage, Mirror, Topic};
 use chronik_mirror::{Cause, CauseKind, PartitionEnds, is_write_fence, prevents_promotion};
 use chronik_protocol::batch::batches;
 use chronik_protocol::codec::Records;
-use chronik_protocol::messages::{FetchPartition, FetchRequest, FetchTopic};
+use chronik_protocol::messages::{AlterMirrorRequest, FetchPartition, FetchRequest, FetchTopic};
 use chronik_types::{ErrorCode, TopicPartition};
 
-use super::report::Reports;
+use super::report::{Depth, Reports};
 use super::rights::list_acls;
 use super::source::{Source, cause, original, rejected};
 use super::topics::{conflict, missing};
@@ -48,17 +48,18 @@ struct Proof<'p> {
     topics: &'p [Arc<Topic>],
     /// Whether the whole mirror is promoted, so that it must have all topics of the source.
     is_whole: bool,
+    /// Whether groups may continue at own offsets that are below those of the source.
+    keeps_offsets: bool,
 }
 
 type Ends = BTreeMap<PartitionName, i64>;
 
-/// Checks the conditions for `topics`, twice within [`QUIET_TIME`] if `waits` is set.
+/// Checks the conditions for `topics`, twice within [`QUIET_TIME`] unless the request only validates.
 pub(crate) async fn prove(
     mirrors: &Mirrors,
     mirror: &Mirror,
     topics: &[Arc<Topic>],
-    is_whole: bool,
-    waits: bool,
+    request: &AlterMirrorRequest<'_>,
 ) -> Findings {
     let mut findings = Findings::default();
     let source = Source::new(&mirrors.core, &mirror.definition);
@@ -66,9 +67,16 @@ pub(crate) async fn prove(
         if mirror.definition.is_paused {
             return Err(CauseKind::Paused.because("The mirror is paused."));
         }
-        let proof = Proof { mirrors, client: source.client().await?, mirror, topics, is_whole };
+        let proof = Proof {
+            mirrors,
+            client: source.client().await?,
+            mirror,
+            topics,
+            is_whole: request.topics.is_empty(),
+            keeps_offsets: request.keeps_offsets,
+        };
         let before = proof.check(false, &mut findings.obstacles).await?;
-        if waits && findings.obstacles.is_empty() {
+        if !request.validate_only && findings.obstacles.is_empty() {
             tokio::time::sleep(QUIET_TIME).await;
             let after = proof.check(true, &mut findings.obstacles).await?;
             findings.obstacles.extend(
@@ -108,8 +116,9 @@ impl Proof<'_> {
     async fn check(&self, compares: bool, obstacles: &mut BTreeSet<Cause>) -> Result<Ends, Cause> {
         let image = self.mirrors.core.image();
         let names: BTreeSet<&str> = self.topics.iter().map(|topic| &*topic.name).collect();
+        let depth = if compares { Depth::LastBatches } else { Depth::Groups };
         let reports =
-            Reports::collect(self.mirrors, &image, &self.mirror.definition.name, compares).await;
+            Reports::collect(self.mirrors, &image, &self.mirror.definition.name, depth).await;
         let concerns = |cause: &&Cause| {
             prevents_promotion(
                 cause,
@@ -118,6 +127,12 @@ impl Proof<'_> {
             )
         };
         obstacles.extend(reports.causes.iter().filter(concerns).cloned());
+        if !self.keeps_offsets {
+            // A group that is ahead can have moved already, so it is no obstacle.
+            let behind =
+                reports.notices.iter().filter(|notice| notice.kind == CauseKind::GroupBehind);
+            obstacles.extend(behind.filter(concerns).cloned());
+        }
         let partitions = self.partitions(&image, obstacles).await?;
         self.check_groups(&names, obstacles).await?;
         if compares {

@@ -20,7 +20,7 @@ use tokio::task::JoinSet;
 
 use super::fetcher::{Assigned, Fetcher, Shared};
 use super::led_copy::{LedCopy, local_error};
-use super::report::Reports;
+use super::report::{Depth, Reports};
 use super::source::{cause, original};
 use super::state::Task;
 use super::{Context, is_copying};
@@ -77,7 +77,8 @@ async fn share_rate(ctx: &Context, shared: &Shared) {
     loop {
         tokio::time::sleep(RATE_INTERVAL).await;
         if ctx.state.totals(ctx.core.now()).lag_records > 0 {
-            let reports = Reports::collect(&ctx.mirrors, &ctx.image(), ctx.name(), false).await;
+            let reports =
+                Reports::collect(&ctx.mirrors, &ctx.image(), ctx.name(), Depth::Known).await;
             *shared.rate_share.lock() = rate_share(total, &reports.loads);
         }
     }

@@ -16,11 +16,14 @@ use chronik_types::{BrokerId, TopicPartition};
 use futures_util::future::join_all;
 use prost::Message as _;
 
+use super::detached;
 use super::led_copy::last_batch;
+use super::source::Source;
+use super::state::Task;
 use crate::mirror::Mirrors;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// The same if the broker reads the last batch of each partition.
+/// The same if the broker reads from the source or from its logs.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// Limit of the causes in a report and in a response.
 const CAUSES_MAX: usize = 1_000;
@@ -31,6 +34,19 @@ struct ReportRequest {
     mirror: String,
     #[prost(bool, tag = "2")]
     with_last_batches: bool,
+    #[prost(bool, tag = "3")]
+    compares_groups: bool,
+}
+
+/// What the brokers do for a report. Each step includes those before it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Depth {
+    /// They report what they have in memory.
+    Known,
+    /// They compare the offsets that groups have committed here with those of the source.
+    Groups,
+    /// They read the last batch of each partition.
+    LastBatches,
 }
 
 #[derive(Clone, PartialEq, Eq, prost::Message)]
@@ -91,11 +107,14 @@ struct ReportedCause {
     partition: i32,
     #[prost(string, tag = "4")]
     text: String,
+    #[prost(string, tag = "5")]
+    group: String,
 }
 
 impl ReportedCause {
     fn all(causes: BTreeSet<Cause>) -> Vec<Self> {
-        let reported = |Cause { kind, topic, partition, text }| Self {
+        let reported = |Cause { kind, topic, partition, group, text }| Self {
+            group,
             kind: kind.name().to_owned(),
             topic,
             partition,
@@ -106,7 +125,10 @@ impl ReportedCause {
 
     fn into_cause(self) -> Cause {
         let kind = CauseKind::from_name(&self.kind).unwrap_or(CauseKind::LocalPartition);
-        kind.because(self.text).of_partition(&self.topic, self.partition)
+        Cause {
+            group: self.group,
+            ..kind.because(self.text).of_partition(&self.topic, self.partition)
+        }
     }
 }
 
@@ -116,6 +138,17 @@ fn millis(time: Duration) -> i64 {
 
 async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport {
     let Some(state) = mirrors.get(&request.mirror) else { return MirrorReport::default() };
+    let image = mirrors.core.image();
+    let mut failure = None;
+    if let Some(mirror) = image.mirror(&request.mirror).filter(|_| request.compares_groups) {
+        let source = Source::new(&mirrors.core, &mirror.definition);
+        match detached::find(mirrors, &source, &request.mirror).await {
+            Ok(notices) => state.set_causes(Task::Detached, notices),
+            Err(cause) if cause.kind == CauseKind::LocalPartition => failure = Some(cause),
+            Err(cause) => failure = Some(CauseKind::GroupOffsets.because(cause.text)),
+        }
+    }
+
     let now = mirrors.core.now();
     let mut partitions = Vec::new();
     for copy in state.copies().into_iter().filter(|copy| !copy.partition.has_ended()) {
@@ -141,7 +174,13 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
         });
     }
 
-    let (notices, causes) = state.causes(now).into_iter().partition(|cause| cause.kind.is_notice());
+    // After the cutover of a topic, no group follows the source.
+    let is_current = |cause: &Cause| {
+        cause.group.is_empty()
+            || image.topic_named(&cause.topic).is_some_and(|topic| topic.written_by().is_some())
+    };
+    let current = state.causes(now).into_iter().chain(failure).filter(is_current);
+    let (notices, causes) = current.partition(|cause| cause.kind.is_notice());
     let lag = state.totals(now).lag_records;
     let is_known = partitions.iter().all(|status| status.source_end.is_some());
     let catch_up = state.catch_up.lock();
@@ -171,8 +210,7 @@ async fn report_of(
     if node == mirrors.core.options.node_id {
         return Some(own_report(mirrors, request).await);
     }
-    let deadline =
-        mirrors.core.after(if request.with_last_batches { READ_TIMEOUT } else { TIMEOUT });
+    let deadline = mirrors.core.after(if request.compares_groups { READ_TIMEOUT } else { TIMEOUT });
     let message = |_| Message::new(kind::DESCRIBE_MIRROR, request.encode_to_vec());
     let response = mirrors.core.call_with(node, message, deadline).await.ok()?;
     MirrorReport::decode(response.body()).ok().filter(|_| response.kind == kind::MIRROR)
@@ -194,9 +232,13 @@ impl Reports {
         mirrors: &Mirrors,
         image: &MetadataImage,
         mirror: &str,
-        with_last_batches: bool,
+        depth: Depth,
     ) -> Self {
-        let request = ReportRequest { mirror: mirror.to_owned(), with_last_batches };
+        let request = ReportRequest {
+            mirror: mirror.to_owned(),
+            with_last_batches: depth == Depth::LastBatches,
+            compares_groups: depth != Depth::Known,
+        };
         let nodes: Vec<_> =
             image.brokers().filter(|node| !node.fenced).map(|node| node.id).collect();
         let calls: Vec<_> = nodes.iter().map(|node| report_of(mirrors, *node, &request)).collect();
@@ -268,6 +310,7 @@ pub(crate) fn wire_causes(causes: BTreeSet<Cause>) -> Vec<MirrorCause<'static>> 
         partition: cause.partition,
         text: cause.text.clone().into(),
         remedy: cause.kind.remedy().into(),
+        group: cause.group.clone().into(),
     };
     kinds.iter().flat_map(|kind| kind.iter().take(share)).map(wire).collect()
 }
@@ -279,7 +322,7 @@ pub(crate) async fn describe(
     mirror: &Mirror,
 ) -> DescribedMirror<'static> {
     let definition = &mirror.definition;
-    let reports = Reports::collect(mirrors, image, &definition.name, false).await;
+    let reports = Reports::collect(mirrors, image, &definition.name, Depth::Known).await;
     let topics = image
         .mirrored_topics(&definition.name)
         .map(|(topic, of)| describe_topic(topic, of, &reports));

@@ -22,6 +22,7 @@ pub(super) enum Task {
     Topics,
     Rights,
     Groups,
+    Detached,
     FinalOffsets,
     Settlement,
     Adoption,
@@ -93,9 +94,11 @@ impl RunningMirror {
     pub(super) fn set_causes(&self, task: Task, causes: Vec<Cause>) {
         let mut all = self.causes.lock();
         let known: BTreeSet<_> = all.values().flatten().collect();
-        if let Some(Cause { kind, topic, text, .. }) =
-            causes.iter().find(|cause| !known.contains(cause))
-        {
+        // The text about a group changes with each commit.
+        let groups: BTreeSet<_> =
+            known.iter().map(|cause| &cause.group).filter(|group| !group.is_empty()).collect();
+        let is_new = |cause: &&Cause| !known.contains(cause) && !groups.contains(&cause.group);
+        if let Some(Cause { kind, topic, text, .. }) = causes.iter().find(is_new) {
             tracing::warn!(
                 mirror = self.name,
                 cause = kind.name(),
@@ -105,6 +108,13 @@ impl RunningMirror {
             );
         }
         all.insert(task, causes);
+    }
+
+    /// Removes the notices about a group that follows the source again.
+    pub(super) fn forget_group(&self, group: &str) {
+        if let Some(notices) = self.causes.lock().get_mut(&Task::Detached) {
+            notices.retain(|notice| notice.group != group);
+        }
     }
 
     pub(super) fn clear_causes(&self) {

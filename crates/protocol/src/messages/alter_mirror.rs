@@ -19,6 +19,8 @@ messages! {
         copies_acls: i8, default -1;
         topics: Vec<Cow<'a, str>>;
         deletes_topics: bool;
+        group: Cow<'a, str>, tag 0;
+        keeps_offsets: bool, tag 1;
     }
 
     /// Addresses, TLS and login of the source. Certificates and keys are DER; without trusted certificates, those of the
@@ -58,13 +60,14 @@ messages! {
     }
 
     /// The reason why a copy has stopped or a promotion waits. The topic is empty if it concerns the whole mirror, and
-    /// the partition -1 if it concerns the whole topic.
+    /// the partition -1 if it concerns the whole topic. The group is one whose offsets do not follow the source.
     struct MirrorCause<'a> {
         kind: Cow<'a, str>;
         topic: Cow<'a, str>;
         partition: i32, default -1;
         text: Cow<'a, str>;
         remedy: Cow<'a, str>;
+        group: Cow<'a, str>, tag 0;
     }
 }
 
@@ -81,10 +84,13 @@ impl AlterMirrorRequest<'_> {
     /// Deletes the local `topics`, so that they are copied again.
     pub const RESYNC: i8 = 5;
     /// Cuts over `topics`, or the whole mirror, if nothing can be lost. Takes 10 s unless there are obstacles. With
-    /// `validate_only`, returns the current obstacles at once.
+    /// `validate_only`, returns the current obstacles at once. With `keeps_offsets`, groups can be behind those of the source.
     pub const PROMOTE: i8 = 6;
     /// Cuts over `topics`, or the whole mirror, without the source.
     pub const FAILOVER: i8 = 7;
     /// Deletes the mirror. With `deletes_topics`, also its topics that are not promoted.
     pub const DELETE: i8 = 8;
+    /// Replaces the offsets that `group` has committed in the copies by those of the source. Needs the coordinator of the
+    /// group. The warnings describe the changes.
+    pub const FOLLOW: i8 = 9;
 }

@@ -148,7 +148,7 @@ const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
     dev, group delete, group forget, healthcheck, journal inspect, journal skip, manual, \
-    mirror delete, mirror resume, mirror resync, partition elect, \
+    mirror delete, mirror follow, mirror resume, mirror resync, partition elect, \
     partition drain-dir, partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
     quota set, quota unset, schema delete, schema import, start, table drop, table give-up, table rebuild, tier give-up, tier restore, top, topic alter, topic trim, user create, \

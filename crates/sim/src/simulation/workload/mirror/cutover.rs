@@ -206,7 +206,14 @@ impl Operator {
 /// A request for one topic, or for the whole mirror.
 fn request(action: i8, topic: Option<&str>) -> AlterMirrorRequest<'_> {
     let topics = topic.map(Cow::from).into_iter().collect();
-    AlterMirrorRequest { name: NAME.into(), action, topics, ..AlterMirrorRequest::default() }
+    // The group that moves early stays behind its offsets in the source.
+    AlterMirrorRequest {
+        name: NAME.into(),
+        action,
+        topics,
+        keeps_offsets: true,
+        ..AlterMirrorRequest::default()
+    }
 }
 
 /// Checks that the source has done what a cause states. The cutover cannot end while a temporary cause remains.

@@ -1,0 +1,51 @@
+//! `chronik mirror follow`.
+
+use chronik_admin::mirrors::{self, Action};
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+
+use super::{Target, line};
+use crate::{completion, context::Context, failure::Result};
+
+/// Arguments of `mirror follow`.
+#[derive(Args, Debug)]
+pub struct FollowArgs {
+    #[command(flatten)]
+    target: Target,
+    /// The group; it must have no members in this cluster
+    #[arg(add = ArgValueCandidates::new(completion::groups))]
+    group: String,
+    /// Only show the offsets that would change
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub(super) async fn run(context: &Context, args: &FollowArgs) -> Result<()> {
+    let FollowArgs { target: Target { name, yes }, group, dry_run } = args;
+    let action = Action::Follow(group);
+    let client = context.client().await?;
+    let lines =
+        |changes: &[String]| changes.iter().map(|change| line(change) + "\n").collect::<String>();
+
+    // A misspelled name must not pass for a group that follows already.
+    for (_, described) in client.describe_groups(std::slice::from_ref(group)).await? {
+        described.map_err(|rejection| rejection.about(format!("group {group}")))?;
+    }
+    let planned =
+        mirrors::validate(&client.coordinator(group).await?, name, action).await?.warnings;
+    if planned.is_empty() {
+        return context.output.message(&format!("Group {group} has no own offsets in the topics that mirror {name} copies. Nothing was changed.\n"));
+    }
+
+    let effect = format!(
+        "{}Replace the offsets that group {group} has committed here by those of the source.",
+        lines(&planned)
+    );
+    if *dry_run {
+        return context.output.message(&format!("{effect}\nNothing was changed.\n"));
+    }
+    context.confirm_loss(&effect, group, *yes)?;
+
+    let changed = mirrors::alter(&client, name, action).await?.warnings;
+    context.output.message(&format!("{}Group {group} follows the source again.\n", lines(&changed)))
+}

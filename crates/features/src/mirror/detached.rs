@@ -1,0 +1,194 @@
+//! Detached groups: those that have committed offsets in a copy, which then no longer follow the source.
+//!
+//! A rehearsal and a move of the consumers look the same here, so only an operator lets a group follow again.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use chronik_client::{Committed, GroupOffsets, PartitionName};
+use chronik_controller::ApiError;
+use chronik_coordinator::group::{CopiedOffset, ListCopies, MirroredOffset, ReplaceOffsets};
+use chronik_coordinator::partition_of;
+use chronik_metadata::record::MirrorState;
+use chronik_metadata::{MetadataImage, Mirror};
+use chronik_mirror::{Cause, CauseKind};
+use chronik_types::internal_topics::CONSUMER_OFFSETS;
+use chronik_types::{ErrorCode, PartitionId};
+
+use super::Mirrors;
+use super::groups::{GROUPS_PER_REQUEST, not_stored, own_shards};
+use super::source::{Source, cause, rejected};
+
+/// An offset that was committed in this cluster, beside that of the source.
+struct Compared {
+    name: PartitionName,
+    own: MirroredOffset,
+    source: Option<Committed>,
+}
+
+impl Compared {
+    fn notice(&self) -> Option<Cause> {
+        let MirroredOffset { group, offset, .. } = &self.own;
+        let source = self.source.as_ref()?.offset;
+        let kind = match offset.cmp(&source) {
+            Ordering::Less => CauseKind::GroupBehind,
+            Ordering::Equal => return None,
+            Ordering::Greater => CauseKind::GroupAhead,
+        };
+        let text = format!(
+            "The group {group} has committed offset {offset} here, and no longer follows the source, where it has {source}."
+        );
+        let cause = kind.because(text).of_partition(&self.name.topic, self.name.partition);
+        Some(Cause { group: group.to_string(), ..cause })
+    }
+
+    fn replacement(&self) -> CopiedOffset {
+        let source = self.source.as_ref();
+        CopiedOffset {
+            group: Arc::clone(&self.own.group),
+            tp: self.own.tp,
+            offset: source.map_or(-1, |source| source.offset),
+            metadata: source.map_or("", |source| &source.metadata).into(),
+        }
+    }
+
+    fn change(&self) -> String {
+        let new =
+            self.source.as_ref().map_or("none".to_owned(), |source| source.offset.to_string());
+        format!("{}: {} -> {new}", self.name, self.own.offset)
+    }
+}
+
+/// The notices for the groups that this broker coordinates: one for each group, topic and direction.
+pub(super) async fn find(
+    mirrors: &Mirrors,
+    source: &Source,
+    mirror: &str,
+) -> Result<Vec<Cause>, Cause> {
+    let image = mirrors.core.image();
+    let mut own = Vec::new();
+    for (shard, _) in own_shards(&mirrors.core, &image) {
+        own.extend(own_offsets(mirrors, &image, mirror, shard).await.map_err(not_stored)?);
+    }
+
+    let mut named = BTreeSet::new();
+    let compared = compare(source, &image, own).await?;
+    let notices = compared.iter().filter_map(Compared::notice);
+    Ok(notices
+        .filter(|one| named.insert((one.kind, one.group.clone(), one.topic.clone())))
+        .collect())
+}
+
+/// Gives a group of this broker the offsets of the source again. Returns a line for each partition.
+pub(super) async fn follow(
+    mirrors: &Mirrors,
+    mirror: &Mirror,
+    group: &str,
+    validate_only: bool,
+) -> Result<Vec<String>, ApiError> {
+    let image = mirrors.core.image();
+    let name = &mirror.definition.name;
+    let shards = image
+        .topic_named(CONSUMER_OFFSETS)
+        .and_then(|topic| i32::try_from(topic.partitions.len()).ok());
+    let Some(shard) = shards.map(|count| partition_of(group, count)) else { return Ok(Vec::new()) };
+    let mut own = own_offsets(mirrors, &image, name, shard).await.map_err(refusal)?;
+    own.retain(|offset| *offset.group == *group);
+
+    let source = Source::new(&mirrors.core, &mirror.definition);
+    let compared = compare(&source, &image, own).await.map_err(|cause| {
+        ApiError::new(ErrorCode::PolicyViolation, format!("{} Nothing was changed.", cause.text))
+    })?;
+    // The old cluster can have been cleaned up after the group has moved. It would then lose its only offsets.
+    if !compared.is_empty() && compared.iter().all(|one| one.source.is_none()) {
+        let message = "The source has no offsets of this group in these partitions. To remove those of this cluster, use `chronik group forget`.";
+        return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+    }
+
+    if !validate_only {
+        let offsets: Vec<_> = compared.iter().map(Compared::replacement).collect();
+        let coordinators = &mirrors.coordinators;
+        let changed =
+            coordinators.groups.change_offsets(coordinators, shard, ReplaceOffsets(&offsets)).await;
+        if let Some(code) = changed.error {
+            return Err(refusal(code));
+        }
+        if let Some(state) = mirrors.get(name) {
+            state.forget_group(group);
+        }
+    }
+    Ok(compared.iter().map(Compared::change).collect())
+}
+
+fn refusal(code: ErrorCode) -> ApiError {
+    match code {
+        ErrorCode::NonEmptyGroup => ApiError::new(
+            ErrorCode::PolicyViolation,
+            "The group has members in this cluster. Stop them first.",
+        ),
+        _ => ApiError::new(code, "The coordinator of the group is not ready. Repeat the command."),
+    }
+}
+
+/// The offsets that the groups of a shard have committed in partitions that are being copied.
+async fn own_offsets(
+    mirrors: &Mirrors,
+    image: &MetadataImage,
+    mirror: &str,
+    shard: PartitionId,
+) -> Result<Vec<MirroredOffset>, ErrorCode> {
+    let copying =
+        image.mirrored_topics(mirror).filter(|(_, of)| of.record.state() == MirrorState::Copying);
+    let copying: BTreeMap<_, _> = copying.map(|(topic, of)| (topic.id, of)).collect();
+    let ids = copying.keys().copied().collect();
+
+    let coordinators = &mirrors.coordinators;
+    let mut offsets = coordinators.groups.copies(coordinators, shard, ListCopies(&ids)).await?;
+    // The offsets of a diverged source belong to other records.
+    offsets.retain(|one| {
+        let is_halted =
+            copying.get(&one.tp.topic_id).is_some_and(|of| of.halt(one.tp.partition).is_some());
+        !one.is_copied && !is_halted
+    });
+    Ok(offsets)
+}
+
+/// Adds the offsets of the source. Without own offsets, it sends no request.
+async fn compare(
+    source: &Source,
+    image: &MetadataImage,
+    own: Vec<MirroredOffset>,
+) -> Result<Vec<Compared>, Cause> {
+    let groups: BTreeSet<String> = own.iter().map(|offset| offset.group.to_string()).collect();
+    let mut in_source: BTreeMap<String, GroupOffsets> = BTreeMap::new();
+    for part in Vec::from_iter(groups).chunks(GROUPS_PER_REQUEST) {
+        for (group, offsets) in
+            source.client().await?.committed_offsets(part).await.map_err(cause)?
+        {
+            match offsets {
+                Ok(offsets) => _ = in_source.insert(group, offsets),
+                // A login with rights for single groups is denied those that exist only in this cluster.
+                Err(rejection)
+                    if matches!(
+                        rejection.code,
+                        ErrorCode::GroupIdNotFound | ErrorCode::GroupAuthorizationFailed
+                    ) => {}
+                Err(rejection) => {
+                    return Err(rejected(
+                        &format!("read the offsets of the group {group}"),
+                        rejection,
+                    ));
+                }
+            }
+        }
+    }
+
+    let beside_source = |own: MirroredOffset| {
+        let name =
+            PartitionName::new(Arc::clone(&image.topic(own.tp.topic_id)?.name), own.tp.partition);
+        let source = in_source.get(&*own.group).and_then(|offsets| offsets.get(&name)).cloned();
+        Some(Compared { name, own, source })
+    };
+    Ok(own.into_iter().filter_map(beside_source).collect())
+}
