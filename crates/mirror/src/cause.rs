@@ -77,6 +77,9 @@ kinds! {
     GroupAhead: "group_ahead",
         "This is right if its consumers have moved. If it was a rehearsal, the group would skip records: stop its \
          consumers here, and run `chronik mirror follow MIRROR GROUP` before the cutover.";
+    RightsKept: "rights_kept",
+        "The rights of promoted topics and of their users no longer follow the source. If the change applies here \
+         too, make it with `chronik acl revoke` or `chronik acl grant`.";
     Paused: "paused", "Run `chronik mirror resume`.";
     NotCopied: "not_copied", "Wait; new topics and partitions follow within 10 s.";
     Lag: "lag", "Wait until the copy has caught up.";
@@ -98,7 +101,7 @@ impl CauseKind {
     /// Whether the copy works as designed, and an operator should know what it leaves out.
     #[must_use]
     pub fn is_notice(self) -> bool {
-        matches!(self, Self::NotOffered | Self::GroupBehind | Self::GroupAhead)
+        matches!(self, Self::NotOffered | Self::GroupBehind | Self::GroupAhead | Self::RightsKept)
     }
 
     /// Whether such a cause is usual for a few seconds, for example during an election.

@@ -109,14 +109,22 @@ pub async fn run(
 ) -> Result<Verification> {
     let (source, local) =
         (Side { client: source, name: "the source" }, Side { client: local, name: "this cluster" });
-    let topics: Vec<_> = mirror
+    let mut topics: Vec<_> = mirror
         .topics
         .iter()
         .filter(|topic| named.is_empty() || named.contains(&topic.topic))
         .collect();
-    let mut result = Verification { topics: topics.len(), ..Verification::default() };
+
     let names: Vec<_> = topics.iter().map(|topic| topic.topic.as_str()).collect();
     let metadata = source.client.metadata(Topics::Named(&names)).await?;
+    // The old cluster is cleaned up after each cutover.
+    topics.retain(|topic| {
+        let is_deleted = metadata
+            .topic(&topic.topic)
+            .is_none_or(|found| found.error == ErrorCode::UnknownTopicOrPartition);
+        !(is_deleted && topic.state == State::Promoted && named.is_empty())
+    });
+    let mut result = Verification { topics: topics.len(), ..Verification::default() };
     for topic in &topics {
         let found = metadata.topic(&topic.topic);
         if let Some(code) = found

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use chronik_client::{Client, Rejection};
 use chronik_controller::{CopiedQuota, MirrorChange, Refusals};
 use chronik_core::controller::client::split_by_weight;
-use chronik_mirror::{Cause, CauseKind, is_write_fence};
+use chronik_metadata::record::MirrorState;
+use chronik_mirror::{Cause, CauseKind, Moved, is_write_fence};
 use chronik_protocol::messages::{DescribeAclsRequest, DescribeClientQuotasRequest};
 use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use chronik_security::quota::{Quota, QuotaEntity};
@@ -89,11 +90,30 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
         return Ok(Refusals::new());
     };
     listed.retain(|acl| !is_write_fence(acl));
-    let removed =
-        mirror.acls.iter().filter(|acl| !listed.contains(*acl)).map(|acl| (acl.clone(), false));
-    let added =
-        listed.iter().filter(|acl| !image.acls().contains(acl)).map(|acl| (acl.clone(), true));
-    let mut changes: Vec<_> = removed.chain(added).collect();
+
+    let cut_over = image
+        .mirrored_topics(ctx.name())
+        .filter(|(_, of)| of.record.state() != MirrorState::Copying);
+    let moved = Moved::new(
+        cut_over.map(|(topic, _)| topic.name.to_string()).collect(),
+        image.acls().iter(),
+    );
+    let mut changes = Vec::new();
+    let mut notices = Vec::new();
+    for acl in mirror.acls.iter().filter(|acl| !listed.contains(*acl)) {
+        match moved.keeps(acl) && image.acls().contains(acl) {
+            true => notices.push(notice("An ACL that the source has deleted stays", acl)),
+            false => changes.push((acl.clone(), false)),
+        }
+    }
+    for acl in listed.iter().filter(|acl| !image.acls().contains(acl)) {
+        match moved.withholds(acl) {
+            true => notices.push(notice("An ACL of the source is not copied", acl)),
+            false => changes.push((acl.clone(), true)),
+        }
+    }
+    ctx.state.set_causes(Task::KeptRights, notices);
+
     // Between two requests, no client has a right that it has neither before nor after them.
     changes.sort_by_key(|(acl, is_added)| (acl.permission == Permission::Allow) == *is_added);
     let weight = |acl: &Acl| {
@@ -108,6 +128,14 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
         refusals.extend(ctx.send(MirrorChange::CopyAcls(part)).await?);
     }
     Ok(refusals)
+}
+
+fn notice(what: &str, acl: &Acl) -> Cause {
+    let Acl { permission, principal, operation, resource_type, resource, .. } = acl;
+    let star = if acl.pattern_type == PatternType::Prefixed { "*" } else { "" };
+    CauseKind::RightsKept.because(format!(
+        "{what}: {permission:?} {principal} {operation:?} on {resource_type:?} {resource}{star}."
+    ))
 }
 
 async fn copy_quotas(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {

@@ -21,6 +21,7 @@ pub(super) enum Task {
     Logs,
     Topics,
     Rights,
+    KeptRights,
     Groups,
     Detached,
     FinalOffsets,

@@ -7,7 +7,8 @@ use std::{
 };
 
 use chronik_client::{Client, GroupType, PartitionName, Topics};
-use chronik_mirror::{COPIED_KEYS, is_valid_setting, is_write_fence};
+use chronik_mirror::{COPIED_KEYS, Moved, is_valid_setting, is_write_fence};
+use chronik_security::acl::Acl;
 use chronik_security::quota::Quota;
 use chronik_types::ErrorCode;
 
@@ -76,7 +77,10 @@ pub(super) async fn compare(
     result.group_offsets = count(|item| matches!(item, Item::Offset { .. }));
     result.acls = count(|item| matches!(item, Item::Acl(_)));
     result.quotas = count(|item| matches!(item, Item::Quota { .. }));
+    let own_rights = own_rights(source, local, scope).await?;
     let mut extra = only_here(&different, &first);
+    let kept_acls = extra.iter().filter(|item| own_rights.contains(item)).count();
+    different.retain(|item, _| !own_rights.contains(item));
     different.retain(|item, theirs| first.get(item) != Some(theirs));
 
     let mut moved = BTreeSet::new();
@@ -92,12 +96,14 @@ pub(super) async fn compare(
     let clock = &local.client.env().clock;
     let (begin, is_paused) = (clock.monotonic(), scope.mirror.state == State::Paused);
     let has_stale_copies = |extra: &[Item], mirror: &Mirror| {
-        let has = |is_kind: fn(&Item) -> bool| extra.iter().find(|item| is_kind(item)).cloned();
+        let has = |is_kind: fn(&Item) -> bool| {
+            extra.iter().find(|item| is_kind(item) && !own_rights.contains(item)).cloned()
+        };
         let exceeds = |copied: i32, theirs: usize| {
             usize::try_from(copied).is_ok_and(|copied| copied > theirs)
         };
         let acl = has(|item| matches!(item, Item::Acl(_)))
-            .filter(|_| exceeds(mirror.copied_acls, result.acls));
+            .filter(|_| exceeds(mirror.copied_acls, result.acls + kept_acls));
         acl.or(has(|item| matches!(item, Item::Quota { .. }))
             .filter(|_| exceeds(mirror.copied_quotas, result.quotas)))
     };
@@ -126,6 +132,26 @@ pub(super) async fn compare(
     });
     result.difference = result.difference.take().or(deleted);
     Ok(())
+}
+
+/// The ACLs in which the clusters may differ, because their applications have moved.
+async fn own_rights(
+    source: Side<'_>,
+    local: Side<'_>,
+    scope: &Scope<'_>,
+) -> Result<BTreeSet<Item>> {
+    let cut_over = scope.mirror.topics.iter().filter(|topic| topic.state != State::Copying);
+    let cut_over: BTreeSet<_> = cut_over.map(|topic| topic.topic.clone()).collect();
+    if cut_over.is_empty() || !scope.is_whole || !scope.mirror.copies_acls {
+        return Ok(BTreeSet::new());
+    }
+
+    let own = read_acls(local.client).await?;
+    let theirs = read_acls(source.client).await?;
+    let moved = Moved::new(cut_over, own.clone());
+    let kept = own.iter().filter(|acl| moved.keeps(acl));
+    let withheld = theirs.iter().filter(|acl| moved.withholds(acl));
+    Ok(kept.chain(withheld).map(|acl| Item::Acl(Entry::from(acl).text())).collect())
 }
 
 fn only_here(theirs: &Values, own: &Values) -> Vec<Item> {
@@ -226,11 +252,15 @@ async fn add_offsets(client: &Client, topics: &BTreeSet<&str>, values: &mut Valu
     Ok(())
 }
 
+async fn read_acls(client: &Client) -> Result<Vec<Acl>> {
+    match acls::read(client).await {
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Ok(Vec::new()),
+        other => other.or_else(Error::empty_if_unsupported),
+    }
+}
+
 async fn add_rights(client: &Client, values: &mut Values) -> Result<()> {
-    let acls = match acls::read(client).await {
-        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Vec::new(),
-        other => other.or_else(Error::empty_if_unsupported)?,
-    };
+    let acls = read_acls(client).await?;
     let copied = acls.iter().filter(|acl| !is_write_fence(acl));
     values.extend(copied.map(|acl| (Item::Acl(Entry::from(acl).text()), "present".to_owned())));
     let quotas = quotas::read(client).await.or_else(Error::empty_if_unsupported)?;
