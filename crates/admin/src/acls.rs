@@ -3,7 +3,7 @@
 mod decision;
 mod names;
 
-pub use decision::{Decision, Question, explain};
+pub use decision::{Decision, Question, ends_open_access, explain};
 pub(crate) use decision::{broker_settings, explain_with};
 pub use names::{Resource, operation_name, parse_host, parse_operation, parse_principal};
 

@@ -154,6 +154,21 @@ impl Context {
         }
     }
 
+    /// Warns of a side effect of a change, and asks for confirmation at a terminal. Scripts continue after the warning.
+    pub(crate) fn confirm_risk(
+        &self,
+        effect: &str,
+        warning: &str,
+        is_confirmed: bool,
+    ) -> Result<()> {
+        self.check_writable()?;
+        write_error(&format!("{warning}\n"));
+        match has_terminal() {
+            true => self.ask(effect, "yes", is_confirmed),
+            false => self.confirm_change(effect, is_confirmed),
+        }
+    }
+
     /// Asks for confirmation of a change that cannot be undone. The user types `word`.
     pub(crate) fn confirm_loss(&self, effect: &str, word: &str, is_confirmed: bool) -> Result<()> {
         self.check_writable()?;
@@ -179,7 +194,7 @@ impl Context {
         if is_confirmed {
             return Ok(());
         }
-        if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+        if !has_terminal() {
             return Err(Failure::usage("confirmation required, but there is no terminal")
                 .help(format!("{effect}\nAdd `--yes` to confirm.")));
         }
@@ -191,4 +206,8 @@ impl Context {
             false => Err(Failure::other("not confirmed; nothing was changed")),
         }
     }
+}
+
+fn has_terminal() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
 }

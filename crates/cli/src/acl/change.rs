@@ -81,12 +81,26 @@ pub(super) async fn grant(context: &Context, args: &GrantArgs) -> Result<()> {
         permission: permission(args.deny),
     };
     let acls = grant.entries();
+    let warning = open_access_warning(context, &grant).await;
     if args.options.dry_run {
+        warning.iter().for_each(|warning| context.output.note(warning));
         return context.output.message(&lines("Would add", &acls));
     }
-    context.confirm_change(lines("Add", &acls).trim_end(), args.options.yes)?;
+
+    let effect = lines("Add", &acls);
+    match warning {
+        Some(warning) => context.confirm_risk(effect.trim_end(), &warning, args.options.yes)?,
+        None => context.confirm_change(effect.trim_end(), args.options.yes)?,
+    }
     let client = context.client().await?;
     report(context, "Added", acls::add(&client, acls).await?)
+}
+
+/// `None` also after an error, which the grant itself reports. Its dry run needs no cluster.
+async fn open_access_warning(context: &Context, grant: &Grant) -> Option<String> {
+    let client = context.client().await.ok()?;
+    acls::ends_open_access(&client, grant).await.ok()?.then(|| format!(
+"Warning: this is the first entry for {}. With allow.everyone.if.no.acl.found=true, it takes all access there from the users that no entry allows.", grant.resource))
 }
 
 pub(super) async fn revoke(context: &Context, args: &RevokeArgs) -> Result<()> {
