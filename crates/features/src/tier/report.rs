@@ -11,6 +11,7 @@ use chronik_types::{Offset, TopicPartition};
 
 use super::catalogs;
 use super::leader::LeaderTier;
+use super::store::Operation;
 use crate::tier::Tier;
 use crate::tier::partition::{TierSettings, pointer_for};
 
@@ -79,7 +80,7 @@ pub fn causes(tier: &Tier, image: &MetadataImage) -> Vec<(Option<TopicPartition>
             CauseKind::NoStore
                 .because("This node leads tiered partitions, but has no remote.log.storage.url.")
         }),
-        true => tier.store.failure(),
+        true => tier.store.failure_of(&Operation::ALL),
     };
     let restore = tier.restore_failure.lock().clone().filter(|_| image.running_restore().is_some());
     let own = [failure, catalogs::obstacle(tier, image), restore].into_iter().flatten();

@@ -164,11 +164,17 @@ impl Store {
         }
     }
 
-    /// The first type of request that fails.
+    /// The first type of request that fails, among those that records need. A refused deletion only leaves garbage.
     pub(crate) fn failure(&self) -> Option<Cause> {
+        self.failure_of(&[Operation::Put, Operation::Get, Operation::List])
+    }
+
+    /// The first of these types of request that fails.
+    pub(super) fn failure_of(&self, operations: &[Operation]) -> Option<Cause> {
         let now = self.clock.monotonic();
-        let mut failures =
-            self.lanes.iter().filter_map(|lane| lane.requests.lock().failure.clone());
+        let mut failures = operations
+            .iter()
+            .filter_map(|operation| self.lane(*operation).requests.lock().failure.clone());
         failures.find(|(_, at)| now.since(*at) < FAILURE_AGE_MAX).map(|(cause, _)| cause)
     }
 
