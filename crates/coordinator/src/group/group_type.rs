@@ -10,6 +10,7 @@ use chronik_types::{ErrorCode, Timestamp};
 use super::GroupError;
 use super::call::Call;
 use super::deadline::Timer;
+use super::rebalance_report::RebalanceCause;
 use crate::timers::Timers;
 
 /// The protocol by which the members of a group get their assignments.
@@ -119,6 +120,9 @@ pub(super) trait Membership: Any + fmt::Debug + Send {
 
     /// Handles a timer other than [`Timer::Expiry`].
     fn on_timer(&mut self, call: &mut Call<'_>, timer: &Timer);
+
+    /// Removes all members, as if they had left.
+    fn remove_all_members(&mut self, call: &mut Call<'_>, cause: RebalanceCause);
 
     /// Ends this type: appends tombstones for its records, cancels its timers and rejects waiting requests.
     fn delete(&self, call: &mut Call<'_>);

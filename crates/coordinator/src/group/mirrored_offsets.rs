@@ -17,7 +17,7 @@ use super::{Effects, GroupShard, GroupType, record};
 use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response, mutations};
 
 /// A call ends when its records have this size, because they are one batch.
-const CALL_BYTES: usize = if cfg!(any(test, chronik_sim)) { 2 << 10 } else { 256 << 10 };
+pub(super) const CALL_BYTES: usize = if cfg!(any(test, chronik_sim)) { 2 << 10 } else { 256 << 10 };
 
 /// A committed offset of the source.
 #[derive(Clone, Debug, PartialEq, Eq)]

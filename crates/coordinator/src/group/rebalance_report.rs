@@ -29,6 +29,7 @@ pub(super) enum RebalanceCause {
     /// The group has become a classic group.
     Converted,
     TooManyMembers,
+    Restored,
     AssignmentNotStored,
 }
 
@@ -39,6 +40,7 @@ impl fmt::Display for RebalanceCause {
             Self::Restarted(member) => write!(f, "{member} restarted"),
             Self::Requested(member) => write!(f, "{member} requested it as group leader"),
             Self::SubscriptionChanged(member) => write!(f, "{member} changed its subscription"),
+            Self::Restored => write!(f, "the cluster was restored"),
             Self::Left(member) => write!(f, "{member} left"),
             Self::SessionExpired(member) => write!(f, "{member} missed its heartbeats"),
             Self::SyncMissing(member) => write!(f, "{member} did not request its assignment"),

@@ -16,7 +16,7 @@ use chronik_controller::{
     Response, RestoredPartitions, ScramChange, TierChange, check_empty, check_recovery_level,
     restored_shards,
 };
-use chronik_coordinator::group::LowerOffsets;
+use chronik_coordinator::group::{EmptyGroups, LowerOffsets};
 use chronik_core::controller::client::{ITEMS_PER_REQUEST, split_by_weight};
 use chronik_metadata::record::{RestoreState, TakenOver, TierKind, TierPointer, TierRestore};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
@@ -26,7 +26,7 @@ use chronik_tier::{Cause, CauseKind};
 use chronik_types::internal_topics::{
     CONSUMER_OFFSETS, SCHEMAS, TRANSACTION_STATE, is_internal_log,
 };
-use chronik_types::{ErrorCode, TopicPartition, Uuid};
+use chronik_types::{ErrorCode, PartitionId, TopicId, TopicPartition, Uuid};
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -372,12 +372,7 @@ async fn settle(
         calls.extend((is_loaded && !restore.settled_shards.contains(&number)).then_some(
             async move {
                 let is_lowered = match has_groups {
-                    true => coordinators
-                        .groups
-                        .change_offsets(coordinators, partition, LowerOffsets(topics))
-                        .await
-                        .error
-                        .is_none(),
+                    true => settle_groups(tier, partition, topics).await,
                     false => coordinators.share_state.lower(coordinators, partition).await,
                 };
                 is_lowered.then_some(number)
@@ -389,4 +384,13 @@ async fn settle(
         return Ok(());
     }
     super::send(tier, TierChange::Settle(settled)).await.map_err(|error| error.to_string())
+}
+
+/// Removes the members of the groups in a shard, and lowers their offsets. Returns whether both are replicated.
+async fn settle_groups(tier: &Tier, shard: PartitionId, topics: &BTreeSet<TopicId>) -> bool {
+    let coordinators = &tier.coordinators;
+    let emptied = coordinators.groups.change_offsets(coordinators, shard, EmptyGroups).await;
+    let lowered =
+        coordinators.groups.change_offsets(coordinators, shard, LowerOffsets(topics)).await;
+    emptied.error.is_none() && lowered.error.is_none()
 }

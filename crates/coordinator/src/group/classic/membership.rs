@@ -113,6 +113,14 @@ impl Membership for ClassicGroup {
         }
     }
 
+    fn remove_all_members(&mut self, call: &mut Call<'_>, cause: RebalanceCause) {
+        let members: Vec<_> = self.members().map(|member| member.id.clone()).collect();
+        for member in members {
+            call.remove_member(self, &member, ErrorCode::UnknownMemberId);
+        }
+        rebalance::prepare_or_complete(call, self, cause);
+    }
+
     fn delete(&self, call: &mut Call<'_>) {
         for member in self.members() {
             call.reject_waiting(member, ErrorCode::RebalanceInProgress);

@@ -123,6 +123,11 @@ impl<P: Protocol> Membership for ModernGroup<P> {
         }
     }
 
+    fn remove_all_members(&mut self, call: &mut Call<'_>, cause: RebalanceCause) {
+        let members: Vec<_> = self.members().map(|member| member.id.clone()).collect();
+        self.remove_members(call, &members, cause);
+    }
+
     fn delete(&self, call: &mut Call<'_>) {
         let of_members = |kind| self.members().map(move |member| (kind, Some(member.id.clone())));
         let keys = of_members(P::KINDS.current)
