@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use chronik_metadata::record::{
-    Change, RestoreState, TierKind, TierPointer, TierRestore, Topic as TopicRecord,
+    Change, RemoveTopic, RestoreState, TierKind, TierPointer, TierRestore, Topic as TopicRecord,
 };
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_types::internal_topics::{
@@ -27,6 +27,9 @@ use crate::options::Options;
 
 /// The old cluster can have had elections after its catalog, and clients can have seen their epochs.
 const LEADER_EPOCH_STEP: i32 = 1_000;
+
+/// Any question about a group creates them.
+const GROUP_TOPICS: [&str; 2] = [CONSUMER_OFFSETS, SHARE_GROUP_STATE];
 
 /// Consecutive partitions of a topic in a catalog. None of them exists without its pointer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -55,11 +58,19 @@ pub struct RestoredPartitions {
 /// The remedy.
 pub fn check_empty(image: &MetadataImage) -> Result<(), ApiError> {
     let mut topics = image.topics_by_name().map(|topic| &*topic.name);
-    let reason = match topics.find(|name| !is_internal_log(name) && *name != TRANSACTION_STATE) {
+    let has_data = |name: &&str| {
+        !is_internal_log(name) && *name != TRANSACTION_STATE && !GROUP_TOPICS.contains(name)
+    };
+    let reason = match topics.find(has_data) {
         _ if image.tier_state().restore.is_some() => "is the result of another restore".to_owned(),
         _ if image.mirrors().next().is_some() => "has a mirror".to_owned(),
         None if image.tables().next().is_some() => "has a table".to_owned(),
-        Some(name) => format!("has the topic {name}"),
+        Some(name) => {
+            let message = format!(
+                "A restore needs an empty cluster, but this one has the topic {name}. If a client or setup.file has created it, stop that and delete the topic. Otherwise start a new cluster."
+            );
+            return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+        }
         None => return Ok(()),
     };
     let message = format!(
@@ -72,6 +83,12 @@ pub(super) fn begin(update: &mut MetadataUpdate, new: TierRestore) -> Result<(),
     let old = update.image().tier_state().restore.as_ref();
     if old.is_none_or(|old| (old.cluster_id, old.catalog) != (new.cluster_id, new.catalog)) {
         check_empty(update.image())?;
+        // A cluster without topics has no position of a group that could be lost.
+        for name in GROUP_TOPICS {
+            let topic_id = update.image().topic_named(name).map(|topic| topic.id.into());
+            update.push_all(topic_id.map(|topic_id| Change::RemoveTopic(RemoveTopic { topic_id })));
+        }
+
         let state = RestoreState::Creating.into();
         change_state(update, |all| all.restore = Some(TierRestore { state, ..new }));
     } else if new.skips_missing {
