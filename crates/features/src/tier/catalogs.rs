@@ -222,6 +222,7 @@ where
     F: Future<Output = Result<(), ApiError>>,
 {
     let failed = |cause: Cause| ApiError::new(ErrorCode::KafkaStorageError, cause.text);
+    super::takeover::notice_successor(tier).await.map_err(failed)?;
     let listed = list(tier, tier.core.cluster_id).await.map_err(failed)?;
     // With the own catalogs, each claim has a higher number, at which all leaders check their objects.
     let image = tier.core.image();

@@ -16,7 +16,7 @@ use chronik_types::{TopicPartition, Uuid};
 use futures_util::future::try_join_all;
 
 use super::store::Operation;
-use super::{catalogs, verify};
+use super::{catalogs, takeover, verify};
 use crate::tier::Tier;
 use crate::{mutations, tables};
 
@@ -72,7 +72,10 @@ pub(super) async fn run(tier: &Tier) {
 async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
     let own = tier.core.cluster_id;
     let (content, _) = catalogs::read(tier, own, &base).await?;
+    takeover::notice_successor(tier).await?;
     catalogs::refresh(tier).await?;
+    check_owner(tier)?;
+
     let listed = tier.listing.lock().catalogs.clone();
     delete_catalogs(tier, own, &listed, base.number).await?;
     delete_objects(tier, own, &content.image, |name| is_decided(&content.image, base.number, name))
@@ -97,6 +100,14 @@ async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
     Ok(())
 }
 
+fn check_owner(tier: &Tier) -> Result<(), Cause> {
+    if catalogs::is_owner(tier, &tier.core.image()) {
+        return Ok(());
+    }
+    Err(CauseKind::ForeignCatalog
+        .because("The catalogs in the store are not those of this cluster."))
+}
+
 async fn delete_catalogs(
     tier: &Tier,
     cluster: Uuid,
@@ -110,11 +121,7 @@ async fn delete_catalogs(
 pub(crate) async fn delete(tier: &Tier, names: &[String]) -> Result<(), Cause> {
     let store = &tier.store;
     for part in names.chunks(DELETIONS_AT_ONCE) {
-        let image = tier.core.image();
-        if !catalogs::is_owner(tier, &image) {
-            return Err(CauseKind::ForeignCatalog
-                .because("The catalogs in the store are not those of this cluster."));
-        }
+        check_owner(tier)?;
         let deletions: Vec<_> = part.iter().map(|name| store.delete(name)).collect();
         try_join_all(deletions).await.map_err(|error| store.cause(Operation::Delete, &error))?;
     }

@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use chronik_controller::ApiError;
 use chronik_metadata::record::TierCatalog;
-use chronik_tier::catalog::is_own;
+use chronik_tier::catalog::{Catalog, is_own};
 use chronik_tier::{Cause, names};
 use chronik_types::{ErrorCode, Uuid};
 
@@ -15,6 +15,8 @@ use super::{Tier, catalogs, store_error};
 
 /// The distance of the catalog of a takeover from the last one, which the old cluster can be writing at that moment.
 const STEP: u64 = 1_000;
+/// The search for an intact catalog of another cluster ends after this many.
+const DAMAGED_MAX: usize = 3;
 
 /// The random part of the name of the catalog with which this cluster takes over another one.
 fn own_mark(tier: &Tier) -> u64 {
@@ -33,7 +35,7 @@ pub(super) async fn check(tier: &Tier, cluster: Uuid) -> Result<Option<TierCatal
         return Ok(Some(last));
     }
     let message = match successor {
-        Some(successor) => format!(
+        Some(Successor { id: successor, .. }) => format!(
             "The cluster {successor} has taken over {cluster}, and needs its objects. If it is lost too, restore {successor} \
              instead. To only read the old state, leave out --take-over."
         ),
@@ -47,24 +49,62 @@ pub(super) async fn check(tier: &Tier, cluster: Uuid) -> Result<Option<TierCatal
     Err(ApiError::new(ErrorCode::PolicyViolation, message))
 }
 
-/// The cluster with the newest catalog among those that have taken over `cluster`, which has written none after `number`.
-async fn successor(tier: &Tier, cluster: Uuid, number: u64) -> Result<Option<Uuid>, Cause> {
+/// A cluster that has taken over another one. The one with the newest catalog is the greatest.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Successor {
+    newest_catalog_ms: i64,
+    id: Uuid,
+    /// The number of the catalog that it has stored under the old ID.
+    takeover: u64,
+}
+
+/// The cluster with the newest catalog among those that have taken over `cluster` with a catalog from `number` on.
+async fn successor(tier: &Tier, cluster: Uuid, number: u64) -> Result<Option<Successor>, Cause> {
     let folders =
         tier.store.folders().await.map_err(|error| tier.store.cause(Operation::List, &error))?;
+    let others = folders.iter().filter_map(|folder| folder.parse::<Uuid>().ok());
+    let others: Vec<_> = others.filter(|other| *other != cluster).collect();
+
     let mut found = None;
-    for other in folders.iter().filter_map(|folder| folder.parse::<Uuid>().ok()).collect::<Vec<_>>()
-    {
-        let Some(last) = catalogs::list(tier, other).await?.pop() else { continue };
-        let Some((content, _)) = unless_damaged(catalogs::read(tier, other, &last).await)? else {
-            continue;
-        };
+    for id in others {
+        let Some((newest, content)) = newest_intact(tier, id).await? else { continue };
         let mut taken =
             content.image.tier_state().restore.iter().flat_map(|restore| &restore.taken_over);
-        if taken.any(|one| Uuid::from(one.cluster_id) == cluster && one.catalog >= number) {
-            found = found.max(Some((last.time_ms, other)));
+        if let Some(taken) =
+            taken.find(|one| Uuid::from(one.cluster_id) == cluster && one.catalog >= number)
+        {
+            found = found.max(Some(Successor {
+                newest_catalog_ms: newest.time_ms,
+                id,
+                takeover: taken.catalog,
+            }));
         }
     }
-    Ok(found.map(|(_, successor)| successor))
+    Ok(found)
+}
+
+async fn newest_intact(
+    tier: &Tier,
+    cluster: Uuid,
+) -> Result<Option<(TierCatalog, Catalog)>, Cause> {
+    for catalog in catalogs::list(tier, cluster).await?.into_iter().rev().take(DAMAGED_MAX) {
+        if let Some((content, _)) = unless_damaged(catalogs::read(tier, cluster, &catalog).await)? {
+            return Ok(Some((catalog, content)));
+        }
+    }
+    Ok(None)
+}
+
+/// Stops this broker if the catalogs of another cluster say that it has taken over this one since the last claim.
+/// The catalog that it has stored under this ID does the same, but can be lost.
+pub(super) async fn notice_successor(tier: &Tier) -> Result<(), Cause> {
+    let claimed = tier.core.image().tier_state().claimed;
+    if let Some(successor) = successor(tier, tier.core.cluster_id, claimed + 1).await? {
+        // A catalog before the base would not count.
+        let number = successor.takeover.max(tier.core.image().tier_state().first_catalog);
+        tier.listing.lock().catalogs.push(TierCatalog { number, time_ms: 0, random: 0 });
+    }
+    Ok(())
 }
 
 /// Stores `catalog`, which has these bytes, as the last one of `cluster`. Returns its new number.
