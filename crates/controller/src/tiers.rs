@@ -6,10 +6,10 @@
 //! **Not here:** pointers and the restore itself (`handlers::alter_tier`).
 
 use chronik_config_keys::{ConfigMap, TopicConfig, split_list};
-use chronik_metadata::record::{Change, ClearTier, RestoreState};
+use chronik_metadata::record::{Change, ClearTier, RestoreState, TierKind};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
-use chronik_types::ErrorCode;
 use chronik_types::internal_topics::is_internal_log;
+use chronik_types::{ErrorCode, TopicPartition};
 
 use crate::error::ApiError;
 use crate::features::{RECORD_VERSION, TIER_LEVEL, check_recovery_level};
@@ -135,10 +135,39 @@ pub(crate) fn change_configs(
     if has_tier && disables {
         update.push(Change::ClearTier(ClearTier { topic_id: topic.id.into() }));
     } else if has_tier && is_compacted(configs) && !is_compacted(&topic.configs) {
+        check_compactable(image, topic, &new)?;
+    }
+    Ok(())
+}
+
+/// Checks that the disks keep all records of a tiered topic. Its leaders then turn the tier into a backup. They report
+/// the records that an earlier local retention has removed, which the controller does not know.
+fn check_compactable(
+    image: &MetadataImage,
+    topic: &Topic,
+    config: &TopicConfig,
+) -> Result<(), ApiError> {
+    let name = &topic.name;
+    if config.local_retention_ms >= 0 || config.local_retention_bytes >= 0 {
         return Err(invalid(format!(
-            "The topic {name} has records in the object store, which cannot be compacted. To keep only the local records, \
-             set remote.storage.enable=false and remote.log.delete.on.disable=true first."
+            "The topic {name} has a local retention, and records that are only in the object store cannot be compacted. \
+             Set local.retention.ms=-2 and local.retention.bytes=-2 first; the backup continues."
         )));
+    }
+
+    for (partition, _) in topic.partitions.iter() {
+        let pointer = image.pointer(TopicPartition { topic_id: topic.id, partition });
+        let Some(pointer) = pointer.filter(|pointer| pointer.kind() == TierKind::Tiered) else {
+            continue;
+        };
+        let restored_end = pointer.restored.iter().map(|list| list.end).max();
+        if let Some(end) = restored_end.filter(|end| *end > pointer.log_start) {
+            return Err(invalid(format!(
+                "Since the restore, the records of {name}-{partition} before offset {end} are only in the object store, \
+                 and cannot be compacted. Copy the topic into a compacted one, or delete these records with \
+                 `chronik topic trim {name} -p {partition} --before {end}`."
+            )));
+        }
     }
     Ok(())
 }

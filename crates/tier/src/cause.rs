@@ -15,6 +15,7 @@ pub enum CauseKind {
     DamagedObject,
     Gap,
     Behind,
+    NotCompacted,
     RestoreFailed,
 }
 
@@ -59,6 +60,11 @@ impl CauseKind {
                 "behind",
                 "Check the store, remote.log.manager.copy.max.bytes.per.second, and whether a transaction hangs: only \
                  decided records are uploaded.",
+            ),
+            Self::NotCompacted => (
+                "not_compacted",
+                "Set cleanup.policy=delete again, or delete these records with `chronik topic trim TOPIC -p PARTITION --before OFFSET`. \
+                 The backup continues in both cases.",
             ),
             Self::RestoreFailed => {
                 ("restore_failed", "The restore continues by itself when this cause has ended.")

@@ -207,6 +207,15 @@ groups:
             Check the topics, their retention and cleanup.policy, and the rights, and repeat the changes that are missing. Then
             remove the file cleanup-paused.
 
+      - alert: ChronikTierNotCompacted
+        expr: max by (job) (chronik_problems{kind="tier_not_compacted"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a topic with cleanup.policy=compact is not compacted"
+          description: >-
+            Set cleanup.policy=delete again, or delete the records that are only in the object store.
+
       - alert: ChronikJournalBlocked
         expr: max by (job) (chronik_problems{kind="journal_blocked"}) > 0
         for: 5m

@@ -152,7 +152,7 @@ fn changed_pointer(
         (PointerChange::Replace(new), Some(old)) if new.kind() == TierKind::Tiered => {
             with_start(&new, old.log_start)
         }
-        // A mirror has made the topic compacted, and the leader has all its records.
+        // The topic has become compacted, and the leader has all its records.
         (PointerChange::Replace(new), Some(_))
             if new.kind() == TierKind::Backup
                 && is_compacted(&image.topic(tp.topic_id)?.configs) =>

@@ -29,7 +29,7 @@ pub struct TierSettings {
     pub uploads: bool,
     /// Whether `retention.ms` and `retention.bytes` apply to the tier.
     pub expires: bool,
-    /// Whether a mirror has made the topic compacted, and the disk has all records of this partition, which ends its tier.
+    /// Whether the topic has become compacted, and the disk has all records of this partition, which ends its tier.
     pub is_leaving: bool,
 }
 

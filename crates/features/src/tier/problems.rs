@@ -17,6 +17,8 @@ kinds! {
         "Put the object back, or give up its records.", "chronik tier status";
     TIER_FOREIGN_CATALOG: "tier_foreign_catalog", Bad,
         "Stop the other cluster with this ID, and claim the store.", "chronik tier status";
+    TIER_NOT_COMPACTED: "tier_not_compacted", Warn,
+        "Set cleanup.policy=delete again, or delete the records that are only in the object store.", "chronik tier status";
     RESTORE_INCOMPLETE: "restore_incomplete", Warn,
         "Wait: the restore continues by itself.", "chronik tier status";
 }
@@ -39,6 +41,7 @@ pub(super) fn of(tier: &Tier) -> Vec<Problem> {
             CauseKind::Behind => {
                 (&TIER_BEHIND, "Records wait too long for their upload.".to_owned())
             }
+            CauseKind::NotCompacted => (&TIER_NOT_COMPACTED, text),
             CauseKind::RestoreFailed => (&RESTORE_INCOMPLETE, text),
         };
         let (name, remedy) = cause.describe();

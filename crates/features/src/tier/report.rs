@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_controller::is_compacted;
 use chronik_core::partition::Partition;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TierKind;
@@ -100,6 +101,7 @@ pub fn causes(tier: &Tier, image: &MetadataImage) -> Vec<(Option<TopicPartition>
                 .filter(|(_, at)| now.since(*at) < GAP_TIME)
                 .map(|(cause, _)| (partition.tp, cause)),
         );
+        partitions.extend(not_compacted(image, partition).map(|cause| (partition.tp, cause)));
         let Sizes { pending_bytes, pending_time, .. } = sizes(tier, partition);
         if pending_time > wait_max {
             let text = format!(
@@ -112,4 +114,14 @@ pub fn causes(tier: &Tier, image: &MetadataImage) -> Vec<(Option<TopicPartition>
     partitions.sort_by_key(|(_, cause)| cause.kind);
     let partitions = partitions.into_iter().take(CAUSES_MAX).map(|(tp, cause)| (Some(tp), cause));
     own.map(|cause| (None, cause)).chain(partitions).collect()
+}
+
+/// The cause if a tiered topic has become compacted, but the disk lacks records. For a copy, its mirror reports this.
+fn not_compacted(image: &MetadataImage, partition: &Partition) -> Option<Cause> {
+    let topic = image.topic(partition.tp.topic_id)?;
+    let local_start = partition.log.start();
+    let is_stuck = is_compacted(&topic.configs)
+        && topic.written_by().is_none()
+        && local_start > partition.log_start();
+    is_stuck.then(|| CauseKind::NotCompacted.because(format!("The topic is not compacted, because the records before offset {local_start} are only in the object store.")))
 }

@@ -99,7 +99,10 @@ fn a_tier_ends_only_at_the_request_to_delete_its_objects() {
         });
         matches!(cluster.commit_request(request), Response::IncrementalAlterConfigs(results) if results[0].result.is_ok())
     };
-    assert!(!is_accepted(&mut cluster, &[("cleanup.policy", "compact")]));
+    assert!(!is_accepted(
+        &mut cluster,
+        &[("cleanup.policy", "compact"), ("local.retention.ms", "1")]
+    ));
     assert!(!is_accepted(&mut cluster, &[("remote.storage.enable", "false")]));
     assert!(is_accepted(
         &mut cluster,
