@@ -5,6 +5,9 @@ use chronik_metadata::record::{TierObject, TierPointer};
 use crate::mutations;
 use crate::object::Sizes;
 
+/// A backup with up to this many uploads is restored within a few round trips.
+const UPLOADS_MIN: u64 = 64;
+
 /// The log of a leader.
 #[derive(Clone, Copy, Debug)]
 pub struct LocalLog {
@@ -64,11 +67,19 @@ pub fn has_gap(pointer: &TierPointer, log: &LocalLog) -> bool {
 }
 
 /// Whether a backup must begin again at the start of the log, because it would lack tombstones or markers, has another
-/// history, or consists mostly of replaced records.
+/// history, consists mostly of replaced records, or has too many small objects.
 #[must_use]
 pub fn must_copy_again(pointer: &TierPointer, log: &LocalLog, sizes: Sizes) -> bool {
     (log.purged_end > pointer.end && !mutations::ignore_purged_end())
         || !continues(pointer, log)
         || has_gap(pointer, log)
+        || is_fragmented(pointer, log, sizes)
         || pointer.bytes > log.bytes.saturating_mul(2).saturating_add(sizes.object_bytes as u64)
+}
+
+/// A restore needs requests for each object, so their number must follow the size of the log, and not its age. With
+/// this limit, the new copies cost at most one block for each upload.
+fn is_fragmented(pointer: &TierPointer, log: &LocalLog, sizes: Sizes) -> bool {
+    let uploads = pointer.generation.saturating_sub(pointer.lowest_generation());
+    pointer.newest.is_some() && uploads > UPLOADS_MIN.max(log.bytes / sizes.block_bytes as u64)
 }
