@@ -68,6 +68,8 @@ pub struct Restore {
     pub partitions_left: i32,
     /// The size of their objects.
     pub bytes_left: i64,
+    /// The part of that which the logs have already.
+    pub loaded_bytes: i64,
 }
 
 /// A snapshot of the metadata in the store.
@@ -167,7 +169,7 @@ pub struct RestorePlan {
     pub partitions: i32,
     /// The topics without records in the store.
     pub empty_topics: Vec<String>,
-    /// Missing and damaged objects among those of backups and the last ones of tiers.
+    /// Missing and damaged objects among those of backups and the last ones of tiers, and missing files of tables.
     pub faults: Vec<Cause>,
 }
 
@@ -182,6 +184,8 @@ pub struct RestoreOptions {
     pub skips_missing: bool,
     /// Whether nothing is changed.
     pub validate_only: bool,
+    /// Whether a validation has just found no fault, so that the objects are not checked again.
+    pub is_checked: bool,
 }
 
 /// Offsets that neither the store nor the leader of their partition has.
@@ -297,6 +301,7 @@ impl Status {
                 takes_over: restore.takes_over,
                 partitions_left: restore.partitions_left,
                 bytes_left: restore.bytes_left,
+                loaded_bytes: restore.loaded_bytes,
             }),
             causes: response.causes.iter().map(|cause| Cause::new(Some(node), cause)).collect(),
             topics: topics.collect(),
@@ -308,6 +313,10 @@ impl Status {
         // A restore is done when all brokers know it.
         let restores = views.iter().map(|view| view.restore.as_ref());
         let restore = restores.min_by_key(|one| one.map(Restore::is_done)).flatten().cloned();
+        let loaded =
+            views.iter().flat_map(|view| &view.restore).map(|restore| restore.loaded_bytes);
+        let loaded_bytes = loaded.fold(0, i64::saturating_add);
+        let restore = restore.map(|restore| Restore { loaded_bytes, ..restore });
         let mut all = Self { restore, causes, ..Self::default() };
         let mut topics = BTreeMap::new();
         for view in views {
@@ -455,6 +464,7 @@ pub async fn verify(
 }
 
 /// Begins to fill an empty cluster from the newest catalog of another one, or from its newest one up to a time.
+/// `progress` receives the checked bytes and their total.
 ///
 /// # Errors
 /// As [`status`].
@@ -462,9 +472,10 @@ pub async fn restore(
     client: &Client,
     cluster_id: &str,
     options: RestoreOptions,
+    progress: impl Fn(i64, i64),
 ) -> Result<RestorePlan> {
-    let RestoreOptions { at, takes_over, skips_missing, validate_only } = options;
-    let request = AlterTierRequest {
+    let RestoreOptions { at, takes_over, skips_missing, validate_only, is_checked } = options;
+    let mut request = AlterTierRequest {
         action: if skips_missing {
             AlterTierRequest::RESTORE_REST
         } else {
@@ -475,16 +486,32 @@ pub async fn restore(
         // A negative time would select the newest catalog.
         at_ms: at.map_or(-1, |time| time.0.max(0)),
         takes_over,
+        is_checked,
+        check_id: (client.env().rng.u64() | 1).cast_signed(),
         ..Default::default()
     };
-    let read = |response: &AlterTierResponse<'_>| RestorePlan {
+    let plan = |response: &AlterTierResponse<'_>| RestorePlan {
         catalog: response.catalog.as_ref().map(Catalog::new).unwrap_or_default(),
         topics: response.topics,
         partitions: response.partitions,
         empty_topics: response.empty_topics.iter().map(ToString::to_string).collect(),
         faults: response.faults.iter().map(|one| Cause::new(None, one)).collect(),
     };
-    alter(client, None, &request, read).await
+
+    // The check runs in one broker.
+    let broker = client.any().await?;
+    loop {
+        let read = |response: &AlterTierResponse<'_>| {
+            (plan(response), response.bytes, response.unchecked_bytes)
+        };
+        let (plan, checked, unchecked) = alter_at(&broker, &request, read).await?;
+        if unchecked < 0 {
+            return Ok(plan);
+        }
+        progress(checked, checked.saturating_add(unchecked));
+        // An old cluster that still runs writes newer catalogs meanwhile.
+        request.at_ms = plan.catalog.time_ms;
+    }
 }
 
 /// The lost offsets of a tiered topic: those of missing objects, and of damaged ones that its leaders have found.
@@ -574,7 +601,15 @@ async fn alter<T>(
         Some(node) => client.broker(node).await?,
         None => client.any().await?,
     };
-    require_support(&broker).await?;
+    alter_at(&broker, request, read).await
+}
+
+async fn alter_at<T>(
+    broker: &Connection,
+    request: &AlterTierRequest<'_>,
+    read: impl FnOnce(&AlterTierResponse<'_>) -> T,
+) -> Result<T> {
+    require_support(broker).await?;
     let reply = broker.call_up_to(i16::MAX, request, WAIT).await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, response.error_message.as_deref())

@@ -20,7 +20,7 @@ pub mod api;
 mod catalog;
 pub(crate) mod collector;
 mod commit;
-mod damage;
+pub(crate) mod damage;
 mod files;
 pub(crate) mod given_up;
 mod leader;

@@ -30,6 +30,7 @@ pub(crate) mod problems;
 pub mod repair;
 pub mod report;
 pub(crate) mod restore;
+mod restore_check;
 pub mod store;
 mod takeover;
 pub mod upload;
@@ -64,6 +65,7 @@ use self::cache::Cache;
 use self::commits::Commits;
 use self::leader::LeaderTier;
 use self::objects::RemoteObjects;
+use self::restore_check::RestoreChecks;
 use self::store::Store;
 use crate::registry::Registry;
 use crate::tier::partition::StoredRecords;
@@ -151,6 +153,7 @@ pub struct Tier {
     /// The result of `catalogs::is_owner` in the last tick. It visits all catalogs, which is too much for each partition.
     was_owner: AtomicBool,
     restore_failure: Mutex<Option<Cause>>,
+    restore_checks: RestoreChecks,
 }
 
 impl Tier {
@@ -178,6 +181,7 @@ impl Tier {
             listing: Mutex::default(),
             was_owner: AtomicBool::default(),
             restore_failure: Mutex::default(),
+            restore_checks: RestoreChecks::default(),
             coordinators: Arc::clone(coordinators),
             core,
             options,

@@ -60,8 +60,9 @@ pub(super) async fn run(context: &Context, client: &Client, args: &RestoreArgs) 
         takes_over: *take_over,
         skips_missing: args.skip_missing,
         validate_only: true,
+        is_checked: false,
     };
-    let plan = tier::restore(client, cluster_id, options).await?;
+    let plan = send(context, client, cluster_id, options).await?;
     let effect = effect(context, &plan, *take_over);
     if args.dry_run {
         context.output.object(&plan, || format!("{effect}\nNothing was changed.\n"))?;
@@ -78,16 +79,34 @@ pub(super) async fn run(context: &Context, client: &Client, args: &RestoreArgs) 
     }
     // An old cluster that still runs can have written a newer catalog than the confirmed one.
     let at = Some(Timestamp(plan.catalog.time_ms));
-    tier::restore(client, cluster_id, RestoreOptions { at, validate_only: false, ..options })
-        .await?;
+    let is_checked = plan.faults.is_empty();
+    send(
+        context,
+        client,
+        cluster_id,
+        RestoreOptions { at, validate_only: false, is_checked, ..options },
+    )
+    .await?;
     let result = tokio::select! {
-        result = wait(context, client, &plan) => result,
+        result = wait(context, client) => result,
         () = crate::interrupted() => Err(Failure::other("interrupted")),
     };
     result.map_err(|failure| Failure::new(Exit::Partial, failure.message).help(CONTINUES))?;
     context.output.object(&plan, || {
         format!("Restored {}. Start the clients with the address of this cluster.\n", size(&plan))
     })
+}
+
+/// Sends the request, and shows the progress of its check.
+async fn send(
+    context: &Context,
+    client: &Client,
+    cluster_id: &str,
+    options: RestoreOptions,
+) -> Result<RestorePlan> {
+    let progress = ProgressLine::of_bytes(context, "Checking");
+    let show = |done: i64, total: i64| progress.set(done.cast_unsigned(), total.cast_unsigned());
+    Ok(tier::restore(client, cluster_id, options, show).await?)
 }
 
 fn size(plan: &RestorePlan) -> String {
@@ -125,9 +144,9 @@ fn effect(context: &Context, plan: &RestorePlan, takes_over: bool) -> String {
 }
 
 /// Waits until all brokers accept writes, and reports what delays this.
-async fn wait(context: &Context, client: &Client, plan: &RestorePlan) -> Result<()> {
-    let progress = ProgressLine::counting(context, "Restoring", "partitions");
-    let total = u64::try_from(plan.partitions).unwrap_or(0);
+async fn wait(context: &Context, client: &Client) -> Result<()> {
+    let progress = ProgressLine::of_bytes(context, "Restoring");
+    let mut total = 0;
     let clock = &context.env.clock;
     let (mut contact, mut shown) = (clock.monotonic(), Vec::new());
     loop {
@@ -138,8 +157,9 @@ async fn wait(context: &Context, client: &Client, plan: &RestorePlan) -> Result<
                     if restore.is_done() {
                         return Ok(());
                     }
-                    let left = u64::try_from(restore.partitions_left).unwrap_or(0);
-                    progress.set(total.saturating_sub(left), total);
+                    total = total.max(restore.bytes_left);
+                    let done = total - restore.bytes_left + restore.loaded_bytes;
+                    progress.set(done.cast_unsigned(), total.cast_unsigned());
                 }
                 // The texts can change with each attempt.
                 let mut kinds: Vec<_> = status.causes.iter().map(|one| one.kind.clone()).collect();

@@ -16,6 +16,8 @@ use chronik_tier::{Cause, CauseKind};
 use futures_util::{StreamExt as _, stream};
 
 use super::{Tables, commit, files};
+use crate::tier::Tier;
+use crate::tier::store::Store;
 
 /// The time after which a request checks no further file.
 const TIME_MAX: Duration = Duration::from_secs(5);
@@ -63,7 +65,7 @@ pub(super) async fn search(
     pointer: &TablePointer,
 ) -> Result<Option<String>, String> {
     commit::check_store(tables, image)?;
-    damage_of(find_missing(tables, pointer).await)
+    damage_of(find_missing(&tables.tier, pointer).await)
 }
 
 /// Separates the damage of a file from a failure of the store.
@@ -75,40 +77,55 @@ fn damage_of(checked: Result<(), Cause>) -> Result<Option<String>, String> {
     }
 }
 
-async fn find_missing(tables: &Tables, pointer: &TablePointer) -> Result<(), Cause> {
-    let (store, state) = (&tables.tier.store, files::load(tables, pointer).await?);
+/// Fails with the first file of the current snapshot that the store lacks.
+pub(crate) async fn find_missing(tier: &Tier, pointer: &TablePointer) -> Result<(), Cause> {
+    if pointer.metadata_file.is_empty() {
+        return Ok(());
+    }
+    let store = &tier.store;
+    let state = files::load_written(tier, pointer).await?;
     let listed = BTreeSet::from_iter(store.names(&names::folder(pointer)).await?);
     let mut unlisted = Vec::from_iter(state.data_files().into_iter().flat_map(both));
     unlisted.retain(|file| !listed.contains(&file.name));
     // A listing can omit objects.
     for file in unlisted {
-        check(tables, file, false).await?;
+        check_size(store, file).await?;
     }
     Ok(())
 }
 
 /// Checks the size of a file, and with `is_deep` all its bytes.
 async fn check(tables: &Tables, file: &DataFile, is_deep: bool) -> Result<(), Cause> {
-    let (store, name, size) = (&tables.tier.store, file.name.clone(), file.bytes);
-    let mut found = store.size(&name).await?;
+    let store = &tables.tier.store;
+    check_size(store, file).await?;
+    if !is_deep {
+        return Ok(());
+    }
+
+    let name = file.name.clone();
+    let size = file.bytes;
+    let verify = move |bytes: Bytes| {
+        let verified = Stored::open(&name, size, bytes).and_then(|file| file.verify());
+        verified.map_err(|error| error.to_string())
+    };
+    // A file has up to half the memory of a round.
+    let _turn = tables.rounds.acquire().await;
+    store.get_checked(&file.name, None, verify).await
+}
+
+async fn check_size(store: &Store, file: &DataFile) -> Result<(), Cause> {
+    let name = &file.name;
+    let size = file.bytes;
+    let mut found = store.size(name).await?;
     if found != Some(size) {
         // The store can have been an empty mount point.
         store.confirm().await?;
-        found = store.size(&name).await?;
+        found = store.size(name).await?;
     }
     let damage = match found {
         None => "is missing".to_owned(),
         Some(found) if found != size => format!("has {found} bytes instead of {size}"),
-        Some(_) if !is_deep => return Ok(()),
-        Some(_) => {
-            let verify = move |bytes: Bytes| {
-                let verified = Stored::open(&name, size, bytes).and_then(|file| file.verify());
-                verified.map_err(|error| error.to_string())
-            };
-            // A file has up to half the memory of a round.
-            let _turn = tables.rounds.acquire().await;
-            return store.get_checked(&file.name, None, verify).await;
-        }
+        Some(_) => return Ok(()),
     };
     store.confirm().await?;
     Err(CauseKind::DamagedObject.because(format!("The file {name} {damage}.")))

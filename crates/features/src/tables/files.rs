@@ -55,7 +55,11 @@ pub(super) async fn load(tables: &Tables, pointer: &TablePointer) -> Result<Stat
     if pointer.metadata_file.is_empty() {
         return Ok(State::new(pointer, &tables.options.root));
     }
-    let tier = &tables.tier;
+    load_written(&tables.tier, pointer).await
+}
+
+/// The same for a table with a commit.
+pub(super) async fn load_written(tier: &Tier, pointer: &TablePointer) -> Result<State, Cause> {
     let (metadata, _) = metadata(tier, &pointer.metadata_file).await?;
     let list = metadata.manifest_lists().next_back().unwrap_or_default().to_owned();
     let files = manifest_list(tier, &list).await?;

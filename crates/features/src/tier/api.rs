@@ -23,6 +23,7 @@ use chronik_types::{ErrorCode, TopicPartition, Uuid};
 use futures_util::future::BoxFuture;
 
 use crate::tier::partition::{TierSettings, pointer_for};
+use crate::tier::restore_check::{self, Fault, Progress, Scope};
 use crate::tier::store::Operation;
 use crate::tier::verify::Depth;
 use crate::tier::{self, Tier, catalogs, repair, report, restore, store_error, takeover, verify};
@@ -100,7 +101,7 @@ pub async fn describe(
             .tier_state()
             .restore
             .as_ref()
-            .map(|restore| describe_restore(&image, restore)),
+            .map(|restore| describe_restore(tier, &image, restore)),
         ..Default::default()
     };
     let causes = report::causes(tier, &image).into_iter();
@@ -138,8 +139,16 @@ pub async fn describe(
     Ok(response)
 }
 
-fn describe_restore(image: &MetadataImage, restore: &TierRestore) -> DescribedRestore<'static> {
+fn describe_restore(
+    tier: &Tier,
+    image: &MetadataImage,
+    restore: &TierRestore,
+) -> DescribedRestore<'static> {
     let left = || image.pointers().filter(|pointer| pointer.is_restoring);
+    let led = left()
+        .filter(|pointer| pointer.kind() == TierKind::Backup)
+        .filter_map(|pointer| tier.led.get(pointer.tp()));
+    let loaded_bytes: u64 = led.map(|led| led.partition.log.size_bytes()).sum();
     let state = match restore.state() {
         RestoreState::Creating => "creating",
         RestoreState::Loading => "loading",
@@ -150,7 +159,13 @@ fn describe_restore(image: &MetadataImage, restore: &TierRestore) -> DescribedRe
         takes_over: !restore.taken_over.is_empty(),
         state: state.into(),
         partitions_left: count(left().count()),
-        bytes_left: signed(left().map(|pointer| pointer.bytes).fold(0, u64::saturating_add)),
+        loaded_bytes: signed(loaded_bytes),
+        bytes_left: signed(
+            left()
+                .filter(|pointer| pointer.kind() == TierKind::Backup)
+                .map(|pointer| pointer.bytes)
+                .fold(0, u64::saturating_add),
+        ),
     }
 }
 
@@ -160,13 +175,9 @@ fn describe_topic(
     image: &MetadataImage,
     topic: &Topic,
 ) -> Option<DescribedTierTopic<'static>> {
-    let mode = match TierSettings::new(
-        image,
-        &topic.name,
-        &tier.core.partitions.settings_of(image, topic),
-    )
-    .kind
-    {
+    let settings =
+        TierSettings::new(image, &topic.name, &tier.core.partitions.settings_of(image, topic));
+    let mode = match settings.kind {
         TierKind::Off => return None,
         TierKind::Tiered => "tiered",
         TierKind::Backup => "backup",
@@ -190,11 +201,13 @@ fn describe_topic(
             remote_bytes: signed(sizes.remote_bytes),
             pending_bytes: signed(sizes.pending_bytes),
             pending_ms: signed(sizes.pending_time.as_millis()),
+            uploads_again: sizes.uploads_again,
         })
     });
     Some(DescribedTierTopic {
         name: topic.name.to_string().into(),
         mode: mode.into(),
+        is_copy_disabled: !settings.uploads,
         partitions: partitions.collect(),
     })
 }
@@ -233,7 +246,7 @@ async fn send(tier: &Tier, caller: &dyn Caller, change: TierChange) -> Result<()
 
 /// Handles AlterTier.
 pub fn alter<'a>(
-    tier: &'a Tier,
+    tier: &'a Arc<Tier>,
     caller: &'a dyn Caller,
     request: &'a AlterTierRequest<'a>,
 ) -> BoxFuture<'a, Result<AlterTierResponse<'static>, ApiError>> {
@@ -345,7 +358,7 @@ async fn give_up(
 }
 
 async fn begin_restore(
-    tier: &Tier,
+    tier: &Arc<Tier>,
     caller: &dyn Caller,
     request: &AlterTierRequest<'_>,
     image: &MetadataImage,
@@ -364,22 +377,38 @@ async fn begin_restore(
             "This cluster was restored without --take-over. Restore into a new one to take over.";
         return Err(ApiError::new(ErrorCode::PolicyViolation, message));
     }
+
+    let scope = match begun {
+        None if request.validate_only => Some(Scope::All),
+        None if !skips && !request.is_checked => Some(Scope::Needed),
+        _ => None,
+    };
+    let progress = match scope {
+        Some(scope) => restore_check::advance(tier, request.check_id, &selected, scope).await,
+        None => Progress::Ended(Ok(Vec::new())),
+    };
+    let mut unchecked = None;
+    let faults = match progress {
+        Progress::Running { checked_bytes, unchecked_bytes } => {
+            return Ok(AlterTierResponse {
+                catalog: Some(wire_catalog(cluster, &selected.restore.catalog)),
+                bytes: signed(checked_bytes),
+                unchecked_bytes: signed(unchecked_bytes),
+                ..Default::default()
+            });
+        }
+        Progress::Ended(Err(cause)) if skips => {
+            let text = format!("It is unknown which objects are missing. {}", cause.text);
+            unchecked = Some(wire_cause(image, None, CauseKind::StoreFailed.because(text)));
+            Vec::new()
+        }
+        Progress::Ended(faults) => faults.map_err(store_error)?,
+    };
+
     if request.takes_over && begun.is_none() && request.validate_only {
         takeover::check(tier, cluster).await?;
     }
-    let mut unchecked = None;
-    let faults = match begun {
-        None if request.validate_only && skips => {
-            selected.faults(tier, true).await.unwrap_or_else(|error| {
-                let text = format!("It is unknown which objects are missing. {error}");
-                unchecked = Some(wire_cause(image, None, CauseKind::StoreFailed.because(text)));
-                Vec::new()
-            })
-        }
-        None if !skips => selected.faults(tier, request.validate_only).await?,
-        _ => Vec::new(),
-    };
-    if let Some((_, cause)) = faults.first().filter(|_| !request.validate_only) {
+    if let Some(Fault { cause, .. }) = faults.first().filter(|_| !request.validate_only) {
         let message = format!(
             "{} Put it back, restore an earlier catalog with --at, or restore the rest with --skip-missing.",
             cause.text
@@ -394,20 +423,6 @@ async fn begin_restore(
         send(tier, caller, TierChange::BeginRestore(Box::new(restore))).await?;
     }
     let old = &selected.content.image;
-    let fault = |(tp, cause): (TopicPartition, Cause)| {
-        let remedy = match old
-            .pointer(tp)
-            .is_some_and(|it| it.kind() == TierKind::Backup || it.open_transactions > 0)
-        {
-            true => {
-                "Put the object back, restore an earlier catalog with --at, or restore the rest with --skip-missing."
-            }
-            false => {
-                "The restore does not need it. Put it back, or run `chronik tier give-up TOPIC` afterwards."
-            }
-        };
-        TierCause { remedy: remedy.into(), ..wire_cause(old, Some(tp), cause) }
-    };
     let topics = || restore::restored_topics(old).filter(|topic| !is_internal(&topic.name));
     let is_empty = |topic: &&Arc<Topic>| {
         let mut pointers = topic.partitions.iter().filter_map(|(partition, _)| {
@@ -417,7 +432,12 @@ async fn begin_restore(
     };
     Ok(AlterTierResponse {
         catalog: Some(wire_catalog(cluster, &selected.restore.catalog)),
-        faults: faults.into_iter().take(FAULTS_MAX).map(fault).chain(unchecked).collect(),
+        faults: faults
+            .into_iter()
+            .take(FAULTS_MAX)
+            .map(|fault| wire_fault(old, fault))
+            .chain(unchecked)
+            .collect(),
         topics: count(topics().count()),
         partitions: count(topics().map(|topic| topic.partitions.len()).sum()),
         empty_topics: topics()
@@ -426,4 +446,20 @@ async fn begin_restore(
             .collect(),
         ..Default::default()
     })
+}
+
+/// A fault in the catalog with this image.
+fn wire_fault(image: &MetadataImage, Fault { tp, cause }: Fault) -> TierCause<'static> {
+    let remedy = match tp.and_then(|tp| image.pointer(tp)) {
+        Some(pointer) if restore_check::is_needed(pointer) => {
+            "Put the object back, restore an earlier catalog with --at, or restore the rest with --skip-missing."
+        }
+        Some(_) => {
+            "The restore does not need it. Put it back, or run `chronik tier give-up TOPIC` afterwards."
+        }
+        None => {
+            "The restore does not need it. Put it back; afterwards `chronik table verify` shows all faults and their remedies."
+        }
+    };
+    TierCause { remedy: remedy.into(), ..wire_cause(image, tp, cause) }
 }

@@ -28,6 +28,8 @@ pub struct Sizes {
     pub pending_bytes: u64,
     /// The longest wait of a record for its upload.
     pub pending_time: Duration,
+    /// Whether pending records were uploaded before, but their objects can be lost.
+    pub uploads_again: bool,
 }
 
 fn all_led(tier: &Tier) -> Vec<Arc<LeaderTier>> {
@@ -56,7 +58,12 @@ pub fn sizes(tier: &Tier, partition: &Partition) -> Sizes {
     let pending_bytes = if settings.uploads { new + again.min(stored) } else { 0 };
     let since = led.and_then(|led| led.state.lock().waiting_since).filter(|_| pending_bytes > 0);
     let pending_time = since.map(|since| tier.core.now().since(since)).unwrap_or_default();
-    Sizes { remote_bytes: pointer.bytes, pending_bytes, pending_time }
+    Sizes {
+        remote_bytes: pointer.bytes,
+        pending_bytes,
+        pending_time,
+        uploads_again: pending_bytes > new,
+    }
 }
 
 /// The sums over the partitions that this broker leads.
@@ -67,6 +74,7 @@ pub(crate) fn totals(tier: &Tier) -> Sizes {
             remote_bytes: sum.remote_bytes.saturating_add(one.remote_bytes),
             pending_bytes: sum.pending_bytes.saturating_add(one.pending_bytes),
             pending_time: sum.pending_time.max(one.pending_time),
+            uploads_again: sum.uploads_again || one.uploads_again,
         },
     )
 }

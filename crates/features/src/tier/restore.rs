@@ -6,7 +6,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_config_keys::{ConfigMap, SCHEMA_FIRST_ID, TopicConfig};
@@ -18,27 +17,22 @@ use chronik_controller::{
 };
 use chronik_coordinator::group::{EmptyGroups, LowerOffsets};
 use chronik_core::controller::client::{ITEMS_PER_REQUEST, split_by_weight};
-use chronik_metadata::record::{RestoreState, TakenOver, TierKind, TierPointer, TierRestore};
+use chronik_metadata::record::{RestoreState, TakenOver, TierRestore};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_mirror::{SourceSetting, settings_to_copy};
+use chronik_tier::CauseKind;
 use chronik_tier::catalog::{Catalog, to_restore};
-use chronik_tier::{Cause, CauseKind};
 use chronik_types::internal_topics::{
     CONSUMER_OFFSETS, SCHEMAS, TRANSACTION_STATE, is_internal_log,
 };
 use chronik_types::{ErrorCode, PartitionId, TopicId, TopicPartition, Uuid};
 use futures_util::future::join_all;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::verify::{self, Depth};
 use super::{CONTROLLER_TIMEOUT, catalogs, store_error, takeover};
 use crate::registry::adoption::first_id_after_loss;
 use crate::tier::Tier;
 
 const BACKUP: &str = "remote.log.backup.enable";
-/// The number of partitions whose objects are read at the same time before a restore, and the time limit for all.
-const CHECKS_AT_ONCE: usize = 64;
-const CHECK_TIME: Duration = Duration::from_secs(40);
 /// Limit of the rights or settings in one request.
 const RIGHTS_PER_REQUEST: usize = 25;
 
@@ -114,37 +108,6 @@ impl Selected {
         );
         taken_over.push(TakenOver { cluster_id: *cluster_id, catalog: number });
         Ok(())
-    }
-
-    /// The objects that the restore must read, and cannot. With `all`, also the last object of each tier.
-    pub async fn faults(
-        &self,
-        tier: &Tier,
-        all: bool,
-    ) -> Result<Vec<(TopicPartition, Cause)>, ApiError> {
-        let check = async |pointer: Arc<TierPointer>| {
-            let none = BTreeSet::new();
-            let (from, depth) = match pointer.kind() {
-                TierKind::Backup => (0, Depth::Trailers),
-                _ => (pointer.end - 1, Depth::Unlisted(&none)),
-            };
-            let verified = verify::objects(tier, &pointer, from..i64::MAX, depth, false).await?;
-            Ok(verified.faults.into_iter().map(|cause| (pointer.tp(), cause)).collect::<Vec<_>>())
-        };
-        let pointers = self
-            .content
-            .image
-            .pointers()
-            .filter(|it| all || it.kind() == TierKind::Backup || it.open_transactions > 0);
-        let checks: Vec<_> = pointers.cloned().map(check).collect();
-        let checked = stream::iter(checks).buffered(CHECKS_AT_ONCE).try_concat();
-        let late = || {
-            CauseKind::StoreFailed.because("The store is too slow for a check of the objects. --skip-missing restores without one.")
-        };
-        tokio::time::timeout(CHECK_TIME, checked)
-            .await
-            .unwrap_or_else(|_| Err(late()))
-            .map_err(store_error)
     }
 }
 

@@ -2,19 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_env::store::{StoreError, StoreErrorKind};
-use chronik_metadata::record::TierPointer;
-use chronik_tier::{Cause, CauseKind, Objects};
+use chronik_metadata::record::{TierObject, TierPointer};
+use chronik_tier::{Cause, CauseKind, Objects, Trailer};
+use chronik_types::TopicPartition;
+use futures_util::future::join_all;
 
 use super::store::Operation;
 use crate::tier::Tier;
 
 /// The time after which a request checks no further object.
 const TIME_MAX: Duration = Duration::from_secs(5);
-const FAULTS_MAX: usize = 100;
+pub(super) const FAULTS_MAX: usize = 100;
+const OBJECTS_AT_ONCE: usize = 32;
 /// The time limit of each step of a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(12);
 
@@ -52,54 +56,89 @@ pub(crate) async fn objects(
     let (mut objects, mut verified) = (Objects::new(pointer, offsets.start), Verified::default());
     // An object has one fault, although it is read as a list, in parts, and for its own records.
     let mut faults = BTreeMap::new();
-    while let Some(object) = objects.first().filter(|object| object.first < offsets.end) {
-        let read = async {
-            if !object.is_list
-                && matches!(depth, Depth::Unlisted(listed) if listed.contains(&object.random))
-            {
-                return Ok(None);
-            }
-            let trailer = remote.read_trailer(tp, object).await?;
-            let wanted = object.first.max(offsets.start)..object.end.min(offsets.end);
-            let ranges: Vec<_> = trailer
-                .ranges(wanted)
-                .filter(|_| matches!(depth, Depth::Blocks) && !object.is_list)
-                .collect();
-            let mut damage = None;
-            for blocks in ranges {
-                match remote.read_blocks(tp, object, blocks).await {
-                    Err(cause) if cause.kind == CauseKind::DamagedObject => {
-                        damage = damage.or(Some(cause))
+    loop {
+        let next = next_entries(tier, &objects, offsets.end, depth);
+        let Some(&last) = next.last() else { break };
+        let reads: Vec<_> =
+            next.iter().map(|entry| read(tier, tp, *entry, offsets.clone(), depth)).collect();
+        let results = join_all(reads).await;
+
+        for (object, result) in next.into_iter().zip(results) {
+            match result {
+                Ok(Some(trailer)) => objects.expand(&trailer),
+                Ok(None) => objects.skip(),
+                Err(cause) if cause.kind == CauseKind::DamagedObject => {
+                    faults.insert((object.generation, object.random), cause);
+                    if object.is_list {
+                        remote.recover(pointer, &mut objects).await?
+                    } else {
+                        objects.skip()
                     }
-                    other => drop(other?),
                 }
+                Err(cause) => return Err(cause),
             }
-            damage.map_or(Ok(Some(trailer)), Err)
-        };
-        match read.await {
-            Ok(Some(trailer)) if object.is_list => objects.expand(&trailer),
-            Ok(_) => objects.skip(),
-            Err(cause) if cause.kind == CauseKind::DamagedObject => {
-                faults.insert((object.generation, object.random), cause);
-                if object.is_list {
-                    remote.recover(pointer, &mut objects).await?
-                } else {
-                    objects.skip()
-                }
+            if !object.is_list {
+                verified.objects += 1;
+                verified.bytes = verified.bytes.saturating_add(object.bytes);
             }
-            Err(cause) => return Err(cause),
         }
-        if object.is_list {
-            continue;
-        }
-        (verified.objects, verified.bytes) =
-            (verified.objects + 1, verified.bytes.saturating_add(object.bytes));
-        if faults.len() >= FAULTS_MAX || (pauses && tier.core.now().since(began) >= TIME_MAX) {
-            verified.next = objects.first().map(|_| object.end);
+
+        let has_enough =
+            faults.len() >= FAULTS_MAX || (pauses && tier.core.now().since(began) >= TIME_MAX);
+        if has_enough && !last.is_list {
+            verified.next = objects.first().map(|_| last.end);
             break;
         }
     }
     Ok(Verified { faults: faults.into_values().collect(), ..verified })
+}
+
+/// The next entries before the offset `end` that are read at the same time: one list, or single objects.
+fn next_entries(tier: &Tier, objects: &Objects, end: i64, depth: Depth<'_>) -> Vec<TierObject> {
+    let mut entries = objects.entries().copied().take_while(|entry| entry.first < end);
+    let Some(first) = entries.next() else { return Vec::new() };
+    let mut next = vec![first];
+    let mut bytes = first.bytes;
+    for entry in entries.take(OBJECTS_AT_ONCE - 1) {
+        bytes = bytes.saturating_add(entry.bytes);
+        let is_too_large = matches!(depth, Depth::Blocks) && bytes > tier.sizes.object_bytes as u64;
+        if first.is_list || entry.is_list || is_too_large {
+            break;
+        }
+        next.push(entry);
+    }
+    next
+}
+
+/// Checks one entry. Returns its trailer if it is a list.
+async fn read(
+    tier: &Tier,
+    tp: TopicPartition,
+    object: TierObject,
+    offsets: Range<i64>,
+    depth: Depth<'_>,
+) -> Result<Option<Arc<Trailer>>, Cause> {
+    if !object.is_list
+        && matches!(depth, Depth::Unlisted(listed) if listed.contains(&object.random))
+    {
+        return Ok(None);
+    }
+    let trailer = tier.objects.read_trailer(tp, object).await?;
+    if object.is_list {
+        return Ok(Some(trailer));
+    }
+
+    let wanted = object.first.max(offsets.start)..object.end.min(offsets.end);
+    let ranges: Vec<_> =
+        trailer.ranges(wanted).filter(|_| matches!(depth, Depth::Blocks)).collect();
+    let mut damage = None;
+    for blocks in ranges {
+        match tier.objects.read_blocks(tp, object, blocks).await {
+            Err(cause) if cause.kind == CauseKind::DamagedObject => damage = damage.or(Some(cause)),
+            other => drop(other?),
+        }
+    }
+    damage.map_or(Ok(None), Err)
 }
 
 /// Finds the missing objects of a pointer with a listing, and reads its known damage again.

@@ -20,6 +20,8 @@ messages! {
         from: i64;
         is_deep: bool;
         to: i64, tag 0;
+        check_id: i64, tag 1;
+        is_checked: bool, tag 2;
     }
 
     /// For a restore, the catalog and its content; `empty_topics` have no records in the store, because they were neither
@@ -37,12 +39,17 @@ messages! {
         bytes: i64;
         faults: Vec<TierCause<'a>>;
         next: i64, default -1;
+        unchecked_bytes: i64, tag 0, default -1;
     }
 }
 
 impl AlterTierRequest<'_> {
     /// Begins to fill this empty cluster from the newest catalog of `cluster_id`, or the newest one up to `at_ms`, with or
     /// without `takes_over`. A repeated request succeeds and changes nothing. With `validate_only`, only describes it.
+    ///
+    /// The objects are checked first, unless `is_checked` is set. With a `check_id` other than 0, a response can come
+    /// before the end of that check. It then has only the catalog, the checked `bytes` and `unchecked_bytes`, and the
+    /// client repeats the request for that catalog at the same broker.
     pub const RESTORE: i8 = 1;
     /// Makes this cluster the owner of the objects under its ID, which stops any other cluster with this ID.
     pub const CLAIM: i8 = 2;
@@ -54,4 +61,8 @@ impl AlterTierRequest<'_> {
     pub const GIVE_UP: i8 = 4;
     /// As [`Self::RESTORE`], without the records of missing and damaged objects.
     pub const RESTORE_REST: i8 = 5;
+    /// Lets this broker upload the records of its partitions without waiting for the interval.
+    pub const UPLOAD: i8 = 6;
+    /// Stores a catalog, and returns it.
+    pub const STORE_CATALOG: i8 = 7;
 }

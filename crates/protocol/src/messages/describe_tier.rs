@@ -43,13 +43,14 @@ messages! {
     }
 
     /// A restore, whose state is `creating`, `loading` or `done`, with the partitions of the whole cluster that are not
-    /// loaded yet and the size of their objects.
+    /// loaded yet and the size of their objects. This broker has `loaded_bytes` of these in its logs.
     struct DescribedRestore<'a> {
         catalog: DescribedCatalog<'a>;
         takes_over: bool;
         state: Cow<'a, str>;
         partitions_left: i32;
         bytes_left: i64;
+        loaded_bytes: i64, tag 0;
     }
 
     /// A snapshot of the metadata in the store.
@@ -64,10 +65,12 @@ messages! {
         name: Cow<'a, str>;
         mode: Cow<'a, str>;
         partitions: Vec<DescribedTierPartition>;
+        is_copy_disabled: bool, tag 0;
     }
 
     /// The store has the offsets from `log_start` to `tier_end`, and the leader's disk those from `local_start` to
-    /// `log_end`. The pending bytes are not uploaded, and the oldest of them have waited `pending_ms`.
+    /// `log_end`. The pending bytes are not uploaded, and the oldest of them have waited `pending_ms`. With
+    /// `uploads_again`, some are below `tier_end`, because their objects can be lost.
     struct DescribedTierPartition {
         index: i32;
         log_start: i64;
@@ -78,6 +81,7 @@ messages! {
         remote_bytes: i64;
         pending_bytes: i64;
         pending_ms: i64;
+        uploads_again: bool, tag 0;
     }
 
     /// The result of `put`, `get`, `list` or `delete`; the error is null after a success.
