@@ -2,7 +2,10 @@
 //!
 //! Texts can contain messages of the store.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use chronik_client::{Client, Connection, Error, Rejection, Topics};
 use chronik_protocol::messages::{
@@ -36,6 +39,8 @@ pub struct Status {
     pub causes: Vec<Cause>,
     /// Ordered by name.
     pub topics: Vec<Topic>,
+    /// With a backup, the topics whose new records it does not get.
+    pub not_backed_up: BTreeSet<String>,
 }
 
 /// A fault.
@@ -305,6 +310,12 @@ impl Status {
             }),
             causes: response.causes.iter().map(|cause| Cause::new(Some(node), cause)).collect(),
             topics: topics.collect(),
+            not_backed_up: response
+                .topics
+                .iter()
+                .filter(|topic| response.is_backup_enabled && topic.is_copy_disabled)
+                .map(|topic| topic.name.to_string())
+                .collect(),
         }
     }
 
@@ -324,6 +335,7 @@ impl Status {
             all.backup |= view.backup;
             all.newest_catalog_ms = all.newest_catalog_ms.max(view.newest_catalog_ms);
             all.causes.extend(view.causes);
+            all.not_backed_up.extend(view.not_backed_up);
             for Topic { name, usage, partitions, .. } in view.topics {
                 topics.entry(name).or_insert((usage.mode, Vec::new())).1.extend(partitions);
             }
@@ -367,7 +379,16 @@ pub async fn status(client: &Client, topics: Option<&[&str]>) -> Result<Status> 
         return Err(error);
     }
     let count = |name: &str| metadata.topic(name).map_or(0, |topic| topic.partitions.len());
-    Ok(Status::merge(views, causes, count))
+    let mut status = Status::merge(views, causes, count);
+
+    if status.backup {
+        let in_store: BTreeSet<&str> = status.topics.iter().map(|topic| &*topic.name).collect();
+        let existing =
+            metadata.topics.iter().filter(|topic| !topic.is_internal && !topic.error.is_error());
+        let missing = existing.filter(|topic| !in_store.contains(&*topic.name));
+        status.not_backed_up.extend(missing.map(|topic| topic.name.to_string()));
+    }
+    Ok(status)
 }
 
 /// `None` for a topic without a tier, in a cluster without tiered storage, and without the right to describe the cluster.

@@ -184,6 +184,8 @@ async fn change(
         format!("{target}: {key} {} -> {new}\n", old(key))
     });
     let plan: String = lines.collect();
+    let set = changes.iter().filter_map(|(key, new)| Some((key.as_str(), new.as_deref()?)));
+    crate::tier::warn_of_ending_backup(context, client, set).await;
     if !options.dry_run {
         context.confirm_change(plan.trim_end(), options.yes)?;
     }

@@ -25,6 +25,9 @@ use crate::{
     units::{bytes, plural},
 };
 
+/// The remedy for topics that are not in the backup.
+pub(crate) const BACK_UP_AGAIN: &str = "`chronik config unset topic/NAME remote.storage.enable remote.log.copy.disable` includes a topic.";
+
 /// A command for tiered storage and backup.
 #[derive(Debug, Subcommand)]
 pub enum TierCommand {
@@ -86,9 +89,12 @@ impl Selection {
                 Exit::NotFound,
                 format!("topic {name} is not in the object store"),
             )
-            .help(format!(
-                "`chronik config set topic/{name} remote.storage.enable=true` tiers it."
-            ))),
+            .help(match status.backup {
+                true => BACK_UP_AGAIN.to_owned(),
+                false => format!(
+                    "`chronik config set topic/{name} remote.storage.enable=true` tiers it."
+                ),
+            })),
         }
     }
 }
@@ -195,6 +201,34 @@ async fn claim(context: &Context, client: &Client, is_confirmed: bool) -> Result
         "This cluster owns the objects under {id} in {url}, and will delete those that it does not know.\n\
          Records on the disks that the store lacks are uploaded again; `chronik tier status` shows the progress.\n"
     ))
+}
+
+/// The lines that name the topics which the backup leaves out, if there are any.
+fn not_backed_up(status: &Status) -> String {
+    if status.not_backed_up.is_empty() {
+        return String::new();
+    }
+    let names = Vec::from_iter(status.not_backed_up.iter().map(|name| line(name))).join(", ");
+    format!("Not backed up: {names}.\n  {BACK_UP_AGAIN}\n")
+}
+
+/// Warns if one of these new settings takes a topic out of the backup.
+pub(crate) async fn warn_of_ending_backup<'s>(
+    context: &Context,
+    client: &Client,
+    mut settings: impl Iterator<Item = (&'s str, &'s str)>,
+) {
+    const ENDING: [(&str, &str); 2] =
+        [("remote.storage.enable", "false"), ("remote.log.copy.disable", "true")];
+    let found =
+        settings.find(|(key, value)| ENDING.contains(&(*key, &value.trim().to_lowercase())));
+    if let Some((key, value)) = found
+        && tier::status(client, Some(&[])).await.is_ok_and(|status| status.backup)
+    {
+        context.output.note(&format!(
+            "Warning: with {key}={value}, the backup gets no more records of the topic."
+        ));
+    }
 }
 
 async fn own_id(client: &Client) -> Result<String> {

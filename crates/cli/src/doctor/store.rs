@@ -1,5 +1,6 @@
 //! Check of the object store from each broker, if the cluster has one.
 
+use chronik_admin::mirrors::check::listed;
 use chronik_admin::tier::{self, Probe};
 use chronik_client::{Client, Topics};
 use chronik_types::ErrorCode;
@@ -9,6 +10,7 @@ use super::Report;
 use crate::{
     failure::{Failure, Result},
     records::highlight::printable,
+    tier::BACK_UP_AGAIN,
 };
 
 /// The permission that each operation of a probe needs.
@@ -41,6 +43,17 @@ pub(super) async fn check(client: &Client, down: &[i32], report: &mut Report<'_>
             )?,
             Ok(_) | Err(_) => {}
         }
+    }
+
+    // The probes have reported a broker that does not respond.
+    if has_store
+        && let Ok(status) = tier::status(client, None).await
+        && !status.not_backed_up.is_empty()
+    {
+        report.warning(
+            format!("topics are not backed up: {}", listed(&status.not_backed_up)),
+            BACK_UP_AGAIN,
+        )?;
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use chronik_client::Client;
 use chronik_types::Timestamp;
 use serde::Serialize;
 
-use super::{Selection, causes, line, own_id, require_store};
+use super::{Selection, causes, line, not_backed_up, own_id, require_store};
 use crate::{
     columns::{Align, Cell, Column, table},
     context::Context,
@@ -94,6 +94,9 @@ fn text(context: &Context, status: &Status) -> String {
             topic.partitions.iter().map(|partition| (line(&topic.name), *partition))
         });
         let _ = write!(text, "\n{}", table(&PARTITIONS, &rows.collect::<Vec<_>>(), width));
+    }
+    if !status.not_backed_up.is_empty() {
+        let _ = write!(text, "\n{}", not_backed_up(status));
     }
     if !status.causes.is_empty() {
         let limit = if is_wide { usize::MAX } else { CAUSES_MAX };

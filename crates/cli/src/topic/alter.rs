@@ -57,6 +57,8 @@ pub(super) async fn run(context: &Context, args: &AlterArgs) -> Result<()> {
             args.configs.iter().map(|(key, value)| format!("{}: {key}={value}", topic.name)),
         );
     }
+    let set = args.configs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+    crate::tier::warn_of_ending_backup(context, &client, set).await;
     let mut moves = None;
     if let Some(count) = args.replicas {
         // Copies take long, so the other changes are checked before them. They are made afterwards, because a higher
