@@ -215,7 +215,11 @@ pub struct Verification {
     pub objects: i64,
     /// The size of the objects.
     pub bytes: i64,
-    /// Missing and damaged objects.
+    /// The number of checked tables.
+    pub tables: usize,
+    /// The number of their files.
+    pub table_files: i64,
+    /// Missing and damaged objects and files.
     pub faults: Vec<Cause>,
 }
 

@@ -1,6 +1,6 @@
 //! `chronik table`: the Iceberg tables of topics.
 
-mod damage;
+pub(crate) mod damage;
 
 use std::time::Duration;
 

@@ -8,8 +8,9 @@ mod status;
 use std::fmt::Write as _;
 
 use chronik_admin::tables;
-use chronik_admin::tier::{self, Cause, LostOffsets, Status};
+use chronik_admin::tier::{self, Cause, LostOffsets, Status, Verification};
 use chronik_client::{Client, Topics};
+use chronik_types::ErrorCode;
 use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
 
@@ -21,6 +22,7 @@ use crate::{
     progress::ProgressLine,
     records::highlight::printable,
     schema::plain,
+    table,
     topic::require,
     units::{bytes, plural},
 };
@@ -38,7 +40,7 @@ pub enum TierCommand {
         /// All catalogs of this cluster [default: the newest one of each cluster]
         cluster_id: Option<String>,
     },
-    /// Check that the objects of topics exist and are intact; `table verify` checks the files of tables
+    /// Check that the objects of topics and the files of their tables exist and are intact
     Verify {
         /// The topics.
         #[command(flatten)]
@@ -124,11 +126,13 @@ async fn verify(
 ) -> Result<()> {
     let status = selection.read(client).await?;
     require_store(&status)?;
-    let result = {
+    let mut result = {
         let progress = ProgressLine::counting(context, "Checking", "partitions");
         let show = |done, total| progress.set(done as u64, total as u64);
         tier::verify(client, &status.topics, is_deep, show).await?
     };
+    let unchecked = verify_tables(context, client, selection, is_deep, &mut result).await?;
+
     context.output.object(&result, || {
         let objects = plural(usize::try_from(result.objects).unwrap_or(0), "object");
         let (size, partitions) = (bytes(result.bytes), plural(result.partitions, "partition"));
@@ -137,15 +141,52 @@ async fn verify(
             [] => "No fault.\n".to_owned(),
             faults => causes(faults, usize::MAX),
         };
-        format!("Checked {part} of {objects} ({size}) in {partitions}.\n{faults}")
+        let files = plural(usize::try_from(result.table_files).unwrap_or(0), "file");
+        let tables = match result.tables {
+            0 => String::new(),
+            count => format!(", and {files} of {}", plural(count, "table")),
+        };
+        format!("Checked {part} of {objects} ({size}) in {partitions}{tables}.\n{faults}")
     })?;
-    if tables::status(client, None).await.is_ok_and(|catalog| !catalog.tables.is_empty()) {
-        context.output.note("`chronik table verify` checks the files of tables.");
-    }
+    let total = result.tables + unchecked.len();
+    Failure::summary(unchecked, total)?;
     match result.faults.len() {
         0 => Ok(()),
         faults => Err(Failure::other(format!("the store has {}", plural(faults, "fault")))),
     }
+}
+
+/// Adds the tables of the selected topics to a verification. Returns the failures of those that were not checked.
+async fn verify_tables(
+    context: &Context,
+    client: &Client,
+    selection: &Selection,
+    is_deep: bool,
+    result: &mut Verification,
+) -> Result<Vec<Failure>> {
+    let mut selected = match tables::status(client, None).await {
+        Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Vec::new(),
+        catalog => catalog?.tables,
+    };
+    selected.retain(|table| selection.topics.is_empty() || selection.topics.contains(&table.name));
+
+    let (checked, failures) = table::damage::check_all(context, client, selected, is_deep).await;
+    for (table, verified) in checked {
+        result.tables += 1;
+        result.table_files += verified.files;
+        result.faults.extend(verified.faults.into_iter().map(|fault| Cause {
+            kind: "damaged_table_file".to_owned(),
+            topic: Some(table.name.clone()),
+            text: fault.text,
+            remedy: format!(
+                "`chronik table verify {}{}` shows the remedies.",
+                table.name,
+                if is_deep { " --deep" } else { "" }
+            ),
+            ..Cause::default()
+        }));
+    }
+    Ok(failures)
 }
 
 async fn give_up(

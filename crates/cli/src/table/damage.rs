@@ -24,7 +24,17 @@ async fn check(
     name: Option<&str>,
     is_deep: bool,
 ) -> Result<(Vec<(TableStatus, Verification)>, Vec<Failure>)> {
-    let mut all = tables::status(client, name).await?.tables;
+    let all = tables::status(client, name).await?.tables;
+    Ok(check_all(context, client, all, is_deep).await)
+}
+
+/// The results for those of these tables that have a commit, and the failures of those that were not checked.
+pub(crate) async fn check_all(
+    context: &Context,
+    client: &Client,
+    mut all: Vec<TableStatus>,
+    is_deep: bool,
+) -> (Vec<(TableStatus, Verification)>, Vec<Failure>) {
     all.retain(|table| table.committed_ms.is_some());
     let progress = ProgressLine::counting(context, "Checking", "files");
     let (total, mut done) = (all.iter().map(|one| one.files).sum::<i64>(), 0);
@@ -42,7 +52,7 @@ async fn check(
             }
         }
     }
-    Ok((results, failures))
+    (results, failures)
 }
 
 fn rows(faults: &[Fault]) -> String {
