@@ -2,6 +2,8 @@
 //!
 //! Texts can contain messages of the store.
 
+pub mod sync;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -141,6 +143,9 @@ pub struct Partition {
     pub pending_bytes: i64,
     /// The time for which the oldest pending record has waited.
     pub pending_ms: i64,
+    /// Whether pending records are below `tier_end`, because their objects can be lost.
+    #[serde(skip)]
+    pub uploads_again: bool,
 }
 
 /// The result of a write, read, listing and deletion by one broker.
@@ -297,6 +302,7 @@ impl Status {
                 remote_bytes: one.remote_bytes,
                 pending_bytes: one.pending_bytes,
                 pending_ms: one.pending_ms,
+                uploads_again: one.uploads_again,
             });
             Topic::new(topic.name.to_string(), topic.mode.to_string(), partitions.collect(), 0)
         });
@@ -673,6 +679,7 @@ mod tests {
         let response = DescribeTierResponse {
             restore: Some(DescribedRestore { state: state.into(), ..Default::default() }),
             topics: vec![DescribedTierTopic {
+                is_copy_disabled: false,
                 name: "orders".into(),
                 mode: "tiered".into(),
                 partitions: partitions.collect(),

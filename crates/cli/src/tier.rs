@@ -4,6 +4,7 @@
 
 mod restore;
 mod status;
+mod sync;
 
 use std::fmt::Write as _;
 
@@ -49,6 +50,8 @@ pub enum TierCommand {
         #[arg(long)]
         deep: bool,
     },
+    /// Upload all records now, and return when everything up to now is in the backup
+    Sync(sync::SyncArgs),
     /// Fill this empty cluster with the topics, groups, schemas and rights of another one in the store
     Restore(restore::RestoreArgs),
     /// Let consumers skip exactly the offsets of a topic whose objects are lost, and that the disks do not have
@@ -109,6 +112,7 @@ pub(crate) async fn run(context: &Context, command: &TierCommand) -> Result<()> 
             status::catalogs(context, client, cluster_id.as_deref()).await
         }
         TierCommand::Verify { selection, deep } => verify(context, client, selection, *deep).await,
+        TierCommand::Sync(args) => sync::run(context, client, args).await,
         TierCommand::Restore(args) => restore::run(context, client, args).await,
         TierCommand::GiveUp { topic, dry_run, yes } => {
             give_up(context, client, topic, *dry_run, *yes).await

@@ -39,7 +39,7 @@ mod writer;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 use chronik_config_keys::TopicConfig;
@@ -154,6 +154,8 @@ pub struct Tier {
     was_owner: AtomicBool,
     restore_failure: Mutex<Option<Cause>>,
     restore_checks: RestoreChecks,
+    /// The number of requests to upload without waiting for the interval.
+    upload_requests: AtomicU64,
 }
 
 impl Tier {
@@ -182,6 +184,7 @@ impl Tier {
             was_owner: AtomicBool::default(),
             restore_failure: Mutex::default(),
             restore_checks: RestoreChecks::default(),
+            upload_requests: AtomicU64::new(0),
             coordinators: Arc::clone(coordinators),
             core,
             options,

@@ -196,7 +196,12 @@ fn an_upload_is_due_when_records_fill_an_object_or_have_waited() {
         (tier_and_log(), Sizes { object_bytes: 100, block_bytes: 10, list_len: 3 });
     let takes_all = |records: i64, bytes, waited_ms| {
         let (pending, now) = (
-            Pending { end: Offset(pointer.end + records), bytes, is_damaged: false },
+            Pending {
+                end: Offset(pointer.end + records),
+                bytes,
+                is_damaged: false,
+                is_awaited: false,
+            },
             Timestamp(pointer.uploaded_ms + waited_ms),
         );
         Upload::due(
@@ -218,7 +223,8 @@ fn a_backup_follows_a_removal_after_one_interval_for_each_object_or_at_the_limit
     let copies_again = |compacted_end: i64, (stored, local, seconds): (u64, u64, i64)| {
         let pointer =
             TierPointer { kind: TierKind::Backup.into(), bytes: stored, ..pointer.clone() };
-        let pending = Pending { end: Offset(pointer.end), bytes: 0, is_damaged: false };
+        let pending =
+            Pending { end: Offset(pointer.end), bytes: 0, is_damaged: false, is_awaited: false };
         let times = UploadTimes {
             now: Timestamp(seconds * 1_000),
             interval: Duration::from_secs(1),

@@ -21,6 +21,8 @@ pub struct Pending {
     pub bytes: u64,
     /// Whether an object is damaged, and no repair can replace it alone.
     pub is_damaged: bool,
+    /// Whether an operator waits for the upload.
+    pub is_awaited: bool,
 }
 
 /// The time, and the intervals of uploads.
@@ -51,7 +53,7 @@ impl Upload {
     pub fn due(
         old: &TierPointer,
         local: &LocalLog,
-        Pending { end, bytes, is_damaged }: Pending,
+        Pending { end, bytes, is_damaged, is_awaited }: Pending,
         UploadTimes { now, interval, removal }: UploadTimes,
         sizes: Sizes,
     ) -> Option<Self> {
@@ -80,7 +82,7 @@ impl Upload {
             (base.copied_ms, base.compacted_end) = (now.0, local.compacted_end);
         }
         let has_changed = (base.newest, base.log_start) != (old.newest, old.log_start);
-        let has_waited = since(old.uploaded_ms) >= interval
+        let has_waited = (is_awaited || since(old.uploaded_ms) >= interval)
             && (end.0 > base.end || (has_changed && old.newest.is_some()));
         let is_urgent = has_waited || is_replaced || has_gap(&base, local);
         (is_urgent || bytes >= sizes.object_bytes as u64).then_some(Self {

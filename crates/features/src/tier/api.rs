@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use chronik_config_keys::ConfigMap;
 use chronik_controller::{
@@ -30,7 +31,7 @@ use crate::tier::{self, Tier, catalogs, repair, report, restore, store_error, ta
 
 pub const ALTER: ClusterRight = ClusterRight {
     operation: acl::Operation::Alter,
-    denial: "Restore, claim, verify and give-up require the right Alter on the cluster.",
+    denial: "Restore, sync, claim, verify and give-up require the right Alter on the cluster.",
 };
 pub const DESCRIBE: ClusterRight = ClusterRight {
     operation: acl::Operation::Describe,
@@ -269,6 +270,20 @@ pub fn alter<'a>(
             AlterTierRequest::CLAIM => catalogs::claim(tier, |change| send(tier, caller, change))
                 .await
                 .map(|()| AlterTierResponse::default()),
+            AlterTierRequest::UPLOAD | AlterTierRequest::STORE_CATALOG if request.validate_only => {
+                Ok(AlterTierResponse::default())
+            }
+            AlterTierRequest::UPLOAD => {
+                tier.upload_requests.fetch_add(1, Ordering::Relaxed);
+                Ok(AlterTierResponse::default())
+            }
+            AlterTierRequest::STORE_CATALOG => {
+                let stored = catalogs::store_now(tier).await.map_err(store_error)?;
+                Ok(AlterTierResponse {
+                    catalog: Some(wire_catalog(tier.core.cluster_id, &stored)),
+                    ..Default::default()
+                })
+            }
             AlterTierRequest::VERIFY => {
                 let tp = partition_of(&image, request)?;
                 let Some(pointer) = image.pointer(tp) else {

@@ -216,6 +216,20 @@ async fn commit(tier: &Tier, number: u64) -> Result<(TierCatalog, Vec<Bytes>), C
     Ok((catalog, chronik_env::background(move || Catalog { defaults, image }.write()).await))
 }
 
+/// Stores a catalog with all that is committed now. It fails if the usual writer takes the same number.
+pub(super) async fn store_now(tier: &Tier) -> Result<TierCatalog, Cause> {
+    refresh(tier).await?;
+    let image = tier.core.image();
+    let unlisted = || CauseKind::NoCatalog.because("The store lacks the newest catalog.");
+    let is_new =
+        prepare_write(tier).ok_or_else(|| obstacle(tier, &image).unwrap_or_else(unlisted))?;
+
+    write(tier, &mut None, is_new).await?;
+    newest(tier, &tier.core.image())
+        .filter(|catalog| catalog.number >= next_number(&image))
+        .ok_or_else(unlisted)
+}
+
 /// Overrules the catalogs that the store has now, and writes one that stops their cluster. `send` commits a change.
 pub async fn claim<F>(tier: &Tier, send: impl FnOnce(TierChange) -> F) -> Result<(), ApiError>
 where

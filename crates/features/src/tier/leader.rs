@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use chronik_controller::PointerChange;
 use chronik_core::error::RequestError;
@@ -39,6 +39,8 @@ pub struct LeaderTier {
     pub(super) state: Mutex<LeaderTierState>,
     /// Held during each round, and while an operator gives up records.
     pub(super) round: tokio::sync::Mutex<()>,
+    /// The number of requests for an upload that the broker had before the last complete one.
+    pub(super) served_requests: AtomicU64,
 }
 
 #[derive(Default)]
@@ -123,6 +125,7 @@ impl PartitionTask for Tier {
             partition,
             state: Mutex::new(state),
             round: tokio::sync::Mutex::default(),
+            served_requests: AtomicU64::new(0),
         })
     }
 

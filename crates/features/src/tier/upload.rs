@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::{Bytes, BytesMut};
 use chronik_core::event::{Event, Severity};
@@ -34,7 +35,10 @@ fn plan(tier: &Tier, partition: &Partition, stable: Offset) -> Option<Upload> {
     let has_level = tier.core.has_recovery_level();
     let is_damaged =
         (kind == TierKind::Backup || !has_level) && !tier.objects.damage_of(&old).is_empty();
-    let pending = Pending { end, bytes: log.bytes_between(Offset(old.end), end), is_damaged };
+    let served = tier.led.get(partition.tp).map(|led| led.served_requests.load(Relaxed));
+    let is_awaited = served.is_some_and(|served| served < tier.upload_requests.load(Relaxed));
+    let pending =
+        Pending { end, bytes: log.bytes_between(Offset(old.end), end), is_damaged, is_awaited };
     let times = UploadTimes {
         now: tier.core.env.clock.wall(),
         interval: tier.options.upload_interval,
@@ -51,6 +55,7 @@ pub fn is_due(tier: &Tier, partition: &Partition) -> bool {
 
 pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String> {
     let (partition, log, began) = (&led.partition, &led.partition.log, tier.core.now());
+    let requests = tier.upload_requests.load(Relaxed);
     let _hold = log.hold_purges();
     let purged_end = log.position().purged.end;
     let (stable, _) = IsolationLevel::ReadCommitted
@@ -118,6 +123,9 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
     let uploaded_ms =
         if is_complete || !takes_all { tier.core.env.clock.wall().0 } else { pointer.uploaded_ms };
     replace(tier, partition, TierPointer { uploaded_ms, ..pointer }).await?;
+    if is_complete {
+        led.served_requests.store(requests, Relaxed);
+    }
     let rest = log.bytes_between(Offset(pointer.end), end);
     if is_complete || (!takes_all && rest < tier.sizes.object_bytes as u64) {
         led.state.lock().waiting_since = Some(began);

@@ -128,6 +128,8 @@ const WITH_STORE: &[Sample] = &[
     ("tier status -P tiered", "tier_end"),
     ("tier catalogs -P tiered", "number"),
     ("tier verify -P tiered", "faults"),
+    ("config set cluster remote.log.backup.enable=true -P tiered", "message"),
+    ("tier sync -P tiered", "catalog"),
     ("tier claim -P tiered --yes", "message"),
     ("topic describe orders -P tiered", "remote_bytes"),
 ];
