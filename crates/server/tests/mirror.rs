@@ -3,6 +3,8 @@
 mod bad_input;
 mod cutover;
 mod document;
+mod hosted;
+mod stepwise;
 
 use std::{
     path::Path,
