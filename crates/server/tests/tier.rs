@@ -1,5 +1,6 @@
 //! Tiered storage and backup in a directory, with `chronik tier`. `tests/tier` has those with S3 and several nodes.
 
+mod planned;
 mod restored;
 
 use std::{

@@ -218,6 +218,19 @@ fn an_upload_is_due_when_records_fill_an_object_or_have_waited() {
 }
 
 #[test]
+fn the_objects_of_a_backup_follow_its_size_and_not_its_age() {
+    let (pointer, log) = tier_and_log();
+    let sizes = Sizes { object_bytes: 16 << 20, block_bytes: 1 << 20, list_len: 256 };
+    let copies_again = |uploads: u64, bytes: u64| {
+        let aged =
+            TierPointer { generation: pointer.lowest_generation() + uploads, ..pointer.clone() };
+        must_copy_again(&aged, &LocalLog { bytes, ..log }, sizes)
+    };
+    assert!(!copies_again(64, 5 << 20) && copies_again(65, 5 << 20));
+    assert!(!copies_again(1_024, 1 << 30) && copies_again(1_025, 1 << 30));
+}
+
+#[test]
 fn a_backup_follows_a_removal_after_one_interval_for_each_object_or_at_the_limit() {
     let (pointer, log) = tier_and_log();
     let copies_again = |compacted_end: i64, (stored, local, seconds): (u64, u64, i64)| {

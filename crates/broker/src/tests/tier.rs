@@ -12,13 +12,16 @@ use chronik_controller::{
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
 use chronik_features::tier::store::Operation;
 use chronik_features::tier::{TierLimits, TierOptions, catalogs, report};
-use chronik_metadata::record::{TierCatalog, TierPointer};
+use chronik_metadata::record::{
+    Change, TakenOver, TierCatalog, TierPointer, TierRestore, TierState,
+};
 use chronik_protocol::batch::{
     BatchBuilder, EndTransactionMarker, TransactionResult, batches, end_transaction_marker,
 };
 use chronik_protocol::codec::Records;
 use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::*;
+use chronik_tier::catalog::Catalog;
 use chronik_tier::{CauseKind, names};
 use chronik_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Timestamp, TopicPartition};
 
@@ -362,6 +365,33 @@ pub(crate) async fn the_collector_deletes_only_what_the_base_proves_to_be_garbag
         (kept.len() - 1, vec![CauseKind::DamagedObject])
     );
     test.cluster.delete_topic("t");
+    eventually("no objects", || test.objects().is_empty()).await;
+    test.cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_successor_stops_deletions_although_the_catalog_of_its_takeover_is_lost() {
+    let test = Test::start(&[1], 5 * OFTEN, &[]).await;
+    let broker = test.cluster.broker(1);
+    test.upload().await;
+
+    let taken_over = vec![TakenOver { cluster_id: broker.cluster_id.into(), catalog: 100_000 }];
+    let state = TierState {
+        restore: Some(TierRestore { taken_over, ..Default::default() }),
+        ..Default::default()
+    };
+    let mut successor = Catalog { defaults: Default::default(), image: Default::default() };
+    successor.image.replay(&Change::TierState(Box::new(state)).into()).unwrap();
+    let name = names::catalog(chronik_types::Uuid([77; 16]), &TierCatalog::default());
+    test.store.insert(&name, successor.write().concat().into());
+
+    let objects = test.objects();
+    test.cluster.delete_topic("t");
+    eventually("the cause", || test.causes() == [CauseKind::ForeignCatalog]).await;
+    assert_eq!(test.objects(), objects);
+
+    let tier = &broker.features.tier;
+    catalogs::claim(tier, |change| chronik_features::tier::send(tier, change)).await.unwrap();
     eventually("no objects", || test.objects().is_empty()).await;
     test.cluster.stop().await;
 }
