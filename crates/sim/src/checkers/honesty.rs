@@ -1,4 +1,5 @@
-//! Checker of the problem list: a cluster that reports no problem for long serves all its records.
+//! Checker of the problem list: a cluster that reports no problem for long serves all its records, and its
+//! backup and its mirror have those that their status claims.
 
 use std::fmt::Display;
 

@@ -46,7 +46,8 @@ pub async fn run(stage: Rc<Stage>, rng: Rng) {
     }
 }
 
-fn some_record(stage: &Stage, rng: &Rng) -> Option<(TopicPartition, i64)> {
+/// A partition, and an offset up to the last one that consumers have seen there.
+pub fn some_record(stage: &Stage, rng: &Rng) -> Option<(TopicPartition, i64)> {
     let seen = stage.history.seen.borrow();
     let (tp, records) = seen.iter().nth(rng.below(seen.len().max(1) as u64) as usize)?;
     let (last, _) = records.last_key_value()?;

@@ -3,6 +3,7 @@
 mod acls;
 mod cutover;
 mod groups;
+mod honesty;
 mod reader;
 mod settle;
 mod source;
@@ -111,6 +112,7 @@ impl Mirror {
         let (of_source, of_target) = (LocalSet::new(), LocalSet::new());
         of_source.run_until(async { source::spawn_clients(self, rng) }).await;
         of_target.spawn_local(reader::follow(Rc::clone(self), rng.fork("consumer")));
+        of_target.spawn_local(honesty::watch(Rc::clone(self), rng.fork("honesty")));
         let moved = spawn_local(groups::move_early(Rc::clone(self), rng.fork("moved")));
         let copy = async {
             sleep_until(begin + self.plan.created_at).await;

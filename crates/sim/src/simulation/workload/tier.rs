@@ -5,6 +5,7 @@
 
 mod catalogs;
 mod clients;
+mod honesty;
 mod reader;
 mod restore;
 mod settle;
@@ -103,6 +104,7 @@ impl Tier {
         clients::spawn(&self, &rng);
         spawn_local(reader::read_anywhere(Rc::clone(&self), rng.fork("reader")));
         let watch = spawn_local(catalogs::watch(Rc::clone(&self)));
+        let watch_status = spawn_local(honesty::watch(Rc::clone(&self), rng.fork("honesty")));
         tables::spawn(&self, &rng.fork("tables"));
         let watch_tables = spawn_local(tables::watch::run(Rc::clone(&self)));
         let disaster = async {
@@ -122,6 +124,7 @@ impl Tier {
             let logs = settle::run(&self, &rng).await;
             tables::settle::run(&self, &logs).await;
             watch.abort();
+            watch_status.abort();
             watch_tables.abort();
             restore::run(&self, &rng.fork("restore"), copy, &logs).await;
         };

@@ -44,6 +44,15 @@ pub fn from_base(tier: &Tier) -> Option<(Uuid, Vec<TierCatalog>)> {
     Some((cluster, catalogs.split_off(base.unwrap_or(0))))
 }
 
+/// The end of a partition in the newest catalog.
+pub fn restorable_end(tier: &Tier, tp: TopicPartition) -> i64 {
+    let newest = listed(&tier.store).and_then(|(cluster, catalogs)| {
+        tier.store.object(&names::catalog(cluster, catalogs.last()?))
+    });
+    let catalog = newest.and_then(|bytes| Catalog::read(&bytes).ok());
+    catalog.and_then(|catalog| Some(catalog.image.pointer(tp)?.end)).unwrap_or(0)
+}
+
 /// Checks again and again that the catalogs from the base on can be restored.
 pub async fn watch(tier: Rc<Tier>) {
     loop {
