@@ -41,6 +41,7 @@ install() {
 log4j() { echo "-Dlog4j2.configurationFile=$here/kafka/log4j2.properties"; }
 
 # CONTROLLERS lists the voters of a cluster with several nodes as id@host:port:directory, and CLUSTER_ID is its ID.
+# SCRAM_USERS lists the first users, separated by spaces, as MECHANISM=[name=NAME,password=PASSWORD].
 format() {
   (($# >= 2)) || die "usage: kafka.sh format PORT DIR [key=value…]"
   local port=$1 dir=$2 controller=${CONTROLLER_PORT:-$(($1 + 1))}
@@ -68,8 +69,10 @@ PROPERTIES
   printf '%s\n' "$@" >>"$dir/server.properties"
   local voters=(--standalone)
   [[ -z ${CONTROLLERS:-} ]] || voters=(--initial-controllers "$CONTROLLERS")
+  local users
+  read -ra users <<<"${SCRAM_USERS:-}"
   java "${quick_jvm[@]}" "$(log4j)" -cp "$lib/*" kafka.tools.StorageTool \
-    format "${voters[@]}" --cluster-id="${CLUSTER_ID:-$(new_id)}" --config "$dir/server.properties" >"$dir/format.log" 2>&1 ||
+    format "${voters[@]}" "${users[@]/#/--add-scram=}" --cluster-id="${CLUSTER_ID:-$(new_id)}" --config "$dir/server.properties" >"$dir/format.log" 2>&1 ||
     { cat "$dir/format.log" >&2; die "formatting the storage failed"; }
 }
 

@@ -116,7 +116,7 @@ class KafkaNode(Node):
             "controller.quorum.bootstrap.servers": ",".join(controllers),
         }
         environment = {
-            **os.environ, "CONTROLLER_PORT": str(self.controller_port), "CLUSTER_ID": cluster,
+            **os.environ, **self.env, "CONTROLLER_PORT": str(self.controller_port), "CLUSTER_ID": cluster,
             "CONTROLLERS": ",".join(f"{node.number}@{address}:{directory}" for node, address, directory in voters),
         }
         result = subprocess.run(

@@ -42,6 +42,7 @@ class Process:
     """`folder` contains the log output of all runs."""
 
     ready_text = "chronik ready:"
+    ready_timeout_s = READY_TIMEOUT_S
 
     def __init__(self, folder, env=None):
         self.folder = folder
@@ -75,7 +76,7 @@ class Process:
                 raise NotStarted(f"the broker exited with {self.process.returncode} during startup:\n{self.tail()}")
             return self.ready_text in self.log()
         try:
-            await_state("startup of the broker", ready, READY_TIMEOUT_S)
+            await_state("startup of the broker", ready, self.ready_timeout_s)
         except Late as failure:
             raise NotStarted(f"{failure}:\n{self.tail()}") from None
 
