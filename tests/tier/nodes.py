@@ -44,26 +44,14 @@ class Node(RegistryNode):
         return metric(self, series)
 
 
-class TierCluster(Broker):
-    """Nodes in `folder`, with `proxy` as their endpoint."""
+class OperatedCluster(Broker):
+    """A cluster with the command line. The `url` of its first node is the schema registry."""
 
-    def __init__(self, folder, replicas, proxy, settings=None, node_type=Node):
-        super().__init__(node_type, replicas, SETTINGS | QUICK | proxy.settings | (settings or {}), folder)
-
-    def __enter__(self):
-        self.start()
-        return self
+    timeout_s = TIMEOUT_S
 
     @property
     def id(self):
-        return clients.admin(self.bootstrap).list_topics(timeout=TIMEOUT_S).cluster_id
-
-    def restart(self, settings=None):
-        """Kills all nodes, which also empties their caches, and starts them with changed settings."""
-        self.kill()
-        for node in self.nodes:
-            node.settings |= settings or {}
-        self.start_nodes(self.nodes)
+        return clients.admin(self.bootstrap).list_topics(timeout=self.timeout_s).cluster_id
 
     def begin(self, *arguments):
         variables = {"HOME": self.dir, "CHRONIK_BOOTSTRAP": self.bootstrap, "CHRONIK_REGISTRY": self.nodes[0].url}
@@ -75,7 +63,7 @@ class TierCluster(Broker):
     def attempt(self, *arguments):
         with self.begin(*arguments) as command:
             try:
-                output = command.communicate(timeout=TIMEOUT_S)
+                output = command.communicate(timeout=self.timeout_s)
             finally:
                 command.kill()
         done = subprocess.CompletedProcess(arguments, command.returncode, *output)
@@ -106,9 +94,27 @@ class TierCluster(Broker):
             done = self.attempt(*arguments, "-f", "json")
             return done.stdout.startswith(("{", "[")) and condition(json.loads(done.stdout))
         try:
-            return await_state(what, reached, TIMEOUT_S, every_s=0.3)
+            return await_state(what, reached, self.timeout_s, every_s=0.3)
         except Late as late:
             raise Failure(f"{late}:\n{' '.join(done.stdout.split()):.4000}{done.stderr}") from None
+
+
+class TierCluster(OperatedCluster):
+    """Nodes in `folder`, with `proxy` as their endpoint."""
+
+    def __init__(self, folder, replicas, proxy, settings=None, node_type=Node):
+        super().__init__(node_type, replicas, SETTINGS | QUICK | proxy.settings | (settings or {}), folder)
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def restart(self, settings=None):
+        """Kills all nodes, which also empties their caches, and starts them with changed settings."""
+        self.kill()
+        for node in self.nodes:
+            node.settings |= settings or {}
+        self.start_nodes(self.nodes)
 
     def await_status(self, what, condition):
         return self.await_output(what, ["tier", "status"], condition)

@@ -107,9 +107,10 @@ class Store(Process):
 
 
 class Proxy(ThreadingHTTPServer):
-    """The endpoint of a cluster. `requests` counts by operation and folder, such as ("put", "data")."""
+    """The endpoint of a cluster. `requests` counts by operation and folder, such as ("put", "data"). Each request waits for `delay_s`."""
 
     request_queue_size = 256
+    delay_s = 0
 
     def __init__(self, store, signs=False):
         """With `signs`, the proxy replaces the signatures, which MinIO refuses from a node with a shifted clock."""
@@ -175,8 +176,7 @@ class Forwarder(BaseHTTPRequestHandler):
             return self.respond(status, [], f"<Error><Code>{ERRORS[status]}</Code><Message>a fault of the test</Message></Error>".encode())
         with proxy.changed:
             proxy.changed.wait_for(lambda: proxy.fault != "hanging")
-        if fault == "slow":
-            time.sleep(1)
+        time.sleep(1 if fault == "slow" else proxy.delay_s)
         headers = {name.lower(): value for name, value in self.headers.items()}
         if proxy.signs:
             headers |= signed(self.command, self.path, headers["host"], body)
