@@ -34,7 +34,8 @@ def run(plan: Plan) -> None:
         new = fixture.chronik("new", settings=store.settings)
         fixture.start_site(new)
         new.refused("group", "describe", "billing", naming="does not exist")
-        restore(new, lost_id)
+        with fixture.watches[new].expecting("restore_incomplete"):
+            restore(new, lost_id)
         check_groups(fixture, new)
 
         fixture.start(new, *fixture.applications)
