@@ -24,7 +24,8 @@ NODE_DOWN_KINDS = ["node_down", "node_inactive", "under_replicated", "partitions
 
 FROM_START = {"auto.offset.reset": "earliest"}
 COMMITTED = FROM_START | {"isolation.level": "read_committed"}
-EXACTLY_ONCE = {"processing.guarantee": "exactly_once_v2", "repartition.purge.interval.ms": "5000"}
+# On busy cores, a transaction can take longer than the default of 10 s.
+EXACTLY_ONCE = {"processing.guarantee": "exactly_once_v2", "transaction.timeout.ms": "60000", "repartition.purge.interval.ms": "5000"}
 # These are defaults of Java. Without them, librdkafka can reorder records, and notices a new topic late.
 ORDERED = {"enable.idempotence": "true"}
 CREATING = FROM_START | {"allow.auto.create.topics": "true"}
