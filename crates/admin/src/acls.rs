@@ -4,7 +4,7 @@ mod decision;
 mod names;
 
 pub use decision::{Decision, Question, ends_open_access, explain};
-pub(crate) use decision::{broker_settings, explain_with};
+pub(crate) use decision::{broker_settings, explain_with, is_open};
 pub use names::{Resource, operation_name, parse_host, parse_operation, parse_principal};
 
 use chronik_client::{Client, Rejection, Results};

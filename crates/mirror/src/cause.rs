@@ -78,7 +78,7 @@ kinds! {
         "This is right if its consumers have moved. If it was a rehearsal, the group would skip records: stop its \
          consumers here, and run `chronik mirror follow MIRROR GROUP` before the cutover.";
     RightsKept: "rights_kept",
-        "The rights of promoted topics and of their users no longer follow the source. If the change applies here \
+        "The rights of topics and users that have moved no longer follow the source. If the change applies here \
          too, make it with `chronik acl revoke` or `chronik acl grant`.";
     Paused: "paused", "Run `chronik mirror resume`.";
     NotCopied: "not_copied", "Wait; new topics and partitions follow within 10 s.";

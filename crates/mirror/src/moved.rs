@@ -1,7 +1,8 @@
 //! The ACLs that no longer follow the source, because their applications have moved.
 //!
 //! After the cutover of a topic, operators remove its rights in the old cluster, or deny them there. An ACL does not
-//! say which application it serves, so a user with access to such a topic counts as moved.
+//! say which application it serves, so a user counts as moved if it has access to such a topic, or to a group
+//! that has committed offsets here.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -19,17 +20,35 @@ pub struct Moved {
 }
 
 impl Moved {
-    /// `acls` are the entries of this cluster.
+    /// `groups` have committed offsets in this cluster, and `acls` are its entries. It `is_open` if all users may use
+    /// a resource without entries.
     #[must_use]
-    pub fn new(topics: BTreeSet<String>, acls: impl IntoIterator<Item = Acl>) -> Self {
-        let moved = Self { topics, users: BTreeSet::new() };
-        let gives_access = |acl: &Acl| {
+    pub fn new(
+        topics: BTreeSet<String>,
+        groups: &BTreeSet<String>,
+        acls: &[Acl],
+        is_open: bool,
+    ) -> Self {
+        // A right to all groups does not tell who uses one. Each reader of a standby would end the revocations.
+        let names_group = |acl: &Acl| {
+            acl.resource_type == ResourceType::Group
+                && &*acl.resource != WILDCARD
+                && matching(acl, groups).next().is_some()
+        };
+        let gives_access = |acl: &&Acl| {
             acl.permission == Permission::Allow
                 && matches!(acl.operation, Operation::Read | Operation::Write | Operation::All)
-                && moved.covers_topic(acl)
+                && (covers_topic(acl, &topics) || names_group(acl))
         };
-        let users = acls.into_iter().filter(gives_access).map(|acl| acl.principal).collect();
-        Self { users, ..moved }
+        let mut users: BTreeSet<_> =
+            acls.iter().filter(gives_access).map(|acl| Arc::clone(&acl.principal)).collect();
+
+        if is_open {
+            let of_topics = acls.iter().filter(|acl| acl.resource_type == ResourceType::Topic);
+            let closed: BTreeSet<_> = of_topics.flat_map(|acl| matching(acl, &topics)).collect();
+            users.extend((closed.len() < topics.len()).then(|| EVERY_USER.into()));
+        }
+        Self { topics, users }
     }
 
     /// Whether an entry stays although the source has deleted it. Denials stay with the rights that they limit.
@@ -52,34 +71,20 @@ impl Moved {
             ),
             _ => true,
         };
-        self.covers_topic(acl) || (self.covers_user(acl) && serves_application)
+        covers_topic(acl, &self.topics) || (self.covers_user(acl) && serves_application)
     }
 
-    /// Whether a new entry of the source is left out, because it could take access from an application that has moved.
+    /// Whether a new entry of the source is left out, because it would change the rights of what has moved.
     #[must_use]
     pub fn withholds(&self, acl: &Acl) -> bool {
         match (acl.permission, acl.resource_type) {
-            // With `allow.everyone.if.no.acl.found`, the first entry of a topic excludes all other users.
-            (Permission::Allow, _) => self.covers_topic(acl) && names_one_resource(acl),
+            // It could lack a denial that is left out. As the first entry of an open topic, it would exclude the others.
+            (Permission::Allow, _) => covers_topic(acl, &self.topics),
             (Permission::Deny, ResourceType::Topic) => {
-                self.covers_topic(acl) && (self.covers_user(acl) || names_one_resource(acl))
+                covers_topic(acl, &self.topics) && self.covers_user(acl)
             }
             (Permission::Deny, _) => self.keeps(acl),
         }
-    }
-
-    fn covers_topic(&self, acl: &Acl) -> bool {
-        let name = &*acl.resource;
-        let has_match = match acl.pattern_type {
-            PatternType::Literal if name == WILDCARD => !self.topics.is_empty(),
-            PatternType::Literal => self.topics.contains(name),
-            PatternType::Prefixed => {
-                let mut later =
-                    self.topics.range::<str, _>((Bound::Included(name), Bound::Unbounded));
-                later.next().is_some_and(|topic| topic.starts_with(name))
-            }
-        };
-        acl.resource_type == ResourceType::Topic && has_match
     }
 
     fn covers_user(&self, acl: &Acl) -> bool {
@@ -88,6 +93,21 @@ impl Moved {
             user => self.users.contains(user) || self.users.contains(EVERY_USER),
         }
     }
+}
+
+fn covers_topic(acl: &Acl, topics: &BTreeSet<String>) -> bool {
+    acl.resource_type == ResourceType::Topic && matching(acl, topics).next().is_some()
+}
+
+/// The names that the pattern of an entry matches.
+fn matching<'n>(acl: &'n Acl, names: &'n BTreeSet<String>) -> impl Iterator<Item = &'n String> {
+    let is_wildcard = acl.pattern_type == PatternType::Literal && &*acl.resource == WILDCARD;
+    let prefix = if is_wildcard { "" } else { &*acl.resource };
+    let later = names.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
+    later.take_while(move |name| match names_one_resource(acl) {
+        true => *name == prefix,
+        false => name.starts_with(prefix),
+    })
 }
 
 fn names_one_resource(acl: &Acl) -> bool {
@@ -120,7 +140,7 @@ mod tests {
 
     fn moved(topics: &[&str]) -> Moved {
         let acls = [allow("ann", Read, Topic, "ord*"), allow("bob", Read, Topic, "prices")];
-        Moved::new(topics.iter().map(ToString::to_string).collect(), acls)
+        Moved::new(topics.iter().map(ToString::to_string).collect(), &BTreeSet::new(), &acls, true)
     }
 
     #[test]
@@ -143,6 +163,15 @@ mod tests {
     }
 
     #[test]
+    fn any_user_can_be_that_of_a_topic_without_entries() {
+        for acl in [allow("app", All, Topic, "shop*"), allow("app", Read, Group, "shop")].map(deny)
+        {
+            assert!(moved(&["orders", "shop"]).withholds(&acl), "{acl:?}");
+            assert!(!moved(&["orders"]).withholds(&acl), "{acl:?}");
+        }
+    }
+
+    #[test]
     fn only_entries_that_could_exclude_a_moved_application_are_left_out() {
         for (acl, is_left_out) in [
             (deny(allow("ann", All, Topic, "*")), true),
@@ -150,7 +179,9 @@ mod tests {
             (allow("bob", Read, Topic, "orders"), true),
             (deny(allow("ann", Read, Topic, "prices")), false),
             (deny(allow("bob", Read, Group, "billing")), false),
-            (allow("bob", Read, Topic, "*"), false),
+            (allow("bob", Read, Topic, "*"), true),
+            (allow("bob", Read, Topic, "pr*"), false),
+            (deny(allow("bob", Read, Topic, "orders")), false),
             (deny(allow("bob", Read, Topic, "*")), false),
         ] {
             assert_eq!(moved(&["orders"]).withholds(&acl), is_left_out, "{acl:?}");

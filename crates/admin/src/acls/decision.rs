@@ -86,8 +86,13 @@ pub(crate) async fn explain_with(
         let reason = "super.users contains the user".to_owned();
         return Ok(Decision { allowed: true, reason, entry: None });
     }
-    let is_open = setting(OPEN_ACCESS) == "true";
-    Ok(decide(&[&read(client).await?, added].concat(), question, is_open))
+
+    Ok(decide(&[&read(client).await?, added].concat(), question, is_open(&settings)))
+}
+
+/// Whether a broker with these settings is known to allow everything on resources without entries.
+pub(crate) fn is_open(settings: &[Setting]) -> bool {
+    value(settings, OPEN_ACCESS) == Some("true")
 }
 
 /// `is_open` is the decision for resources without entries.

@@ -124,10 +124,9 @@ impl Changes {
         };
         if *offset < 0 {
             let is_copy = |group: &Group| {
-                group
-                    .offsets
-                    .get(&topic.name, tp.partition)
-                    .is_some_and(|old| old.is_copied || self.replaces_own)
+                group.offsets.get(&topic.name, tp.partition).is_some_and(|old| {
+                    self.replaces_own || (old.is_copied && !has_moved(call, group))
+                })
             };
             if let Some(group) = groups.get_mut(id).filter(|group| is_copy(group)) {
                 self.store(call, group, (&topic.name, tp.partition), None);
@@ -197,6 +196,14 @@ impl Changes {
             *self.response.lowered.entry(new.topic_id).or_default() += 1;
         }
     }
+}
+
+/// Whether a group is in use in this cluster. It then keeps its copied offsets when the old cluster is cleaned up: its
+/// consumers commit only in partitions with new records, and would lose their position in the others.
+fn has_moved(call: &Call<'_>, group: &Group) -> bool {
+    let is_promoted = |id| call.image.topic(id).is_some_and(|topic| topic.written_by().is_none());
+    !group.membership.is_empty()
+        || group.offsets.iter().any(|(.., one)| !one.is_copied || is_promoted(one.topic_id))
 }
 
 /// The final offset of a partition whose topic is not promoted yet, or its end during a restore.

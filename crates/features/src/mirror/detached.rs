@@ -80,6 +80,21 @@ pub(super) async fn find(
         .collect())
 }
 
+/// The groups that have committed in the copies, for each shard of this broker that is loaded.
+pub(super) async fn by_shard(
+    mirrors: &Mirrors,
+    mirror: &str,
+) -> BTreeMap<PartitionId, BTreeSet<String>> {
+    let image = mirrors.core.image();
+    let mut groups = BTreeMap::new();
+    for (shard, _) in own_shards(&mirrors.core, &image) {
+        if let Ok(offsets) = own_offsets(mirrors, &image, mirror, shard).await {
+            groups.insert(shard, offsets.iter().map(|one| one.group.to_string()).collect());
+        }
+    }
+    groups
+}
+
 /// Gives a group of this broker the offsets of the source again. Returns a line for each partition.
 pub(super) async fn follow(
     mirrors: &Mirrors,

@@ -36,16 +36,20 @@ struct ReportRequest {
     with_last_batches: bool,
     #[prost(bool, tag = "3")]
     compares_groups: bool,
+    #[prost(bool, tag = "4")]
+    lists_groups: bool,
 }
 
-/// What the brokers do for a report. Each step includes those before it.
+/// What the brokers do for a report.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Depth {
     /// They report what they have in memory.
     Known,
+    /// They list the groups that have committed here.
+    GroupNames,
     /// They compare the offsets that groups have committed here with those of the source.
     Groups,
-    /// They read the last batch of each partition.
+    /// They also read the last batch of each partition.
     LastBatches,
 }
 
@@ -63,6 +67,11 @@ struct MirrorReport {
     /// Apart from the causes, because an older node takes each cause that it does not know for a fault.
     #[prost(message, repeated, tag = "5")]
     notices: Vec<ReportedCause>,
+    /// The groups that have committed here, among those of `listed_shards`.
+    #[prost(string, repeated, tag = "6")]
+    groups: Vec<String>,
+    #[prost(int32, repeated, tag = "7")]
+    listed_shards: Vec<i32>,
 }
 
 /// A copying partition on its leader.
@@ -139,6 +148,10 @@ fn millis(time: Duration) -> i64 {
 async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport {
     let Some(state) = mirrors.get(&request.mirror) else { return MirrorReport::default() };
     let image = mirrors.core.image();
+    let groups = match request.lists_groups {
+        true => detached::by_shard(mirrors, &request.mirror).await,
+        false => BTreeMap::new(),
+    };
     let mut failure = None;
     if let Some(mirror) = image.mirror(&request.mirror).filter(|_| request.compares_groups) {
         let source = Source::new(&mirrors.core, &mirror.definition);
@@ -189,6 +202,8 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
         partitions,
         causes: ReportedCause::all(causes),
         notices: ReportedCause::all(notices),
+        listed_shards: groups.keys().copied().collect(),
+        groups: groups.into_values().flatten().collect(),
         bytes_per_second: catch_up.bytes_per_second(),
         remaining_ms,
     }
@@ -221,6 +236,9 @@ pub(super) struct Reports {
     pub partitions: BTreeMap<TopicPartition, PartitionStatus>,
     pub causes: BTreeSet<Cause>,
     pub notices: BTreeSet<Cause>,
+    /// With [`Depth::GroupNames`], the groups that have committed here, among those of `listed_shards`.
+    pub groups: BTreeSet<String>,
+    pub listed_shards: BTreeSet<i32>,
     /// The rate of each broker that has no lag; `None` for the others.
     pub loads: Vec<Option<u64>>,
     bytes_per_second: u64,
@@ -237,7 +255,8 @@ impl Reports {
         let request = ReportRequest {
             mirror: mirror.to_owned(),
             with_last_batches: depth == Depth::LastBatches,
-            compares_groups: depth != Depth::Known,
+            compares_groups: matches!(depth, Depth::Groups | Depth::LastBatches),
+            lists_groups: depth == Depth::GroupNames,
         };
         let nodes: Vec<_> =
             image.brokers().filter(|node| !node.fenced).map(|node| node.id).collect();
@@ -246,6 +265,8 @@ impl Reports {
             partitions: BTreeMap::new(),
             causes: BTreeSet::new(),
             notices: BTreeSet::new(),
+            groups: BTreeSet::new(),
+            listed_shards: BTreeSet::new(),
             loads: Vec::new(),
             bytes_per_second: 0,
             remaining_ms: Some(0),
@@ -280,6 +301,8 @@ impl Reports {
             }
             all.causes.extend(report.causes.into_iter().map(ReportedCause::into_cause));
             all.notices.extend(report.notices.into_iter().map(ReportedCause::into_cause));
+            all.groups.extend(report.groups);
+            all.listed_shards.extend(report.listed_shards);
             all.bytes_per_second = all.bytes_per_second.saturating_add(report.bytes_per_second);
             all.remaining_ms =
                 all.remaining_ms.zip(report.remaining_ms).map(|(one, other)| one.max(other));

@@ -6,14 +6,17 @@ use std::sync::Arc;
 use chronik_client::{Client, Rejection};
 use chronik_controller::{CopiedQuota, MirrorChange, Refusals};
 use chronik_core::controller::client::split_by_weight;
+use chronik_metadata::MetadataImage;
 use chronik_metadata::record::MirrorState;
 use chronik_mirror::{Cause, CauseKind, Moved, is_write_fence};
 use chronik_protocol::messages::{DescribeAclsRequest, DescribeClientQuotasRequest};
 use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::ErrorCode;
+use chronik_types::internal_topics::CONSUMER_OFFSETS;
 
 use super::Context;
+use super::report::{Depth, Reports};
 use super::source::{cause, rejected};
 use super::state::Task;
 use super::topics::INTERVAL;
@@ -91,13 +94,7 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
     };
     listed.retain(|acl| !is_write_fence(acl));
 
-    let cut_over = image
-        .mirrored_topics(ctx.name())
-        .filter(|(_, of)| of.record.state() != MirrorState::Copying);
-    let moved = Moved::new(
-        cut_over.map(|(topic, _)| topic.name.to_string()).collect(),
-        image.acls().iter(),
-    );
+    let moved = moved(ctx, &image).await;
     let mut changes = Vec::new();
     let mut notices = Vec::new();
     for acl in mirror.acls.iter().filter(|acl| !listed.contains(*acl)) {
@@ -128,6 +125,28 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
         refusals.extend(ctx.send(MirrorChange::CopyAcls(part)).await?);
     }
     Ok(refusals)
+}
+
+/// What has moved to this cluster.
+async fn moved(ctx: &Context, image: &MetadataImage) -> Moved {
+    let cut_over = image
+        .mirrored_topics(ctx.name())
+        .filter(|(_, of)| of.record.state() != MirrorState::Copying);
+    let topics = cut_over.map(|(topic, _)| topic.name.to_string()).collect();
+    let acls: Vec<_> = image.acls().iter().collect();
+
+    let reports = Reports::collect(&ctx.mirrors, image, ctx.name(), Depth::GroupNames).await;
+    let mut groups = reports.groups;
+    let shards = image.topic_named(CONSUMER_OFFSETS).map_or(0, |topic| topic.partitions.len());
+    if reports.listed_shards.len() < shards {
+        // While a coordinator does not answer, each group that an entry names can be in use.
+        let of_groups = acls.iter().filter(|acl| acl.resource_type == ResourceType::Group);
+        groups.extend(of_groups.map(|acl| acl.resource.to_string()));
+    }
+
+    let open_access = ctx.core.options.static_configs.get("allow.everyone.if.no.acl.found");
+    let is_open = open_access.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
+    Moved::new(topics, &groups, &acls, is_open)
 }
 
 fn notice(what: &str, acl: &Acl) -> Cause {

@@ -142,13 +142,16 @@ async fn own_rights(
 ) -> Result<BTreeSet<Item>> {
     let cut_over = scope.mirror.topics.iter().filter(|topic| topic.state != State::Copying);
     let cut_over: BTreeSet<_> = cut_over.map(|topic| topic.topic.clone()).collect();
-    if cut_over.is_empty() || !scope.is_whole || !scope.mirror.copies_acls {
+    if !scope.is_whole || !scope.mirror.copies_acls {
         return Ok(BTreeSet::new());
     }
 
     let own = read_acls(local.client).await?;
     let theirs = read_acls(source.client).await?;
-    let moved = Moved::new(cut_over, own.clone());
+    // Only the brokers know which groups have moved, so any can have.
+    let groups = local.client.list_groups().await?.into_iter().map(|group| group.id).collect();
+    let is_open = acls::is_open(&acls::broker_settings(local.client).await?);
+    let moved = Moved::new(cut_over, &groups, &own, is_open);
     let kept = own.iter().filter(|acl| moved.keeps(acl));
     let withheld = theirs.iter().filter(|acl| moved.withholds(acl));
     Ok(kept.chain(withheld).map(|acl| Item::Acl(Entry::from(acl).text())).collect())
