@@ -187,12 +187,7 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
         });
     }
 
-    // After the cutover of a topic, no group follows the source.
-    let is_current = |cause: &Cause| {
-        cause.group.is_empty()
-            || image.topic_named(&cause.topic).is_some_and(|topic| topic.written_by().is_some())
-    };
-    let current = state.causes(now).into_iter().chain(failure).filter(is_current);
+    let current = state.causes(&image, now).into_iter().chain(failure);
     let (notices, causes) = current.partition(|cause| cause.kind.is_notice());
     let lag = state.totals(now).lag_records;
     let is_known = partitions.iter().all(|status| status.source_end.is_some());

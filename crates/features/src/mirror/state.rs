@@ -123,7 +123,7 @@ impl RunningMirror {
     }
 
     /// The causes of all tasks and partitions.
-    pub fn causes(&self, now: Monotonic) -> BTreeSet<Cause> {
+    pub fn causes(&self, image: &MetadataImage, now: Monotonic) -> BTreeSet<Cause> {
         let mut causes: BTreeSet<_> = self.causes.lock().values().flatten().cloned().collect();
         let is_unreachable = causes.iter().any(|cause| cause.kind == CauseKind::SourceUnreachable);
         for copy in self.copies() {
@@ -135,6 +135,18 @@ impl RunningMirror {
                 cause.clone().of_partition(&copy.partition.topic, copy.tp().partition)
             }));
         }
+
+        // A task can sleep, or wait for the source, long after a cutover has ended its cause.
+        let needs_source =
+            image.mirror(&self.name).is_some_and(|mirror| !mirror.definition.has_ended)
+                || image.mirrored_topics(&self.name).any(|(topic, _)| topic.written_by().is_some());
+        causes.retain(|cause| match cause.kind {
+            CauseKind::SourceUnreachable | CauseKind::GroupOffsets => needs_source,
+            CauseKind::GroupAhead | CauseKind::GroupBehind => {
+                image.topic_named(&cause.topic).is_some_and(|topic| topic.written_by().is_some())
+            }
+            _ => true,
+        });
         causes
     }
 
