@@ -18,6 +18,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::write_error,
     units::{count, parse_duration, plural},
 };
 
@@ -93,14 +94,15 @@ impl FailoverArgs {
     }
 
     /// Shows what the copy of these topics leaves out, as far as it is not among the `obstacles`.
-    fn show_notices(&self, context: &Context, mirror: &Mirror, obstacles: &[Cause]) {
+    fn show_notices(&self, mirror: &Mirror, obstacles: &[Cause]) {
         let is_selected = |topic: &String| self.topics.is_empty() || self.topics.contains(topic);
         let mut notices = mirror.notices.clone();
         notices.retain(|notice| {
             notice.topic.as_ref().is_none_or(is_selected) && !obstacles.contains(notice)
         });
         if !notices.is_empty() {
-            context.output.note(&format!("Warning: {}", causes(&notices, usize::MAX).trim_end()));
+            // Also with --quiet, because a group can skip records.
+            write_error(&format!("Warning: {}", causes(&notices, usize::MAX)));
         }
     }
 
@@ -121,7 +123,7 @@ pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()>
     };
     if args.dry_run {
         let obstacles = mirrors::validate(&client.any().await?, name, action).await?.obstacles;
-        cutover.show_notices(context, &cutover.describe(&client).await?, &obstacles);
+        cutover.show_notices(&cutover.describe(&client).await?, &obstacles);
         context.output.object(&serde_json::json!({ "obstacles": obstacles }), || match obstacles.is_empty() {
             true => "No obstacle now. The promotion also requires 10 s without writes to the source.\n".to_owned(),
             false => causes(&obstacles, CAUSES_MAX),
@@ -133,7 +135,7 @@ pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()>
         // This check renews the notices. The attempts below show its obstacles and errors.
         let checked =
             mirrors::validate(&client.any().await?, name, action).await.unwrap_or_default();
-        cutover.show_notices(context, &cutover.describe(&client).await?, &checked.obstacles);
+        cutover.show_notices(&cutover.describe(&client).await?, &checked.obstacles);
 
         let topics = plural(cutover.open(&mirror).count(), "topic");
         let effect =
@@ -155,7 +157,7 @@ pub(super) async fn failover(context: &Context, args: &FailoverArgs) -> Result<(
     let client = context.client().await?;
     let mut mirror = args.describe(&client).await?;
     if args.state(&mirror) != State::Promoted {
-        args.show_notices(context, &mirror, &[]);
+        args.show_notices(&mirror, &[]);
         let topics = plural(args.open(&mirror).count(), "topic");
         let lag = last_lag(Totals::of(args.open(&mirror).flat_map(|topic| &topic.partitions)));
         let effect = format!(

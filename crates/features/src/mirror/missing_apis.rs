@@ -1,4 +1,4 @@
-//! What a mirror leaves out because its source lacks an API. Hosted services, such as Azure Event Hubs, have only a part.
+//! The parts that a mirror leaves out because its source lacks an API. Hosted services, such as Azure Event Hubs, have only some APIs.
 
 use chronik_client::Connection;
 use chronik_mirror::{Cause, CauseKind};
@@ -24,6 +24,9 @@ pub(super) fn notices(broker: &Connection, copies_acls: bool) -> Vec<Cause> {
     }
     if copies_acls && !broker.supports::<DescribeClientQuotasRequest<'_>>() {
         texts.push("The source has no API for quotas, so none are copied.");
+    }
+    if broker.address().host.contains(".servicebus.") {
+        texts.push("Azure Event Hubs lists only groups with members, so the offsets of a group are copied only after it has run once.");
     }
     texts.into_iter().map(|text| CauseKind::NotOffered.because(text)).collect()
 }

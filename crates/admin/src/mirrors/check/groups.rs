@@ -39,7 +39,7 @@ pub(super) async fn check(check: &mut Check<'_>) -> Result<()> {
             }
         }
     }
-    let help = "Give the user of the mirror Describe on all groups (`group:*`).";
+    let help = "Give the user of the mirror Describe on these groups.";
     if !check.each(Level::Error, "the login may not read the offsets of groups", denied, help) {
         check.ok(format!("the offsets of {} can be read", plural(copied, "group")));
     }
