@@ -63,8 +63,8 @@ impl CauseKind {
             ),
             Self::NotCompacted => (
                 "not_compacted",
-                "Set cleanup.policy=delete again, or delete these records with `chronik topic trim TOPIC -p PARTITION --before OFFSET`. \
-                 The backup continues in both cases.",
+                "Set cleanup.policy=delete again. To compact the topic without these records, then delete them with \
+                 `chronik topic trim TOPIC -p PARTITION --before OFFSET`, and repeat the change. The backup continues.",
             ),
             Self::RestoreFailed => {
                 ("restore_failed", "The restore continues by itself when this cause has ended.")

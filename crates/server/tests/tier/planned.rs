@@ -94,9 +94,12 @@ fn records_that_have_left_the_disk_prevent_compaction_and_say_so() {
     site.wait_for("tier status orders -f json", "\"local_start\": 1");
     site.expect("config set topic/orders cleanup.policy=compact", 1, "local.retention.ms=-2");
     site.run("config set topic/orders local.retention.ms=-2 cleanup.policy=compact");
-    site.wait_for("cluster health", "before offset 1 are only in the object store");
+    site.wait_for("cluster health", "are not compacted");
+    site.expect("tier status", 0, "before offset 1 are only in the object store");
 
+    site.run("config set topic/orders cleanup.policy=delete");
     site.run("produce orders -k b 2 && chronik topic trim orders -p 0 --before 1 --yes");
+    site.run("config set topic/orders cleanup.policy=compact");
     site.wait_for("tier status orders -f json", "\"mode\": \"backup\"");
     site.run("cluster health --wait 40s");
     assert_eq!(move_to_new(&store, &site, "trimmed").run("consume orders --all -q"), "2\n");
@@ -129,7 +132,7 @@ fn topics_outside_the_backup_are_named_with_the_way_back() {
 fn a_verification_and_a_dry_run_find_a_missing_file_of_a_table() {
     let store = Store::new("table-file");
     let old = start(&store, "table-file");
-    old.run("topic create events -c table.enable=true && chronik produce events x");
+    old.run("topic create events -c table.enable=true -c table.commit.interval.ms=1000 && chronik produce events x");
     old.wait_for("tier verify", "1 file of 1 table");
     old.run(&format!("tier sync && find {:?} -name '*.parquet' -delete", store.0.0));
 
