@@ -37,7 +37,7 @@ const UNREACHABLE_PAUSE: Duration = Duration::from_millis(500);
 /// Options of a producer.
 #[derive(Clone, Copy, Debug)]
 pub struct ProducerOptions {
-    /// The required acknowledgements. With [`Acks::All`], retries cause no duplicates.
+    /// The required acknowledgements. With [`Acks::All`], retries cause no duplicates, if the broker has producer IDs.
     pub acks: Acks,
     /// The compression type of the batches.
     pub compression: CompressionType,
@@ -110,8 +110,10 @@ impl<T> Producer<T> {
     /// See [`Error`].
     pub async fn new(client: &Client, options: ProducerOptions) -> Result<Self, Error> {
         let identity = match options.acks {
-            Acks::All => request_identity(client).await?,
-            Acks::None | Acks::Leader => (ProducerId::NONE, ProducerEpoch::NONE),
+            Acks::All if client.any().await?.supports::<InitProducerIdRequest<'_>>() => {
+                request_identity(client).await?
+            }
+            Acks::All | Acks::None | Acks::Leader => (ProducerId::NONE, ProducerEpoch::NONE),
         };
         Ok(Self {
             client: client.clone(),

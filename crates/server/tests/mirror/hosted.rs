@@ -132,7 +132,7 @@ fn commands_use_the_versions_that_the_cluster_has() {
         "topic delete orders --yes",
     ];
     let failure = |command: &&str| {
-        let output = local.shell(&format!("chronik -P source {command}"));
+        let output = local.shell(&format!("timeout 60 chronik -P source {command}"));
         (output.code != 0).then(|| format!("{command}: {}", output.text))
     };
     assert_eq!(commands.iter().filter_map(failure).collect::<String>(), "");
