@@ -143,9 +143,12 @@ pub struct Partition {
     pub pending_bytes: i64,
     /// The time for which the oldest pending record has waited.
     pub pending_ms: i64,
-    /// Whether pending records are below `tier_end`, because their objects can be lost.
+    /// Whether the store can differ below `tier_end`, until the next upload.
     #[serde(skip)]
     pub uploads_again: bool,
+    /// The size of the running upload so far.
+    #[serde(skip)]
+    pub uploading_bytes: i64,
 }
 
 /// The result of a write, read, listing and deletion by one broker.
@@ -303,8 +306,10 @@ impl Status {
                 pending_bytes: one.pending_bytes,
                 pending_ms: one.pending_ms,
                 uploads_again: one.uploads_again,
+                uploading_bytes: one.uploading_bytes,
             });
-            Topic::new(topic.name.to_string(), topic.mode.to_string(), partitions.collect(), 0)
+            let count = usize::try_from(topic.partition_count).unwrap_or(0);
+            Topic::new(topic.name.to_string(), topic.mode.to_string(), partitions.collect(), count)
         });
         Self {
             url: Some(response.url.to_string()).filter(|url| !url.is_empty()),
@@ -320,12 +325,7 @@ impl Status {
             }),
             causes: response.causes.iter().map(|cause| Cause::new(Some(node), cause)).collect(),
             topics: topics.collect(),
-            not_backed_up: response
-                .topics
-                .iter()
-                .filter(|topic| response.is_backup_enabled && topic.is_copy_disabled)
-                .map(|topic| topic.name.to_string())
-                .collect(),
+            not_backed_up: response.not_backed_up.iter().map(ToString::to_string).collect(),
         }
     }
 
@@ -346,13 +346,17 @@ impl Status {
             all.newest_catalog_ms = all.newest_catalog_ms.max(view.newest_catalog_ms);
             all.causes.extend(view.causes);
             all.not_backed_up.extend(view.not_backed_up);
-            for Topic { name, usage, partitions, .. } in view.topics {
-                topics.entry(name).or_insert((usage.mode, Vec::new())).1.extend(partitions);
+            for Topic { name, usage, partitions, partition_count } in view.topics {
+                let (_, known, reported) =
+                    topics.entry(name).or_insert((usage.mode, Vec::new(), 0));
+                known.extend(partitions);
+                *reported = partition_count.max(*reported);
             }
         }
         all.causes.sort_by(|a, b| a.kind.cmp(&b.kind));
-        for (name, (mode, partitions)) in topics {
-            let count = count(&name);
+        for (name, (mode, partitions, reported)) in topics {
+            // The metadata lacks the topics that the user may not describe, and older nodes report no number.
+            let count = count(&name).max(reported);
             all.topics.push(Topic::new(name, mode, partitions, count));
         }
         all
@@ -389,16 +393,7 @@ pub async fn status(client: &Client, topics: Option<&[&str]>) -> Result<Status> 
         return Err(error);
     }
     let count = |name: &str| metadata.topic(name).map_or(0, |topic| topic.partitions.len());
-    let mut status = Status::merge(views, causes, count);
-
-    if status.backup {
-        let in_store: BTreeSet<&str> = status.topics.iter().map(|topic| &*topic.name).collect();
-        let existing =
-            metadata.topics.iter().filter(|topic| !topic.is_internal && !topic.error.is_error());
-        let missing = existing.filter(|topic| !in_store.contains(&*topic.name));
-        status.not_backed_up.extend(missing.map(|topic| topic.name.to_string()));
-    }
-    Ok(status)
+    Ok(Status::merge(views, causes, count))
 }
 
 /// `None` for a topic without a tier, in a cluster without tiered storage, and without the right to describe the cluster.
@@ -679,7 +674,7 @@ mod tests {
         let response = DescribeTierResponse {
             restore: Some(DescribedRestore { state: state.into(), ..Default::default() }),
             topics: vec![DescribedTierTopic {
-                is_copy_disabled: false,
+                partition_count: 0,
                 name: "orders".into(),
                 mode: "tiered".into(),
                 partitions: partitions.collect(),

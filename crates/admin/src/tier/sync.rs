@@ -25,6 +25,8 @@ pub struct Remaining {
     pub leaders: BTreeSet<i32>,
     /// The number of their offsets, as far as it is known.
     pub offsets: i64,
+    /// The size of their running uploads so far. The copy of a compacted log counts only when it is whole.
+    pub uploading_bytes: i64,
 }
 
 impl Targets {
@@ -67,6 +69,8 @@ impl Targets {
                 if missing > 0 || partition.uploads_again {
                     remaining.partitions.push(name);
                     remaining.leaders.insert(partition.leader);
+                    remaining.uploading_bytes =
+                        remaining.uploading_bytes.saturating_add(partition.uploading_bytes);
                     remaining.offsets = remaining.offsets.saturating_add(missing);
                 }
             }

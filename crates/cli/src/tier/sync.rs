@@ -1,6 +1,6 @@
 //! `chronik tier sync`.
 
-use std::time::Duration;
+use std::{cmp::Reverse, time::Duration};
 
 use chronik_admin::{
     Error,
@@ -87,7 +87,8 @@ async fn upload(
         progress.set((targets.count() - remaining.partitions.len()) as u64, targets.count() as u64);
 
         let now = clock.monotonic();
-        let left = (remaining.partitions.len(), remaining.offsets);
+        let left =
+            (remaining.partitions.len(), remaining.offsets, Reverse(remaining.uploading_bytes));
         if least.is_none_or(|least| left < least) {
             least = Some(left);
             progressed_at = now;

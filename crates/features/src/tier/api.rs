@@ -24,7 +24,7 @@ use chronik_types::{ErrorCode, TopicPartition, Uuid};
 use futures_util::future::BoxFuture;
 
 use crate::tier::partition::{TierSettings, pointer_for};
-use crate::tier::restore_check::{self, Fault, Progress, Scope};
+use crate::tier::restore_check::{self, CheckProgress, Fault, Scope};
 use crate::tier::store::Operation;
 use crate::tier::verify::Depth;
 use crate::tier::{self, Tier, catalogs, repair, report, restore, store_error, takeover, verify};
@@ -115,6 +115,12 @@ pub async fn describe(
         }
         None => image.topics_by_name().cloned().collect(),
     };
+    if response.is_backup_enabled {
+        let left_out = topics
+            .iter()
+            .filter(|topic| !is_internal(&topic.name) && !settings_of(tier, &image, topic).uploads);
+        response.not_backed_up = left_out.map(|topic| topic.name.to_string().into()).collect();
+    }
     let own = Arc::clone(tier);
     let describe =
         move || topics.iter().filter_map(|topic| describe_topic(&own, &image, topic)).collect();
@@ -170,15 +176,17 @@ fn describe_restore(
     }
 }
 
+fn settings_of(tier: &Tier, image: &MetadataImage, topic: &Topic) -> TierSettings {
+    TierSettings::new(image, &topic.name, &tier.core.partitions.settings_of(image, topic))
+}
+
 /// Blocks: opens the partitions that have a log.
 fn describe_topic(
     tier: &Tier,
     image: &MetadataImage,
     topic: &Topic,
 ) -> Option<DescribedTierTopic<'static>> {
-    let settings =
-        TierSettings::new(image, &topic.name, &tier.core.partitions.settings_of(image, topic));
-    let mode = match settings.kind {
+    let mode = match settings_of(tier, image, topic).kind {
         TierKind::Off => return None,
         TierKind::Tiered => "tiered",
         TierKind::Backup => "backup",
@@ -203,12 +211,16 @@ fn describe_topic(
             pending_bytes: signed(sizes.pending_bytes),
             pending_ms: signed(sizes.pending_time.as_millis()),
             uploads_again: sizes.uploads_again,
+            uploading_bytes: tier
+                .led
+                .get(tp)
+                .map_or(0, |led| signed(led.state.lock().uploading_bytes)),
         })
     });
     Some(DescribedTierTopic {
         name: topic.name.to_string().into(),
         mode: mode.into(),
-        is_copy_disabled: !settings.uploads,
+        partition_count: count(topic.partitions.len()),
         partitions: partitions.collect(),
     })
 }
@@ -400,11 +412,11 @@ async fn begin_restore(
     };
     let progress = match scope {
         Some(scope) => restore_check::advance(tier, request.check_id, &selected, scope).await,
-        None => Progress::Ended(Ok(Vec::new())),
+        None => CheckProgress::Ended(Ok(Vec::new())),
     };
     let mut unchecked = None;
     let faults = match progress {
-        Progress::Running { checked_bytes, unchecked_bytes } => {
+        CheckProgress::Running { checked_bytes, unchecked_bytes } => {
             return Ok(AlterTierResponse {
                 catalog: Some(wire_catalog(cluster, &selected.restore.catalog)),
                 bytes: signed(checked_bytes),
@@ -412,12 +424,12 @@ async fn begin_restore(
                 ..Default::default()
             });
         }
-        Progress::Ended(Err(cause)) if skips => {
+        CheckProgress::Ended(Err(cause)) if skips => {
             let text = format!("It is unknown which objects are missing. {}", cause.text);
             unchecked = Some(wire_cause(image, None, CauseKind::StoreFailed.because(text)));
             Vec::new()
         }
-        Progress::Ended(faults) => faults.map_err(store_error)?,
+        CheckProgress::Ended(faults) => faults.map_err(store_error)?,
     };
 
     if request.takes_over && begun.is_none() && request.validate_only {

@@ -50,6 +50,8 @@ pub(super) struct LeaderTierState {
     pub waiting_since: Option<Monotonic>,
     /// The last gap, or the reason why a backup is not loaded, with its time.
     pub cause: Option<(Cause, Monotonic)>,
+    /// The size of the objects that the running upload has begun.
+    pub uploading_bytes: u64,
     ends: SeenEnds,
     check_at: Monotonic,
     /// The value of [`catalogs::losses`] before the last check of the objects.

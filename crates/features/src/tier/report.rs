@@ -28,7 +28,7 @@ pub struct Sizes {
     pub pending_bytes: u64,
     /// The longest wait of a record for its upload.
     pub pending_time: Duration,
-    /// Whether pending records were uploaded before, but their objects can be lost.
+    /// Whether the store can differ below its end: objects can be lost, or a backup has deleted records.
     pub uploads_again: bool,
 }
 
@@ -56,13 +56,16 @@ pub fn sizes(tier: &Tier, partition: &Partition) -> Sizes {
         log.bytes_between(Offset(pointer.end), log.end()),
     );
     let pending_bytes = if settings.uploads { new + again.min(stored) } else { 0 };
+    let has_deleted_records = settings.kind == TierKind::Backup
+        && pointer.newest.is_some()
+        && pointer.log_start < log.start().0;
     let since = led.and_then(|led| led.state.lock().waiting_since).filter(|_| pending_bytes > 0);
     let pending_time = since.map(|since| tier.core.now().since(since)).unwrap_or_default();
     Sizes {
         remote_bytes: pointer.bytes,
         pending_bytes,
         pending_time,
-        uploads_again: pending_bytes > new,
+        uploads_again: pending_bytes > new || (settings.uploads && has_deleted_records),
     }
 }
 

@@ -56,6 +56,7 @@ pub fn is_due(tier: &Tier, partition: &Partition) -> bool {
 pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String> {
     let (partition, log, began) = (&led.partition, &led.partition.log, tier.core.now());
     let requests = tier.upload_requests.load(Relaxed);
+    led.state.lock().uploading_bytes = 0;
     let _hold = log.hold_purges();
     let purged_end = log.position().purged.end;
     let (stable, _) = IsolationLevel::ReadCommitted
@@ -103,9 +104,11 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
         pointer = with_object(&pointer, object, log.epoch_at(Offset(object.end - 1)).0);
         pointer.open_transactions = u32::try_from(trailer.open.len()).unwrap_or(u32::MAX);
         steps.push(pointer.clone());
+        led.state.lock().uploading_bytes += object.bytes;
         last = Some((object, Arc::new(trailer)));
     }
     let failure = writer.finish().await.err();
+    led.state.lock().uploading_bytes = 0;
     if let Some((stored, reason)) = &failure {
         steps.truncate(if is_backup { 0 } else { *stored });
         (pointer, last) = (steps.last().cloned().ok_or(reason)?, None);

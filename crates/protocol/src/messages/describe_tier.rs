@@ -16,7 +16,8 @@ messages! {
     }
 
     /// The URL is empty without a store. `newest_catalog_ms` is the time of the newest catalog of this cluster that the
-    /// broker has seen in the store, or -1. `restore` is null unless the cluster is the result of one.
+    /// broker has seen in the store, or -1. `restore` is null unless the cluster is the result of one. With a backup,
+    /// `not_backed_up` are the topics whose new records it does not get.
     struct DescribeTierResponse<'a> {
         throttle_time_ms: i32;
         error_code: i16;
@@ -29,6 +30,7 @@ messages! {
         topics: Vec<DescribedTierTopic<'a>>;
         probes: Vec<TierProbe<'a>>;
         catalogs: Vec<DescribedCatalog<'a>>;
+        not_backed_up: Vec<Cow<'a, str>>, tag 0;
     }
 
     /// A fault. The topic is empty and the partition -1 if it concerns the whole broker. Lost records have their offsets.
@@ -65,12 +67,12 @@ messages! {
         name: Cow<'a, str>;
         mode: Cow<'a, str>;
         partitions: Vec<DescribedTierPartition>;
-        is_copy_disabled: bool, tag 0;
+        partition_count: i32, tag 0;
     }
 
     /// The store has the offsets from `log_start` to `tier_end`, and the leader's disk those from `local_start` to
     /// `log_end`. The pending bytes are not uploaded, and the oldest of them have waited `pending_ms`. With
-    /// `uploads_again`, some are below `tier_end`, because their objects can be lost.
+    /// `uploads_again`, the store can differ below `tier_end`. The running upload has taken `uploading_bytes` so far.
     struct DescribedTierPartition {
         index: i32;
         log_start: i64;
@@ -82,6 +84,7 @@ messages! {
         pending_bytes: i64;
         pending_ms: i64;
         uploads_again: bool, tag 0;
+        uploading_bytes: i64, tag 1;
     }
 
     /// The result of `put`, `get`, `list` or `delete`; the error is null after a success.

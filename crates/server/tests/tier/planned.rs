@@ -42,6 +42,16 @@ fn a_sync_stores_everything_and_waits_for_open_transactions() {
 }
 
 #[test]
+fn a_sync_follows_deleted_records_of_a_compacted_topic() {
+    let store = Store::new("sync-trimmed");
+    let old = start(&store, "sync-trimmed");
+    old.run("topic create prices -c cleanup.policy=compact,delete");
+    old.run("produce prices -k a 1 && chronik produce prices -k b 2 && chronik tier sync");
+    old.run("topic trim prices --before 1 -p 0 --yes");
+    assert_eq!(move_to_new(&store, &old, "synced-trimmed").run("consume prices --all -q"), "2\n");
+}
+
+#[test]
 fn groups_are_restored_without_members_into_a_cluster_that_was_asked_about_them() {
     let store = Store::new("members");
     let old = start(&store, "members");
