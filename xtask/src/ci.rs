@@ -35,14 +35,14 @@ const STEPS: &[&[Lane]] = &[
             RELEASES,
         ],
     ],
-    &[&[CHAOS, OUTAGES, MIRROR, TIER, TABLES]],
+    &[&[CHAOS, OUTAGES, MIRROR, TIER, TABLES, IN_USE]],
 ];
 
 /// The stages beside all steps.
 const BACKGROUND: Lane = &[
     Stage::new("lint", 30, ".ci/lint").needs(&["lint"]).background(),
     Stage::new("site", 10, "docs/build").needs(&["mdbook"]).background(),
-    Stage::new("sim", 60, "cargo xtask sim --quick").background(),
+    Stage::new("sim", 80, "cargo xtask sim --quick").background(),
 ];
 
 /// The command of the README. Property tests have a fixed seed, so that a change fails only because of its own fault.
@@ -66,6 +66,7 @@ const GROUPS: Stage = suite("groups", "tests/groups/run", &["clients"]);
 const MIRROR: Stage = suite("mirror", "tests/mirror/run", &["clients"]);
 const TIER: Stage = suite("tier", "tests/tier/run", &["clients", "minio"]);
 const TABLES: Stage = suite("tables", "tests/tables/run", &["programs", "readers", "minio"]);
+const IN_USE: Stage = suite("in-use", "tests/in_use/run", &["clients", "schemas", "minio"]);
 const SCHEMAS: Stage = suite("schemas", "tests/schemas/run", &["programs", "schemas"]);
 const RELEASES: Stage =
     suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients", "readers"]);
@@ -179,6 +180,9 @@ const SOAK: Lane = &[
         "tests/tables/run --long",
         &["programs", "readers", "minio", "faketime", "debezium", "engines"],
     ),
+    Stage::new("in-use-long", 90, "tests/in_use/run --long")
+        .needs(&["clients", "schemas", "minio"])
+        .isolated(),
     suite("schemas-long", "tests/schemas/run --long", &["programs", "schemas"]),
     suite("examples-long", "tests/examples/run --long", &["programs", "examples", "examples-long"]),
     Stage::new("wheel", 60, "tests/packages/run wheel").needs(&["programs"]),
