@@ -67,6 +67,9 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
         return Ok(());
     };
     let (tp, is_backup) = (partition.tp, pointer.kind() == TierKind::Backup);
+    // A part of a new tier must not replace the complete backup of a topic that is no longer compacted.
+    let is_all_or_nothing =
+        is_backup || pointer_of(partition).is_some_and(|old| old.kind() == TierKind::Backup);
     let mut last: Option<(TierObject, Arc<Trailer>)> = None;
     if let Some(newest) = pointer.newest {
         // If it is damaged, the next round replaces it.
@@ -75,13 +78,13 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
     let (from, gap) = (Offset(pointer.end), pointer.end..log.start().0);
     // The pointer after each new object.
     let (mut writer, mut steps) = (Writer::new(tier, &pointer), Vec::new());
-    while pointer.end < end.0 && (is_backup || writer.count() < OBJECTS_PER_POINTER) {
+    while pointer.end < end.0 && (is_all_or_nothing || writer.count() < OBJECTS_PER_POINTER) {
         let waiting = log.bytes_between(Offset(pointer.end), end);
         if waiting < tier.sizes.object_bytes as u64 && !takes_all {
             break;
         }
         let memory = Writer::reserve(tier, waiting.saturating_mul(2));
-        let memory = match is_backup {
+        let memory = match is_all_or_nothing {
             true => memory.await,
             false => tokio::time::timeout(tier.options.limits.memory_timeout, memory)
                 .await
@@ -110,7 +113,7 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
     let failure = writer.finish().await.err();
     led.state.lock().uploading_bytes = 0;
     if let Some((stored, reason)) = &failure {
-        steps.truncate(if is_backup { 0 } else { *stored });
+        steps.truncate(if is_all_or_nothing { 0 } else { *stored });
         (pointer, last) = (steps.last().cloned().ok_or(reason)?, None);
     }
     // A compaction that began before the hold can have removed tombstones and markers meanwhile.
