@@ -685,6 +685,15 @@ mod tests {
     }
 
     #[test]
+    fn a_sync_waits_for_a_partition_without_a_leader_that_the_metadata_hides() {
+        let mut only = view(1, "done", &[(0, 5)]);
+        only.topics[0].partition_count = 2;
+        let status = Status::merge(vec![only], Vec::new(), |_| 0);
+        let remaining = sync::Targets::new(&status).remaining(&status);
+        assert_eq!(remaining.partitions, [chronik_client::PartitionName::new("orders", 1)]);
+    }
+
+    #[test]
     fn totals_count_each_partition_once_and_are_unknown_without_a_leader() {
         let merged = |count| {
             let views = vec![view(1, "done", &[(1, 5)]), view(2, "loading", &[(0, 10), (1, 7)])];

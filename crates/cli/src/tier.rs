@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// The remedy for topics that are not in the backup.
-pub(crate) const BACK_UP_AGAIN: &str = "`chronik config unset topic/NAME remote.storage.enable remote.log.copy.disable` includes a topic.";
+pub(crate) const BACK_UP_AGAIN: &str = "To back one up, run `chronik config unset topic/NAME remote.storage.enable remote.log.copy.disable`.";
 
 /// A command for tiered storage and backup.
 #[derive(Debug, Subcommand)]
@@ -263,15 +263,18 @@ pub(crate) async fn warn_of_ending_backup<'s>(
     client: &Client,
     mut settings: impl Iterator<Item = (&'s str, &'s str)>,
 ) {
-    const ENDING: [(&str, &str); 2] =
-        [("remote.storage.enable", "false"), ("remote.log.copy.disable", "true")];
+    const ENDING: [(&str, &str); 3] = [
+        ("remote.storage.enable", "false"),
+        ("remote.log.copy.disable", "true"),
+        ("remote.log.backup.enable", "false"),
+    ];
     let found =
         settings.find(|(key, value)| ENDING.contains(&(*key, &value.trim().to_lowercase())));
     if let Some((key, value)) = found
         && tier::status(client, Some(&[])).await.is_ok_and(|status| status.backup)
     {
         context.output.note(&format!(
-            "Warning: with {key}={value}, the backup gets no more records of the topic."
+            "Warning: the backup gets no more records of topics with {key}={value}."
         ));
     }
 }

@@ -41,7 +41,7 @@ pub(super) fn of(tier: &Tier) -> Vec<Problem> {
             CauseKind::Behind => {
                 (&TIER_BEHIND, "Records wait too long for their upload.".to_owned())
             }
-            CauseKind::NotCompacted => (&TIER_NOT_COMPACTED, "Topics are not compacted, because their oldest records are only in the object store.".to_owned()),
+            CauseKind::NotCompacted => (&TIER_NOT_COMPACTED, "Topics with records in the object store are not compacted, against their cleanup.policy.".to_owned()),
             CauseKind::RestoreFailed => (&RESTORE_INCOMPLETE, text),
         };
         let (name, remedy) = cause.describe();

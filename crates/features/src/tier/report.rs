@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::is_compacted;
 use chronik_core::partition::Partition;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TierKind;
@@ -127,12 +126,22 @@ pub fn causes(tier: &Tier, image: &MetadataImage) -> Vec<(Option<TopicPartition>
     own.map(|cause| (None, cause)).chain(partitions).collect()
 }
 
-/// The cause if a tiered topic has become compacted, but the disk lacks records. For a copy, its mirror reports this.
+/// The cause if a compacted topic keeps its tier. For a copy, its mirror reports this.
 fn not_compacted(image: &MetadataImage, partition: &Partition) -> Option<Cause> {
-    let topic = image.topic(partition.tp.topic_id)?;
+    let topic = image.topic(partition.tp.topic_id).filter(|topic| topic.written_by().is_none())?;
+    if !partition.settings().config.cleanup_policy.compact || !partition.has_older_records() {
+        return None;
+    }
+
     let local_start = partition.log.start();
-    let is_stuck = is_compacted(&topic.configs)
-        && topic.written_by().is_none()
-        && local_start > partition.log_start();
-    is_stuck.then(|| CauseKind::NotCompacted.because(format!("The topic is not compacted, because the records before offset {local_start} are only in the object store.")))
+    let text = if local_start > partition.log_start() {
+        format!(
+            "The topic is not compacted, because the records before offset {local_start} are only in the object store."
+        )
+    } else if !topic.configs.contains_key("cleanup.policy") {
+        "The default of the cluster does not compact a topic with a tier. Set cleanup.policy on the topic itself.".to_owned()
+    } else {
+        return None;
+    };
+    Some(CauseKind::NotCompacted.because(text))
 }

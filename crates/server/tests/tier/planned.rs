@@ -84,7 +84,10 @@ fn a_topic_becomes_compacted_and_stays_in_the_backup() {
     let store = Store::new("compacted");
     let old = start(&store, "compacted");
     old.run("produce orders -k a 1 && chronik produce prices -k a 1 && chronik tier sync");
+    old.run("config set cluster log.cleanup.policy=compact");
+    old.wait_for("tier status prices", "Set cleanup.policy on the topic itself");
     old.run("config set topic/prices cleanup.policy=compact");
+    old.run("config unset cluster log.cleanup.policy");
     old.wait_for("tier status prices -f json", "\"mode\": \"backup\"");
     old.run("produce prices -k b 2");
     let new = move_to_new(&store, &old, "compacted-new");
