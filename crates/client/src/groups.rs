@@ -14,7 +14,7 @@ use chronik_protocol::{
     records::ConsumerProtocolAssignment,
 };
 use chronik_types::ErrorCode;
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 
 use crate::{
     client::{Client, Topics},
@@ -22,7 +22,7 @@ use crate::{
     error::{Error, Rejection},
     metadata::PartitionName,
     retry::Retry,
-    routing::Results,
+    routing::{GROUPS_AT_ONCE, Results},
 };
 
 /// The first version of OffsetFetch that knows the offsets of open transactions.
@@ -208,9 +208,13 @@ async fn fetch_offsets_as(
 ) -> Result<Results<String, StableOffsets>, Error> {
     if coordinator.version::<OffsetFetchRequest<'_>>(i16::MAX) < Some(MANY_GROUPS) {
         let mut results = Vec::new();
-        for (group, ()) in groups {
-            let offsets = fetch_offsets_of_one(&coordinator, &group, require_stable).await?;
-            results.push((group, offsets));
+        for part in groups.chunks(GROUPS_AT_ONCE) {
+            let fetches: Vec<_> = part
+                .iter()
+                .map(|(group, ())| fetch_offsets_of_one(&coordinator, group, require_stable))
+                .collect();
+            let offsets = try_join_all(fetches).await?;
+            results.extend(part.iter().map(|(group, ())| group.clone()).zip(offsets));
         }
         return Ok(results);
     }

@@ -7,7 +7,7 @@ use std::{
 
 use chronik_protocol::messages::FindCoordinatorRequest;
 use chronik_types::{ErrorCode, HostPort};
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 
 use crate::{
     client::{Client, Topics},
@@ -16,6 +16,9 @@ use crate::{
     metadata::{Broker, PartitionName},
     retry::Retry,
 };
+
+/// An older broker takes one group in a request. This many requests share a round trip.
+pub(crate) const GROUPS_AT_ONCE: usize = 30;
 
 /// The result for each item of a divided request.
 pub type Results<K, R> = Vec<(K, Result<R, Rejection>)>;
@@ -208,16 +211,24 @@ impl Client {
             }
             return Ok(found);
         }
-        for group in groups {
-            let request =
-                FindCoordinatorRequest { key: group.as_str().into(), ..Default::default() };
-            let reply = connection.call(&request).await?;
-            let one = reply.decode()?;
-            let check = Rejection::check(one.error_code, one.error_message.as_deref());
-            let broker = check.and_then(|()| self.learn(one.node_id, &one.host, one.port));
-            found.insert(group.clone(), broker);
+        for part in groups.chunks(GROUPS_AT_ONCE) {
+            let lookups: Vec<_> =
+                part.iter().map(|group| self.find_coordinator(&connection, group)).collect();
+            found.extend(part.iter().cloned().zip(try_join_all(lookups).await?));
         }
         Ok(found)
+    }
+
+    async fn find_coordinator(
+        &self,
+        connection: &Connection,
+        group: &str,
+    ) -> Result<Result<i32, Rejection>, Error> {
+        let request = FindCoordinatorRequest { key: group.into(), ..Default::default() };
+        let reply = connection.call(&request).await?;
+        let one = reply.decode()?;
+        let check = Rejection::check(one.error_code, one.error_message.as_deref());
+        Ok(check.and_then(|()| self.learn(one.node_id, &one.host, one.port)))
     }
 
     /// Stores the address of a coordinator. Returns its ID.
