@@ -237,6 +237,7 @@ async fn claim(context: &Context, client: &Client, is_confirmed: bool) -> Result
         "Make this cluster the owner of the objects under its ID {id} in {url}.\n\
          After remote.log.delete.delay.ms, it deletes all of them that it does not know. This cannot be undone.\n\
          Any other cluster with this ID stops its uploads, and loses the records that only it has uploaded.\n\
+         A cluster that has taken over this one in a restore loses the restored records that this one deletes.\n\
          If this is a new cluster with the ID of a lost one, this deletes the backup: give it another cluster.id,\n\
          and use `chronik tier restore` instead."
     );

@@ -121,8 +121,9 @@ pub fn due_base(
     delay: Duration,
 ) -> Option<TierCatalog> {
     let delay_ms = i64::try_from(delay.as_millis()).unwrap_or(i64::MAX);
-    let old = listed
-        .iter()
+    // The delay starts again at a claim, which leaves time to notice a wrong one.
+    let since_claim = listed.iter().filter(|one| one.number > image.tier_state().claimed);
+    let old = since_claim
         .filter(|one| is_own(image, one) && now_ms.saturating_sub(one.time_ms) > delay_ms);
     let (base, first) = (old.max()?, image.catalogs().next()?);
     (base.time_ms.abs_diff(first.time_ms) >= delay_ms.unsigned_abs() / 4).then_some(*base)

@@ -43,7 +43,8 @@ impl CauseKind {
             ),
             Self::ForeignCatalog => (
                 "foreign_catalog",
-                "Stop the other cluster, such as one that was started from copied disks, and run `chronik tier claim` in \
+                "If a restore has taken over this cluster, shut this one down, and do not claim. \
+                 Otherwise stop the other cluster, such as one that was started from copied disks, and run `chronik tier claim` in \
                  the one that stays. To restore a lost cluster, start an empty one with another cluster ID instead.",
             ),
             Self::DamagedObject => (
@@ -63,7 +64,8 @@ impl CauseKind {
             ),
             Self::NotCompacted => (
                 "not_compacted",
-                "Set cleanup.policy=delete again. To compact the topic without these records, then delete them with \
+                "If the policy is only the default of the cluster, set it on the topic. If `chronik tier status` names records \
+                 that are only in the store, set cleanup.policy=delete again. To compact the topic without them, then delete them with \
                  `chronik topic trim TOPIC -p PARTITION --before OFFSET`, and repeat the change. The backup continues.",
             ),
             Self::RestoreFailed => {

@@ -178,6 +178,9 @@ fn a_catalog_of_a_clone_is_foreign_until_a_claim_or_the_next_base() {
     assert_eq!((foreign(&state(0, 2), &listed), foreign(&state(3, 0), &listed)), (None, None));
     let base = |first, now_ms| due_base(&state(first, 0), &listed, now_ms, Duration::from_secs(4));
     assert_eq!([base(0, 5_500), base(0, 6_500), base(2, 6_500)], [None, Some(own[1]), None]);
+
+    let after_claim = |now_ms| due_base(&state(0, 2), &listed, now_ms, Duration::from_secs(4));
+    assert_eq!([after_claim(6_500), after_claim(7_500)], [None, Some(own[2])]);
 }
 
 #[test]

@@ -58,8 +58,8 @@ pub(crate) fn obstacle(tier: &Tier, image: &MetadataImage) -> Option<Cause> {
     let (listing, url, id) = (tier.listing.lock(), &tier.options.url, tier.core.cluster_id);
     if let Some(TierCatalog { number, .. }) = foreign(image, &listing.catalogs) {
         return Some(CauseKind::ForeignCatalog.because(format!(
-            "Another cluster with the ID {id} has written the catalog {number} to {url}. Uploads, local retention and \
-             deletions are stopped."
+            "Another cluster has written the catalog {number} under the ID {id} to {url}. It has taken over this \
+             cluster in a restore, or has the same ID. Uploads, local retention and deletions are stopped."
         )));
     }
     let since = listing.without_own_since.filter(|_| image.catalogs().next().is_some())?;

@@ -75,6 +75,10 @@ async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
     takeover::notice_successor(tier).await?;
     catalogs::refresh(tier).await?;
     check_owner(tier)?;
+    if base.number <= tier.core.image().tier_state().claimed {
+        // A claim has ended the wait of the refresh, and starts the delete delay again.
+        return Ok(());
+    }
 
     let listed = tier.listing.lock().catalogs.clone();
     delete_catalogs(tier, own, &listed, base.number).await?;

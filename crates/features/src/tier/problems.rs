@@ -16,7 +16,7 @@ kinds! {
     TIER_DAMAGED: "tier_damaged", Bad,
         "Put the object back, or give up its records.", "chronik tier status";
     TIER_FOREIGN_CATALOG: "tier_foreign_catalog", Bad,
-        "Stop the other cluster with this ID, and claim the store.", "chronik tier status";
+        "After a takeover, shut this cluster down. Otherwise stop the other cluster with this ID, and claim the store.", "chronik tier status";
     TIER_NOT_COMPACTED: "tier_not_compacted", Warn,
         "Set cleanup.policy=delete again, or delete the records that are only in the object store.", "chronik tier status";
     RESTORE_INCOMPLETE: "restore_incomplete", Warn,
