@@ -129,7 +129,12 @@ impl ReportedCause {
             partition,
             text,
         };
-        causes.into_iter().take(CAUSES_MAX).map(reported).collect()
+
+        // The first cause of each kind and topic does not count, because it can prevent the promotion of that topic.
+        let mut seen = BTreeSet::new();
+        let (first, further): (Vec<_>, Vec<_>) =
+            causes.into_iter().partition(|cause| seen.insert((cause.kind, cause.topic.clone())));
+        first.into_iter().chain(further.into_iter().take(CAUSES_MAX)).map(reported).collect()
     }
 
     fn into_cause(self) -> Cause {
@@ -411,5 +416,24 @@ fn describe_topic(
         is_failover: mirror.record.is_failover,
         lowered_offsets: i32::try_from(mirror.record.lowered_offsets).unwrap_or(i32::MAX),
         partitions: partitions.collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_names_each_topic_although_others_fill_it() {
+        let behind = |topic, group: usize| Cause {
+            group: group.to_string(),
+            ..CauseKind::GroupBehind.because("It is behind.").of_partition(topic, 0)
+        };
+        let many = (0..2 * CAUSES_MAX).map(|group| behind("a", group));
+
+        let reported = ReportedCause::all(many.chain([behind("z", 9_999)]).collect());
+
+        assert!(reported.iter().any(|cause| cause.topic == "z"));
+        assert_eq!(reported.len(), CAUSES_MAX + 2);
     }
 }
