@@ -1097,7 +1097,11 @@ export type MirrorRow = { mirror: string, bootstrap: Array<string>, state: strin
 /**
  * A mirror with its causes and settings, without its credentials.
  */
-export type MirrorDetail = { summary: MirrorRow, causes: Array<MirrorCause>, failover: MirrorFailover | null, source_cluster_id: string, uses_tls: boolean, mechanism: string | null, include: Array<string>, exclude: Array<string>, max_bytes_per_second: number | null, copies_acls: boolean, copied_acls: number, copied_quotas: number, };
+export type MirrorDetail = { summary: MirrorRow, causes: Array<MirrorCause>, 
+/**
+ * What the copy leaves out without a fault.
+ */
+notices: Array<MirrorCause>, failover: MirrorFailover | null, source_cluster_id: string, uses_tls: boolean, mechanism: string | null, include: Array<string>, exclude: Array<string>, max_bytes_per_second: number | null, copies_acls: boolean, copied_acls: number, copied_quotas: number, };
 
 /**
  * The losses of the topics that failed over. `lost_records` is the last known lag, which `unknown_partitions` lack.
