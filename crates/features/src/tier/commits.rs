@@ -57,6 +57,20 @@ impl Commits {
     }
 }
 
+impl Tier {
+    /// Deletes the records before `start` at the request of a client.
+    pub async fn delete_records(
+        &self,
+        partition: &Arc<Partition>,
+        start: Offset,
+    ) -> Result<(), ErrorCode> {
+        while !partition.has_ended() && super::upload::is_replacing_backup(self, partition) {
+            tokio::time::sleep(super::tick(self)).await;
+        }
+        self.commits.delete_before(partition, start).await
+    }
+}
+
 pub(super) async fn run(tier: &Arc<Tier>) {
     let (commits, tick) = (&tier.commits, super::tick(tier));
     let mut retry = tier.core.retry("commit pointers to objects", Backoff::new(tick, tick));

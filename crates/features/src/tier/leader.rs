@@ -311,6 +311,10 @@ async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> 
         )
         .await;
     }
+    if upload::is_replacing_backup(tier, partition) {
+        return Ok(());
+    }
+
     let by_retention = |(retention_ms, retention_bytes): (i64, i64), limit: Offset| {
         let (log, config) = (
             Arc::clone(log),

@@ -53,6 +53,19 @@ pub fn is_due(tier: &Tier, partition: &Partition) -> bool {
     plan(tier, partition, offsets.last_stable.unwrap_or(offsets.high_watermark)).is_some()
 }
 
+/// Whether the store still has the backup of a topic that is no longer compacted, and an upload will replace it.
+/// A new log start waits for this upload, because it would leave the store without any record until then.
+pub(super) fn is_replacing_backup(tier: &Tier, partition: &Partition) -> bool {
+    let settings = TierSettings::of(tier, partition);
+    // The upload need not be due yet, as after a restart. But a store that fails must not delay the deletion of records.
+    pointer_of(partition).is_some_and(|old| old.kind() == TierKind::Backup && old.newest.is_some())
+        && settings.kind == TierKind::Tiered
+        && settings.uploads
+        && partition.log.start() < partition.log.end()
+        && tier.store.failure().is_none()
+        && super::catalogs::obstacle(tier, &tier.core.image()).is_none()
+}
+
 pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String> {
     let (partition, log, began) = (&led.partition, &led.partition.log, tier.core.now());
     let requests = tier.upload_requests.load(Relaxed);

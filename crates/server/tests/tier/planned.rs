@@ -100,6 +100,22 @@ fn a_topic_becomes_compacted_and_stays_in_the_backup() {
 }
 
 #[test]
+fn deleted_records_do_not_empty_the_backup_of_a_topic_that_was_compacted() {
+    let store = Store::new("uncompacted");
+    let old = store.start("uncompacted", &[BACKUP]);
+    old.run("topic create prices -c cleanup.policy=compact && chronik produce prices -k a 1");
+    old.run("produce prices -k b $(head -c 15000 /dev/urandom | base64 -w 0 | tr -d +/) && chronik tier sync");
+
+    // The upload that replaces the backup takes some seconds.
+    old.run("config set cluster remote.log.manager.copy.max.bytes.per.second=4000");
+    old.run("config set topic/prices cleanup.policy=delete");
+    old.wait_for("tier status prices -f json", "\"mode\": \"tiered\"");
+    old.run("topic trim prices -p 0 --before 1 --yes");
+
+    old.expect("tier status prices -f json", 0, "\"tier_end\": 2");
+}
+
+#[test]
 fn records_that_have_left_the_disk_prevent_compaction_and_say_so() {
     let store = Store::new("not-compacted");
     let site = store.start("not-compacted", &[BACKUP]);

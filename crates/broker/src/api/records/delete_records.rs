@@ -40,7 +40,7 @@ pub(crate) async fn handle<'r>(
         .flat_map(|(_, partitions)| partitions)
         .filter_map(|(_, one)| one.as_ref().ok());
     let commits: Vec<_> = accepted
-        .map(|(partition, start)| broker.features.tier.commits.delete_before(partition, *start))
+        .map(|(partition, start)| broker.features.tier.delete_records(partition, *start))
         .collect();
     broker.until(deadline, async { drop(join_all(commits).await) }).await;
     let mut topics = Vec::with_capacity(deleted.len());
