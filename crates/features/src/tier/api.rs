@@ -214,7 +214,8 @@ fn describe_topic(
             uploading_bytes: tier
                 .led
                 .get(tp)
-                .map_or(0, |led| signed(led.state.lock().uploading_bytes)),
+                .and_then(|led| led.state.lock().uploading_bytes.upgrade())
+                .map_or(0, |bytes| signed(bytes.load(Ordering::Relaxed))),
         })
     });
     Some(DescribedTierTopic {

@@ -5,8 +5,8 @@
 //! - The log start offset is committed before a record below it is deleted.
 
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
 use chronik_controller::PointerChange;
 use chronik_core::error::RequestError;
@@ -50,8 +50,8 @@ pub(super) struct LeaderTierState {
     pub waiting_since: Option<Monotonic>,
     /// The last gap, or the reason why a backup is not loaded, with its time.
     pub cause: Option<(Cause, Monotonic)>,
-    /// The size of the objects that the running upload has begun.
-    pub uploading_bytes: u64,
+    /// The size of the objects that the running upload has stored.
+    pub uploading_bytes: Weak<AtomicU64>,
     ends: SeenEnds,
     check_at: Monotonic,
     /// The value of [`catalogs::losses`] before the last check of the objects.

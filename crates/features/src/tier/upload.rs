@@ -69,7 +69,6 @@ pub(super) fn is_replacing_backup(tier: &Tier, partition: &Partition) -> bool {
 pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String> {
     let (partition, log, began) = (&led.partition, &led.partition.log, tier.core.now());
     let requests = tier.upload_requests.load(Relaxed);
-    led.state.lock().uploading_bytes = 0;
     let _hold = log.hold_purges();
     let purged_end = log.position().purged.end;
     let (stable, _) = IsolationLevel::ReadCommitted
@@ -91,6 +90,7 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
     let (from, gap) = (Offset(pointer.end), pointer.end..log.start().0);
     // The pointer after each new object.
     let (mut writer, mut steps) = (Writer::new(tier, &pointer), Vec::new());
+    led.state.lock().uploading_bytes = Arc::downgrade(&writer.stored_bytes);
     while pointer.end < end.0 && (is_all_or_nothing || writer.count() < OBJECTS_PER_POINTER) {
         let waiting = log.bytes_between(Offset(pointer.end), end);
         if waiting < tier.sizes.object_bytes as u64 && !takes_all {
@@ -120,11 +120,9 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
         pointer = with_object(&pointer, object, log.epoch_at(Offset(object.end - 1)).0);
         pointer.open_transactions = u32::try_from(trailer.open.len()).unwrap_or(u32::MAX);
         steps.push(pointer.clone());
-        led.state.lock().uploading_bytes += object.bytes;
         last = Some((object, Arc::new(trailer)));
     }
     let failure = writer.finish().await.err();
-    led.state.lock().uploading_bytes = 0;
     if let Some((stored, reason)) = &failure {
         steps.truncate(if is_all_or_nothing { 0 } else { *stored });
         (pointer, last) = (steps.last().cloned().ok_or(reason)?, None);

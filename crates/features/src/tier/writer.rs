@@ -1,6 +1,7 @@
 //! The new objects of one pointer: their memory, their concurrent uploads, and the check that the store has them.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
 use chronik_metadata::record::{TierObject, TierPointer};
@@ -34,6 +35,8 @@ pub(super) struct Writer<'t> {
     objects: Vec<TierObject>,
     puts: JoinSet<Result<(), Failure>>,
     failure: Option<Failure>,
+    /// The size of the objects whose upload has ended.
+    pub stored_bytes: Arc<AtomicU64>,
 }
 
 impl<'t> Writer<'t> {
@@ -59,6 +62,7 @@ impl<'t> Writer<'t> {
             objects: Vec::new(),
             puts: JoinSet::new(),
             failure: None,
+            stored_bytes: Arc::default(),
         }
     }
 
@@ -100,9 +104,12 @@ impl<'t> Writer<'t> {
         let (object, trailer, chunks) = builder.finish(named, aborted, earlier, open);
         let (store, name, number) =
             (Arc::clone(&self.tier.store), names::object(self.tp, &object), self.count());
+        let stored_bytes = Arc::clone(&self.stored_bytes);
         self.puts.spawn(async move {
             let _memory = memory;
-            store.put_records(&name, chunks).await.map_err(|cause| (number, cause.text))
+            store.put_records(&name, chunks).await.map_err(|cause| (number, cause.text))?;
+            stored_bytes.fetch_add(object.bytes, Relaxed);
+            Ok(())
         });
         self.objects.push(object);
         (object, trailer)
