@@ -27,7 +27,7 @@ pub use batches::{Appends, Limits};
 pub use cause::{Cause, CauseKind};
 pub use gap::{OpenTransaction, is_gap_marker};
 pub use lag::CatchUp;
-pub use moved::Moved;
+pub use moved::{Exceptions, Moved};
 pub use partition::{Action, Fetched, LocalLog, PartitionCopy, Step};
 pub use promotion::{PartitionEnds, prevents_promotion};
 pub use rate::rate_share;

@@ -2,12 +2,13 @@
 //!
 //! After the cutover of a topic, operators remove its rights in the old cluster, or deny them there. An ACL does not
 //! say which application it serves, so a user counts as moved if it has access to such a topic, or to a group
-//! that has committed offsets here.
+//! that is in use here.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use chronik_security::acl::ResourceType::{Group, Topic};
 use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 
 const EVERY_USER: &str = "User:*";
@@ -16,11 +17,26 @@ const EVERY_USER: &str = "User:*";
 #[derive(Debug)]
 pub struct Moved {
     topics: BTreeSet<String>,
+    /// The principals of the entries that give access to what has moved.
     users: BTreeSet<Arc<str>>,
+    /// Whether every user has access to one of the topics, so that its applications are unknown.
+    has_public_topic: bool,
+    /// The topics and groups that have moved, and that all users may use because they have no entry.
+    open_topics: BTreeSet<String>,
+    open_groups: BTreeSet<String>,
+}
+
+/// The changes of the source that are not copied.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Exceptions<'a> {
+    /// The entries that stay although the source has deleted them.
+    pub kept: BTreeSet<&'a Acl>,
+    /// The new entries that are left out.
+    pub withheld: BTreeSet<&'a Acl>,
 }
 
 impl Moved {
-    /// `groups` have committed offsets in this cluster, and `acls` are its entries. It `is_open` if all users may use
+    /// `groups` are in use in this cluster, and `acls` are its entries. It `is_open` if all users may use
     /// a resource without entries.
     #[must_use]
     pub fn new(
@@ -29,59 +45,87 @@ impl Moved {
         acls: &[Acl],
         is_open: bool,
     ) -> Self {
-        // A right to all groups does not tell who uses one. Each reader of a standby would end the revocations.
-        let names_group = |acl: &Acl| {
-            acl.resource_type == ResourceType::Group
-                && &*acl.resource != WILDCARD
-                && matching(acl, groups).next().is_some()
-        };
-        let gives_access = |acl: &&Acl| {
+        let grants = acls.iter().filter(|acl| {
             acl.permission == Permission::Allow
                 && matches!(acl.operation, Operation::Read | Operation::Write | Operation::All)
-                && (covers_topic(acl, &topics) || names_group(acl))
-        };
-        let mut users: BTreeSet<_> =
-            acls.iter().filter(gives_access).map(|acl| Arc::clone(&acl.principal)).collect();
+        });
+        // A right to all groups does not tell who uses one. Each reader of a standby would end the revocations.
+        let names_group = |acl: &Acl| &*acl.resource != WILDCARD && covers(acl, Group, groups);
+        let of_users = grants.clone().filter(|acl| covers(acl, Topic, &topics) || names_group(acl));
+        let users = of_users.map(|acl| Arc::clone(&acl.principal)).collect();
 
-        if is_open {
-            let of_topics = acls.iter().filter(|acl| acl.resource_type == ResourceType::Topic);
-            let closed: BTreeSet<_> = of_topics.flat_map(|acl| matching(acl, &topics)).collect();
-            users.extend((closed.len() < topics.len()).then(|| EVERY_USER.into()));
-        }
-        Self { topics, users }
+        let open = |resource_type, names: &BTreeSet<String>| -> BTreeSet<String> {
+            let entries = acls.iter().filter(|acl| acl.resource_type == resource_type);
+            let closed: BTreeSet<_> = entries.flat_map(|acl| matching(acl, names)).collect();
+            names.iter().filter(|name| is_open && !closed.contains(name)).cloned().collect()
+        };
+        let open_topics = open(Topic, &topics);
+        let open_groups = open(Group, groups);
+
+        let mut to_all = grants.filter(|acl| &*acl.principal == EVERY_USER);
+        let has_public_topic =
+            !open_topics.is_empty() || to_all.any(|acl| covers(acl, Topic, &topics));
+        Self { topics, users, has_public_topic, open_topics, open_groups }
     }
 
-    /// Whether an entry stays although the source has deleted it. Denials stay with the rights that they limit.
+    /// Decides about the entries that the source has `deleted` and `added`.
     #[must_use]
-    pub fn keeps(&self, acl: &Acl) -> bool {
-        let serves_application = match acl.resource_type {
-            // An application can read a copy, but not write it. With a prefix, Kafka Streams creates its own topics.
-            ResourceType::Topic => {
-                acl.operation != Operation::Write
-                    || !names_one_resource(acl)
-                    || acl.permission == Permission::Deny
+    pub fn exceptions<'a>(&self, deleted: &[&'a Acl], added: &[&'a Acl]) -> Exceptions<'a> {
+        let mut kept: BTreeSet<_> = deleted.iter().copied().filter(|acl| self.keeps(acl)).collect();
+        let mut withheld: BTreeSet<_> =
+            added.iter().copied().filter(|acl| self.withholds(acl)).collect();
+
+        // A grant without the denial that limits it would give access that the source has never given.
+        for denial in deleted.iter().filter(|acl| acl.permission == Permission::Deny) {
+            if kept.iter().any(|grant| limits(denial, grant)) {
+                kept.insert(denial);
+            }
+        }
+        let denials: Vec<_> =
+            withheld.iter().copied().filter(|acl| acl.permission == Permission::Deny).collect();
+        withheld.extend(
+            added.iter().filter(|grant| denials.iter().any(|denial| limits(denial, grant))),
+        );
+
+        Exceptions { kept, withheld }
+    }
+
+    /// Whether an entry concerns a moved application.
+    fn keeps(&self, acl: &Acl) -> bool {
+        let may_have_moved = self.covers_user(acl) || self.has_public_topic;
+        match acl.resource_type {
+            Topic => {
+                // An application can read a copy, but not write it. With a prefix, Kafka Streams creates its own topics.
+                let only_writes = acl.operation == Operation::Write && names_one_resource(acl);
+                covers(acl, Topic, &self.topics) || (self.covers_user(acl) && !only_writes)
             }
             // The rights of administrators follow the source.
-            ResourceType::Cluster => !matches!(
-                acl.operation,
-                Operation::All
-                    | Operation::Alter
-                    | Operation::AlterConfigs
-                    | Operation::ClusterAction
-            ),
-            _ => true,
-        };
-        covers_topic(acl, &self.topics) || (self.covers_user(acl) && serves_application)
+            ResourceType::Cluster => {
+                may_have_moved
+                    && !matches!(
+                        acl.operation,
+                        Operation::All
+                            | Operation::Alter
+                            | Operation::AlterConfigs
+                            | Operation::ClusterAction
+                    )
+            }
+            _ => may_have_moved,
+        }
     }
 
-    /// Whether a new entry of the source is left out, because it would change the rights of what has moved.
-    #[must_use]
-    pub fn withholds(&self, acl: &Acl) -> bool {
+    /// Whether a new entry of the source would change the rights of what has moved.
+    fn withholds(&self, acl: &Acl) -> bool {
+        // The first entry of a resource excludes all other users.
+        if covers(acl, Topic, &self.open_topics) || covers(acl, Group, &self.open_groups) {
+            return true;
+        }
+        let covers_topic = covers(acl, Topic, &self.topics);
         match (acl.permission, acl.resource_type) {
-            // It could lack a denial that is left out. As the first entry of an open topic, it would exclude the others.
-            (Permission::Allow, _) => covers_topic(acl, &self.topics),
-            (Permission::Deny, ResourceType::Topic) => {
-                covers_topic(acl, &self.topics) && self.covers_user(acl)
+            // A pattern is copied for the sake of its other topics.
+            (Permission::Allow, _) => covers_topic && names_one_resource(acl),
+            (Permission::Deny, Topic) => {
+                covers_topic && (self.covers_user(acl) || self.has_public_topic)
             }
             (Permission::Deny, _) => self.keeps(acl),
         }
@@ -89,14 +133,28 @@ impl Moved {
 
     fn covers_user(&self, acl: &Acl) -> bool {
         match &*acl.principal {
-            EVERY_USER => !self.users.is_empty(),
-            user => self.users.contains(user) || self.users.contains(EVERY_USER),
+            EVERY_USER => !self.users.is_empty() || self.has_public_topic,
+            user => self.users.contains(user),
         }
     }
 }
 
-fn covers_topic(acl: &Acl, topics: &BTreeSet<String>) -> bool {
-    acl.resource_type == ResourceType::Topic && matching(acl, topics).next().is_some()
+/// Whether a denial and a grant share a user and a resource. Operations imply each other, and are not compared.
+fn limits(denial: &Acl, grant: &Acl) -> bool {
+    let includes = |outer: &Acl, inner: &Acl| match outer.pattern_type == PatternType::Prefixed {
+        true => inner.resource.starts_with(&*outer.resource),
+        false => &*outer.resource == WILDCARD || outer.resource == inner.resource,
+    };
+    let principals = [&*denial.principal, &*grant.principal];
+
+    grant.permission == Permission::Allow
+        && denial.resource_type == grant.resource_type
+        && (denial.principal == grant.principal || principals.contains(&EVERY_USER))
+        && (includes(denial, grant) || includes(grant, denial))
+}
+
+fn covers(acl: &Acl, resource_type: ResourceType, names: &BTreeSet<String>) -> bool {
+    acl.resource_type == resource_type && matching(acl, names).next().is_some()
 }
 
 /// The names that the pattern of an entry matches.
@@ -117,7 +175,7 @@ fn names_one_resource(acl: &Acl) -> bool {
 #[cfg(test)]
 mod tests {
     use Operation::{All, Alter, IdempotentWrite, Read, Write};
-    use ResourceType::{Cluster, Group, Topic};
+    use ResourceType::Cluster;
 
     use super::*;
 
@@ -179,7 +237,7 @@ mod tests {
             (allow("bob", Read, Topic, "orders"), true),
             (deny(allow("ann", Read, Topic, "prices")), false),
             (deny(allow("bob", Read, Group, "billing")), false),
-            (allow("bob", Read, Topic, "*"), true),
+            (allow("bob", Read, Topic, "*"), false),
             (allow("bob", Read, Topic, "pr*"), false),
             (deny(allow("bob", Read, Topic, "orders")), false),
             (deny(allow("bob", Read, Topic, "*")), false),
@@ -187,5 +245,32 @@ mod tests {
             assert_eq!(moved(&["orders"]).withholds(&acl), is_left_out, "{acl:?}");
             assert!(!moved(&[]).withholds(&acl), "{acl:?}");
         }
+    }
+
+    #[test]
+    fn a_grant_is_never_here_without_the_denial_that_limits_it() {
+        let old = [allow("*", Read, Topic, "pr*"), deny(allow("eve", Read, Topic, "prices"))];
+        let new = [deny(allow("ann", Read, Group, "bobs")), allow("ann", Read, Group, "*")];
+        let unrelated = [deny(allow("eve", Read, Topic, "logs")), allow("bob", Read, Group, "*")];
+
+        let exceptions = moved(&["orders"])
+            .exceptions(&[&old[0], &old[1], &unrelated[0]], &[&new[0], &new[1], &unrelated[1]]);
+
+        assert_eq!(
+            exceptions,
+            Exceptions { kept: old.iter().collect(), withheld: new.iter().collect() }
+        );
+    }
+
+    #[test]
+    fn access_for_everyone_does_not_end_the_revocations_on_other_topics() {
+        let groups = BTreeSet::from(["console-1".to_owned(), "sinks".to_owned()]);
+        let standby =
+            Moved::new(BTreeSet::new(), &groups, &[allow("*", Read, Group, "console-*")], true);
+
+        let revoked = allow("bob", Read, Topic, "prices");
+        assert!(!standby.keeps(&revoked));
+        assert!(!moved(&["shop"]).keeps(&revoked));
+        assert!(standby.withholds(&deny(allow("sink", Read, Group, "sinks"))));
     }
 }

@@ -108,7 +108,8 @@ pub(super) async fn resync(context: &Context, args: &ResyncArgs) -> Result<()> {
     mirrors::validate(&client.any().await?, name, action).await?;
     let (topics, tables) = (listed(&args.topics), table::ending_with(&client, &args.topics).await?);
     let effect = format!(
-        "{tables}Delete the local records of {topics}. Those that the source no longer has are lost."
+        "{tables}Delete the local records of {topics}. Those that the source no longer has are lost.\n\
+         So are the offsets that groups have committed for them here, and the copied ACLs that stay only for these groups."
     );
     context.confirm_loss(&effect, name, *yes)?;
     mirrors::alter(&client, name, action).await?;

@@ -55,6 +55,8 @@ pub struct MirroredOffset {
     pub offset: i64,
     /// Whether it follows the source. Otherwise it was committed in this cluster.
     pub is_copied: bool,
+    /// Whether the group is in use in this cluster.
+    pub has_moved: bool,
 }
 
 /// The response to [`ListCopies`].
@@ -278,12 +280,14 @@ impl Request<GroupShard> for ListCopies<'_> {
         shard.call(ctx, |call, groups| {
             let mut copies = Vec::new();
             for group in groups.values() {
+                let has_moved = has_moved(call, group);
                 let offsets = group.offsets.iter().filter(|(.., it)| self.0.contains(&it.topic_id));
                 copies.extend(offsets.map(|(_, partition, it)| MirroredOffset {
                     group: Arc::clone(&group.id),
                     tp: TopicPartition { topic_id: it.topic_id, partition },
                     offset: it.offset,
                     is_copied: it.is_copied,
+                    has_moved,
                 }));
             }
             call.respond(id, Copies(Ok(copies)));

@@ -80,16 +80,21 @@ pub(super) async fn find(
         .collect())
 }
 
-/// The groups that have committed in the copies, for each shard of this broker that is loaded.
+/// The groups that read the copies, for each shard of this broker that is loaded.
 pub(super) async fn by_shard(
     mirrors: &Mirrors,
     mirror: &str,
 ) -> BTreeMap<PartitionId, BTreeSet<String>> {
     let image = mirrors.core.image();
+    let ids = image.mirrored_topics(mirror).map(|(topic, _)| topic.id).collect();
+    let coordinators = &mirrors.coordinators;
+
     let mut groups = BTreeMap::new();
     for (shard, _) in own_shards(&mirrors.core, &image) {
-        if let Ok(offsets) = own_offsets(mirrors, &image, mirror, shard).await {
-            groups.insert(shard, offsets.iter().map(|one| one.group.to_string()).collect());
+        if let Ok(offsets) = coordinators.groups.copies(coordinators, shard, ListCopies(&ids)).await
+        {
+            let moved = offsets.iter().filter(|one| one.has_moved);
+            groups.insert(shard, moved.map(|one| one.group.to_string()).collect());
         }
     }
     groups

@@ -45,7 +45,7 @@ struct ReportRequest {
 pub(super) enum Depth {
     /// They report what they have in memory.
     Known,
-    /// They list the groups that have committed here.
+    /// They list the groups that are in use here.
     GroupNames,
     /// They compare the offsets that groups have committed here with those of the source.
     Groups,
@@ -67,7 +67,7 @@ struct MirrorReport {
     /// Apart from the causes, because an older node takes each cause that it does not know for a fault.
     #[prost(message, repeated, tag = "5")]
     notices: Vec<ReportedCause>,
-    /// The groups that have committed here, among those of `listed_shards`.
+    /// The groups that are in use here, among those of `listed_shards`.
     #[prost(string, repeated, tag = "6")]
     groups: Vec<String>,
     #[prost(int32, repeated, tag = "7")]
@@ -236,7 +236,7 @@ pub(super) struct Reports {
     pub partitions: BTreeMap<TopicPartition, PartitionStatus>,
     pub causes: BTreeSet<Cause>,
     pub notices: BTreeSet<Cause>,
-    /// With [`Depth::GroupNames`], the groups that have committed here, among those of `listed_shards`.
+    /// With [`Depth::GroupNames`], the groups that are in use here, among those of `listed_shards`.
     pub groups: BTreeSet<String>,
     pub listed_shards: BTreeSet<i32>,
     /// The rate of each broker that has no lag; `None` for the others.

@@ -95,16 +95,21 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
     listed.retain(|acl| !is_write_fence(acl));
 
     let moved = moved(ctx, &image).await;
+    let deleted = mirror.acls.iter().filter(|acl| !listed.contains(*acl));
+    let (deleted, gone): (Vec<_>, Vec<_>) = deleted.partition(|acl| image.acls().contains(acl));
+    let added: Vec<_> = listed.iter().filter(|acl| !image.acls().contains(acl)).collect();
+    let exceptions = moved.exceptions(&deleted, &added);
+
     let mut changes = Vec::new();
     let mut notices = Vec::new();
-    for acl in mirror.acls.iter().filter(|acl| !listed.contains(*acl)) {
-        match moved.keeps(acl) && image.acls().contains(acl) {
+    for acl in deleted.into_iter().chain(gone) {
+        match exceptions.kept.contains(acl) {
             true => notices.push(notice("An ACL that the source has deleted stays", acl)),
             false => changes.push((acl.clone(), false)),
         }
     }
-    for acl in listed.iter().filter(|acl| !image.acls().contains(acl)) {
-        match moved.withholds(acl) {
+    for acl in added {
+        match exceptions.withheld.contains(acl) {
             true => notices.push(notice("An ACL of the source is not copied", acl)),
             false => changes.push((acl.clone(), true)),
         }

@@ -152,9 +152,9 @@ async fn own_rights(
     let groups = local.client.list_groups().await?.into_iter().map(|group| group.id).collect();
     let is_open = acls::is_open(&acls::broker_settings(local.client).await?);
     let moved = Moved::new(cut_over, &groups, &own, is_open);
-    let kept = own.iter().filter(|acl| moved.keeps(acl));
-    let withheld = theirs.iter().filter(|acl| moved.withholds(acl));
-    Ok(kept.chain(withheld).map(|acl| Item::Acl(Entry::from(acl).text())).collect())
+    let exceptions = moved.exceptions(&Vec::from_iter(&own), &Vec::from_iter(&theirs));
+    let differing = exceptions.kept.into_iter().chain(exceptions.withheld);
+    Ok(differing.map(|acl| Item::Acl(Entry::from(acl).text())).collect())
 }
 
 fn only_here(theirs: &Values, own: &Values) -> Vec<Item> {
