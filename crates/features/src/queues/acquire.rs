@@ -121,8 +121,12 @@ impl ReadBatches {
         *self = Self { from: self.from, ..Self::default() };
     }
 
-    /// The first batch that ends after `offset`, which is not below `from`. Earlier batches are dropped.
+    /// The first batch of the log that ends after `offset`, if it was read. Earlier batches are dropped.
     fn advance_to(&mut self, offset: Offset) -> Option<&mut LogBatch> {
+        // An earlier record can become available during a read. It would be archived as a gap before the first batch.
+        if offset < self.from {
+            return None;
+        }
         while let Some(passed) = self.batches.pop_front_if(|batch| batch.offsets.end <= offset) {
             self.from = passed.offsets.end;
         }
@@ -338,5 +342,25 @@ impl ShareDriver {
         budget.max_bytes = budget.max_bytes.saturating_sub(result.bytes);
         budget.is_empty = false;
         Ok(result)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_read_says_nothing_about_the_offsets_before_its_start() {
+        let batch = LogBatch {
+            offsets: Offset(12)..Offset(20),
+            bytes: None,
+            source: Source::Memory,
+            present: Present::All,
+        };
+        let mut read =
+            ReadBatches { from: Offset(10), batches: [batch].into(), ..ReadBatches::default() };
+
+        assert!(read.advance_to(Offset(9)).is_none());
+        assert!(read.advance_to(Offset(10)).is_some());
     }
 }
