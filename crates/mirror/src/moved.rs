@@ -76,16 +76,21 @@ impl Moved {
             added.iter().copied().filter(|acl| self.withholds(acl)).collect();
 
         // A grant without the denial that limits it would give access that the source has never given.
-        for denial in deleted.iter().filter(|acl| acl.permission == Permission::Deny) {
-            if kept.iter().any(|grant| limits(denial, grant)) {
-                kept.insert(denial);
-            }
-        }
         let denials: Vec<_> =
             withheld.iter().copied().filter(|acl| acl.permission == Permission::Deny).collect();
         withheld.extend(
             added.iter().filter(|grant| denials.iter().any(|denial| limits(denial, grant))),
         );
+
+        // A user whose grant the source has widened must not be left with neither of them.
+        kept.extend(deleted.iter().filter(|old| withheld.iter().any(|new| widens(new, old))));
+
+        // The grants that stay keep their denials.
+        for denial in deleted.iter().filter(|acl| acl.permission == Permission::Deny) {
+            if kept.iter().any(|grant| limits(denial, grant)) {
+                kept.insert(denial);
+            }
+        }
 
         Exceptions { kept, withheld }
     }
@@ -122,8 +127,8 @@ impl Moved {
         }
         let covers_topic = covers(acl, Topic, &self.topics);
         match (acl.permission, acl.resource_type) {
-            // A pattern is copied for the sake of its other topics.
-            (Permission::Allow, _) => covers_topic && names_one_resource(acl),
+            // Its user would count as moved, so that the source could not revoke it.
+            (Permission::Allow, _) => covers_topic,
             (Permission::Deny, Topic) => {
                 covers_topic && (self.covers_user(acl) || self.has_public_topic)
             }
@@ -141,16 +146,29 @@ impl Moved {
 
 /// Whether a denial and a grant share a user and a resource. Operations imply each other, and are not compared.
 fn limits(denial: &Acl, grant: &Acl) -> bool {
-    let includes = |outer: &Acl, inner: &Acl| match outer.pattern_type == PatternType::Prefixed {
-        true => inner.resource.starts_with(&*outer.resource),
-        false => &*outer.resource == WILDCARD || outer.resource == inner.resource,
-    };
     let principals = [&*denial.principal, &*grant.principal];
 
     grant.permission == Permission::Allow
-        && denial.resource_type == grant.resource_type
         && (denial.principal == grant.principal || principals.contains(&EVERY_USER))
         && (includes(denial, grant) || includes(grant, denial))
+}
+
+/// Whether the grant `new` allows everything that the grant `old` does.
+fn widens(new: &Acl, old: &Acl) -> bool {
+    [new.permission, old.permission] == [Permission::Allow; 2]
+        && (&new.principal, &new.host) == (&old.principal, &old.host)
+        && [old.operation, Operation::All].contains(&new.operation)
+        && includes(new, old)
+}
+
+/// Whether the pattern of `outer` matches all resources of `inner`.
+fn includes(outer: &Acl, inner: &Acl) -> bool {
+    let is_same_name = outer.resource == inner.resource && names_one_resource(inner);
+    let includes_names = match outer.pattern_type == PatternType::Prefixed {
+        true => inner.resource.starts_with(&*outer.resource),
+        false => &*outer.resource == WILDCARD || is_same_name,
+    };
+    outer.resource_type == inner.resource_type && includes_names
 }
 
 fn covers(acl: &Acl, resource_type: ResourceType, names: &BTreeSet<String>) -> bool {
@@ -237,7 +255,7 @@ mod tests {
             (allow("bob", Read, Topic, "orders"), true),
             (deny(allow("ann", Read, Topic, "prices")), false),
             (deny(allow("bob", Read, Group, "billing")), false),
-            (allow("bob", Read, Topic, "*"), false),
+            (allow("bob", Read, Topic, "*"), true),
             (allow("bob", Read, Topic, "pr*"), false),
             (deny(allow("bob", Read, Topic, "orders")), false),
             (deny(allow("bob", Read, Topic, "*")), false),
@@ -272,5 +290,15 @@ mod tests {
         assert!(!standby.keeps(&revoked));
         assert!(!moved(&["shop"]).keeps(&revoked));
         assert!(standby.withholds(&deny(allow("sink", Read, Group, "sinks"))));
+    }
+
+    #[test]
+    fn a_grant_stays_while_the_wider_one_that_replaces_it_is_left_out() {
+        let old = [Read, Write].map(|operation| allow("bob", operation, Topic, "prices"));
+        let new = allow("bob", Read, Topic, "*");
+
+        let exceptions = moved(&["orders"]).exceptions(&[&old[0], &old[1]], &[&new]);
+
+        assert_eq!(exceptions, Exceptions { kept: [&old[0]].into(), withheld: [&new].into() });
     }
 }

@@ -94,7 +94,7 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
     };
     listed.retain(|acl| !is_write_fence(acl));
 
-    let moved = moved(ctx, &image).await;
+    let moved = moved(ctx, &image, &listed).await;
     let deleted = mirror.acls.iter().filter(|acl| !listed.contains(*acl));
     let (deleted, gone): (Vec<_>, Vec<_>) = deleted.partition(|acl| image.acls().contains(acl));
     let added: Vec<_> = listed.iter().filter(|acl| !image.acls().contains(acl)).collect();
@@ -132,8 +132,8 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
     Ok(refusals)
 }
 
-/// What has moved to this cluster.
-async fn moved(ctx: &Context, image: &MetadataImage) -> Moved {
+/// What has moved to this cluster. `listed` are the entries of the source.
+async fn moved(ctx: &Context, image: &MetadataImage, listed: &BTreeSet<Acl>) -> Moved {
     let cut_over = image
         .mirrored_topics(ctx.name())
         .filter(|(_, of)| of.record.state() != MirrorState::Copying);
@@ -145,7 +145,8 @@ async fn moved(ctx: &Context, image: &MetadataImage) -> Moved {
     let shards = image.topic_named(CONSUMER_OFFSETS).map_or(0, |topic| topic.partitions.len());
     if reports.listed_shards.len() < shards {
         // While a coordinator does not answer, each group that an entry names can be in use.
-        let of_groups = acls.iter().filter(|acl| acl.resource_type == ResourceType::Group);
+        let of_groups =
+            acls.iter().chain(listed).filter(|acl| acl.resource_type == ResourceType::Group);
         groups.extend(of_groups.map(|acl| acl.resource.to_string()));
     }
 
