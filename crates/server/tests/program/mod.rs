@@ -1,5 +1,6 @@
 //! The program in a process of its own, and commands for it.
 
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::{
     fs::File,
     io::{BufRead, BufReader},
@@ -28,7 +29,11 @@ pub struct Directory(pub PathBuf);
 
 impl Directory {
     pub fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("chronik-{name}-{}", std::process::id()));
+        // Two tests with the same name for a directory would remove each other's files.
+        static NUMBER: AtomicU32 = AtomicU32::new(0);
+        let number = NUMBER.fetch_add(1, Ordering::Relaxed);
+        let path =
+            std::env::temp_dir().join(format!("chronik-{name}-{}-{number}", std::process::id()));
         let _ = std::fs::remove_dir_all(&path);
         std::fs::create_dir_all(&path).unwrap();
         Self(path)
