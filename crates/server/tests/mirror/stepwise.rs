@@ -100,6 +100,8 @@ fn the_copy_continues_after_the_source_has_deleted_the_end_of_a_transaction() {
     source.run("produce orders kept");
 
     local.run("mirror resume old");
+    // A read fails if the start of the copy passes it.
+    local.wait_for("topic describe orders -f json", "\"start\": 3");
     assert_eq!(local.wait_for("consume orders --all --committed -q", "kept"), "kept\n");
     local.expect("mirror status old", 0, "to 2 before they were copied");
     local.run("cluster health && chronik mirror verify old");
