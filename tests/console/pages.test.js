@@ -154,7 +154,7 @@ test("a table is enabled, shows its state, and gives the settings of its readers
   for (const [name, value] of Object.entries({ State: "Running", Mode: "append", Lag: "0", Rows: "2", "Error rows": "0" }))
     assert.equal(await figure(name).innerText(), value, name);
   await checkForms(page, "table");
-  for (const reader of ["pyiceberg", "Spark", "Trino", "DuckDB"]) {
+  for (const reader of ["pyiceberg", "Spark", "Trino", "ClickHouse", "polars", "DuckDB"]) {
     await page.getByRole("button", { name: reader }).click();
     await page.getByRole("button", { name: /^Cop(y|ied)$/ }).click();
     assert.equal(await page.evaluate(() => navigator.clipboard.readText()), await single.run(["table", "connect", reader.toLowerCase()]));
@@ -169,7 +169,7 @@ test("a table is enabled, shows its state, and gives the settings of its readers
   await wait("chronik table drop sales");
 
   const table = { ...described.table, mode: "", lag: null, committed_ms: null, cause: HOSTILE, columns: [{ name: HOSTILE, type: HOSTILE }] };
-  await page.route("**/api/v1/topics/sales/table", (route) => route.fulfill({ json: { ...described, table } }));
+  await page.route("**/api/v1/topics/sales/table*", (route) => route.fulfill({ json: { ...described, table } }));
   await page.reload();
   await wait(`The table does not advance: ${HOSTILE}.`);
   for (const name of ["Mode", "Lag", "Last commit"]) assert.equal(await figure(name).innerText(), "-", name);

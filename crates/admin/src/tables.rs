@@ -14,7 +14,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 pub use self::damage::{Fault, Verification, check_give_up, give_up, verify};
-pub use self::readers::Reader;
+pub use self::readers::{CatalogAccess, Reader, ReaderLogin};
 use crate::{Result, versions};
 
 /// The object of errors.
@@ -79,6 +79,20 @@ pub struct TableColumn {
     /// Its type in Iceberg.
     #[serde(rename = "type")]
     pub column_type: String,
+}
+
+impl TableCatalog {
+    /// The access of a reader; `None` without a URL. `console_url` is the address at which the reader reaches an admin
+    /// listener, for example through a proxy. It replaces the address that the broker knows.
+    #[must_use]
+    pub fn access(&self, console_url: Option<&str>, login: ReaderLogin) -> Option<CatalogAccess> {
+        let url = match console_url {
+            Some(console_url) => format!("{}/iceberg", console_url.trim_end_matches('/')),
+            None => self.url.clone()?,
+        };
+        let login = self.needs_login.then_some(login);
+        Some(CatalogAccess { url, login, is_direct: self.is_direct })
+    }
 }
 
 impl TableStatus {

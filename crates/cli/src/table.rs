@@ -4,7 +4,7 @@ pub(crate) mod damage;
 
 use std::time::Duration;
 
-use chronik_admin::tables::{self, Reader, TableColumn, TableStatus};
+use chronik_admin::tables::{self, Reader, ReaderLogin, TableColumn, TableStatus};
 use chronik_client::{Client, Isolation, Topics};
 use chronik_types::ErrorCode;
 use clap::{
@@ -88,11 +88,30 @@ pub enum TableCommand {
         /// The reader
         #[arg(value_parser = PossibleValuesParser::new(Reader::ALL.map(Reader::name)).try_map(reader_named))]
         reader: Reader,
+        /// The address at which the reader reaches the console of a node, for example through a proxy
+        #[arg(long, value_name = "URL", env = "CHRONIK_CONSOLE", hide_env = true, value_parser = parse_url)]
+        console: Option<String>,
+        /// The login of the reader; with `provider`, it requests its tokens itself [default: as this command logs in]
+        #[arg(long, value_parser = PossibleValuesParser::new(ReaderLogin::ALL.map(ReaderLogin::name)).try_map(login_named))]
+        login: Option<ReaderLogin>,
     },
 }
 
 fn reader_named(name: String) -> Result<Reader, &'static str> {
     Reader::ALL.into_iter().find(|reader| reader.name() == name).ok_or("no such reader")
+}
+
+fn login_named(name: String) -> Result<ReaderLogin, &'static str> {
+    ReaderLogin::ALL.into_iter().find(|login| login.name() == name).ok_or("no such login")
+}
+
+fn parse_url(text: &str) -> Result<String, &'static str> {
+    match text.split_once("://") {
+        Some(("http" | "https", rest)) if !rest.is_empty() && !rest.contains(['@', '?', '#']) => {
+            Ok(text.to_owned())
+        }
+        _ => Err("write http[s]://HOST[:PORT][/PREFIX]"),
+    }
 }
 
 const COLUMNS: &[Column<TableStatus>] = &[
@@ -153,26 +172,34 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
         TableCommand::GiveUp { topic, deep, options } => {
             damage::give_up(context, &client, topic, *deep, options).await
         }
-        TableCommand::Connect { reader } => {
-            let catalog = tables::status(&client, None).await?;
-            let missing = || {
-                Failure::new(
-                    Exit::ConditionNotMet,
-                    "the broker has no admin listener, which serves the catalog",
-                )
-                .help("Set admin.listener.")
-            };
-            let settings = reader.settings(&catalog, catalog.url.as_deref().ok_or_else(missing)?);
-            if catalog.needs_login {
-                output.note(
-                    "Replace USER and PASSWORD. The user needs the right to read the topics.",
-                );
-            }
-            output.object(&serde_json::json!({"url": catalog.url, "settings": settings}), || {
-                settings.clone()
-            })
+        TableCommand::Connect { reader, console, login } => {
+            connect(context, &client, *reader, console.as_deref(), *login).await
         }
     }
+}
+
+async fn connect(
+    context: &Context,
+    client: &Client,
+    reader: Reader,
+    console_url: Option<&str>,
+    login: Option<ReaderLogin>,
+) -> Result<()> {
+    let catalog = tables::status(client, None).await?;
+    let own_login = ReaderLogin::of_client(&context.connection_options().security);
+    let Some(access) = catalog.access(console_url, login.unwrap_or(own_login)) else {
+        let text = "the broker has no admin listener, which serves the catalog";
+        return Err(Failure::new(Exit::ConditionNotMet, text).help("Set admin.listener."));
+    };
+
+    let output = &context.output;
+    if let Some(login) = access.login {
+        output.note(&format!("{} The user needs the right to read the topics.", login.hint()));
+    }
+
+    let settings = reader.settings(&access);
+    output
+        .object(&serde_json::json!({"url": access.url, "settings": settings}), || settings.clone())
 }
 
 async fn remove(

@@ -8,7 +8,7 @@ use std::{
 
 use axum::{Extension, http::StatusCode};
 use chronik_admin::schemas::Decoder;
-use chronik_client::{Client, Topics};
+use chronik_client::{Client, Security, Topics};
 use chronik_env::Env;
 use chronik_security::sasl::ClientCredentials;
 use chronik_types::Monotonic;
@@ -138,6 +138,11 @@ impl View {
     /// The name of the user who has logged in.
     pub fn user(&self) -> Option<&str> {
         self.user.as_deref()
+    }
+
+    /// The encryption and the first login of the user's client.
+    pub fn security(&self) -> &Security {
+        &self.options.client.connection.security
     }
 
     /// Whether the view has the same user and password.

@@ -281,12 +281,16 @@ unavailable: string | null,
  */
 readers: Array<TableReader>, 
 /**
- * Whether the settings of the readers have the placeholders `USER` and `PASSWORD`.
+ * Whether the settings of the readers have placeholders for a login.
  */
-needs_login: boolean, };
+needs_login: boolean, 
+/**
+ * A sentence that explains these placeholders.
+ */
+login_hint: string | null, };
 
 /**
- * The settings with which `duckdb`, `pyiceberg`, `spark` or `trino` finds the tables.
+ * The settings with which `duckdb`, `pyiceberg`, `spark`, `trino`, `clickhouse` or `polars` finds the tables.
  */
 export type TableReader = { reader: string, settings: string, };
 

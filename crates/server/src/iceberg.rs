@@ -26,6 +26,8 @@ use crate::listener::Peer;
 
 /// The only namespace.
 const NAMESPACE: &str = "topics";
+/// The character between the levels of a namespace in a path.
+const LEVEL_SEPARATOR: char = '\x1f';
 /// Size limit of request bodies.
 const BODY_BYTES_MAX: usize = 16 << 10;
 
@@ -144,22 +146,24 @@ impl Call {
         names.retain(|name| self.allows(&user, Operation::Describe, name));
         Ok((user, names))
     }
+}
 
-    /// The URL of `/iceberg` as the client has used it.
-    fn base_url(&self) -> String {
-        let has_tls = self
-            .header("x-forwarded-proto")
-            .map_or(self.catalog.has_tls, |scheme| scheme == "https");
-        let (host, prefix) = (
-            self.header("host").unwrap_or("localhost"),
-            self.header("x-forwarded-prefix").unwrap_or_default(),
-        );
-        format!(
-            "http{}://{host}{}/iceberg",
-            if has_tls { "s" } else { "" },
-            prefix.trim_end_matches('/')
-        )
-    }
+/// The URL of `/iceberg` as the client has used it, also through proxies. Only that client receives it.
+fn base_url(headers: &HeaderMap, has_tls: bool) -> String {
+    // Each proxy can append its value, so the first is that of the client.
+    let first = |name: &str| headers.get(name)?.to_str().ok()?.split(',').next().map(str::trim);
+
+    let has_tls =
+        first("x-forwarded-proto").map_or(has_tls, |scheme| scheme.eq_ignore_ascii_case("https"));
+    let scheme = if has_tls { "https" } else { "http" };
+
+    // Some proxies pass `Host` on, and repeat it without its port.
+    let host = first("host").unwrap_or("localhost");
+    let without_port = host.rsplit_once(':').map(|(name, _)| name);
+    let host = first("x-forwarded-host").filter(|name| Some(*name) != without_port).unwrap_or(host);
+
+    let prefix = first("x-forwarded-prefix").unwrap_or_default().trim_end_matches('/');
+    format!("{scheme}://{host}{prefix}/iceberg")
 }
 
 fn check_namespace(namespace: &str) -> Result<(), Error> {
@@ -170,10 +174,21 @@ fn check_namespace(namespace: &str) -> Result<(), Error> {
         .ok_or_else(|| Error(StatusCode::NOT_FOUND, "NoSuchNamespaceException", message()))
 }
 
-/// Spark first asks for `topics.T.snapshots` as a table, and takes it from the metadata of `T` only after this type of error.
-fn check_namespace_of_table(namespace: &str) -> Result<(), Error> {
-    check_namespace(namespace)
-        .map_err(|Error(status, _, message)| Error(status, "NoSuchTableException", message))
+/// The topic that a request means. `names` has the tables that the user may describe.
+fn topic_of(names: &[String], namespace: &str, table: &str) -> Result<String, Error> {
+    // ClickHouse splits `topics.shop.orders` at each dot, and asks for `orders` in a namespace with two levels.
+    let mut levels = namespace.split([LEVEL_SEPARATOR, '.']);
+    check_namespace(levels.next().unwrap_or_default())
+        .map_err(|Error(status, _, message)| Error(status, "NoSuchTableException", message))?;
+
+    let parts: Vec<_> = levels.chain([table]).collect();
+    let topic = resolve(names, &parts.join(".")).to_owned();
+
+    // Spark first asks for `topics.T.snapshots` as a table, and takes it from the metadata of `T` only after this error.
+    if parts.len() > 1 && !names.contains(&topic) {
+        return Err(Error::no_table(&topic));
+    }
+    Ok(topic)
 }
 
 /// The name itself, or else the only one that differs in its case. Trino asks in lower case.
@@ -222,13 +237,8 @@ async fn exists(
     Path((namespace, name)): Path<(String, String)>,
 ) -> Result<StatusCode, Error> {
     let (_, names) = call.visible().await?;
-    check_namespace_of_table(&namespace)?;
-    let found = resolve(&names, &name);
-    names
-        .iter()
-        .any(|own| own == found)
-        .then_some(StatusCode::NO_CONTENT)
-        .ok_or_else(|| Error::no_table(&name))
+    let name = topic_of(&names, &namespace, &name)?;
+    names.contains(&name).then_some(StatusCode::NO_CONTENT).ok_or_else(|| Error::no_table(&name))
 }
 
 async fn load(
@@ -236,9 +246,10 @@ async fn load(
     Path((namespace, name)): Path<(String, String)>,
 ) -> Result<Response, Error> {
     let (user, names) = call.visible().await?;
-    check_namespace_of_table(&namespace)?;
-    let (tables, name) = (&call.catalog.tables, resolve(&names, &name));
+    let name = &topic_of(&names, &namespace, &name)?;
     call.require_read(&user, name)?;
+
+    let tables = &call.catalog.tables;
     let loaded = tables
         .load(name)
         .await
@@ -248,7 +259,7 @@ async fn load(
         true => json!({}),
         // Without a region and keys, readers ask other hosts for them.
         false => json!({
-            "s3.endpoint": call.base_url() + "/files",
+            "s3.endpoint": base_url(&call.headers, call.catalog.has_tls) + "/files",
             "s3.path-style-access": "true",
             "s3.region": "us-east-1",
             "client.region": "us-east-1",
@@ -276,5 +287,41 @@ async fn other(method: Method) -> Error {
             "this catalog has only namespaces and tables".to_owned(),
         ),
         _ => Error::forbidden("tables are read-only; produce records to their topics"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn levels_of_a_namespace_are_parts_of_a_topic() {
+        let names = ["a".to_owned(), "a.B.c".to_owned()];
+        for (namespace, table, expected) in [
+            ("topics", "a.B.c", Some("a.B.c")),
+            ("topics\u{1f}a\u{1f}b", "c", Some("a.B.c")),
+            ("topics.a.B", "c", Some("a.B.c")),
+            ("topics", "hidden", Some("hidden")),
+            ("topics\u{1f}a", "snapshots", None),
+            ("other", "a", None),
+        ] {
+            assert_eq!(topic_of(&names, namespace, table).ok().as_deref(), expected, "{table}");
+        }
+    }
+
+    #[test]
+    fn the_url_is_that_of_the_client() {
+        for (name, value, expected) in [
+            ("accept", "*/*", "http://node:9644/iceberg"),
+            ("x-forwarded-proto", "HTTPS, http", "https://node:9644/iceberg"),
+            ("x-forwarded-host", "outer:8443, inner", "http://outer:8443/iceberg"),
+            ("x-forwarded-host", "node", "http://node:9644/iceberg"),
+            ("x-forwarded-prefix", "/kafka/", "http://node:9644/kafka/iceberg"),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert("host", "node:9644".parse().unwrap());
+            headers.insert(name, value.parse().unwrap());
+            assert_eq!(base_url(&headers, false), expected);
+        }
     }
 }

@@ -1,15 +1,19 @@
 //! The Iceberg table of a topic, and the settings of its readers.
 
-use axum::{Extension, Json, extract::Path};
-use chronik_admin::tables::{self, Reader, TableCatalog, TableStatus};
+use axum::{
+    Extension, Json,
+    extract::{Path, Query},
+    http::HeaderMap,
+};
+use chronik_admin::tables::{self, Reader, ReaderLogin, TableCatalog, TableStatus};
 use chronik_client::Error;
 use chronik_types::{ErrorCode, internal_topics::SCHEMAS};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::Caller;
-use crate::failure::Result;
+use crate::{failure::Result, prefix};
 
 /// The table with the name of a topic. It is null if there is none.
 #[derive(Debug, Default, Serialize, ToSchema)]
@@ -20,11 +24,13 @@ pub(crate) struct TopicTable {
     unavailable: Option<String>,
     /// Empty without a table, and if the broker has no admin listener.
     readers: Vec<TableReader>,
-    /// Whether the settings of the readers have the placeholders `USER` and `PASSWORD`.
+    /// Whether the settings of the readers have placeholders for a login.
     needs_login: bool,
+    /// A sentence that explains these placeholders.
+    login_hint: Option<String>,
 }
 
-/// The settings with which `duckdb`, `pyiceberg`, `spark` or `trino` finds the tables.
+/// The settings with which `duckdb`, `pyiceberg`, `spark`, `trino`, `clickhouse` or `polars` finds the tables.
 #[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TableReader {
@@ -32,15 +38,32 @@ pub(crate) struct TableReader {
     settings: String,
 }
 
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
+struct PageAddress {
+    /// The scheme, host and port at which the caller reaches the console. The console of a node prints them for readers.
+    origin: Option<String>,
+}
+
 pub(crate) fn routes() -> OpenApiRouter {
     OpenApiRouter::new().routes(routes!(describe))
 }
 
 /// Describes the Iceberg table of a topic.
-#[utoipa::path(get, path = "/topics/{topic}/table", responses((status = OK, body = TopicTable)))]
-async fn describe(Extension(view): Caller, Path(name): Path<String>) -> Result<Json<TopicTable>> {
+#[utoipa::path(get, path = "/topics/{topic}/table", params(PageAddress), responses((status = OK, body = TopicTable)))]
+async fn describe(
+    Extension(view): Caller,
+    Path(name): Path<String>,
+    Query(page): Query<PageAddress>,
+    headers: HeaderMap,
+) -> Result<Json<TopicTable>> {
+    // Only the console of a node shares its listener with a catalog.
+    let origin = page.origin.filter(|_| view.own_node().is_some());
+    let console_url = origin.map(|origin| origin + prefix::of(&headers));
+    let login = ReaderLogin::of_client(view.security());
+
     let unavailable = match tables::status(view.client().await?, Some(&name)).await {
-        Ok(catalog) => return Ok(Json(of_catalog(catalog))),
+        Ok(catalog) => return Ok(Json(of_catalog(catalog, console_url.as_deref(), login))),
         Err(Error::Rejected { rejection, .. })
             if rejection.code == ErrorCode::UnsupportedVersion =>
         {
@@ -57,12 +80,22 @@ async fn describe(Extension(view): Caller, Path(name): Path<String>) -> Result<J
     Ok(Json(TopicTable { unavailable, ..TopicTable::default() }))
 }
 
-fn of_catalog(mut catalog: TableCatalog) -> TopicTable {
+fn of_catalog(
+    mut catalog: TableCatalog,
+    console_url: Option<&str>,
+    login: ReaderLogin,
+) -> TopicTable {
+    let access = catalog.access(console_url, login);
     let reader = |reader: Reader| {
-        let settings = reader.settings(&catalog, catalog.url.as_deref()?);
+        let settings = reader.settings(access.as_ref()?);
         Some(TableReader { reader: reader.name().to_owned(), settings })
     };
-    let readers = Reader::ALL.into_iter().filter_map(reader).collect();
-    let table = catalog.tables.pop();
-    TopicTable { table, unavailable: None, readers, needs_login: catalog.needs_login }
+
+    TopicTable {
+        table: catalog.tables.pop(),
+        unavailable: None,
+        readers: Reader::ALL.into_iter().filter_map(reader).collect(),
+        needs_login: catalog.needs_login,
+        login_hint: catalog.needs_login.then(|| login.hint().to_owned()),
+    }
 }

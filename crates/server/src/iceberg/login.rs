@@ -100,7 +100,7 @@ impl Call {
                 self.log_in(self.headers.get("authorization").map(|header| header.as_bytes())).await
             }
         };
-        let message = "log in with the name and password of a user of this cluster; `chronik table connect` prints the settings";
+        let message = "log in with the name and password of a user of this cluster, or with a valid token; `chronik table connect` prints the settings";
         user.ok_or_else(|| {
             Error(StatusCode::UNAUTHORIZED, "NotAuthorizedException", message.to_owned())
         })

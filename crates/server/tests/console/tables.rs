@@ -18,7 +18,7 @@ fn a_table_is_described_with_the_rights_of_the_user() {
     );
     assert_eq!(browser.log_in("admin", "secret").status, 200);
     browser.change("POST", "/topics", &json!({"topic": "a", "partitions": 1}));
-    let none = json!({"table": null, "unavailable": null, "readers": [], "needs_login": false});
+    let none = json!({"table": null, "unavailable": null, "readers": [], "needs_login": false, "login_hint": null});
     assert_eq!(browser.get("/topics/a/table"), none);
     assert!(browser.get("/topics/_schemas/table")["unavailable"].is_string());
 
@@ -27,6 +27,11 @@ fn a_table_is_described_with_the_rights_of_the_user() {
     assert_eq!(described["needs_login"], true);
     let settings = described["readers"][0]["settings"].as_str().unwrap();
     assert!(settings.contains(&browser.url()) && settings.contains("'PASSWORD'"), "{settings}");
+
+    let proxied = browser.get("/topics/a/table?origin=https://kafka.example");
+    let settings = proxied["readers"][0]["settings"].as_str().unwrap();
+    assert!(settings.contains("'https://kafka.example/iceberg'"), "{settings}");
+
     let entry = json!({"user": "ben", "operations": ["describe"], "resource": "topic:a"});
     browser.change("POST", "/acls", &entry);
 

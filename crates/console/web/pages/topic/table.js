@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { command } from "../../lib/command.js";
 import { useOnce } from "../../lib/data.js";
 import { el, use } from "../../lib/element.js";
-import { path } from "../../lib/route.js";
+import { path, withQuery } from "../../lib/route.js";
 import { writable } from "../../lib/session.js";
 import { recent } from "../../lib/time.js";
 import { bytes, count, plural, UNKNOWN } from "../../lib/units.js";
@@ -23,32 +23,34 @@ import { Name } from "../../parts/text.js";
 /** Each update asks the leaders, the writer and the object store. */
 const REFRESH_MS = 5000;
 const KEY = "table.enable";
-const ABSENT = "This topic has no table. A table keeps its records in the Iceberg format, which DuckDB, pyiceberg, Spark and Trino can query.";
+const ABSENT = "This topic has no table. A table keeps its records in the Iceberg format, which ClickHouse, DuckDB, polars, pyiceberg, Spark and Trino can query.";
 
 /** @type {Record<string, string | undefined>} */
 const STATES = { running: "Running", paused: "Paused", "no-topic": "No topic" };
 /** @type {Record<string, string | undefined>} */
 const MODES = { append: "a row for each record", latest: "the last record of each key", debezium: "the last change of each key" };
 /** @type {Record<string, string | undefined>} */
-const READERS = { duckdb: "DuckDB", spark: "Spark", trino: "Trino" };
+const READERS = { clickhouse: "ClickHouse", duckdb: "DuckDB", spark: "Spark", trino: "Trino" };
 
 /** @param {{ detail: import("../../api").TopicDetail }} properties */
 export function TopicTable({ detail: { topic, settings } }) {
   const source = path("topics", topic);
-  const data = /** @type {import("../../lib/data.js").Data<Described>} */ (useOnce(`${source}/table`, REFRESH_MS));
+  // Behind a proxy, the node does not know the address that readers need.
+  const address = withQuery(`${source}/table`, { origin: location.origin });
+  const data = /** @type {import("../../lib/data.js").Data<Described>} */ (useOnce(address, REFRESH_MS));
   // A user who may not read the settings may not change them either.
   const setting = writable.value ? settings.find(({ key }) => key === KEY) : undefined;
   const change = { target: `topic/${topic}`, source: `${source}/settings`, own: false, proposed: "true", saved: data.reload };
   const offer = (/** @type {string} */ text, /** @type {string} */ action) =>
     use(Empty, setting ? { text, action, run: () => openDialog(EditSetting, { setting, ...change }) } : { text });
-  return whenLoaded(data, ({ table: status, unavailable, readers, needs_login }) => {
+  return whenLoaded(data, ({ table: status, unavailable, readers, login_hint }) => {
     if (unavailable) return use(Empty, { text: unavailable });
     if (!status) return offer(ABSENT, "Enable table");
     return [
       status.state === "paused" && offer("The table gets no new records, and stays readable.", "Resume table"),
       figuresOf(status),
       use(Diagnosis, { findings: findingsOf(status) }),
-      use(Connect, { topic, readers, needs_login }),
+      use(Connect, { topic, readers, login_hint }),
       section("Columns", columnsOf(status)),
     ];
   });
@@ -86,8 +88,8 @@ function findingsOf({ name, state, cause, divergences }) {
   return findings;
 }
 
-/** @param {{ topic: string } & Pick<Described, "readers" | "needs_login">} properties */
-function Connect({ topic, readers, needs_login: needsLogin }) {
+/** @param {{ topic: string } & Pick<Described, "readers" | "login_hint">} properties */
+function Connect({ topic, readers, login_hint: loginHint }) {
   const [chosen, setChosen] = useState("duckdb");
   const text = readers.find(({ reader }) => reader === chosen)?.settings;
   if (text === undefined) return section("Connect", el("p", { class: "quiet" }, "The broker has no admin listener, which serves the catalog."));
@@ -107,7 +109,7 @@ function Connect({ topic, readers, needs_login: needsLogin }) {
     ],
     [
       ["Readers find the table ", el("code", null, topic), " in the namespace ", el("code", null, "topics"), "."],
-      needsLogin && " Replace USER and PASSWORD. The user needs the right to read the topic.",
+      loginHint !== null && ` ${loginHint} The user needs the right to read the topic.`,
     ],
   );
 }
