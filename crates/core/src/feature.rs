@@ -1,13 +1,14 @@
 //! Features: the parts of a broker that the core knows only by this interface.
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
 
 use chronik_config_keys::TopicConfig;
 use chronik_controller::{Request, Response};
 use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
 use chronik_peer::Message;
-use chronik_types::{Monotonic, Offset, TopicPartition};
+use chronik_types::{Monotonic, Offset, TopicPartition, Uuid};
 use futures_util::future::BoxFuture;
 use prometheus_client::encoding::DescriptorEncoder;
 
@@ -53,6 +54,35 @@ pub trait Feature: Send + Sync {
         false
     }
 
+    /// Deletes its files in the object store that a catalog proves to be garbage. Called on one broker of the cluster.
+    fn collect_garbage<'a>(&'a self, _: Collection<'a>) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Describes its missing or damaged files in a catalog, for the dry run of a restore. An error is a failure of the
+    /// object store, which says nothing about the files.
+    fn check_stored_files<'a>(
+        &'a self,
+        _: &'a MetadataImage,
+    ) -> BoxFuture<'a, Result<Vec<String>, String>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Commits its metadata from a catalog, before a restore creates the topics. A restore can repeat the call.
+    fn restore<'a>(&'a self, _: &'a MetadataImage) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Records that an operator gives up these offsets, before placeholders replace them. An error prevents the
+    /// replacement. Each replica can make the call, also repeatedly.
+    fn prepare_give_up(
+        &self,
+        _: TopicPartition,
+        _: Range<i64>,
+    ) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// All kinds of its problems.
     fn problem_kinds(&self) -> &'static [Kind];
 
@@ -70,6 +100,17 @@ pub trait Feature: Send + Sync {
     fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result;
 }
 
+/// The basis of one garbage collection in the object store.
+#[derive(Clone, Copy)]
+pub struct Collection<'a> {
+    /// The image in the oldest catalog that is kept.
+    pub catalog: &'a MetadataImage,
+    /// The number of that catalog.
+    pub number: u64,
+    /// The clusters that this one has taken over. Their files are collected too.
+    pub taken_over: &'a [Uuid],
+}
+
 /// The features of a node. The references are weak, because each feature has the core. Clones share the list.
 #[derive(Clone, Default)]
 pub struct FeatureList(Arc<OnceLock<Vec<Weak<dyn Feature>>>>);
@@ -82,6 +123,49 @@ impl FeatureList {
 
     pub fn iter(&self) -> impl Iterator<Item = Arc<dyn Feature>> {
         self.0.get().into_iter().flatten().filter_map(Weak::upgrade)
+    }
+
+    /// Calls [`Feature::collect_garbage`] of each feature, up to the first error.
+    pub async fn collect_garbage(&self, collection: Collection<'_>) -> Result<(), String> {
+        for feature in self.all()? {
+            feature.collect_garbage(collection).await?;
+        }
+        Ok(())
+    }
+
+    /// Calls [`Feature::check_stored_files`] of each feature, up to the first error.
+    pub async fn check_stored_files(&self, catalog: &MetadataImage) -> Result<Vec<String>, String> {
+        let mut faults = Vec::new();
+        for feature in self.all()? {
+            faults.extend(feature.check_stored_files(catalog).await?);
+        }
+        Ok(faults)
+    }
+
+    /// Calls [`Feature::restore`] of each feature, up to the first error.
+    pub async fn restore(&self, catalog: &MetadataImage) -> Result<(), String> {
+        for feature in self.all()? {
+            feature.restore(catalog).await?;
+        }
+        Ok(())
+    }
+
+    /// Calls [`Feature::prepare_give_up`] of each feature, up to the first error.
+    pub async fn prepare_give_up(
+        &self,
+        tp: TopicPartition,
+        offsets: Range<i64>,
+    ) -> Result<(), String> {
+        for feature in self.all()? {
+            feature.prepare_give_up(tp, offsets.clone()).await?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a stopping node has dropped a feature. A restore or a repair must not succeed without its part.
+    fn all(&self) -> Result<Vec<Arc<dyn Feature>>, String> {
+        let features: Option<_> = self.0.get().into_iter().flatten().map(Weak::upgrade).collect();
+        features.ok_or_else(|| "the node is stopping".to_owned())
     }
 }
 

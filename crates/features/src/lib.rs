@@ -1,4 +1,4 @@
-//! The features of a broker, one module each, and their list.
+//! The features of a broker, one module each, their list, and the object store that they share.
 //!
 //! **Invariants**
 //! - A feature has the core and the handles that [`Features::new`] gives it, never the whole broker.
@@ -18,6 +18,7 @@ mod mutations;
 pub mod queues;
 pub mod registry;
 pub mod repair;
+pub mod store;
 pub mod tables;
 pub mod tier;
 
@@ -30,18 +31,21 @@ use crate::mirror::Mirrors;
 use crate::queues::Queues;
 use crate::registry::Registry;
 use crate::repair::Repairs;
+use crate::store::{Store, StoreOptions};
 use crate::tables::{TableOptions, Tables};
 use crate::tier::{Tier, TierOptions};
 
-/// The options of the features that have some.
+/// The options of the store, and of the features that have some.
 #[derive(Clone, Default)]
 pub struct FeatureOptions {
+    pub store: StoreOptions,
     pub tier: TierOptions,
     pub tables: TableOptions,
 }
 
-/// The features of a node.
+/// The features of a node, and its object store.
 pub struct Features {
+    pub store: Arc<Store>,
     pub repairs: Arc<Repairs>,
     pub registry: Arc<Registry>,
     pub queues: Arc<Queues>,
@@ -57,12 +61,14 @@ impl Features {
         coordinators: &Arc<Coordinators>,
         options: FeatureOptions,
     ) -> Self {
+        let store = Arc::new(Store::new(core, options.store));
+
         let repairs = Arc::new(Repairs::new(coordinators));
         let registry = Arc::new(Registry::new(core));
         let queues = Arc::new(Queues::new(coordinators));
         let mirrors = Arc::new(Mirrors::new(coordinators, &registry));
-        let tier = Arc::new(Tier::new(coordinators, &registry, options.tier));
-        let tables = Arc::new(Tables::new(core, &tier, &registry, options.tables));
+        let tier = Arc::new(Tier::new(coordinators, &store, &registry, options.tier));
+        let tables = Arc::new(Tables::new(core, &store, &registry, options.tables));
         // The write mode of a restore replaces that of a mirror.
         core.features.set(&[
             Arc::clone(&repairs) as _,
@@ -72,6 +78,6 @@ impl Features {
             Arc::clone(&tier) as _,
             Arc::clone(&tables) as _,
         ]);
-        Self { repairs, registry, queues, mirrors, tier, tables }
+        Self { store, repairs, registry, queues, mirrors, tier, tables }
     }
 }

@@ -18,11 +18,11 @@
 
 pub mod api;
 mod catalog;
-pub(crate) mod collector;
+mod collector;
 mod commit;
-pub(crate) mod damage;
+mod damage;
 mod files;
-pub(crate) mod given_up;
+mod given_up;
 mod leader;
 pub mod messages;
 mod progress;
@@ -32,6 +32,7 @@ mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,7 +44,7 @@ use chronik_core::Core;
 use chronik_core::control::kind;
 use chronik_core::controller::client::ControllerError;
 use chronik_core::controller::code_of;
-use chronik_core::feature::Feature;
+use chronik_core::feature::{Collection, Feature};
 use chronik_core::partition::mode::{PartitionMode, TopicMode};
 use chronik_core::problem::{Kind, Problem};
 use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
@@ -58,7 +59,7 @@ pub use self::catalog::{Loaded, TableCatalog};
 use self::writer::Writer;
 use crate::mutations;
 use crate::registry::Registry;
-use crate::tier::Tier;
+use crate::store::Store;
 
 /// The tables that have a round at the same time.
 const ROUNDS_MAX: usize = 2;
@@ -102,7 +103,7 @@ impl Default for TableOptions {
 /// The state of tables on a broker.
 pub struct Tables {
     core: Arc<Core>,
-    tier: Arc<Tier>,
+    store: Arc<Store>,
     registry: Arc<Registry>,
     options: TableOptions,
     /// The topics that have a running table, or had one at the last search for writers.
@@ -116,13 +117,13 @@ pub struct Tables {
 impl Tables {
     pub fn new(
         core: &Arc<Core>,
-        tier: &Arc<Tier>,
+        store: &Arc<Store>,
         registry: &Arc<Registry>,
         options: TableOptions,
     ) -> Self {
         Self {
             core: Arc::clone(core),
-            tier: Arc::clone(tier),
+            store: Arc::clone(store),
             registry: Arc::clone(registry),
             candidates: Mutex::default(),
             changed: Notify::new(),
@@ -257,7 +258,7 @@ fn is_restored_in_part(image: &MetadataImage) -> bool {
 }
 
 /// Creates the tables of a catalog. A table is usually ahead of the backup of its topic.
-pub(crate) async fn restore(core: &Core, catalog: &MetadataImage) -> Result<(), ApiError> {
+async fn restore(core: &Core, catalog: &MetadataImage) -> Result<(), ApiError> {
     let commits: Vec<_> = catalog.tables().flat_map(chronik_metadata::Table::to_commits).collect();
     for mut commit in commits {
         for position in &mut commit.positions {
@@ -338,6 +339,37 @@ impl Feature for Tables {
         {
             self.changed.notify_one();
         }
+    }
+
+    fn collect_garbage<'a>(
+        &'a self,
+        collection: Collection<'a>,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(
+            async move { collector::collect(self, collection).await.map_err(|cause| cause.text) },
+        )
+    }
+
+    fn check_stored_files<'a>(
+        &'a self,
+        catalog: &'a MetadataImage,
+    ) -> BoxFuture<'a, Result<Vec<String>, String>> {
+        Box::pin(damage::search_catalog(&self.store, catalog))
+    }
+
+    fn restore<'a>(&'a self, catalog: &'a MetadataImage) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let restored = restore(&self.core, catalog).await;
+            restored.map_err(|error| format!("The tables are not created: {error}"))
+        })
+    }
+
+    fn prepare_give_up(
+        &self,
+        tp: TopicPartition,
+        offsets: Range<i64>,
+    ) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(given_up::announce(&self.core, tp, offsets))
     }
 
     fn problem_kinds(&self) -> &'static [Kind] {

@@ -12,12 +12,12 @@
 //! - No error of the store deletes a record or resets a consumer.
 //! - An upload counts, and a local record is deleted, only after its object was read from the store with the catalogs.
 //!
-//! **Not here:** formats and decisions (`chronik-tier`), the fencing of pointers (`chronik-controller`).
+//! **Not here:** requests (`store`), formats and decisions (`chronik-tier`), the fencing of pointers (`chronik-controller`).
 
 pub mod api;
 pub(crate) mod cache;
 pub mod catalogs;
-pub(crate) mod collector;
+mod collector;
 mod commits;
 mod leader;
 mod load;
@@ -31,7 +31,6 @@ pub mod repair;
 pub mod report;
 pub(crate) mod restore;
 mod restore_check;
-pub mod store;
 mod takeover;
 pub mod upload;
 pub(crate) mod verify;
@@ -51,10 +50,9 @@ use chronik_core::feature::Feature;
 use chronik_core::partition::mode::{PartitionMode, TopicMode, WriteMode};
 use chronik_core::problem::{Kind, Problem};
 use chronik_core::tasks::led_partitions::{self, LedPartitions};
-use chronik_env::store::ObjectStore;
 use chronik_metadata::record::TierKind;
 use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
-use chronik_tier::{Cause, Listing, Sizes};
+use chronik_tier::{Cause, Sizes};
 use chronik_types::{ErrorCode, Monotonic, TopicPartition};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -66,8 +64,8 @@ use self::commits::Commits;
 use self::leader::LeaderTier;
 use self::objects::RemoteObjects;
 use self::restore_check::RestoreChecks;
-use self::store::Store;
 use crate::registry::Registry;
+use crate::store::Store;
 use crate::tier::partition::StoredRecords;
 
 /// The number of partitions whose objects are checked at the same time.
@@ -78,12 +76,6 @@ const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Options of tiered storage and backup.
 #[derive(Clone, Default)]
 pub struct TierOptions {
-    /// `None` without `remote.log.storage.url`.
-    pub store: Option<Arc<dyn ObjectStore>>,
-    /// Whether the store is a folder of a node without that key, which only the first table opens.
-    pub awaits_table: bool,
-    /// `remote.log.storage.url`, for messages.
-    pub url: String,
     /// `remote.log.upload.interval.ms`.
     pub upload_interval: Duration,
     /// `remote.log.local.delete.delay.ms`.
@@ -92,44 +84,10 @@ pub struct TierOptions {
     pub delete_delay: Duration,
     /// `remote.log.catalog.interval.ms`.
     pub catalog_interval: Duration,
-    /// `remote.log.check.interval.ms`.
-    pub check_interval: Duration,
     /// `memory.remote.upload.bytes`.
     pub upload_bytes: usize,
     /// `memory.remote.bytes`.
     pub cache_bytes: usize,
-    /// The sizes of objects, and time limits.
-    pub limits: TierLimits,
-}
-
-/// Limits without a configuration key. Tests and simulations need smaller ones.
-#[derive(Clone, Copy)]
-pub struct TierLimits {
-    /// The sizes of objects and their parts.
-    pub sizes: Sizes,
-    /// The time limit for a request with a whole object.
-    pub object_timeout: Duration,
-    /// The maximum wait of a tier for memory, so that a store that hangs does not delay its retention for long.
-    pub memory_timeout: Duration,
-}
-
-impl Default for TierLimits {
-    fn default() -> Self {
-        Self {
-            sizes: Sizes { object_bytes: 16 << 20, block_bytes: 1 << 20, list_len: 256 },
-            object_timeout: Duration::from_secs(120),
-            memory_timeout: Duration::from_secs(30),
-        }
-    }
-}
-
-impl TierLimits {
-    /// Gives many objects and lists.
-    pub const SMALL: Self = Self {
-        sizes: Sizes { object_bytes: 4 << 10, block_bytes: 512, list_len: 3 },
-        object_timeout: Duration::from_secs(10),
-        memory_timeout: Duration::from_secs(30),
-    };
 }
 
 /// The state of tiered storage on a broker.
@@ -139,7 +97,7 @@ pub struct Tier {
     registry: Arc<Registry>,
     options: TierOptions,
     sizes: Sizes,
-    pub store: Arc<Store>,
+    store: Arc<Store>,
     objects: Arc<RemoteObjects>,
     pub cache: Arc<Cache>,
     pub commits: Commits,
@@ -149,8 +107,7 @@ pub struct Tier {
     led: LedPartitions<LeaderTier>,
     /// The last search for such partitions that are not open.
     scanned_at: Mutex<Option<Monotonic>>,
-    listing: Mutex<Listing>,
-    /// The result of `catalogs::is_owner` in the last tick. It visits all catalogs, which is too much for each partition.
+    /// The result of [`Store::is_owner`] in the last tick. It visits all catalogs, which is too much for each partition.
     was_owner: AtomicBool,
     restore_failure: Mutex<Option<Cause>>,
     restore_checks: RestoreChecks,
@@ -161,16 +118,17 @@ pub struct Tier {
 impl Tier {
     pub fn new(
         coordinators: &Arc<Coordinators>,
+        store: &Arc<Store>,
         registry: &Arc<Registry>,
         options: TierOptions,
     ) -> Self {
-        let (core, sizes) = (Arc::clone(&coordinators.core), options.limits.sizes);
-        let store = Arc::new(Store::new(&options, Arc::clone(&core.env.clock)));
+        let core = Arc::clone(&coordinators.core);
+        let sizes = store.limits.sizes;
         let trailer_bytes = options.cache_bytes / 8;
-        let objects = Arc::new(RemoteObjects::new(Arc::clone(&store), trailer_bytes));
+        let objects = Arc::new(RemoteObjects::new(Arc::clone(store), trailer_bytes));
         Self {
             cache: Arc::new(Cache::new(Arc::clone(&objects), options.cache_bytes - trailer_bytes)),
-            store,
+            store: Arc::clone(store),
             objects,
             commits: Commits::default(),
             upload_memory: Arc::new(Semaphore::new(
@@ -180,7 +138,6 @@ impl Tier {
             registry: Arc::clone(registry),
             led: LedPartitions::default(),
             scanned_at: Mutex::default(),
-            listing: Mutex::default(),
             was_owner: AtomicBool::default(),
             restore_failure: Mutex::default(),
             restore_checks: RestoreChecks::default(),
@@ -190,19 +147,6 @@ impl Tier {
             options,
             sizes,
         }
-    }
-
-    /// Whether this node has a store.
-    pub(crate) fn has_store(&self, image: &MetadataImage) -> bool {
-        if image.tables().next().is_some() {
-            self.store.open();
-        }
-        self.store.exists()
-    }
-
-    /// The interval of the search for missing objects.
-    pub(crate) fn check_interval(&self) -> Duration {
-        self.options.check_interval
     }
 
     /// Whether the task of a led partition has begun.
@@ -218,7 +162,7 @@ async fn run(tier: Arc<Tier>) {
         let is_used =
             now.image.catalogs().next().is_some() || now.image.running_restore().is_some();
         chronik_controller::check_tier_level(&now.image).is_ok()
-            && (tier.has_store(&now.image) || is_used)
+            && (tier.store.exists_for(&now.image) || is_used)
     });
     if tier.core.options.cluster.roles.broker && is_needed.await.is_ok() {
         let leader = led_partitions::run(&tier.core, Arc::clone(&tier), (tick(&tier), tick(&tier)));

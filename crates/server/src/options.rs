@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_broker::features::FeatureOptions;
-use chronik_broker::features::tier::{TierLimits, TierOptions};
+use chronik_broker::features::store::{StoreLimits, StoreOptions};
+use chronik_broker::features::tier::TierOptions;
 use chronik_client::{ClientTls, TlsSettings};
 use chronik_config::{ConsoleMode, HostPort, HttpAddress, NodeAuthentication, NodeConfig};
 use chronik_coordinator::group::{GroupCoordinatorConfig, GroupSettings};
@@ -256,22 +257,24 @@ pub(crate) fn features(
             .unwrap_or_default(),
         needs_login: admin.is_some_and(|admin| admin.users == chronik_config::AdminUsers::LoggedIn),
     };
-    let tier = TierOptions {
-        store,
+    let store = StoreOptions {
+        backend: store,
         // The files of dropped tables must still be deleted.
         awaits_table: own.is_some_and(|directory| !env.disk.exists(&directory.join("tables"))),
         url: own.map_or(tier.url.clone(), |directory| format!("file://{}", directory.display())),
+        check_interval: tier.check_interval,
+        // Simulations need many objects and lists.
+        limits: if cfg!(chronik_sim) { StoreLimits::SMALL } else { StoreLimits::default() },
+    };
+    let tier = TierOptions {
         upload_interval: tier.upload_interval,
         local_delete_delay: tier.local_delete_delay,
         delete_delay: tier.delete_delay,
         catalog_interval: tier.catalog_interval,
-        check_interval: tier.check_interval,
         upload_bytes: tier.upload_bytes,
         cache_bytes: tier.cache_bytes,
-        // Simulations need many objects and lists.
-        limits: if cfg!(chronik_sim) { TierLimits::SMALL } else { TierLimits::default() },
     };
-    FeatureOptions { tier, tables }
+    FeatureOptions { store, tier, tables }
 }
 
 fn endpoint(

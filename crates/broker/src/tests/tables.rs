@@ -9,7 +9,8 @@ use chronik_controller::{
     RECOVERY_LEVEL, Request, ResourceName, Response, TableChange, UpdateFeatures,
 };
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
-use chronik_features::tier::{TierLimits, TierOptions, repair};
+use chronik_features::store::{StoreLimits, StoreOptions};
+use chronik_features::tier::{TierOptions, repair};
 use chronik_metadata::record::{TableCommit, TablePointer};
 use chronik_protocol::batch::batches;
 use chronik_protocol::header::decode_response;
@@ -40,13 +41,16 @@ impl Test {
     /// The topic `t` with a running table. Garbage is deleted after `delay`.
     async fn start(nodes: i32, delay: Duration, configs: &[(&str, &str)]) -> Self {
         let store = SimStore::new(1);
+        let store_options = StoreOptions {
+            limits: StoreLimits::SMALL,
+            backend: Some(Arc::new(store.clone())),
+            check_interval: NEVER,
+            ..StoreOptions::default()
+        };
         let tier = TierOptions {
-            limits: TierLimits::SMALL,
-            store: Some(Arc::new(store.clone())),
             upload_interval: OFTEN,
             delete_delay: delay,
             catalog_interval: delay,
-            check_interval: NEVER,
             upload_bytes: 16 << 10,
             cache_bytes: 16 << 10,
             ..TierOptions::default()
@@ -55,8 +59,10 @@ impl Test {
             nodes,
             &[URL, ("remote.log.storage.system.enable", "true")],
             move |options, features| {
-                (features.tier, options.retention_check, options.cached_bytes_max) =
-                    (tier.clone(), OFTEN, 0);
+                features.store = store_options.clone();
+                features.tier = tier.clone();
+                options.retention_check = OFTEN;
+                options.cached_bytes_max = 0;
             },
         )
         .await;

@@ -10,8 +10,8 @@ use chronik_controller::{
     FeatureUpdate, RECORD_VERSION, RECOVERY_LEVEL, Request, TIER_LEVEL, UpdateFeatures,
 };
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
-use chronik_features::tier::store::Operation;
-use chronik_features::tier::{TierLimits, TierOptions, catalogs, report};
+use chronik_features::store::{Operation, StoreLimits, StoreOptions};
+use chronik_features::tier::{TierOptions, catalogs, report};
 use chronik_metadata::record::{
     Change, TakenOver, TierCatalog, TierPointer, TierRestore, TierState,
 };
@@ -50,22 +50,26 @@ impl Test {
         configs: &[(&str, &str)],
     ) -> Self {
         let store = SimStore::new(1);
-        let tier = TierOptions {
-            limits: TierLimits { memory_timeout: Duration::from_millis(50), ..TierLimits::SMALL },
-            store: Some(Arc::new(store.clone())),
+        let store_options = StoreOptions {
+            limits: StoreLimits { memory_timeout: Duration::from_millis(50), ..StoreLimits::SMALL },
+            backend: Some(Arc::new(store.clone())),
             awaits_table: false,
             url: "s3://test".to_owned(),
+            check_interval: delay,
+        };
+        let tier = TierOptions {
             upload_interval: OFTEN,
             local_delete_delay: OFTEN,
             delete_delay: delay,
             catalog_interval: delay,
-            check_interval: delay,
             upload_bytes: 16 << 10,
             cache_bytes: 16 << 10,
         };
         let cluster = Cluster::configured(replicas.len() as i32, move |options, features| {
-            (features.tier, options.retention_check, options.cached_bytes_max) =
-                (tier.clone(), OFTEN, 0);
+            features.store = store_options.clone();
+            features.tier = tier.clone();
+            options.retention_check = OFTEN;
+            options.cached_bytes_max = 0;
             options.static_configs =
                 Arc::new([("remote.log.backup.enable".into(), "true".into())].into());
         })
@@ -80,10 +84,7 @@ impl Test {
         };
         let test = Self { cluster, store, tp };
         eventually("a catalog", || {
-            catalogs::is_owner(
-                &test.cluster.broker(1).features.tier,
-                &test.cluster.controller.image(),
-            )
+            test.cluster.broker(1).features.store.is_owner(&test.cluster.controller.image())
         })
         .await;
         test
@@ -253,7 +254,8 @@ pub(crate) async fn a_store_that_fails_loses_no_record_and_resets_no_consumer() 
     let uploaded = test.upload().await;
     eventually("local retention", || test.local_start(1) == uploaded).await;
     test.set_outage(true);
-    let (end, store) = (test.append().await, &test.cluster.broker(1).features.tier.store);
+    let end = test.append().await;
+    let store = &test.cluster.broker(1).features.store;
     let has_moved = || (test.pointer().end, test.local_start(1)) != (uploaded.0, uploaded);
     // If the newest trailer has left the cache, a round fails when it reads that.
     let failed = || store.requests(Operation::Put).failed + store.requests(Operation::Get).failed;

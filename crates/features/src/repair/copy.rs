@@ -15,7 +15,6 @@ use futures_util::stream::FuturesUnordered;
 
 use crate::repair::messages::{self, READ_BYTES_MAX};
 use crate::repair::{Obstacle, Repairs};
-use crate::tables::given_up;
 
 /// The time limit for a response. Without an index, the replica reads its segment from the start.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -173,9 +172,10 @@ impl<'b> SegmentCopy<'b> {
                         break Err(self.obstacle(RepairError::NoCopy, scope));
                     }
                     if scope == RepairScope::Skip && !lost.is_empty() {
-                        let (tp, offsets) = (self.log.partition(), lost.start.0..lost.end.0);
+                        let tp = self.log.partition();
+                        let offsets = lost.start.0..lost.end.0;
                         if let Err(cause) =
-                            given_up::announce(&self.repairs.core, tp, offsets).await
+                            self.repairs.core.features.prepare_give_up(tp, offsets).await
                         {
                             break Err(Obstacle::Failed(cause));
                         }

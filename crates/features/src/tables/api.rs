@@ -262,7 +262,7 @@ async fn describe_one(
     if has_columns && pointer.generation > 0 {
         let read = tokio::time::timeout(
             COLUMNS_TIMEOUT,
-            files::metadata(&tables.tier, &pointer.metadata_file),
+            files::metadata(&tables.store, &pointer.metadata_file),
         )
         .await;
         let columns = read.ok().and_then(|read| read.ok()?.0.columns().ok());

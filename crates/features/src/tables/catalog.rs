@@ -17,7 +17,7 @@ use chronik_types::Uuid;
 
 use super::progress;
 use super::{TableOptions, Tables, files};
-use crate::tier::store;
+use crate::store;
 
 /// A query starts a round if the last commit is this old.
 const FRESH_MS: i64 = 5_000;
@@ -109,7 +109,7 @@ impl TableCatalog {
                 ));
             }
         };
-        let (parsed, metadata) = files::metadata(&tables.tier, &pointer.metadata_file)
+        let (parsed, metadata) = files::metadata(&tables.store, &pointer.metadata_file)
             .await
             .map_err(|cause| cause.text)?;
         Ok(Some(Loaded {
@@ -131,12 +131,13 @@ impl TableCatalog {
 
     /// The size of a file; `None` if it is missing.
     pub async fn size(&self, file: &str) -> Result<Option<u64>, String> {
-        self.0.tier.store.size(file).await.map_err(|cause| cause.text)
+        self.0.store.size(file).await.map_err(|cause| cause.text)
     }
 
     /// A part of a file.
     pub async fn read(&self, file: &str, range: Range<u64>) -> Result<Bytes, String> {
-        let (store, length) = (&self.0.tier.store, range.end - range.start);
+        let store = &self.0.store;
+        let length = range.end - range.start;
         match store.get(file, Some(range)).await {
             Ok(bytes) if bytes.len() as u64 == length => Ok(bytes),
             Err(error) if error.kind != StoreErrorKind::NotFound => {

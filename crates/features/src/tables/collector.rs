@@ -4,25 +4,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chronik_metadata::MetadataImage;
+use chronik_core::feature::Collection;
 use chronik_metadata::record::TablePointer;
 use chronik_table::names::{FileName, TABLES};
 use chronik_tier::Cause;
 use chronik_types::Uuid;
 
-use super::files;
-use crate::tier::Tier;
-use crate::tier::collector::delete;
-use crate::tier::store::Operation;
+use super::{Tables, files};
+use crate::store::{Operation, Store};
 
-/// Deletes files of this cluster and of those that it has taken over. `base` is the catalog with this number.
-pub(crate) async fn collect(
-    tier: &Tier,
-    (own, taken_over): (Uuid, &[Uuid]),
-    base: &MetadataImage,
-    number: u64,
-) -> Result<(), Cause> {
-    let (store, mut token) = (&tier.store, None);
+/// Deletes files of this cluster and of those that it has taken over.
+pub(super) async fn collect(tables: &Tables, collection: Collection<'_>) -> Result<(), Cause> {
+    let Collection { catalog: base, number, taken_over } = collection;
+    let own = tables.core.cluster_id;
+    let store = &tables.store;
+
+    let mut token = None;
     // The files of a table follow each other in the listing.
     let mut current: Option<(Uuid, Option<BTreeSet<String>>)> = None;
     loop {
@@ -41,7 +38,7 @@ pub(crate) async fn collect(
             if current.as_ref().is_none_or(|(id, _)| *id != name.table_id) {
                 let found = match base.table(name.table).filter(|table| name.is_of(&table.pointer))
                 {
-                    Some(table) => reached(tier, &table.pointer).await.ok(),
+                    Some(table) => reached(store, &table.pointer).await.ok(),
                     None => Some(BTreeSet::new()),
                 };
                 current = Some((name.table_id, found));
@@ -50,7 +47,7 @@ pub(crate) async fn collect(
                 garbage.push(whole.clone());
             }
         }
-        delete(tier, &garbage).await?;
+        store.delete_as_owner(&tables.core, &garbage).await?;
         token = page.next;
         if token.is_none() {
             return Ok(());
@@ -59,18 +56,18 @@ pub(crate) async fn collect(
 }
 
 /// The files of all snapshots of a pointer.
-async fn reached(tier: &Tier, pointer: &TablePointer) -> Result<BTreeSet<String>, Cause> {
+async fn reached(store: &Store, pointer: &TablePointer) -> Result<BTreeSet<String>, Cause> {
     if pointer.metadata_file.is_empty() {
         return Ok(BTreeSet::new());
     }
-    let (metadata, _) = files::metadata(tier, &pointer.metadata_file).await?;
+    let (metadata, _) = files::metadata(store, &pointer.metadata_file).await?;
     let lists: Vec<String> = metadata.manifest_lists().map(str::to_owned).collect();
     let mut names: BTreeSet<String> =
         metadata.earlier_files().chain([&*pointer.metadata_file]).map(str::to_owned).collect();
     let mut manifests = BTreeMap::new();
     for list in lists {
         manifests.extend(
-            files::manifest_list(tier, &list)
+            files::manifest_list(store, &list)
                 .await?
                 .into_iter()
                 .map(|file| (file.name.clone(), file)),
@@ -78,8 +75,9 @@ async fn reached(tier: &Tier, pointer: &TablePointer) -> Result<BTreeSet<String>
         names.insert(list);
     }
     for (name, file) in manifests {
-        names
-            .extend(files::manifest(tier, file).await?.entries.into_iter().map(|entry| entry.name));
+        names.extend(
+            files::manifest(store, file).await?.entries.into_iter().map(|entry| entry.name),
+        );
         names.insert(name);
     }
     Ok(names)

@@ -9,18 +9,17 @@ use chronik_table::names::Namer;
 use chronik_table::{Changes, State};
 
 use super::{Tables, files};
-use crate::tier::catalogs;
 
 /// The state at the metadata file with this name. An empty name identifies no table.
 pub(super) type KnownState = (String, State);
 
 /// Checks that this broker has the store of the cluster.
 pub(super) fn check_store(tables: &Tables, image: &MetadataImage) -> Result<(), String> {
-    let Tables { core, tier, .. } = tables;
-    if !tier.has_store(image) {
+    let Tables { core, store, .. } = tables;
+    if !store.exists_for(image) {
         return Err(format!("node {} has no remote.log.storage.url", core.options.node_id));
-    } else if !catalogs::is_owner(tier, image) {
-        let cause = catalogs::obstacle(tier, image).or_else(|| tier.store.failure());
+    } else if !store.is_owner(image) {
+        let cause = store.obstacle(image).or_else(|| store.failure());
         return Err(cause.map_or_else(
             || "the object store has not responded yet".to_owned(),
             |cause| cause.text,

@@ -16,8 +16,7 @@ use chronik_tier::{Cause, CauseKind};
 use futures_util::{StreamExt as _, stream};
 
 use super::{Tables, commit, files};
-use crate::tier::Tier;
-use crate::tier::store::Store;
+use crate::store::Store;
 
 /// The time after which a request checks no further file.
 const TIME_MAX: Duration = Duration::from_secs(5);
@@ -65,7 +64,22 @@ pub(super) async fn search(
     pointer: &TablePointer,
 ) -> Result<Option<String>, String> {
     commit::check_store(tables, image)?;
-    damage_of(find_missing(&tables.tier, pointer).await)
+    damage_of(find_missing(&tables.store, pointer).await)
+}
+
+/// Describes the first fault of each table in a catalog, which can be that of another cluster.
+pub(super) async fn search_catalog(
+    store: &Store,
+    catalog: &MetadataImage,
+) -> Result<Vec<String>, String> {
+    let tables: Vec<_> = catalog.tables().collect();
+    let mut faults = Vec::new();
+    for table in tables {
+        if let Some(text) = damage_of(find_missing(store, &table.pointer).await)? {
+            faults.push(format!("Table {}: {text}", table.pointer.name));
+        }
+    }
+    Ok(faults)
 }
 
 /// Separates the damage of a file from a failure of the store.
@@ -78,12 +92,11 @@ fn damage_of(checked: Result<(), Cause>) -> Result<Option<String>, String> {
 }
 
 /// Fails with the first file of the current snapshot that the store lacks.
-pub(crate) async fn find_missing(tier: &Tier, pointer: &TablePointer) -> Result<(), Cause> {
+async fn find_missing(store: &Store, pointer: &TablePointer) -> Result<(), Cause> {
     if pointer.metadata_file.is_empty() {
         return Ok(());
     }
-    let store = &tier.store;
-    let state = files::load_written(tier, pointer).await?;
+    let state = files::load_written(store, pointer).await?;
     let listed = BTreeSet::from_iter(store.names(&names::folder(pointer)).await?);
     let mut unlisted = Vec::from_iter(state.data_files().into_iter().flat_map(both));
     unlisted.retain(|file| !listed.contains(&file.name));
@@ -96,7 +109,7 @@ pub(crate) async fn find_missing(tier: &Tier, pointer: &TablePointer) -> Result<
 
 /// Checks the size of a file, and with `is_deep` all its bytes.
 async fn check(tables: &Tables, file: &DataFile, is_deep: bool) -> Result<(), Cause> {
-    let store = &tables.tier.store;
+    let store = &tables.store;
     check_size(store, file).await?;
     if !is_deep {
         return Ok(());

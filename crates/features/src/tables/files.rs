@@ -14,36 +14,35 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::Tables;
 use crate::mutations;
-use crate::tier::Tier;
-use crate::tier::store::Operation;
+use crate::store::{Operation, Store};
 
 /// The requests to the store that one table has at a time.
 pub(super) const REQUESTS_MAX: usize = 8;
 /// The end of a file that is read for its footer. It is all of a small file.
 const TAIL_BYTES: u64 = 256 << 10;
 
-pub(super) async fn metadata(tier: &Tier, name: &str) -> Result<(Metadata, Bytes), Cause> {
+pub(super) async fn metadata(store: &Store, name: &str) -> Result<(Metadata, Bytes), Cause> {
     let own = name.to_owned();
     let check = move |bytes: Bytes| {
         Metadata::read(&own, &bytes)
             .map(|metadata| (metadata, bytes))
             .map_err(|error| error.to_string())
     };
-    tier.store.get_checked(name, None, check).await
+    store.get_checked(name, None, check).await
 }
 
-pub(super) async fn manifest_list(tier: &Tier, name: &str) -> Result<Vec<ManifestFile>, Cause> {
+pub(super) async fn manifest_list(store: &Store, name: &str) -> Result<Vec<ManifestFile>, Cause> {
     let own = name.to_owned();
-    tier.store
+    store
         .get_checked(name, None, move |bytes| {
             ManifestFile::read_list(&own, &bytes).map_err(|error| error.to_string())
         })
         .await
 }
 
-pub(super) async fn manifest(tier: &Tier, file: ManifestFile) -> Result<Manifest, Cause> {
+pub(super) async fn manifest(store: &Store, file: ManifestFile) -> Result<Manifest, Cause> {
     let name = file.name.clone();
-    tier.store
+    store
         .get_checked(&name, None, move |bytes| {
             Manifest::read(file.clone(), &bytes).map_err(|error| error.to_string())
         })
@@ -55,15 +54,15 @@ pub(super) async fn load(tables: &Tables, pointer: &TablePointer) -> Result<Stat
     if pointer.metadata_file.is_empty() {
         return Ok(State::new(pointer, &tables.options.root));
     }
-    load_written(&tables.tier, pointer).await
+    load_written(&tables.store, pointer).await
 }
 
 /// The same for a table with a commit.
-pub(super) async fn load_written(tier: &Tier, pointer: &TablePointer) -> Result<State, Cause> {
-    let (metadata, _) = metadata(tier, &pointer.metadata_file).await?;
+pub(super) async fn load_written(store: &Store, pointer: &TablePointer) -> Result<State, Cause> {
+    let (metadata, _) = metadata(store, &pointer.metadata_file).await?;
     let list = metadata.manifest_lists().next_back().unwrap_or_default().to_owned();
-    let files = manifest_list(tier, &list).await?;
-    let reads: Vec<_> = files.into_iter().map(|file| manifest(tier, file)).collect();
+    let files = manifest_list(store, &list).await?;
+    let reads: Vec<_> = files.into_iter().map(|file| manifest(store, file)).collect();
     let manifests =
         stream::iter(reads).buffered(REQUESTS_MAX).map_ok(Arc::new).try_collect().await?;
     let columns = metadata.columns().map_err(|error| {
@@ -77,7 +76,7 @@ fn unusable(name: &str, error: &chronik_table::Error) -> String {
 }
 
 pub(super) async fn put(tables: &Tables, files: Vec<(String, Bytes)>) -> Result<(), String> {
-    let store = &tables.tier.store;
+    let store = &tables.store;
     let puts: Vec<_> =
         files.iter().map(|(name, bytes)| store.put(name, vec![bytes.clone()])).collect();
     let stored = stream::iter(puts).buffer_unordered(REQUESTS_MAX).try_collect::<()>().await;
@@ -96,7 +95,7 @@ pub(super) async fn confirm(tables: &Tables, names: &[String]) -> Result<(), Cau
         return Ok(());
     }
     // In this order, a file in an empty mount point fails one of the two, whenever the store returns.
-    let store = &tables.tier.store;
+    let store = &tables.store;
     store.confirm().await?;
     let reads: Vec<_> =
         names.iter().map(|name| store.get_checked(name, Some(0..1), |_| Ok(()))).collect();
@@ -123,7 +122,7 @@ async fn download(tables: &Tables, file: &DataFile, start: u64, end: u64) -> Res
     };
     // A whole file has the time limit of an object.
     let range = (end - start < file.bytes).then_some(start..end);
-    tables.tier.store.get_checked(&file.name, range, check).await.map_err(|cause| cause.text)
+    tables.store.get_checked(&file.name, range, check).await.map_err(|cause| cause.text)
 }
 
 async fn open(tables: &Tables, file: &DataFile, tail_bytes: u64) -> Result<Stored, String> {

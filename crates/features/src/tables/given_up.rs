@@ -15,7 +15,7 @@ use chronik_types::TopicPartition;
 const ATTEMPTS: usize = 20;
 
 /// Commits the offsets to the table of the partition, if it has one. That needs no store.
-pub(crate) async fn announce(
+pub(super) async fn announce(
     core: &Core,
     tp: TopicPartition,
     offsets: Range<i64>,

@@ -23,7 +23,6 @@ use super::progress::ReadPositions;
 use super::round::{self, Round};
 use super::{Tables, damage, files};
 use crate::registry::validation::RecordCheck;
-use crate::tier::catalogs;
 
 /// The interval at which the writer looks for a backlog.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -180,7 +179,7 @@ impl Work {
             loop {
                 tokio::time::sleep(SLOW_STEP).await;
                 // An upload has minutes. This request shows much earlier that the store hangs.
-                let store = &tables.tier.store;
+                let store = &tables.store;
                 let cause = store.confirm().await.err().or_else(|| store.failure());
                 writer
                     .set_failure(since, cause.map(|cause| cause.text).as_ref().or(waits.as_ref()));
@@ -307,17 +306,17 @@ impl Work {
     /// Looks for missing files, if that is due. A failure is that of the store, which the tier and the rounds report.
     async fn check_files(&mut self, image: &MetadataImage, pointer: &TablePointer) {
         let tables = Arc::clone(&self.tables);
-        let losses = catalogs::losses(&tables.tier, image);
+        let losses = tables.store.losses(image);
         let is_wanted = self.writer.is_check_wanted.swap(false, Ordering::AcqRel);
         if !is_wanted && tables.core.now() < self.check_files_at && losses == self.store_losses {
             return;
         }
         // Without its metadata files, the table must stop, so that retention keeps the records for a new one.
         self.state = None;
-        let mut interval = tables.tier.check_interval().min(RECHECK_INTERVAL);
+        let mut interval = tables.store.check_interval.min(RECHECK_INTERVAL);
         if let Ok(damage) = damage::search(&tables, image, pointer).await {
             if damage.is_none() {
-                interval = tables.tier.check_interval();
+                interval = tables.store.check_interval;
             }
             *self.writer.damage.lock() = damage;
         }

@@ -23,9 +23,9 @@ use chronik_tier::{Cause, CauseKind};
 use chronik_types::{ErrorCode, TopicPartition, Uuid};
 use futures_util::future::BoxFuture;
 
+use crate::store::Operation;
 use crate::tier::partition::{TierSettings, pointer_for};
 use crate::tier::restore_check::{self, CheckProgress, Fault, Scope};
-use crate::tier::store::Operation;
 use crate::tier::verify::Depth;
 use crate::tier::{self, Tier, catalogs, repair, report, restore, store_error, takeover, verify};
 
@@ -89,9 +89,9 @@ pub async fn describe(
     request: &DescribeTierRequest<'_>,
 ) -> Result<DescribeTierResponse<'static>, ApiError> {
     let image = tier.core.image();
-    let has_store = tier.has_store(&image);
+    let has_store = tier.store.exists_for(&image);
     let mut response = DescribeTierResponse {
-        url: if has_store { tier.options.url.clone().into() } else { "".into() },
+        url: if has_store { tier.store.url.clone().into() } else { "".into() },
         is_backup_enabled: tier.core.options.controller().with_layers(
             &image,
             &ConfigMap::new(),
@@ -267,7 +267,7 @@ pub fn alter<'a>(
     Box::pin(async move {
         let image = tier.core.image();
         check_tier_level(&image)?;
-        if !tier.has_store(&image) {
+        if !tier.store.exists_for(&image) {
             let message = format!(
                 "Node {} has no object store. Set remote.log.storage.url, and restart it.",
                 tier.core.options.node_id

@@ -14,11 +14,9 @@ use chronik_tier::catalog::{Catalog, foreign, is_own, next_number};
 use chronik_tier::{Cause, CauseKind, names};
 use chronik_types::{ErrorCode, Monotonic, Uuid};
 
-use super::store::Operation;
+use crate::store::{GRACE, Operation};
 use crate::tier::Tier;
 
-/// The time for the image of this broker to learn of a listed catalog, and for a committed one to appear in the store.
-const GRACE: Duration = Duration::from_secs(5);
 /// The maximum interval of listings while something is wrong, in ticks.
 const RETRY_TICKS_MAX: u32 = 10;
 
@@ -40,34 +38,7 @@ pub(super) async fn read(
 
 /// The newest catalog of this cluster that the store is known to have.
 pub fn newest(tier: &Tier, image: &MetadataImage) -> Option<TierCatalog> {
-    tier.listing.lock().newest(image)
-}
-
-/// Increases when the store can have lost objects: at a claim, and when it is set back. All leaders and tables then check theirs.
-pub(crate) fn losses(tier: &Tier, image: &MetadataImage) -> u64 {
-    image.tier_state().claimed + tier.listing.lock().setbacks
-}
-
-/// Whether this broker may upload and delete.
-pub fn is_owner(tier: &Tier, image: &MetadataImage) -> bool {
-    tier.listing.lock().is_owner(image)
-}
-
-/// The reason why it may not, unless that is a failed request.
-pub(crate) fn obstacle(tier: &Tier, image: &MetadataImage) -> Option<Cause> {
-    let (listing, url, id) = (tier.listing.lock(), &tier.options.url, tier.core.cluster_id);
-    if let Some(TierCatalog { number, .. }) = foreign(image, &listing.catalogs) {
-        return Some(CauseKind::ForeignCatalog.because(format!(
-            "Another cluster has written the catalog {number} under the ID {id} to {url}. It has taken over this \
-             cluster in a restore, or has the same ID. Uploads, local retention and deletions are stopped."
-        )));
-    }
-    let since = listing.without_own_since.filter(|_| image.catalogs().next().is_some())?;
-    (tier.core.now().since(since) >= GRACE).then(|| {
-        CauseKind::NoCatalog.because(format!(
-            "{url} has no catalog of this cluster. Uploads and local retention are stopped."
-        ))
-    })
+    tier.store.listing.lock().newest(image)
 }
 
 pub(super) async fn refresh(tier: &Tier) -> Result<(), Cause> {
@@ -80,14 +51,14 @@ pub(super) async fn refresh(tier: &Tier) -> Result<(), Cause> {
     .await
     .map(drop);
     let image = committed.borrow().image.clone();
-    let own = tier.listing.lock().update(&image, listed, tier.core.now());
-    let must_read = !tier.listing.lock().has_read || store.failure().is_some();
+    let own = tier.store.listing.lock().update(&image, listed, tier.core.now());
+    let must_read = !tier.store.listing.lock().has_read || store.failure().is_some();
     if let Some(own) = own {
         *store.identity.lock() = Some(names::catalog(tier.core.cluster_id, &own));
     }
     if own.is_some() && must_read {
         store.confirm().await?;
-        tier.listing.lock().has_read = true;
+        tier.store.listing.lock().has_read = true;
     }
     Ok(())
 }
@@ -97,7 +68,8 @@ pub(super) async fn run(tier: &Arc<Tier>) {
     let (mut listed_at, mut unstored, mut is_outdated) = (None::<Monotonic>, None, false);
     let mut retry =
         tier.core.retry("keep the catalog current", Backoff::new(tick, tick * RETRY_TICKS_MAX));
-    if tier.core.committed.clone().wait_for(|now| tier.has_store(&now.image)).await.is_err() {
+    if tier.core.committed.clone().wait_for(|now| tier.store.exists_for(&now.image)).await.is_err()
+    {
         return;
     }
     loop {
@@ -109,7 +81,7 @@ pub(super) async fn run(tier: &Arc<Tier>) {
         let writes = tier.core.is_manager(&image)
             && image.running_restore().is_none()
             && (is_outdated || age.is_none_or(|age| age >= interval));
-        let is_sound = is_owner(tier, &image) && tier.store.failure().is_none();
+        let is_sound = tier.store.is_owner(&image) && tier.store.failure().is_none();
         // A catalog that another broker has committed is in the store soon.
         let is_behind =
             image.catalogs().next_back().is_some_and(|last| Some(*last) != newest(tier, &image));
@@ -134,7 +106,7 @@ pub(super) async fn run(tier: &Arc<Tier>) {
 /// `None` if this broker must not write a catalog; otherwise whether any store may get it.
 fn prepare_write(tier: &Tier) -> Option<bool> {
     let (image, own) = (tier.core.image(), tier.core.cluster_id);
-    let listing = tier.listing.lock();
+    let listing = tier.store.listing.lock();
     if listing.may_write(&image) {
         return Some(listing.without_own_since.is_some());
     }
@@ -153,12 +125,12 @@ fn prepare_write(tier: &Tier) -> Option<bool> {
 /// Whether the store works, and its newest catalog is that of the image.
 fn check(tier: &Tier) -> Result<(), Cause> {
     let image = tier.core.image();
-    let is_current =
-        image.catalogs().next_back().copied() == newest(tier, &image) && is_owner(tier, &image);
+    let is_current = image.catalogs().next_back().copied() == newest(tier, &image)
+        && tier.store.is_owner(&image);
     let behind = || CauseKind::NoCatalog.because("The store lacks the newest catalog.");
     tier.store
         .failure()
-        .or_else(|| obstacle(tier, &image))
+        .or_else(|| tier.store.obstacle(&image))
         .or_else(|| (!is_current).then(behind))
         .map_or(Ok(()), Err)
 }
@@ -222,7 +194,7 @@ pub(super) async fn store_now(tier: &Tier) -> Result<TierCatalog, Cause> {
     let image = tier.core.image();
     let unlisted = || CauseKind::NoCatalog.because("The store lacks the newest catalog.");
     let is_new =
-        prepare_write(tier).ok_or_else(|| obstacle(tier, &image).unwrap_or_else(unlisted))?;
+        prepare_write(tier).ok_or_else(|| tier.store.obstacle(&image).unwrap_or_else(unlisted))?;
 
     write(tier, &mut None, is_new).await?;
     newest(tier, &tier.core.image())
@@ -242,7 +214,7 @@ where
     let image = tier.core.image();
     let last = listed
         .iter()
-        .chain(&tier.listing.lock().catalogs)
+        .chain(&tier.store.listing.lock().catalogs)
         .chain(image.catalogs())
         .map(|catalog| catalog.number)
         .max();

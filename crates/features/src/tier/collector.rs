@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use chronik_controller::TierChange;
+use chronik_core::feature::Collection;
 use chronik_core::tasks::Backoff;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TierCatalog;
@@ -13,14 +14,11 @@ use chronik_tier::catalog::{due_base, is_decided, is_own};
 use chronik_tier::names::{self, ObjectName};
 use chronik_tier::{Cause, CauseKind, Objects};
 use chronik_types::{TopicPartition, Uuid};
-use futures_util::future::try_join_all;
 
-use super::store::Operation;
 use super::{catalogs, takeover, verify};
+use crate::mutations;
+use crate::store::Operation;
 use crate::tier::Tier;
-use crate::{mutations, tables};
-
-const DELETIONS_AT_ONCE: usize = 16;
 
 pub(super) async fn run(tier: &Tier) {
     let interval = tier.options.catalog_interval.max(super::tick(tier));
@@ -28,8 +26,8 @@ pub(super) async fn run(tier: &Tier) {
         let mut retry = tier.core.retry("delete old objects", Backoff::new(interval, interval));
         tokio::time::sleep(interval).await;
         loop {
-            let (listed, now) =
-                (tier.listing.lock().catalogs.clone(), tier.core.storage.cleanup_time());
+            let listed = tier.store.listing.lock().catalogs.clone();
+            let now = tier.core.storage.cleanup_time();
             let result =
                 match due_base(&tier.core.image(), &listed, now.0, tier.options.delete_delay) {
                     Some(base) => collect(tier, base).await.map_err(|cause| cause.text),
@@ -74,13 +72,13 @@ async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
     let (content, _) = catalogs::read(tier, own, &base).await?;
     takeover::notice_successor(tier).await?;
     catalogs::refresh(tier).await?;
-    check_owner(tier)?;
+    tier.store.check_owner(&tier.core)?;
     if base.number <= tier.core.image().tier_state().claimed {
         // A claim has ended the wait of the refresh, and starts the delete delay again.
         return Ok(());
     }
 
-    let listed = tier.listing.lock().catalogs.clone();
+    let listed = tier.store.listing.lock().catalogs.clone();
     delete_catalogs(tier, own, &listed, base.number).await?;
     delete_objects(tier, own, &content.image, |name| is_decided(&content.image, base.number, name))
         .await?;
@@ -96,20 +94,20 @@ async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
             taken_over.push(cluster);
         }
     }
-    tables::collector::collect(tier, (own, &taken_over), &content.image, base.number).await?;
+
+    let collection =
+        Collection { catalog: &content.image, number: base.number, taken_over: &taken_over };
+    tier.core
+        .features
+        .collect_garbage(collection)
+        .await
+        .map_err(|text| CauseKind::StoreFailed.because(text))?;
+
     if is_own(&tier.core.image(), &base) {
         // After a failure, the next run repeats this one.
         let _ = super::send(tier, TierChange::Forget(base.number)).await;
     }
     Ok(())
-}
-
-fn check_owner(tier: &Tier) -> Result<(), Cause> {
-    if catalogs::is_owner(tier, &tier.core.image()) {
-        return Ok(());
-    }
-    Err(CauseKind::ForeignCatalog
-        .because("The catalogs in the store are not those of this cluster."))
 }
 
 async fn delete_catalogs(
@@ -119,17 +117,8 @@ async fn delete_catalogs(
     before: u64,
 ) -> Result<(), Cause> {
     let old = listed.iter().filter(|catalog| catalog.number < before);
-    delete(tier, &old.map(|catalog| names::catalog(cluster, catalog)).collect::<Vec<_>>()).await
-}
-
-pub(crate) async fn delete(tier: &Tier, names: &[String]) -> Result<(), Cause> {
-    let store = &tier.store;
-    for part in names.chunks(DELETIONS_AT_ONCE) {
-        check_owner(tier)?;
-        let deletions: Vec<_> = part.iter().map(|name| store.delete(name)).collect();
-        try_join_all(deletions).await.map_err(|error| store.cause(Operation::Delete, &error))?;
-    }
-    Ok(())
+    let names: Vec<_> = old.map(|catalog| names::catalog(cluster, catalog)).collect();
+    tier.store.delete_as_owner(&tier.core, &names).await
 }
 
 async fn delete_objects(
@@ -163,7 +152,7 @@ async fn delete_objects(
                 garbage.push(whole);
             }
         }
-        delete(tier, &garbage).await?;
+        store.delete_as_owner(&tier.core, &garbage).await?;
         token = page.next;
         if token.is_none() {
             return Ok(());

@@ -23,10 +23,10 @@ use chronik_types::{Monotonic, Offset, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::store::Operation;
 use super::verify::{self, Depth};
-use super::{catalogs, load, repair, upload};
+use super::{load, repair, upload};
 use crate::mutations;
+use crate::store::Operation;
 use crate::tier::Tier;
 use crate::tier::partition::{TierSettings, pointer_for, pointer_of};
 
@@ -54,7 +54,7 @@ pub(super) struct LeaderTierState {
     pub uploading_bytes: Weak<AtomicU64>,
     ends: SeenEnds,
     check_at: Monotonic,
-    /// The value of [`catalogs::losses`] before the last check of the objects.
+    /// The value of `Store::losses` before the last check of the objects.
     pub checked_losses: u64,
     /// The damaged offsets that the last repair could not replace.
     pub unrepaired: Vec<Range<i64>>,
@@ -114,13 +114,13 @@ impl PartitionTask for Tier {
 
     fn begin(&self, image: &MetadataImage, partition: Arc<Partition>) -> Option<LeaderTier> {
         let check_at =
-            self.core.now().after(self.options.check_interval.min(self.options.catalog_interval));
+            self.core.now().after(self.store.check_interval.min(self.options.catalog_interval));
         // The previous leader may not have finished its uploads after a claim, while the image has the catalog of that.
         let TierState { claimed, first_catalog, .. } = image.tier_state();
         let is_recent = *claimed > 0 && *first_catalog <= claimed + 1;
         let state = LeaderTierState {
             check_at,
-            checked_losses: if is_recent { 0 } else { catalogs::losses(self, image) },
+            checked_losses: if is_recent { 0 } else { self.store.losses(image) },
             ..LeaderTierState::default()
         };
         Some(LeaderTier {
@@ -157,7 +157,7 @@ impl PartitionTask for Tier {
             self.store.set_rate(operation, rate.filter(|rate| *rate < i64::MAX));
         }
         self.cache.drop_idle();
-        self.was_owner.store(catalogs::is_owner(self, &image), Ordering::Relaxed);
+        self.was_owner.store(self.store.is_owner(&image), Ordering::Relaxed);
     }
 }
 
@@ -199,7 +199,7 @@ fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
             state.retention_at = now.after(tier.core.options.retention_check);
         }
         let must_check = is_owner
-            && (now >= state.check_at || state.checked_losses != catalogs::losses(tier, &image));
+            && (now >= state.check_at || state.checked_losses != tier.store.losses(&image));
         let check = must_check.then(|| Arc::clone(&tier.checks).try_acquire_owned().ok()).flatten();
         let repairs = is_owner && repair::is_due(tier, partition, &state.unrepaired);
         let uploads = is_owner && upload::is_due(tier, partition);
@@ -240,13 +240,13 @@ async fn run_round(tier: &Arc<Tier>, led: &LeaderTier, round: Round) -> Result<(
 }
 
 async fn check_objects(tier: &Tier, led: &LeaderTier) -> Result<(), String> {
-    let losses = catalogs::losses(tier, &tier.core.image());
+    let losses = tier.store.losses(&tier.core.image());
     if let Some(pointer) = pointer_of(&led.partition) {
         verify::check(tier, &pointer).await.map_err(|cause| cause.text)?;
     }
     let mut state = led.state.lock();
     (state.check_at, state.checked_losses) =
-        (tier.core.now().after(tier.options.check_interval), losses);
+        (tier.core.now().after(tier.store.check_interval), losses);
     Ok(())
 }
 

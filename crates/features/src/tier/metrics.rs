@@ -7,7 +7,7 @@ use chronik_core::metrics::series::{Label, counters};
 use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 
-use crate::tier::store::Operation;
+use crate::store::Operation;
 use crate::tier::{Tier, catalogs, report};
 
 pub(super) fn encode(tier: &Tier, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {

@@ -16,7 +16,7 @@ use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
-use super::store::Store;
+use crate::store::Store;
 
 /// A partition, and the random part of a name.
 type Key = (TopicPartition, u64);

@@ -72,8 +72,7 @@ pub(super) async fn run(tier: &Tier, led: &LeaderTier, given_up: Range<i64>) -> 
         return Ok(());
     }
     if !repair.given_up.is_empty() {
-        crate::tables::given_up::announce(&tier.core, partition.tp, repair.given_up.clone())
-            .await?;
+        tier.core.features.prepare_give_up(partition.tp, repair.given_up.clone()).await?;
     }
     let new = repair.finish().await?;
     replace(tier, partition, new.clone()).await?;
@@ -341,7 +340,7 @@ async fn repair_now(
 ) -> Result<Vec<Range<i64>>, String> {
     // A store that is not mounted lacks all objects.
     catalogs::refresh(tier).await.map_err(text)?;
-    if !catalogs::is_owner(tier, &tier.core.image()) {
+    if !tier.store.is_owner(&tier.core.image()) {
         return Err("The store lacks the catalogs of this cluster, or has those of another one; see `chronik tier status`.".to_owned());
     }
     run(tier, led, given_up).await?;

@@ -9,9 +9,8 @@ use chronik_metadata::record::TierKind;
 use chronik_tier::{Cause, CauseKind};
 use chronik_types::{Offset, TopicPartition};
 
-use super::catalogs;
 use super::leader::LeaderTier;
-use super::store::Operation;
+use crate::store::Operation;
 use crate::tier::Tier;
 use crate::tier::partition::{TierSettings, pointer_for};
 
@@ -39,7 +38,7 @@ pub fn sizes(tier: &Tier, partition: &Partition) -> Sizes {
     let (settings, log) = (TierSettings::of(tier, partition), &partition.log);
     let pointer = pointer_for(partition, settings.kind);
     let led = tier.led.get(partition.tp);
-    let losses = catalogs::losses(tier, &tier.core.image());
+    let losses = tier.store.losses(&tier.core.image());
     // Records wait for their upload again if their objects are damaged, or can have been lost since their last check.
     let damaged = tier
         .objects
@@ -94,7 +93,7 @@ pub fn causes(tier: &Tier, image: &MetadataImage) -> Vec<(Option<TopicPartition>
         true => tier.store.failure_of(&Operation::ALL),
     };
     let restore = tier.restore_failure.lock().clone().filter(|_| image.running_restore().is_some());
-    let own = [failure, catalogs::obstacle(tier, image), restore].into_iter().flatten();
+    let own = [failure, tier.store.obstacle(image), restore].into_iter().flatten();
     let mut partitions = Vec::new();
     for pointer in tier.objects.damaged(image) {
         let mut damage = tier.objects.damage_of(&pointer);

@@ -78,7 +78,7 @@ pub(crate) async fn select(
         _ => check_empty(&image).map(|()| newest)?,
     };
     let catalog = *catalog.ok_or_else(|| {
-        let (url, when) = (&tier.options.url, if listed.is_empty() { "" } else { " up to this time" });
+        let (url, when) = (&tier.store.url, if listed.is_empty() { "" } else { " up to this time" });
         let message = format!("{url} has no catalog of the cluster {cluster}{when}; `chronik tier catalogs` lists them.");
         ApiError::new(ErrorCode::ResourceNotFound, message)
     })?;
@@ -165,9 +165,7 @@ async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), String> {
         }
         refusals.iter().for_each(|error| tracing::warn!(%error, "the restore omits a setting"));
     }
-    crate::tables::restore(&tier.core, &content.image)
-        .await
-        .map_err(|error| format!("The tables are not created: {error}"))?;
+    tier.core.features.restore(&content.image).await?;
     let own = tier.core.image();
     let parts =
         restored_topics(&content.image).flat_map(|topic| partitions(tier, &own, &content, topic));

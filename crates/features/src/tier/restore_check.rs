@@ -19,7 +19,6 @@ use tokio::task::JoinSet;
 use super::Tier;
 use super::restore::Selected;
 use super::verify::{self, Depth, FAULTS_MAX};
-use crate::tables;
 
 const PARTITIONS_AT_ONCE: usize = 64;
 /// The time after which a client gets the progress instead of the result.
@@ -32,13 +31,13 @@ const ABANDONED_TIME: Duration = Duration::from_secs(120);
 pub(super) enum Scope {
     /// The objects that the restore must read.
     Needed,
-    /// Also the last object of each tier, and the files of tables.
+    /// Also the last object of each tier, and the files of other features.
     All,
 }
 
 /// A missing or damaged object.
 pub(super) struct Fault {
-    /// `None` for a file of a table.
+    /// `None` for a file of another feature.
     pub tp: Option<TopicPartition>,
     pub cause: Cause,
 }
@@ -115,14 +114,10 @@ async fn check(
         pointers.map(|pointer| check_partition(tier, pointer, checked_bytes)).collect();
     let mut faults = stream::iter(checks).buffered(PARTITIONS_AT_ONCE).try_concat().await?;
 
-    let tables: Vec<_> = image.tables().filter(|_| scope == Scope::All).collect();
-    for table in tables {
-        match tables::damage::find_missing(tier, &table.pointer).await {
-            Err(Cause { kind: kind @ CauseKind::DamagedObject, text }) => {
-                let cause = kind.because(format!("Table {}: {text}", table.pointer.name));
-                faults.push(Fault { tp: None, cause });
-            }
-            other => other?,
+    if scope == Scope::All {
+        let checked = tier.core.features.check_stored_files(image).await;
+        for text in checked.map_err(|text| CauseKind::StoreFailed.because(text))? {
+            faults.push(Fault { tp: None, cause: CauseKind::DamagedObject.because(text) });
         }
     }
     Ok(faults)

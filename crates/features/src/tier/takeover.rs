@@ -10,8 +10,8 @@ use chronik_tier::{Cause, names};
 use chronik_types::{ErrorCode, Uuid};
 
 use super::objects::unless_damaged;
-use super::store::Operation;
 use super::{Tier, catalogs, store_error};
+use crate::store::Operation;
 
 /// The distance of the catalog of a takeover from the last one, which the old cluster can be writing at that moment.
 const STEP: u64 = 1_000;
@@ -43,7 +43,7 @@ pub(super) async fn check(tier: &Tier, cluster: Uuid) -> Result<Option<TierCatal
             "Another restore has begun to take over {cluster}, and has stored no catalog of its own yet. If its cluster is \
              gone for good, delete the object {} in {}, and repeat the command.",
             names::catalog(cluster, &last),
-            tier.options.url
+            tier.store.url
         ),
     };
     Err(ApiError::new(ErrorCode::PolicyViolation, message))
@@ -102,7 +102,7 @@ pub(super) async fn notice_successor(tier: &Tier) -> Result<(), Cause> {
     if let Some(successor) = successor(tier, tier.core.cluster_id, claimed + 1).await? {
         // A catalog before the base would not count.
         let number = successor.takeover.max(tier.core.image().tier_state().first_catalog);
-        tier.listing.lock().catalogs.push(TierCatalog { number, time_ms: 0, random: 0 });
+        tier.store.listing.lock().catalogs.push(TierCatalog { number, time_ms: 0, random: 0 });
     }
     Ok(())
 }

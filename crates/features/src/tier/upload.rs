@@ -63,7 +63,7 @@ pub(super) fn is_replacing_backup(tier: &Tier, partition: &Partition) -> bool {
         && settings.uploads
         && partition.log.start() < partition.log.end()
         && tier.store.failure().is_none()
-        && super::catalogs::obstacle(tier, &tier.core.image()).is_none()
+        && tier.store.obstacle(&tier.core.image()).is_none()
 }
 
 pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String> {
@@ -99,10 +99,9 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
         let memory = Writer::reserve(tier, waiting.saturating_mul(2));
         let memory = match is_all_or_nothing {
             true => memory.await,
-            false => tokio::time::timeout(tier.options.limits.memory_timeout, memory)
-                .await
-                .ok()
-                .flatten(),
+            false => {
+                tokio::time::timeout(tier.store.limits.memory_timeout, memory).await.ok().flatten()
+            }
         };
         // The objects so far are committed. Otherwise a slow store would receive them again and again.
         let Some(memory) = memory.filter(|_| !writer.has_failed()) else { break };

@@ -12,7 +12,7 @@ use chronik_tier::{Cause, CauseKind, Objects, Trailer};
 use chronik_types::TopicPartition;
 use futures_util::future::join_all;
 
-use super::store::Operation;
+use crate::store::Operation;
 use crate::tier::Tier;
 
 /// The time after which a request checks no further object.

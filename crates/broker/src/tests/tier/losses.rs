@@ -45,9 +45,8 @@ impl Test {
             .unwrap();
         self.cluster.power_cut(1).await;
         self.cluster.start_node(1).await;
-        let tier = &self.cluster.broker(1).features.tier;
-        eventually("the catalogs", || catalogs::is_owner(tier, &self.cluster.controller.image()))
-            .await;
+        let store = &self.cluster.broker(1).features.store;
+        eventually("the catalogs", || store.is_owner(&self.cluster.controller.image())).await;
     }
 
     /// A tier of many objects whose records have left the disk.

@@ -1,4 +1,13 @@
-//! Requests to the object store: deadlines, retries, rates, counters, the last failures, and its identity.
+//! The object store: a service for the features that keep objects in it.
+//!
+//! This file has the requests: deadlines, retries, rates, counters, the last failures, and the identity of the store.
+//!
+//! **Invariant:** the service does not hold the core. Partitions read through it, so that would be a reference cycle.
+//!
+//! **Not here:** the tasks that list and write catalogs and that start a collection (`tier`).
+
+mod options;
+mod ownership;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -6,14 +15,17 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use chronik_core::Core;
 use chronik_env::Clock;
 use chronik_env::store::{ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture};
-use chronik_tier::{Backoff, Cause, CauseKind, Window};
-use chronik_types::Monotonic;
+use chronik_metadata::MetadataImage;
+use chronik_tier::{Backoff, Cause, CauseKind, Listing, Window};
+use chronik_types::{Monotonic, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
-use crate::tier::{TierLimits, TierOptions};
+pub use self::options::{StoreLimits, StoreOptions};
+pub(crate) use self::ownership::GRACE;
 
 /// The time limit for the download of a range, a listing or a deletion.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -93,23 +105,28 @@ impl Drop for Transfer<'_> {
 /// The number and the result of a read of the identity.
 type Confirmation = (u64, Result<(), Cause>);
 
-/// See the module.
+/// The access of a node to the object store. Without a store, all requests fail.
 pub struct Store {
     inner: Option<Arc<dyn ObjectStore>>,
     is_open: AtomicBool,
-    url: String,
-    pub limits: TierLimits,
+    pub(crate) url: String,
+    /// The interval of the search for missing objects.
+    pub(crate) check_interval: Duration,
+    pub limits: StoreLimits,
     pub clock: Arc<dyn Clock>,
+    cluster_id: Uuid,
+    /// The catalogs that this broker has seen in the store. Only the tier updates them.
+    pub(crate) listing: Mutex<Listing>,
     backoff: Mutex<Backoff>,
     lanes: [Lane; 4],
     /// The name of the newest catalog of this cluster that this broker has listed. Another store does not have it.
-    pub(super) identity: Mutex<Option<String>>,
+    pub(crate) identity: Mutex<Option<String>>,
     /// The number of reads of it that have begun, and the last one that has ended.
     confirmations: (AtomicU64, tokio::sync::Mutex<Confirmation>),
 }
 
 impl Store {
-    pub(super) fn new(options: &TierOptions, clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn new(core: &Core, options: StoreOptions) -> Self {
         let lanes = Operation::ALL.map(|operation| Lane {
             slots: Semaphore::new(REQUESTS_MAX),
             requests: Mutex::default(),
@@ -121,11 +138,14 @@ impl Store {
             ended: Notify::new(),
         });
         Self {
-            inner: options.store.clone(),
+            inner: options.backend,
             is_open: AtomicBool::new(!options.awaits_table),
-            url: options.url.clone(),
+            url: options.url,
+            check_interval: options.check_interval,
             limits: options.limits,
-            clock,
+            clock: Arc::clone(&core.env.clock),
+            cluster_id: core.cluster_id,
+            listing: Mutex::default(),
             backoff: Mutex::default(),
             lanes,
             identity: Mutex::default(),
@@ -133,12 +153,16 @@ impl Store {
         }
     }
 
-    /// See [`TierOptions::awaits_table`].
-    pub(super) fn open(&self) {
-        self.is_open.store(true, Ordering::Release);
+    /// Whether this node has a store. The first table of an image opens it; see [`StoreOptions::awaits_table`].
+    pub(crate) fn exists_for(&self, image: &MetadataImage) -> bool {
+        if image.tables().next().is_some() {
+            self.is_open.store(true, Ordering::Release);
+        }
+        self.exists()
     }
 
-    pub(super) fn exists(&self) -> bool {
+    /// Whether this node has a store that is open.
+    pub(crate) fn exists(&self) -> bool {
         self.inner.is_some() && self.is_open.load(Ordering::Acquire)
     }
 
@@ -156,7 +180,7 @@ impl Store {
         self.lane(operation).requests.lock().clone()
     }
 
-    pub(super) fn set_rate(&self, operation: Operation, bytes_per_second: Option<i64>) {
+    pub(crate) fn set_rate(&self, operation: Operation, bytes_per_second: Option<i64>) {
         let (rate, mut requests) =
             (bytes_per_second.map(|rate| rate.max(1) as f64), self.lane(operation).requests.lock());
         if std::mem::replace(&mut requests.rate, rate) != rate {
@@ -170,7 +194,7 @@ impl Store {
     }
 
     /// The first of these types of request that fails.
-    pub(super) fn failure_of(&self, operations: &[Operation]) -> Option<Cause> {
+    pub(crate) fn failure_of(&self, operations: &[Operation]) -> Option<Cause> {
         let now = self.clock.monotonic();
         let mut failures = operations
             .iter()
@@ -284,7 +308,7 @@ impl Store {
     }
 
     /// As [`Store::put`], within the rate and the window for uploads.
-    pub(super) async fn put_records(&self, name: &str, chunks: Vec<Bytes>) -> Result<(), Cause> {
+    pub(crate) async fn put_records(&self, name: &str, chunks: Vec<Bytes>) -> Result<(), Cause> {
         self.put_within(name, chunks, true)
             .await
             .map_err(|error| self.cause(Operation::Put, &error))

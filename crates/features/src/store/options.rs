@@ -1,0 +1,52 @@
+//! Options and limits of the object store.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_env::store::ObjectStore;
+use chronik_tier::Sizes;
+
+/// Options of the object store.
+#[derive(Clone, Default)]
+pub struct StoreOptions {
+    /// `None` without `remote.log.storage.url`.
+    pub backend: Option<Arc<dyn ObjectStore>>,
+    /// Whether the store is a folder of a node without that key, which only the first table opens.
+    pub awaits_table: bool,
+    /// `remote.log.storage.url`, for messages.
+    pub url: String,
+    /// `remote.log.check.interval.ms`.
+    pub check_interval: Duration,
+    /// The sizes of objects, and time limits.
+    pub limits: StoreLimits,
+}
+
+/// Limits without a configuration key. Tests and simulations need smaller ones.
+#[derive(Clone, Copy)]
+pub struct StoreLimits {
+    /// The sizes of objects and their parts.
+    pub sizes: Sizes,
+    /// The time limit for a request with a whole object.
+    pub object_timeout: Duration,
+    /// The maximum wait of a tier for memory, so that a store that hangs does not delay its retention for long.
+    pub memory_timeout: Duration,
+}
+
+impl Default for StoreLimits {
+    fn default() -> Self {
+        Self {
+            sizes: Sizes { object_bytes: 16 << 20, block_bytes: 1 << 20, list_len: 256 },
+            object_timeout: Duration::from_secs(120),
+            memory_timeout: Duration::from_secs(30),
+        }
+    }
+}
+
+impl StoreLimits {
+    /// Gives many objects and lists.
+    pub const SMALL: Self = Self {
+        sizes: Sizes { object_bytes: 4 << 10, block_bytes: 512, list_len: 3 },
+        object_timeout: Duration::from_secs(10),
+        memory_timeout: Duration::from_secs(30),
+    };
+}
