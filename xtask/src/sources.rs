@@ -22,6 +22,10 @@ const ALLOWED: &[&str] =
 const HANDLERS: &str = "crates/broker/src/api";
 const ROUTER: &str = "crates/broker/src/request/router.rs";
 
+/// The folder of the features, and those that no other module there imports. The registry and the store are shared.
+const FEATURES: &str = "crates/features/src/";
+const ISOLATED_FEATURES: &[&str] = &["mirror", "queues", "repair", "tables", "tier"];
+
 /// Marks of unfinished code.
 const UNFINISHED: &[&str] = &["todo!(", "unimplemented!(", "dbg!(", "FIXME", " XXX", " HACK"];
 
@@ -31,6 +35,10 @@ pub fn faults(root: &Path) -> Vec<String> {
         if path.starts_with("xtask/") {
             continue;
         }
+        for feature in imported_features(&path, &text) {
+            faults.push(format!("{path}: must not import {feature}; use a hook of `Feature`"));
+        }
+
         let test_file = is_test_file(&path);
         let mut in_tests = test_file;
         for (number, line) in text.lines().enumerate() {
@@ -76,6 +84,41 @@ fn imports_handler(path: &str, line: &str) -> bool {
             .any(|word| word.starts_with("api::") || word == "api" && line.contains("use crate::"))
 }
 
+/// The features that the file at `path` names in a path from `crate` although it must not.
+fn imported_features<'t>(path: &str, text: &'t str) -> Vec<&'t str> {
+    let Some(file) = path.strip_prefix(FEATURES).filter(|file| *file != "lib.rs") else {
+        return Vec::new();
+    };
+    let own = first_word(file);
+
+    let modules = text.split("crate::").skip(1).flat_map(first_segments);
+    modules.filter(|module| *module != own && ISOLATED_FEATURES.contains(module)).collect()
+}
+
+/// The first segment of each path at the start of `text`: `a` and `d` for `{a::{b, c}, d}`.
+fn first_segments(text: &str) -> Vec<&str> {
+    let Some(group) = text.strip_prefix('{') else { return vec![first_word(text)] };
+
+    let mut segments = Vec::new();
+    let mut depth = 1;
+    for part in group.split_inclusive(['{', '}', ',']) {
+        if depth == 1 {
+            segments.push(first_word(part.trim_start()));
+        }
+        match part.chars().next_back() {
+            Some('{') => depth += 1,
+            Some('}') if depth == 1 => break,
+            Some('}') => depth -= 1,
+            _ => {}
+        }
+    }
+    segments
+}
+
+fn first_word(text: &str) -> &str {
+    text.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default()
+}
+
 /// Whether the file contains only test code.
 pub fn is_test_file(path: &str) -> bool {
     path.contains("/tests/")
@@ -115,6 +158,20 @@ fn walk(root: &Path, folder: &Path, found: &mut Vec<(String, String)>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn features_do_not_import_each_other() {
+        let path = "crates/features/src/tier/collector.rs";
+        for text in [
+            "use crate::tables;",
+            "use crate::{\n tier::{api, repair},\n tables,\n};",
+            "crate::tables::restore()",
+        ] {
+            assert_eq!(imported_features(path, text), ["tables"], "{text}");
+            assert!(imported_features("crates/features/src/lib.rs", text).is_empty());
+        }
+        assert!(imported_features(path, "use crate::{registry, store}; f(a, tables)").is_empty());
+    }
 
     #[test]
     fn only_the_router_and_handlers_import_handlers() {
