@@ -44,37 +44,106 @@ pub struct Resumption {
     pub unchecked: i64,
 }
 
+/// The relation of a position to the log, which decides whether a check deletes rows.
+enum ResumeCase {
+    /// The log has lost or replaced records before the position.
+    Diverged,
+    /// The table has missed no tombstone, and no check is in progress.
+    Consistent,
+    /// A check is due at the first read after a restore, and the table has rows that the log has lost.
+    RestoredWithOwnRows,
+    /// A check is in progress, and the table has missed no further tombstone.
+    CheckInProgress,
+    /// The table can have missed tombstones, and has rows that the log has lost.
+    MissedTombstonesWithOwnRows,
+    /// The table can have missed tombstones, and the log has lost none of its rows.
+    MissedTombstones,
+}
+
 /// Compares a position with the log. A partition without one is read from its start.
 #[must_use]
 pub fn resume(position: Option<TablePosition>, log: &LogState, is_keyed: bool) -> Resumption {
     let Some(position) = position else {
         return Resumption { from: log.start, ..Resumption::default() };
     };
-    let has_diverged =
-        (log.lacks_epoch || log.epoch_end < position.offset) && !mutations::skip_table_epoch();
-    let from = if has_diverged { log.epoch_end.min(position.offset) } else { position.offset };
-    // Each replica removes tombstones at its own time, and has removed their values before.
-    let is_same_log = (position.purged_end, position.replica) == (log.purged_end, log.replica);
-    let is_restored = position.replica == RESTORED;
-    let is_purged =
-        log.purged_end > from && !is_same_log || is_restored && position.purged_end > from;
-    let misses_tombstones = is_keyed && is_purged && !mutations::ignore_table_purges();
-    // A check would remove the only copy of these rows.
-    let has_own_rows =
-        position.has_own_rows || has_diverged || is_restored && log.is_restored_in_part;
-    let is_due = misses_tombstones || position.unchecked > 0;
-    // Only a check that has begun knows the given up offsets. It continues, also with a new leader, but does not begin again.
-    let is_safe = !(has_own_rows && (has_diverged || is_restored));
-    let begins = misses_tombstones && !has_own_rows;
-    let first = if begins { log.start } else { next_read(&position).max(log.start) };
-    let lost = (log.start - from).max(0);
-    Resumption {
-        from: from + lost,
-        lost,
-        has_diverged: has_diverged || is_due && !is_safe || misses_tombstones && !begins,
+
+    let has_own_rows = has_own_rows(&position, log);
+    let read_from = |offset: i64| Resumption {
+        from: offset.max(log.start),
+        lost: (log.start - offset).max(0),
+        has_diverged: false,
         has_own_rows,
-        unchecked: if is_due && is_safe { (from - first).max(0) } else { 0 },
+        unchecked: 0,
+    };
+    let check_from = |offset: i64| Resumption {
+        unchecked: (position.offset - offset.max(log.start)).max(0),
+        ..read_from(position.offset)
+    };
+
+    match classify(&position, log, is_keyed) {
+        // The table has the only copy of the lost records, which a check would delete.
+        // New records can have their offsets, so the read returns to the end of the epoch.
+        ResumeCase::Diverged => Resumption {
+            has_diverged: true,
+            has_own_rows: true,
+            ..read_from(log.epoch_end.min(position.offset))
+        },
+        // No row is outdated.
+        ResumeCase::Consistent => read_from(position.offset),
+        // The position does not name the offsets that the restore has lost, so even a check in progress must end.
+        ResumeCase::RestoredWithOwnRows => {
+            Resumption { has_diverged: true, ..read_from(position.offset) }
+        }
+        // The check knows the offsets that were given up since its start, and keeps their rows. A new leader continues it.
+        ResumeCase::CheckInProgress => check_from(next_read(&position)),
+        // A new check would not know the offsets that were lost earlier, and would delete the only copy of their rows.
+        // Only a check in progress continues, so outdated rows can stay.
+        ResumeCase::MissedTombstonesWithOwnRows => {
+            Resumption { has_diverged: true, ..check_from(next_read(&position)) }
+        }
+        // The tombstones can belong to any row, also to one that is already checked.
+        ResumeCase::MissedTombstones => check_from(log.start),
     }
+}
+
+fn classify(position: &TablePosition, log: &LogState, is_keyed: bool) -> ResumeCase {
+    let has_diverged = log.lacks_epoch || log.epoch_end < position.offset;
+    if has_diverged && !mutations::skip_table_epoch() {
+        return ResumeCase::Diverged;
+    }
+
+    let misses_tombstones =
+        is_keyed && is_purged(position, log) && !mutations::ignore_table_purges();
+    if !misses_tombstones && position.unchecked <= 0 {
+        return ResumeCase::Consistent;
+    }
+
+    let has_own_rows = has_own_rows(position, log);
+    if has_own_rows && position.replica == RESTORED {
+        ResumeCase::RestoredWithOwnRows
+    } else if !misses_tombstones {
+        ResumeCase::CheckInProgress
+    } else if has_own_rows {
+        ResumeCase::MissedTombstonesWithOwnRows
+    } else {
+        ResumeCase::MissedTombstones
+    }
+}
+
+/// Whether compaction can have removed unread tombstones for rows of the table.
+fn is_purged(position: &TablePosition, log: &LogState) -> bool {
+    if position.replica == RESTORED && position.purged_end > position.offset {
+        return true;
+    }
+
+    // Each replica removes tombstones at its own time, and has removed their values before.
+    let is_same_log = position.replica == log.replica && position.purged_end == log.purged_end;
+    log.purged_end > position.offset && !is_same_log
+}
+
+/// Whether the table can have rows whose records were lost earlier, or skipped by a restore.
+fn has_own_rows(position: &TablePosition, log: &LogState) -> bool {
+    position.has_own_rows || (position.replica == RESTORED && log.is_restored_in_part)
 }
 
 /// The next offset that is checked or added.
