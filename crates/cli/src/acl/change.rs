@@ -96,11 +96,23 @@ pub(super) async fn grant(context: &Context, args: &GrantArgs) -> Result<()> {
     report(context, "Added", acls::add(&client, acls).await?)
 }
 
-/// `None` also after an error, which the grant itself reports. Its dry run needs no cluster.
+/// `None` also without a connection: the grant itself reports that, and its dry run needs no cluster.
 async fn open_access_warning(context: &Context, grant: &Grant) -> Option<String> {
     let client = context.client().await.ok()?;
-    acls::ends_open_access(&client, grant).await.ok()?.then(|| format!(
-"Warning: this is the first entry for {}. With allow.everyone.if.no.acl.found=true, it takes all access there from the users that no entry allows.", grant.resource))
+    let resource = &grant.resource;
+
+    let finding = match acls::ends_open_access(&client, grant).await {
+        Ok(false) => return None,
+        Ok(true) => format!("this is the first entry for {resource}"),
+        Err(error) => {
+            let cause = Failure::from(error).message;
+            format!("could not check whether this is the first entry for {resource} ({cause})")
+        }
+    };
+    Some(format!(
+        "Warning: {finding}. With allow.everyone.if.no.acl.found=true, the first entry takes all \
+         access there from the users that no entry allows."
+    ))
 }
 
 pub(super) async fn revoke(context: &Context, args: &RevokeArgs) -> Result<()> {
