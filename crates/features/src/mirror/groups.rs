@@ -300,10 +300,9 @@ async fn lower_and_report(
     topics: &[Arc<Topic>],
     lowered: &mut Lowered,
 ) -> Result<(), Cause> {
-    let (shards, ids) = (
-        own_shards(&ctx.core, image),
-        topics.iter().map(|topic| topic.id).collect::<BTreeSet<_>>(),
-    );
+    let shards = own_shards(&ctx.core, image);
+    let ids: BTreeSet<_> = topics.iter().map(|topic| topic.id).collect();
+
     let coordinators = &ctx.mirrors.coordinators;
     let calls: Vec<_> = shards
         .iter()
