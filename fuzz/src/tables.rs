@@ -2,7 +2,7 @@
 
 use chronik_schema::Schema;
 use chronik_schema::framing::{Framed, SchemaId};
-use chronik_table::{Columns, Decoder, Export, Part, Record, Schemas, TableMode};
+use chronik_table::{Columns, Decoder, Export, Part, Record, RowSettings, Schemas};
 
 struct Only<'s>(&'s Schema);
 
@@ -15,7 +15,8 @@ impl Schemas for Only<'_> {
 /// No payload fails, with its schema or without one, and a second pass needs no further column.
 pub(crate) fn add_row(schema: &Schema, bytes: &[u8]) {
     let framed = [&SchemaId::Id(1).to_bytes(schema.format(), &[]), bytes].concat();
-    let mut export = Export::new(Decoder::new(Columns::default(), TableMode::Append, None));
+    let decoder = Decoder::new(Columns::default(), RowSettings::default(), None);
+    let mut export = Export::new(decoder.expect("a format that needs no schema"));
     for pass in 0..2 {
         if pass > 0 {
             export.write_to(std::io::sink()).expect("a schema of Parquet");

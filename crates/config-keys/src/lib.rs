@@ -32,7 +32,9 @@ pub use group_config::{
 };
 pub use group_rules::{dead_letter_topic, group_default_notices, validate_group_configs};
 pub use offset_reset::OffsetReset;
-pub use table_config::{TableConfig, TableMode, TablePartitioning};
+pub use table_config::{
+    PartitionTransform, TableConfig, TableMode, TablePartitioning, TableValueFormat,
+};
 pub use topic::{SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, is_schema_key, is_table_key};
 pub use topic_config::{
     CleanupPolicy, InvalidTopicConfig, SubjectNameStrategy, TimestampType, TopicCompression,

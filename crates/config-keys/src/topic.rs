@@ -142,14 +142,22 @@ topic_table! {
         "Whether only the schema registry writes the topic _schemas. It is set by the registry and by `chronik schema adopt`; false gives the topic back to clients.";
     "schema.validation.payload": Bool = Some("false"), Any, [],
         "Whether keys and values whose schema ID is validated must also decode with that schema.";
+    "table.accepted.columns": List = Some(""), Any, [],
+        "The columns for which the table raises neither table_type_conflict nor table_unpartitioned.";
     "table.commit.interval.ms": Long = Some("60000"), AtLeast(100), ["table.commit.interval.ms" SAME],
         "The time after which new records are added to the table. A query adds them earlier.";
     "table.enable": Bool = Some("false"), Any, [],
         "Whether the brokers keep the Iceberg table topics.TOPIC, from the start of the topic. false pauses it.";
+    "table.error.percent.max": Double = Some("1"), Between(0.0, 100.0), [],
+        "The share of error rows, among all rows or the newest ones, above which the table raises table_error_rows.";
+    "table.history.ms": Long = Some("86400000"), AtLeast(0), ["table.history.ms" SAME],
+        "The time for which a snapshot stays after the next one, for time travel and for streams that resume.";
     "table.mode": String = Some("auto"), OneOf(&["auto", "append", "latest", "debezium"]), [],
         "The rows of a new table: each record (append), the last one of each key (latest), or the state after change events (debezium). auto is latest for a compacted topic, and otherwise append.";
-    "table.partition.by": String = Some("day"), OneOf(&["day", "hour", "none"]), [],
-        "The partitions of a new table with the mode append, by the timestamps of the records.";
+    "table.partition.by": String = Some("day"), TablePartitioning, [],
+        "The partitions of a new table with the mode append: day or hour of the timestamps of the records, day(COLUMN), hour(COLUMN), identity(COLUMN), or none.";
     "table.retention.ms": Long = Some("-1"), AtLeast(-1), [],
         "The age of its newest row at which a file leaves a table with the mode append; -1 means unlimited.";
+    "table.value.format": String = Some("auto"), TableValueFormat, [],
+        "How the table decodes further values: auto, json, text, binary, protobuf or protobuf:MESSAGE.";
 }

@@ -3,7 +3,7 @@
 use crate::effective::{ConfigMap, Layers, REMOTE_STORAGE};
 use crate::types::ConfigKey;
 use crate::validate::{InvalidValue, Value};
-use crate::{TableConfig, TableMode, TablePartitioning, topic_key, topic_keys};
+use crate::{TableConfig, TableMode, TablePartitioning, TableValueFormat, topic_key, topic_keys};
 
 /// Error in a topic configuration; INVALID_CONFIG in the protocol. The messages are Kafka's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -379,10 +379,15 @@ impl EffectiveValues<'_> {
         }
     }
 
-    fn cleanup_policy(&self) -> CleanupPolicy {
-        let Value::List(list) = self.value("cleanup.policy") else {
-            unreachable!("cleanup.policy is a list");
+    fn list(&self, name: &str) -> Vec<String> {
+        let Value::List(list) = self.value(name) else {
+            unreachable!("{name} is a list");
         };
+        list
+    }
+
+    fn cleanup_policy(&self) -> CleanupPolicy {
+        let list = self.list("cleanup.policy");
         let has = |policy: &str| list.iter().any(|element| element == policy);
         CleanupPolicy { delete: has("delete"), compact: has("compact") }
     }
@@ -404,10 +409,15 @@ impl EffectiveValues<'_> {
         TableConfig {
             enable: self.flag("table.enable"),
             mode: TableMode::named(&self.text("table.mode")).unwrap_or(by_policy),
-            partition_by: TablePartitioning::named(&self.text("table.partition.by"))
-                .unwrap_or(TablePartitioning::Day),
+            partition_by: TablePartitioning::parse(&self.text("table.partition.by"))
+                .unwrap_or_default(),
+            value_format: TableValueFormat::parse(&self.text("table.value.format"))
+                .unwrap_or_default(),
             commit_interval_ms: self.number("table.commit.interval.ms"),
             retention_ms: self.number("table.retention.ms"),
+            history_ms: self.number("table.history.ms"),
+            error_percent_max: self.ratio("table.error.percent.max"),
+            accepted_columns: self.list("table.accepted.columns"),
         }
     }
 

@@ -90,6 +90,10 @@ pub enum Check {
     AddressCounts,
     /// An [`OffsetReset`](crate::OffsetReset).
     OffsetReset,
+    /// A [`TablePartitioning`](crate::TablePartitioning).
+    TablePartitioning,
+    /// A [`TableValueFormat`](crate::TableValueFormat).
+    TableValueFormat,
 }
 
 /// Whether a broker key can be changed at run time, and for which brokers.

@@ -11,6 +11,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use crate::OffsetReset;
+use crate::table_config::{TablePartitioning, TableValueFormat};
 use crate::types::{Check, ConfigKey, ConfigType};
 
 /// A typed value.
@@ -202,6 +203,22 @@ fn check_message(key: &ConfigKey, value: &Value) -> Option<String> {
             "The value must be 'earliest', 'latest' or of the format 'by_duration:PnDTnHnMn.nS'"
                 .to_owned(),
         ),
+        (Check::TablePartitioning, Value::Text(text))
+            if TablePartitioning::parse(text).is_none() =>
+        {
+            Some(
+                "The value must be day, hour, none, day(COLUMN), hour(COLUMN) or \
+                 identity(COLUMN). COLUMN is a column at the top level, whose name has only \
+                 ASCII letters, digits and _"
+                    .to_owned(),
+            )
+        }
+        (Check::TableValueFormat, Value::Text(text)) if TableValueFormat::parse(text).is_none() => {
+            Some(
+                "The value must be auto, json, text, binary, protobuf or protobuf:MESSAGE"
+                    .to_owned(),
+            )
+        }
         (Check::AddressCounts, Value::Text(text)) => address_counts(text).err(),
         _ => None,
     }

@@ -38,17 +38,23 @@ pub const RECOVERY_LEVEL: i16 = 10;
 /// The level of [`RECORD_VERSION`] from which the controller knows cordoned brokers, and nodes record the replicas of
 /// each data directory.
 pub const CORDON_LEVEL: i16 = 11;
+/// The level of [`RECORD_VERSION`] from which tables have format 2.
+pub const TABLES_2_LEVEL: i16 = 11;
 
 /// Checks that all nodes have the release with [`RECOVERY_LEVEL`].
 ///
 /// # Errors
 /// The message, which begins with `what`.
 pub fn check_recovery_level(image: &MetadataImage, what: &str) -> Result<(), String> {
-    if image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL) {
+    check_level(image, RECOVERY_LEVEL, what)
+}
+
+pub(crate) fn check_level(image: &MetadataImage, level: i16, what: &str) -> Result<(), String> {
+    if image.feature(RECORD_VERSION) >= Some(level) {
         return Ok(());
     }
     Err(format!(
-        "{what} requires {RECORD_VERSION} {RECOVERY_LEVEL}; upgrade all nodes, and run \
+        "{what} requires {RECORD_VERSION} {level}; upgrade all nodes, and run \
          `chronik cluster finish-upgrade`."
     ))
 }

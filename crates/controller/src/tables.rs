@@ -4,17 +4,22 @@
 //!
 //! **Not here:** commits (`handlers::alter_table`).
 
-use chronik_config_keys::{ConfigMap, TableMode, TopicConfig, is_table_key};
+use chronik_config_keys::{
+    ConfigMap, TableConfig, TableMode, TablePartitioning, TableValueFormat, TopicConfig,
+    is_table_key,
+};
 use chronik_metadata::{MetadataImage, Topic};
 use chronik_types::ErrorCode;
 use chronik_types::internal_topics::SCHEMAS;
 
 use crate::error::ApiError;
-use crate::features::check_recovery_level;
+use crate::features::{TABLES_2_LEVEL, check_level, check_recovery_level};
 use crate::internal_topics::is_internal;
 use crate::options::Options;
 
 const PARTITION_BY: &str = "table.partition.by";
+const FORMAT_2_KEYS: [&str; 4] =
+    ["table.accepted.columns", "table.error.percent.max", "table.history.ms", "table.value.format"];
 
 fn is_enabled(configs: &ConfigMap) -> bool {
     configs.get("table.enable").is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
@@ -50,6 +55,8 @@ pub(crate) fn check_configs(
         check_start(options, image, name).map_err(invalid)?;
     }
     let new = options.with_layers(image, configs, |layers| TopicConfig::resolve(&layers)).table;
+    check_format_2(image, configs, &new).map_err(invalid)?;
+
     let existing = topic.and_then(|topic| image.table_of(topic)).map(|table| &table.pointer);
     let mode = existing.and_then(|pointer| TableMode::named(&pointer.mode)).unwrap_or(new.mode);
     let partition_by = configs.get(PARTITION_BY).map(|value| value.trim());
@@ -59,9 +66,24 @@ pub(crate) fn check_configs(
             mode.name()
         )));
     }
+    if mode == TableMode::Debezium
+        && matches!(new.value_format, TableValueFormat::Text | TableValueFormat::Binary)
+    {
+        return Err(invalid(
+            "table.mode=debezium cannot read change events as text or binary. \
+             Set table.value.format=auto."
+                .to_owned(),
+        ));
+    }
+
     let Some(pointer) = existing else { return Ok(()) };
-    for (key, fixed) in [("table.mode", &pointer.mode), (PARTITION_BY, &pointer.partition_by)] {
-        if configs.get(key).is_some_and(|value| ![fixed, "auto"].contains(&value.trim())) {
+    let wanted_mode = configs.get("table.mode").and_then(|value| TableMode::named(value.trim()));
+    let fixed_settings = [
+        ("table.mode", &pointer.mode, wanted_mode.map(|mode| mode.name().to_owned())),
+        (PARTITION_BY, &pointer.partition_by, partition_by.map(|_| new.partition_by.to_string())),
+    ];
+    for (key, fixed, wanted) in fixed_settings {
+        if wanted.is_some_and(|wanted| wanted != *fixed) {
             return Err(invalid(format!(
                 "The table {name} has {key}={fixed}, which cannot change. To build it again from the topic, set \
                  table.enable=false, and run `chronik table drop {name}`."
@@ -69,6 +91,19 @@ pub(crate) fn check_configs(
         }
     }
     Ok(())
+}
+
+/// A writer of the previous release would ignore these settings.
+fn check_format_2(
+    image: &MetadataImage,
+    configs: &ConfigMap,
+    new: &TableConfig,
+) -> Result<(), String> {
+    if matches!(new.partition_by, TablePartitioning::Column(..)) {
+        check_level(image, TABLES_2_LEVEL, "Partitioning by a column")?;
+    }
+    let mut keys = FORMAT_2_KEYS.into_iter().filter(|key| configs.contains_key(*key));
+    keys.try_for_each(|key| check_level(image, TABLES_2_LEVEL, key))
 }
 
 fn check_start(options: &Options, image: &MetadataImage, name: &str) -> Result<(), String> {

@@ -2,7 +2,8 @@
 //!
 //! | owner | task | module |
 //! |---|---|---|
-//! | the writer of a table | rounds, merges, commits | `writer`, `round`, `commit`, `files` |
+//! | the writer of a table | rounds, merges, commits | `writer`, `round`, `replace`, `rewrite`, `commit`, `files` |
+//! | one broker | the new format for idle tables | `upgrade` |
 //! | each partition leader | reads for writers | `leader` |
 //! | each broker | the catalog, commands | `catalog`, `api`, `progress` |
 //! | the writer, and commands | missing and damaged files | `damage` |
@@ -21,13 +22,18 @@ mod catalog;
 mod collector;
 mod commit;
 mod damage;
+mod error;
+mod fallbacks;
 mod files;
 mod given_up;
 mod leader;
 pub mod messages;
 mod progress;
+mod replace;
 mod report;
+mod rewrite;
 mod round;
+mod upgrade;
 mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,6 +55,7 @@ use chronik_core::partition::mode::{PartitionMode, TopicMode};
 use chronik_core::problem::{Kind, Problem};
 use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
 use chronik_peer::Message;
+use chronik_table::names::Namer;
 use chronik_types::{BrokerEpoch, BrokerId, Offset, TopicId, TopicPartition};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -139,6 +146,16 @@ impl Tables {
         self.options.memory_bytes / ROUNDS_MAX
     }
 
+    /// The limit of the input of a merge. Its output takes the other half.
+    fn merge_bytes(&self) -> u64 {
+        self.round_bytes() as u64 / 2
+    }
+
+    /// The time, in milliseconds since the Unix epoch.
+    fn now_ms(&self) -> i64 {
+        self.core.env.clock.wall().0
+    }
+
     /// Computes on one of `table.threads`.
     async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         let thread = Arc::clone(&self.threads).acquire_owned().await;
@@ -147,6 +164,18 @@ impl Tables {
             work()
         })
         .await
+    }
+
+    /// The same for work that names files.
+    async fn encode<T: Send + 'static>(
+        &self,
+        namer: &mut Namer,
+        work: impl FnOnce(&mut Namer) -> T + Send + 'static,
+    ) -> T {
+        let mut moved = namer.clone();
+        let (result, advanced) = self.compute(move || (work(&mut moved), moved)).await;
+        *namer = advanced;
+        result
     }
 
     /// The writer of the table of a topic: by rendezvous hashing, an active broker with a replica.
@@ -218,6 +247,7 @@ async fn run(tables: Arc<Tables>) {
     if !tables.core.options.cluster.roles.broker {
         return;
     }
+    tables.core.spawn(upgrade::run(Arc::clone(&tables)));
     loop {
         tables.assign();
         tables.changed.notified().await;

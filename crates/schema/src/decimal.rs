@@ -66,9 +66,9 @@ fn negate(bytes: &mut [u8]) {
 
 /// A number as it was written.
 pub(crate) struct Decimal {
-    is_negative: bool,
+    pub is_negative: bool,
     /// Without leading zeros; empty for 0.
-    digits: String,
+    pub digits: String,
     pub scale: i64,
 }
 

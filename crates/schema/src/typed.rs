@@ -5,14 +5,19 @@
 //! - A value that does not fit its logical type has its underlying one, or is JSON text.
 //! - The memory of a result is bounded, also for values that take no bytes in the payload.
 
+mod connect;
+pub mod exact;
 pub(crate) mod json;
 pub(crate) mod meaning;
+mod mongodb;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-pub use self::json::{JsonLayout, split_envelope};
-use crate::Error;
+pub use self::connect::{JsonLayout, KeyField, split_envelope};
+use self::exact::Exact;
+pub use self::mongodb::read_document;
+use crate::{Error, time};
 
 /// Levels of structs, lists and maps. Deeper values are JSON text.
 pub(crate) const LEVELS_MAX: usize = 16;
@@ -54,6 +59,16 @@ pub enum Datum<'a> {
     List(Vec<Datum<'a>>),
     /// Keys are unique: strings, booleans, longs or decimals.
     Map(Vec<(Datum<'a>, Datum<'a>)>),
+    Refined(Box<Refined<'a>>),
+}
+
+/// A value whose type release 0.11.0 did not know. Columns of that release continue to get its plain form.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Refined<'a> {
+    /// A number, a date, a timestamp or a map.
+    pub typed: Datum<'a>,
+    /// A string, JSON text or a struct.
+    pub plain: Datum<'a>,
 }
 
 /// A field of a struct with its value.
@@ -103,6 +118,46 @@ impl<'a> Datum<'a> {
         is_shown.then_some(Self::Timestamp { micros: micros as i64, has_zone })
     }
 
+    /// The timestamp in the text of RFC 3339, also without its zone or its time.
+    #[must_use]
+    pub fn parse_time(text: &str) -> Option<Self> {
+        // Jackson writes the zone as +0000, and PostgreSQL as +00.
+        let with_short_zone = || {
+            let (local, zone) = text.split_at_checked(text.rfind(['+', '-'])?)?;
+            let (hours, minutes) = zone.split_at_checked(3)?;
+            time::parse_timestamp(&format!("{local}{hours}:{minutes:0<2}"))
+        };
+        let instant = time::parse_timestamp(text).or_else(with_short_zone);
+
+        let midnight = || time::parse_date(text).map(|days| (days * 86_400, 0));
+        let (seconds, nanos) =
+            instant.or_else(|| time::parse_local_timestamp(text)).or_else(midnight)?;
+        Self::timestamp(
+            i128::from(seconds) * 1_000_000 + i128::from(nanos / 1000),
+            instant.is_some(),
+        )
+    }
+
+    /// Adds the typed form to a plain value, if it has one.
+    pub(crate) fn refine(self, typed: Option<Self>) -> Self {
+        match typed {
+            Some(typed) => Self::Refined(Box::new(Refined { typed, plain: self })),
+            None => self,
+        }
+    }
+
+    /// The typed form of a [`Refined`] value, and any other value itself.
+    #[must_use]
+    pub fn typed(&self) -> &Self {
+        if let Self::Refined(refined) = self { &refined.typed } else { self }
+    }
+
+    /// A number whose declared type is too wide for a column. Beyond 38 digits, it is JSON text.
+    pub(crate) fn wide_number(text: Cow<'a, str>, declared_scale: Option<u32>) -> Self {
+        let typed = Exact::parse(&text).and_then(|number| number.to_datum(declared_scale));
+        Self::Json(text).refine(typed)
+    }
+
     pub(crate) fn date(days: i64) -> Option<Self> {
         (-719_162..=2_932_896).contains(&days).then_some(Self::Date(days as i32))
     }
@@ -149,6 +204,13 @@ impl<'a> Datum<'a> {
         }
     }
 
+    /// The value of a field of a struct.
+    #[must_use]
+    pub fn field(&self, name: &str) -> Option<&Self> {
+        let Self::Struct(members) = self else { return None };
+        members.iter().find(|member| member.name == name).map(|member| &member.value)
+    }
+
     /// Takes the value of a field out of a struct.
     #[must_use]
     pub fn take(&mut self, name: &str) -> Option<Self> {
@@ -184,6 +246,7 @@ impl Allowance {
         match &value {
             Datum::String(text) | Datum::Json(text) => self.spend(text.len())?,
             Datum::Binary(bytes) => self.spend(bytes.len())?,
+            Datum::Refined(_) => self.spend(size_of::<Refined<'_>>())?,
             _ => {}
         }
         Ok(value)

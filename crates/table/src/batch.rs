@@ -1,27 +1,28 @@
-//! Records as Parquet files: those of one commit, or one file for a command.
+//! The records of one commit as Parquet files.
+
+mod target;
 
 use std::collections::BTreeMap;
-use std::io::Write;
 use std::ops::Range;
 
 use bytes::Bytes;
-use chronik_config_keys::{TableMode, TablePartitioning};
-use parquet::file::writer::SerializedFileWriter;
+use chronik_config_keys::TableMode;
 
-use crate::decoder::{Decoder, Effect, Record, Schemas};
+use self::target::Target;
+use crate::decoder::{Backing, Decoded, Decoder, Effect};
 use crate::iceberg::{Content, DataFile};
-use crate::keys::Keys;
+use crate::keys::{Event, KeyContext, KeyHash, Keys, Removals, Source, index};
 use crate::names::{FileType, Namer};
-use crate::parquet_file::{self, Finished};
-use crate::rows::Rows;
-use crate::{Columns, Error, Result};
+use crate::parquet_file::{Finished, Stored};
+use crate::partitions::{KnownPartitions, Partition};
+use crate::{Columns, Part, Record, Result, Schemas, State, TableFormat};
 
-/// The days or hours with files of their own in one commit.
-const PARTITIONS_MAX: usize = 8;
 /// Limits the work for the nulls of a row group.
 const GROUP_CELLS_MAX: u64 = 32 << 20;
-/// The memory for the rows of an [`Export`].
-const EXPORT_GROUP_BYTES: usize = 64 << 20;
+/// The memory of one column in one partition, without its values: buffers, statistics and its part of a footer.
+const COLUMN_BYTES: usize = 512;
+/// The files that stay open for a further row group.
+const OPEN_FILES_MAX: usize = 64;
 
 /// A file that is not stored yet.
 pub struct NewFile {
@@ -32,10 +33,18 @@ pub struct NewFile {
 }
 
 impl NewFile {
+    /// The file, as if it were downloaded.
+    ///
+    /// # Errors
+    /// None for a file of this crate.
+    pub fn stored(&self) -> Result<Stored> {
+        Stored::open(&self.file.name, self.file.bytes, self.bytes.clone())
+    }
+
     pub(crate) fn new(
         finished: Finished,
         content: Content,
-        partition: Option<i32>,
+        partition: Option<Partition>,
         tag: u64,
         namer: &mut Namer,
     ) -> Self {
@@ -57,99 +66,105 @@ impl NewFile {
     }
 }
 
+/// The circumstances of a batch.
+#[derive(Clone, Copy, Debug)]
+pub struct BatchOptions {
+    /// The format of its files.
+    pub format: TableFormat,
+    /// Half is for the files and keys, and a quarter for rows that are not encoded.
+    pub memory_bytes: usize,
+    /// The time, in milliseconds since the Unix epoch.
+    pub now_ms: i64,
+    /// The partitions of the topic.
+    pub topic_partitions: usize,
+}
+
 /// The result of a [`Batch`].
 pub struct Encoded {
-    /// The data files, each with the rows in it that later records have replaced.
-    pub files: Vec<(NewFile, Vec<u64>)>,
+    /// The data files. Those of a keyed table have the rows of the batch in their order.
+    pub files: Vec<NewFile>,
+    /// The numbers of rows that other records of the batch have replaced or removed.
+    pub outdated: Vec<u64>,
     /// The columns afterwards.
     pub columns: Columns,
     /// The keys whose earlier rows are replaced.
     pub keys: Keys,
+    /// The remembered removals, with the truncations of the batch.
+    pub removals: Removals,
+    /// The deletions that they must also get.
+    pub removal_file: Option<NewFile>,
     /// The number of rows with an error.
     pub error_rows: u64,
-}
-
-/// The rows of one day or hour.
-#[derive(Default)]
-struct Target {
-    rows: Rows,
-    /// With the version of its columns.
-    open: Option<(u32, SerializedFileWriter<Vec<u8>>)>,
-    finished: Vec<(u32, Finished)>,
-}
-
-impl Target {
-    fn flush(&mut self, columns: &Columns) -> Result<()> {
-        if self.rows.count == 0 {
-            return Ok(());
-        }
-        let (version, top) = (columns.counters.version, columns.top());
-        if self.open.as_ref().is_none_or(|(own, _)| *own != version) {
-            self.close()?;
-            self.open = Some((version, parquet_file::open(Vec::new(), &top)?));
-        }
-        let (_, file) = self.open.as_mut().ok_or(Error::Malformed)?;
-        parquet_file::write_rows(file, &top, std::mem::take(&mut self.rows))
-    }
-
-    fn close(&mut self) -> Result<()> {
-        if let Some((version, file)) = self.open.take() {
-            self.finished.push((version, parquet_file::finish(file)?));
-        }
-        Ok(())
-    }
-
-    fn output_bytes(&self) -> usize {
-        let finished = self.finished.iter().map(|(_, file)| file.bytes.len());
-        finished.chain(self.open.as_ref().map(|(_, file)| file.bytes_written())).sum()
-    }
 }
 
 /// The records of one commit.
 pub struct Batch {
     decoder: Decoder,
-    partitioning: TablePartitioning,
-    /// By day or hour; `None` for the other rows.
-    targets: BTreeMap<Option<i32>, Target>,
-    keys: Option<Keys>,
-    memory: usize,
-    /// The rows and bytes in the targets that are not encoded.
-    pending: (u64, usize),
+    options: BatchOptions,
+    /// The counter of the columns at the start.
+    retired_ids: i32,
+    partitions: KnownPartitions,
+    /// `None` has the rows without a partition.
+    targets: BTreeMap<Option<Partition>, Target>,
+    keys: Keys,
+    removals: Removals,
+    deletions: Target,
+    /// The key and the partition of the last record, if that was a deletion.
+    last_deletion: Option<(KeyHash, i32)>,
+    /// The rows that are not encoded yet, and their memory.
+    pending_rows: u64,
+    pending_bytes: usize,
     output_bytes: usize,
     rows: u64,
     error_rows: u64,
 }
 
 impl Batch {
-    /// Of `memory`, half is for the files and keys, and a quarter for rows that are not encoded.
+    /// Begins the commit after `state`, whose columns the decoder has.
     #[must_use]
-    pub fn new(decoder: Decoder, partitioning: TablePartitioning, memory: usize) -> Self {
-        let keys = decoder.mode.is_keyed().then(|| Keys::new(decoder.mode == TableMode::Debezium));
-        let partitioning = if keys.is_some() { TablePartitioning::None } else { partitioning };
+    pub fn new(state: &State, mut decoder: Decoder, options: BatchOptions) -> Self {
+        let mode = decoder.settings.mode;
+        if mode == TableMode::Debezium && options.format >= TableFormat::V2 {
+            decoder.columns.add_source();
+        }
         Self {
-            decoder,
-            partitioning,
+            options,
+            retired_ids: state.columns.counters.retired_ids,
+            partitions: KnownPartitions::of(
+                state,
+                decoder.settings.partitioning.transform(),
+                options.now_ms,
+            ),
             targets: BTreeMap::new(),
-            keys,
-            memory,
-            pending: (0, 0),
+            keys: Keys::new(mode, &decoder.columns),
+            removals: state.removals.clone(),
+            deletions: Target::default(),
+            last_deletion: None,
+            pending_rows: 0,
+            pending_bytes: 0,
             output_bytes: 0,
             rows: 0,
             error_rows: 0,
+            decoder,
         }
     }
 
     /// Whether it must be committed before further records are added.
     #[must_use]
     pub fn is_full(&self) -> bool {
-        let of_keys = self.keys.as_ref().map_or(0, |keys| keys.bytes + 8 * keys.replaced.len());
-        self.output_bytes + of_keys >= self.memory / 2
+        let columns = self.decoder.columns.counters.in_use().unsigned_abs() as usize;
+        let further_targets = self.targets.len().saturating_sub(1);
+        let bytes =
+            self.output_bytes + self.keys.bytes() + further_targets * columns * COLUMN_BYTES;
+        bytes >= self.options.memory_bytes / 2
+            || self.keys.is_full()
+            || self.rows >= index::ROWS_MAX as u64
     }
 
     /// Deletes the rows of earlier commits at these offsets, in a keyed table. The ranges of a batch must not overlap.
     pub fn remove(&mut self, partition: i32, offsets: Range<i64>) {
-        if let Some(keys) = &mut self.keys {
-            keys.remove(partition, offsets);
+        if self.decoder.settings.mode.is_keyed() {
+            self.keys.remove(partition, offsets);
         }
     }
 
@@ -158,129 +173,189 @@ impl Batch {
     /// # Errors
     /// No record causes one.
     pub fn add(&mut self, record: &Record<'_>, schemas: &mut dyn Schemas) -> Result<()> {
-        let unit = crate::iceberg::partition_ms(self.partitioning);
-        let partition =
-            unit.zip(record.micros()).map(|(unit, micros)| micros.div_euclid(unit * 1000) as i32);
-        let has_room = |own: &i32| {
-            self.targets.contains_key(&Some(*own))
-                || self.targets.keys().flatten().count() < PARTITIONS_MAX
-        };
-        let rows = &mut self.targets.entry(partition.filter(has_room)).or_default().rows;
-        let before = rows.bytes;
-        let key_json = self.decoder.key_json(record, schemas);
-        let effect = self.decoder.add(record, key_json.as_deref(), schemas, rows);
-        let is_row = !matches!(effect, Effect::Removal);
-        if let Some((keys, key)) = self.keys.as_mut().zip(record.key) {
-            keys.set(record.partition, key, key_json.as_deref(), is_row.then_some(self.rows));
+        let mut backing = Backing::default();
+        let decoded = self.decoder.decode(record, schemas, &mut backing);
+        if self.decoder.settings.mode.is_keyed() {
+            self.add_change(record, decoded);
+        } else {
+            self.write(record, decoded, None);
         }
-        self.rows += u64::from(is_row);
-        self.error_rows += u64::from(matches!(effect, Effect::ErrorRow));
-        self.pending = (self.pending.0 + 1, self.pending.1 + rows.bytes - before);
+
         // The capacity of a buffer can be twice its length.
-        if self.pending.1 >= self.memory / 8 || is_large(self.pending.0, &self.decoder.columns) {
+        if self.pending_bytes >= self.options.memory_bytes / 8
+            || is_large(self.pending_rows, &self.decoder.columns)
+        {
             self.flush()?;
         }
         Ok(())
     }
 
+    fn add_change(&mut self, record: &Record<'_>, decoded: Decoded<'_>) {
+        let source = decoded.source.as_ref().and_then(|text| Source::parse(text.as_bytes()));
+        let event = Event {
+            partition: record.partition,
+            offset: record.offset,
+            timestamp_ms: record.timestamp,
+            source,
+        };
+        let last_deletion = self.last_deletion.take();
+
+        match decoded.effect {
+            Effect::Truncation => {
+                self.keys.truncate(event);
+                self.removals.add_truncation(event);
+            }
+            Effect::Row if self.removals.is_truncated(&event) => {}
+            Effect::Row => {
+                let hash = self.set_key(record, &decoded, event, Some(self.rows as u32));
+                self.write(record, decoded, hash);
+            }
+            Effect::Removal => {
+                let hash = self.set_key(record, &decoded, event, None);
+                self.last_deletion = hash.map(|hash| (hash, record.partition));
+
+                // Events in partitions that are added later are newer than this one.
+                let has_rivals =
+                    self.decoder.columns.source_id.is_some() && self.options.topic_partitions > 1;
+                let is_its_tombstone = source.is_none() && last_deletion == self.last_deletion;
+                if has_rivals && !is_its_tombstone {
+                    self.write(&Record { value: None, headers: &[], ..*record }, decoded, hash);
+                }
+            }
+        }
+    }
+
+    fn set_key(
+        &mut self,
+        record: &Record<'_>,
+        decoded: &Decoded<'_>,
+        event: Event,
+        row: Option<u32>,
+    ) -> Option<KeyHash> {
+        let key = record.key?;
+        let key_json = decoded.key_json.as_ref().map(String::as_bytes);
+        // Neither a tombstone nor a stray record tells its source table.
+        let is_event = record.value.is_some()
+            && (decoded.effect == Effect::Removal || !decoded.members.is_empty());
+        let context = KeyContext {
+            source_table: event.source_table(),
+            row: &decoded.members,
+            columns: &self.decoder.columns,
+        };
+        let hash =
+            self.keys.hasher.hash(record.partition, key, key_json, is_event.then_some(context));
+        self.keys.set(hash, event, row);
+
+        // An earlier row has only the bytes of the key if its schema was unknown then.
+        if key_json.is_some() && record.framed(Part::Key).is_some() {
+            let of_bytes = self.keys.hasher.hash(record.partition, key, None, None);
+            if of_bytes != hash {
+                self.keys.set(of_bytes, event, None);
+            }
+        }
+        Some(hash)
+    }
+
+    fn write(&mut self, record: &Record<'_>, mut decoded: Decoded<'_>, hash: Option<KeyHash>) {
+        let is_row = decoded.effect == Effect::Row;
+        let target = if is_row {
+            let partition = decoded.partition.take().filter(|own| self.partitions.admit(own));
+            self.targets.entry(partition).or_default()
+        } else {
+            &mut self.deletions
+        };
+        if let Some(hash) = hash.filter(|_| self.options.format >= TableFormat::V2) {
+            target.index_next(hash, record.partition);
+        }
+
+        let bytes_before = target.rows.bytes;
+        let is_error = self.decoder.write(record, decoded, &mut target.rows);
+        self.pending_rows += 1;
+        self.pending_bytes += target.rows.bytes - bytes_before;
+        self.rows += u64::from(is_row);
+        self.error_rows += u64::from(is_row && is_error);
+    }
+
     fn flush(&mut self) -> Result<()> {
-        self.targets.values_mut().try_for_each(|target| target.flush(&self.decoder.columns))?;
-        self.pending = (0, 0);
-        self.output_bytes = self.targets.values().map(Target::output_bytes).sum();
+        let columns = &self.decoder.columns;
+        let has_many_targets = self.targets.len() > OPEN_FILES_MAX;
+        for target in self.targets.values_mut() {
+            let is_minor = target.rows.bytes * OPEN_FILES_MAX < self.pending_bytes;
+            target.flush(columns)?;
+            if has_many_targets && is_minor {
+                target.close()?;
+            }
+        }
+        self.deletions.flush(&columns.without_fields())?;
+
+        self.pending_rows = 0;
+        self.pending_bytes = 0;
+        self.output_bytes =
+            self.targets.values().chain([&self.deletions]).map(Target::output_bytes).sum();
         Ok(())
+    }
+
+    /// The columns, if one of them has got a new ID. They must be committed first, with a [`crate::Widening`] of the
+    /// files. The batch itself lacks the earlier values of that column, so its records are then read again.
+    #[must_use]
+    pub fn widened_columns(&self) -> Option<&Columns> {
+        Some(&self.decoder.columns)
+            .filter(|columns| columns.counters.retired_ids != self.retired_ids)
     }
 
     /// Ends the files.
     ///
     /// # Errors
     /// No record causes one.
+    ///
+    /// # Panics
+    /// If it has [`Self::widened_columns`].
     pub fn finish(mut self, namer: &mut Namer) -> Result<Encoded> {
+        assert!(self.widened_columns().is_none(), "the batch lacks values of a widened column");
         self.flush()?;
-        let mut keys = self.keys.unwrap_or_default();
-        keys.replaced.sort_unstable();
-        // A keyed table has one target, so its files have the rows in their order.
-        let (mut replaced, mut first, mut files) =
-            (std::mem::take(&mut keys.replaced).into_iter().peekable(), 0, Vec::new());
-        for (partition, mut target) in self.targets {
-            target.close()?;
-            for (version, finished) in target.finished {
-                let end = first + finished.rows;
-                let own = std::iter::from_fn(|| replaced.next_if(|row| *row < end))
-                    .map(|row| row - first)
-                    .collect();
-                files.push((
-                    NewFile::new(finished, Content::Data, partition, version.into(), namer),
-                    own,
-                ));
-                first = end;
-            }
+        let mut files = Vec::new();
+        for (partition, target) in self.targets {
+            files.extend(target.into_files(partition.as_ref(), namer)?);
         }
-        Ok(Encoded { files, columns: self.decoder.columns, keys, error_rows: self.error_rows })
+
+        let mut keys = self.keys;
+        let mut outdated = keys.resolve();
+        let mut first_row = 0;
+        for new in files.iter().filter(|_| keys.needs_scan()) {
+            outdated.extend(
+                keys.truncated_rows(&new.stored()?)?
+                    .into_iter()
+                    .map(|position| first_row + position),
+            );
+            first_row += new.file.rows;
+        }
+
+        let mut columns = self.decoder.columns;
+        columns.key_shapes.clone_from(&keys.hasher.shapes);
+        let removal_file = self.deletions.into_files(None, namer)?.pop();
+        Ok(Encoded {
+            files,
+            outdated,
+            columns,
+            keys,
+            removals: self.removals,
+            removal_file,
+            error_rows: self.error_rows,
+        })
     }
 }
 
-fn is_large(rows: u64, columns: &Columns) -> bool {
-    rows * u64::from(columns.counters.last_id.unsigned_abs()) >= GROUP_CELLS_MAX
+/// Turns numbers of rows in a batch into positions in each of its files.
+#[must_use]
+pub fn positions_by_file(files: &[DataFile], rows: &[u64]) -> Vec<Vec<u64>> {
+    let mut own = 0..0;
+    let positions = |file: &DataFile| {
+        own = own.end..own.end + file.rows;
+        rows.iter().filter(|row| own.contains(*row)).map(|row| row - own.start).collect()
+    };
+    files.iter().map(positions).collect()
 }
 
-/// One Parquet file of any size. Its records are added twice: first to find the columns.
-pub struct Export<W: Write + Send> {
-    decoder: Decoder,
-    rows: Rows,
-    /// With the version of its columns.
-    file: Option<(u32, SerializedFileWriter<W>)>,
-}
-
-impl<W: Write + Send> Export<W> {
-    /// Begins the first pass.
-    #[must_use]
-    pub fn new(decoder: Decoder) -> Self {
-        Self { decoder, rows: Rows::default(), file: None }
-    }
-
-    /// Begins the second pass.
-    ///
-    /// # Errors
-    /// Those of the output.
-    pub fn write_to(&mut self, out: W) -> Result<()> {
-        let columns = &self.decoder.columns;
-        self.rows = Rows::default();
-        self.file = Some((columns.counters.version, parquet_file::open(out, &columns.top())?));
-        Ok(())
-    }
-
-    /// Adds a record. Returns whether its row has an error.
-    ///
-    /// # Errors
-    /// Those of the output, or the record needs a column that none has needed in the first pass.
-    pub fn add(&mut self, record: &Record<'_>, schemas: &mut dyn Schemas) -> Result<bool> {
-        let key_json = self.decoder.key_json(record, schemas);
-        let effect = self.decoder.add(record, key_json.as_deref(), schemas, &mut self.rows);
-        if self.rows.bytes >= EXPORT_GROUP_BYTES
-            || is_large(self.rows.count.into(), &self.decoder.columns)
-        {
-            self.flush()?;
-        }
-        Ok(matches!(effect, Effect::ErrorRow))
-    }
-
-    fn flush(&mut self) -> Result<()> {
-        let (rows, columns) = (std::mem::take(&mut self.rows), &self.decoder.columns);
-        match &mut self.file {
-            Some((version, _)) if *version != columns.counters.version => Err(Error::NewColumn),
-            Some((_, file)) if rows.count > 0 => {
-                parquet_file::write_rows(file, &columns.top(), rows)
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Ends the file.
-    ///
-    /// # Errors
-    /// As [`Self::add`].
-    pub fn finish(mut self) -> Result<W> {
-        self.flush()?;
-        Ok(self.file.ok_or(Error::Malformed)?.1.into_inner()?)
-    }
+pub(crate) fn is_large(rows: u64, columns: &Columns) -> bool {
+    rows * u64::from(columns.counters.in_use().unsigned_abs()) >= GROUP_CELLS_MAX
 }

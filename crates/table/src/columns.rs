@@ -1,14 +1,27 @@
 //! The columns of a table, and the fields of records that they hold.
 //!
 //! **Invariants**
-//! - A column keeps its ID and its name. Its type only widens.
-//! - A value goes to the first column of its field that holds it, if necessary after a widening.
+//! - A column keeps its name. Its type changes only to one that holds all its values exactly.
+//! - A change that Iceberg does not allow in place gives the column a new ID, and needs a [`Widening`] of the files.
+//! - A value goes to the first column of its field that holds it, or can be changed so that it does.
 //! - The names in a struct are unique and in lower case.
+
+mod fallback;
+mod kind;
+pub(crate) mod numbers;
+mod partition_source;
+mod widening;
 
 use std::collections::BTreeMap;
 
 use chronik_schema::typed::{Datum, Member, Origin};
 use serde::{Deserialize, Serialize};
+
+pub use self::fallback::{FallbackColumn, FallbackReason};
+pub(crate) use self::kind::Kind;
+use self::numbers::{Extent, Number};
+pub use self::widening::{Misfit, Widening};
+use crate::keys::KeyShapes;
 
 /// The limit of all columns for values, nested ones included.
 const COLUMNS_MAX: i32 = 1_000;
@@ -18,8 +31,10 @@ const UNDECLARED_MAX: usize = 200;
 const NAME_MAX: (usize, usize) = (128, 1024);
 /// The names that a field is known by.
 const ALIASES_MAX: usize = 16;
+/// The column with the position of a change event in its database.
+const SOURCE: &str = "_kafka_source";
 /// Names of Iceberg, the partition fields, and pyarrow.
-const RESERVED: [&str; 16] = [
+const RESERVED: [&str; 17] = [
     "_file",
     "_pos",
     "_deleted",
@@ -32,6 +47,7 @@ const RESERVED: [&str; 16] = [
     "_commit_snapshot_id",
     "_kafka_day",
     "_kafka_hour",
+    SOURCE,
     "__filename",
     "__fragment_index",
     "__batch_index",
@@ -54,30 +70,47 @@ pub(crate) mod id {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Kind {
-    Boolean,
-    Int,
-    Long,
-    Float,
-    Double,
-    Decimal(u32, u32),
-    Date,
-    Timestamp,
-    Timestamptz,
-    String,
-    Json,
-    Binary,
-    Struct(Fields),
-    List(Box<Column>),
-    Map(Box<[Column; 2]>),
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Column {
     pub id: i32,
     pub name: String,
     pub kind: Kind,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub extent: Extent,
+    /// Whether it has received the plain form of a value that also has a typed one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_plain_forms: bool,
+    /// Whether it was added because no earlier column of its field could be widened. Release 0.11.0 did not try that.
+    #[serde(default, skip_serializing_if = "is_default")]
+    is_last_resort: bool,
+    /// Whether the last schema of Debezium has lacked its field.
+    #[serde(default, skip_serializing_if = "is_default")]
+    was_dropped: bool,
+    /// The column of the same type that such a schema has added instead.
+    #[serde(default, skip_serializing_if = "is_default")]
+    successor: Option<String>,
+    /// The name of the transform, if the table is partitioned by this column.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub partition: Option<String>,
+}
+
+impl Column {
+    pub fn new(id: i32, name: &str, kind: Kind) -> Self {
+        Self {
+            id,
+            name: name.to_owned(),
+            kind,
+            extent: Extent::default(),
+            has_plain_forms: false,
+            is_last_resort: false,
+            was_dropped: false,
+            successor: None,
+            partition: None,
+        }
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// A field of records, with a column for each of its types.
@@ -107,6 +140,9 @@ pub(crate) struct Counters {
     pub version: u32,
     /// The columns that were added for a further type of a field.
     conflicts: u32,
+    /// The IDs that widened columns have given up.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub retired_ids: i32,
 }
 
 /// The columns of a table.
@@ -115,13 +151,30 @@ pub struct Columns {
     pub(crate) fields: Fields,
     #[serde(flatten)]
     pub(crate) counters: Counters,
+    /// The ID of the column [`SOURCE`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) source_id: Option<i32>,
+
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) key_shapes: KeyShapes,
+    /// The first version with typed columns for the envelope of Kafka Connect.
+    #[serde(default, skip_serializing_if = "is_default")]
+    envelope_version: Option<u32>,
 }
 
 impl Default for Columns {
     fn default() -> Self {
         Self {
             fields: Fields::default(),
-            counters: Counters { last_id: id::HEADER_VALUE, version: 0, conflicts: 0 },
+            counters: Counters {
+                last_id: id::HEADER_VALUE,
+                version: 0,
+                conflicts: 0,
+                retired_ids: 0,
+            },
+            source_id: None,
+            key_shapes: KeyShapes::default(),
+            envelope_version: None,
         }
     }
 }
@@ -129,7 +182,7 @@ impl Default for Columns {
 impl Columns {
     /// The columns at the top level: those of the value, then those of the record.
     pub(crate) fn top(&self) -> Vec<Column> {
-        let column = |id, name: &str, kind| Column { id, name: name.to_owned(), kind };
+        let column = Column::new;
         let parts = [
             column(id::HEADER_KEY, "key", Kind::String),
             column(id::HEADER_VALUE, "value", Kind::Binary),
@@ -147,7 +200,30 @@ impl Columns {
             column(id::VALUE, "_kafka_value", Kind::Binary),
             column(id::ERROR, "_kafka_error", Kind::String),
         ];
-        self.fields.columns().cloned().chain(of_record).collect()
+        let source = self.source_id.map(|id| column(id, SOURCE, Kind::String));
+        self.fields.columns().cloned().chain(of_record).chain(source).collect()
+    }
+
+    /// Adds the column [`SOURCE`], unless release 0.11.0 has given its name to a field.
+    pub(crate) fn add_source(&mut self) {
+        if self.top().iter().all(|column| column.name != SOURCE) {
+            self.counters.last_id += 1;
+            self.counters.version += 1;
+            self.source_id = Some(self.counters.last_id);
+        }
+    }
+
+    /// The columns of a file that has only keys.
+    pub(crate) fn without_fields(&self) -> Self {
+        Self { source_id: self.source_id, ..Self::default() }
+    }
+
+    /// Notes that further rows have typed columns for the envelope of Kafka Connect.
+    pub(crate) fn begin_envelopes(&mut self) {
+        if self.envelope_version.is_none() {
+            self.counters.version += 1;
+            self.envelope_version = Some(self.counters.version);
+        }
     }
 
     /// The name and the type of each column at the top level.
@@ -195,8 +271,16 @@ impl Fields {
         let index = self.find(member, *next).or_else(|| self.add(member, counters))?;
         *next = index + 1;
         self.learn(index, member);
-        let columns = &self.all.get(index)?.columns;
-        let place = match columns.iter().position(|column| column.kind.holds(&member.value)) {
+
+        let columns = &mut self.all.get_mut(index)?.columns;
+        // A split of release 0.11.0 stays as it is, because queries can rely on it.
+        let held = columns
+            .iter()
+            .position(|column| !column.is_last_resort && column.kind.holds(&member.value));
+        let takes = |column: &mut Column| {
+            column.kind.holds(&member.value) || column.widen_for(&member.value, counters)
+        };
+        let place = match held.or_else(|| columns.iter_mut().position(takes)) {
             Some(place) => place,
             None => self.add_column(index, member, counters)?,
         };
@@ -308,7 +392,7 @@ impl Fields {
         }
         let mut column = counters.new_column("", &member.value);
         // A list whose items have several types.
-        let is_mixed = !column.kind.holds(&member.value);
+        let is_mixed = !column.kind.holds(&member.value) && !column.change_type_for(&member.value);
         let field = self.all.get(index)?;
         if is_mixed {
             counters.last_id = column.id - 1;
@@ -330,6 +414,7 @@ impl Fields {
             std::iter::once(wanted.clone()).chain(numbered).find(|name| !is_taken(name))?;
         counters.version += 1;
         let columns = &mut self.all.get_mut(index)?.columns;
+        column.is_last_resort = !columns.is_empty();
         counters.conflicts += u32::from(!columns.is_empty());
         columns.push(column);
         Some(columns.len() - 1)
@@ -350,7 +435,7 @@ fn typical<'v, 'a: 'v>(items: impl Iterator<Item = &'v Datum<'a>>) -> Option<&'v
 
 /// The number of columns of a value, without those of structs; `None` if it has no type.
 fn columns_for(value: &Datum<'_>) -> Option<i32> {
-    match value {
+    match value.typed() {
         Datum::Null => None,
         Datum::List(items) => items.iter().find_map(columns_for).map(|count| count + 1),
         Datum::Map(entries) => {
@@ -363,16 +448,23 @@ fn columns_for(value: &Datum<'_>) -> Option<i32> {
 impl Counters {
     fn has_room(&self, value: &Datum<'_>) -> bool {
         columns_for(value)
-            .is_some_and(|count| self.last_id - id::HEADER_VALUE + count <= COLUMNS_MAX)
+            .is_some_and(|count| self.in_use() - id::HEADER_VALUE + count <= COLUMNS_MAX)
+    }
+
+    /// The number of columns, nested ones included.
+    pub fn in_use(&self) -> i32 {
+        self.last_id - self.retired_ids
     }
 
     fn new_column(&mut self, name: &str, value: &Datum<'_>) -> Column {
         self.last_id += 1;
         let id = self.last_id;
-        let kind = match value {
+        let kind = match value.typed() {
             Datum::Boolean(_) => Kind::Boolean,
             Datum::Int(_) => Kind::Int,
-            Datum::Integer(number) if is_exact(*number) => Kind::Double,
+            Datum::Integer(number) if Number::Integer(*number).to_double().is_some() => {
+                Kind::Double
+            }
             Datum::Long(_) | Datum::Integer(_) => Kind::Long,
             Datum::Float(_) => Kind::Float,
             Datum::Double(_) => Kind::Double,
@@ -381,7 +473,7 @@ impl Counters {
             Datum::Timestamp { has_zone: true, .. } => Kind::Timestamptz,
             Datum::Timestamp { .. } => Kind::Timestamp,
             Datum::String(_) => Kind::String,
-            Datum::Json(_) | Datum::Null => Kind::Json,
+            Datum::Json(_) | Datum::Null | Datum::Refined(_) => Kind::Json,
             Datum::Binary(_) => Kind::Binary,
             Datum::Struct(_) => Kind::Struct(Fields::default()),
             Datum::List(items) => Kind::List(Box::new(
@@ -394,120 +486,6 @@ impl Counters {
                 Kind::Map(Box::new([key, self.new_column("value", value)]))
             }
         };
-        Column { id, name: name.to_owned(), kind }
-    }
-}
-
-/// Whether a double holds the integer.
-fn is_exact(number: i64) -> bool {
-    number.unsigned_abs() <= 1 << 53
-}
-
-/// A decimal with a scale that is at least its own; `None` beyond 38 digits.
-pub(crate) fn rescaled(unscaled: i128, from: u32, to: u32) -> Option<i128> {
-    unscaled
-        .checked_mul(10_i128.pow(to.checked_sub(from)?))
-        .filter(|number| number.unsigned_abs() < 10_u128.pow(38))
-}
-
-impl Kind {
-    /// Whether it holds the value, if necessary after [`Self::widen`].
-    fn holds(&self, value: &Datum<'_>) -> bool {
-        match (self, value) {
-            (Self::Double, Datum::Long(number) | Datum::Integer(number)) => is_exact(*number),
-            (Self::Decimal(_, to), Datum::Decimal { unscaled, scale, .. }) => {
-                rescaled(*unscaled, *scale, *to).is_some()
-            }
-            (Self::List(item), Datum::List(items)) => items.iter().all(|one| item.kind.holds(one)),
-            (Self::Map(parts), Datum::Map(entries)) => {
-                let [key, value] = &**parts;
-                entries.iter().all(|entry| key.kind.holds(&entry.0) && value.kind.holds(&entry.1))
-            }
-            (_, Datum::Null)
-            | (Self::Boolean, Datum::Boolean(_))
-            | (Self::Int | Self::Long, Datum::Int(_) | Datum::Long(_) | Datum::Integer(_))
-            | (Self::Float | Self::Double, Datum::Float(_) | Datum::Double(_))
-            | (Self::Double, Datum::Int(_))
-            | (Self::Date, Datum::Date(_))
-            | (Self::Timestamp, Datum::Timestamp { has_zone: false, .. })
-            | (Self::Timestamptz, Datum::Timestamp { has_zone: true, .. })
-            | (Self::String, Datum::String(_))
-            | (Self::Json, Datum::Json(_))
-            | (Self::Binary, Datum::Binary(_))
-            | (Self::Struct(_), Datum::Struct(_)) => true,
-            _ => false,
-        }
-    }
-
-    /// Makes a scalar type wide enough for a value that it holds.
-    #[inline]
-    pub fn widen(&mut self, value: &Datum<'_>, counters: &mut Counters) {
-        *self = match (&*self, value) {
-            (Self::Int, Datum::Long(_) | Datum::Integer(_)) => Self::Long,
-            (Self::Float, Datum::Double(_)) => Self::Double,
-            (Self::Decimal(own, to), Datum::Decimal { precision, scale, .. })
-                if *own < (precision + to - scale).min(38) =>
-            {
-                Self::Decimal((precision + to - scale).min(38), *to)
-            }
-            _ => return,
-        };
-        counters.version += 1;
-    }
-
-    /// Parquet has no empty structs.
-    fn has_leaves(&self) -> bool {
-        match self {
-            Self::Struct(fields) => fields.columns().next().is_some(),
-            Self::List(item) => item.kind.has_leaves(),
-            Self::Map(parts) => parts.iter().all(|part| part.kind.has_leaves()),
-            _ => true,
-        }
-    }
-
-    /// The end of the name of a further column.
-    fn suffix(&self) -> String {
-        match self {
-            Self::Json => "json".to_owned(),
-            Self::Decimal(_, scale) => format!("decimal_{scale}"),
-            Self::Struct(_) => "struct".to_owned(),
-            Self::List(item) => format!("list_{}", item.kind.suffix()),
-            Self::Map(parts) => {
-                format!("map_{}", parts.last().map(|value| value.kind.suffix()).unwrap_or_default())
-            }
-            _ => self.text(),
-        }
-    }
-
-    /// Iceberg's name of a primitive type, or a description of another one.
-    pub fn text(&self) -> String {
-        let name = match self {
-            Self::Boolean => "boolean",
-            Self::Int => "int",
-            Self::Long => "long",
-            Self::Float => "float",
-            Self::Double => "double",
-            Self::Date => "date",
-            Self::Timestamp => "timestamp",
-            Self::Timestamptz => "timestamptz",
-            Self::String | Self::Json => "string",
-            Self::Binary => "binary",
-            Self::Decimal(precision, scale) => return format!("decimal({precision}, {scale})"),
-            Self::Struct(fields) => {
-                let fields: Vec<_> = fields
-                    .columns()
-                    .map(|one| format!("{}: {}", one.name, one.kind.text()))
-                    .collect();
-                return format!("struct<{}>", fields.join(", "));
-            }
-            Self::List(item) => return format!("list<{}>", item.kind.text()),
-            Self::Map(parts) => {
-                return format!(
-                    "map<{}>",
-                    parts.each_ref().map(|part| part.kind.text()).join(", ")
-                );
-            }
-        };
-        name.to_owned()
+        Column::new(id, name, kind)
     }
 }

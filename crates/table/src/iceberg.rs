@@ -1,85 +1,35 @@
 //! The state of a table in Iceberg's files, and the files of its next commit.
 
 mod avro;
+mod changes;
 mod manifest;
 mod metadata;
+mod schemas;
+mod snapshot;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use chronik_config_keys::TablePartitioning;
 use chronik_metadata::record::TablePointer;
 
+pub use self::changes::{Changes, Deletion, DeletionOutcome};
 pub(crate) use self::manifest::ColumnStats;
 pub use self::manifest::{Content, DataFile, Manifest, ManifestFile};
-pub use self::metadata::Metadata;
-use crate::names::{FileType, Namer};
-use crate::{Columns, NewFile, Result, parquet_file};
-
-/// This many manifests of one size class are merged.
-const MERGED_AT_ONCE: usize = 8;
-/// Manifests with this many entries are not merged.
-const ENTRIES_ENOUGH: usize = 512;
-
-/// The length of a partition.
-pub(crate) fn partition_ms(partitioning: TablePartitioning) -> Option<i64> {
-    match partitioning {
-        TablePartitioning::Day => Some(86_400_000),
-        TablePartitioning::Hour => Some(3_600_000),
-        TablePartitioning::None => None,
-    }
-}
-
-/// The changes of one commit to the files of a table.
-#[derive(Default)]
-pub struct Changes {
-    /// The new files.
-    pub added: Vec<DataFile>,
-    /// The names of files that leave the table.
-    pub removed: BTreeSet<String>,
-    /// Whether the rows stay the same.
-    pub is_rewrite: bool,
-}
-
-impl Changes {
-    /// Deletes rows of the data file with the URI `path`, in addition to those at the positions of its `earlier` delete file. Returns the file
-    /// that replaces that one, unless no row or no further one is deleted.
-    ///
-    /// # Errors
-    /// None for valid arguments.
-    pub fn delete_rows(
-        &mut self,
-        (data, path, mut positions): (&DataFile, &str, Vec<u64>),
-        earlier: Option<(&DataFile, Vec<u64>)>,
-        (namer, now_ms): (&mut Namer, i64),
-    ) -> Result<Option<NewFile>> {
-        let before = earlier.as_ref().map_or(0, |(_, own)| own.len());
-        positions.extend(earlier.iter().flat_map(|(_, own)| own));
-        positions.sort_unstable();
-        positions.dedup();
-        if positions.len() == before {
-            return Ok(None);
-        }
-        self.removed.extend(earlier.as_ref().map(|(file, _)| file.name.clone()));
-        if positions.len() as u64 >= data.rows {
-            self.removed.insert(data.name.clone());
-            return Ok(None);
-        }
-        let first_deletion =
-            earlier.map_or(now_ms.max(0).cast_unsigned() / 1000, |(file, _)| file.tag());
-        let finished = parquet_file::delete_file(path, &positions)?;
-        Ok(Some(NewFile::new(finished, Content::Deletes, data.partition, first_deletion, namer)))
-    }
-}
+pub use self::metadata::{Metadata, SNAPSHOTS_MAX};
+use self::snapshot::Totals;
+use crate::names::{self, Namer};
+use crate::{Columns, Removals, Result, TableFormat};
 
 /// A table at one pointer.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct State {
     /// Its metadata file.
     pub metadata: Metadata,
     /// Its columns.
     pub columns: Columns,
+    /// The deletions and truncations that it remembers.
+    pub removals: Removals,
     /// The manifests of its current snapshot.
     pub manifests: Vec<Arc<Manifest>>,
 }
@@ -88,13 +38,25 @@ impl State {
     /// A table before its first commit. `root` is the URI of the store, without a slash at its end.
     #[must_use]
     pub fn new(pointer: &TablePointer, root: &str) -> Self {
-        let partitioning =
-            TablePartitioning::named(&pointer.partition_by).unwrap_or(TablePartitioning::None);
         Self {
-            metadata: Metadata::new(pointer, root, partitioning),
+            metadata: Metadata::new(pointer, root),
             columns: Columns::default(),
+            removals: Removals::default(),
             manifests: Vec::new(),
         }
+    }
+
+    /// The table with this metadata file, and the manifests of its current snapshot.
+    ///
+    /// # Errors
+    /// If its properties are malformed.
+    pub fn of(metadata: Metadata, manifests: Vec<Arc<Manifest>>) -> Result<Self> {
+        Ok(Self {
+            columns: metadata.columns()?,
+            removals: metadata.removals()?,
+            metadata,
+            manifests,
+        })
     }
 
     /// The files of the current snapshot with this content.
@@ -115,6 +77,17 @@ impl State {
             .collect()
     }
 
+    /// Release 0.11.0 has stored some decimals as text. The bounds show that also in a table without new records.
+    fn note_plain_numbers(&mut self) {
+        let is_number = |text: &[u8]| serde_json::from_slice::<f64>(text).is_ok();
+        self.columns.note_plain_numbers(|id| {
+            let files = self.manifests.iter().flat_map(|manifest| &manifest.entries);
+            let mut bounds = files.filter_map(|file| file.stats_of(id)?.bounds.as_ref()).peekable();
+            bounds.peek().is_some()
+                && bounds.all(|(lowest, highest)| is_number(lowest) && is_number(highest))
+        });
+    }
+
     /// Becomes the state after a commit. Returns its pointer, and the files that must be stored before that is committed.
     ///
     /// # Errors
@@ -124,21 +97,25 @@ impl State {
         changes: Changes,
         namer: &mut Namer,
         now_ms: i64,
+        history_ms: i64,
     ) -> Result<(TablePointer, Vec<(String, Bytes)>)> {
-        self.metadata.advance(&namer.pointer.metadata_file, now_ms);
-        let mut files = Vec::new();
-        if self.metadata.set_columns(&self.columns)?
-            || !changes.added.is_empty()
-            || !changes.removed.is_empty()
-        {
-            self.add_snapshot(changes, namer, &mut files);
+        if names::format_of(&namer.pointer) == Some(TableFormat::V1) {
+            self.note_plain_numbers();
         }
-        self.metadata.expire(now_ms);
-        let bytes = serde_json::to_vec(&self.metadata)?;
-        let metadata_file = namer.next(FileType::Metadata, chronik_types::crc32c(&bytes), 0);
-        files.push((metadata_file.clone(), bytes.into()));
-        let [data, deletes] =
-            [Content::Data, Content::Deletes].map(|content| Totals::of(self.files(content)));
+        self.metadata.advance(namer, now_ms);
+        self.metadata.set_removals(&self.removals)?;
+        let has_new_schema = self.metadata.set_columns(&self.columns)?;
+
+        let mut files = Vec::new();
+        if has_new_schema || !changes.added.is_empty() || !changes.removed.is_empty() {
+            files = self.add_snapshot(changes, namer)?;
+        }
+        self.metadata.expire(now_ms, history_ms);
+        let (metadata_file, bytes) = self.metadata.write(namer)?;
+        files.push((metadata_file.clone(), bytes));
+
+        let data = Totals::of(self.files(Content::Data));
+        let deletes = Totals::of(self.files(Content::Deletes));
         let pointer = TablePointer {
             generation: namer.generation(),
             metadata_file,
@@ -149,115 +126,5 @@ impl State {
             ..namer.pointer.clone()
         };
         Ok((pointer, files))
-    }
-
-    fn add_snapshot(
-        &mut self,
-        changes: Changes,
-        namer: &mut Namer,
-        files: &mut Vec<(String, Bytes)>,
-    ) {
-        let Changes { mut added, removed, is_rewrite } = changes;
-        let (snapshot_id, sequence) = ((namer.random >> 1).cast_signed(), namer.generation());
-        added.retain(|file| !removed.contains(&file.name));
-        let new = Totals::of(added.iter().filter(|file| file.content == Content::Data));
-        let operation = match (new.files, !removed.is_empty() || added.len() as u64 > new.files) {
-            _ if is_rewrite => "replace",
-            (_, false) => "append",
-            (0, true) => "delete",
-            (_, true) => "overwrite",
-        };
-        let mut groups: BTreeMap<(Content, bool), Vec<DataFile>> = BTreeMap::new();
-        for file in added {
-            groups.entry((file.content, file.partition.is_some())).or_default().push(DataFile {
-                snapshot_id,
-                sequence,
-                ..file
-            });
-        }
-        for manifest in self.manifests.extract_if(.., |manifest| {
-            manifest.entries.iter().any(|file| removed.contains(&file.name))
-        }) {
-            let kept =
-                manifest.entries.iter().filter(|file| !removed.contains(&file.name)).cloned();
-            groups
-                .entry((manifest.file.content, manifest.file.is_partitioned))
-                .or_default()
-                .extend(kept);
-        }
-        for (group, mut entries) in groups {
-            self.merge_manifests(group, &mut entries);
-            for part in entries.chunks(ENTRIES_ENOUGH * MERGED_AT_ONCE) {
-                let (manifest, bytes) =
-                    Manifest::write(part.to_vec(), &self.metadata, snapshot_id, namer);
-                files.push((manifest.file.name.clone(), bytes.into()));
-                self.manifests.push(Arc::new(manifest));
-            }
-        }
-        let list = manifest::write_list(
-            self.manifests.iter().map(|manifest| &**manifest),
-            &self.metadata,
-            snapshot_id,
-            sequence,
-        );
-        let name = namer.next(FileType::Avro, chronik_types::crc32c(&list), 0);
-        let [data, deletes] =
-            [Content::Data, Content::Deletes].map(|content| Totals::of(self.files(content)));
-        let counts = [
-            ("added-data-files", new.files),
-            ("added-records", new.rows),
-            ("total-data-files", data.files),
-            ("total-records", data.rows),
-            ("total-delete-files", deletes.files),
-            ("total-position-deletes", deletes.rows),
-            ("total-equality-deletes", 0),
-            ("total-files-size", data.bytes + deletes.bytes),
-        ];
-        let summary = counts
-            .map(|(key, count)| (key, count.to_string()))
-            .into_iter()
-            .chain([("operation", operation.to_owned())]);
-        self.metadata.add_snapshot(
-            snapshot_id,
-            sequence,
-            &name,
-            summary.map(|(key, value)| (key.to_owned(), value)).collect(),
-        );
-        files.push((name, list.into()));
-    }
-
-    /// Moves the entries of other manifests to those of a new one, for as long as its size class has enough manifests.
-    fn merge_manifests(&mut self, group: (Content, bool), entries: &mut Vec<DataFile>) {
-        let class = |count: usize| count.max(1).ilog(MERGED_AT_ONCE);
-        while (1..ENTRIES_ENOUGH).contains(&entries.len()) {
-            let own = class(entries.len());
-            let is_alike = |other: &Arc<Manifest>| {
-                (other.file.content, other.file.is_partitioned) == group
-                    && class(other.entries.len()) <= own
-            };
-            if self.manifests.iter().filter(|other| is_alike(other)).count() + 1 < MERGED_AT_ONCE {
-                return;
-            }
-            for other in self.manifests.extract_if(.., |other| is_alike(other)) {
-                entries.extend(other.entries.iter().cloned());
-            }
-        }
-    }
-}
-
-struct Totals {
-    files: u64,
-    rows: u64,
-    bytes: u64,
-}
-
-impl Totals {
-    fn of<'f>(files: impl Iterator<Item = &'f DataFile>) -> Self {
-        let add = |sum: Self, file: &DataFile| Self {
-            files: sum.files + 1,
-            rows: sum.rows + file.rows,
-            bytes: sum.bytes + file.bytes,
-        };
-        files.fold(Self { files: 0, rows: 0, bytes: 0 }, add)
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! **Invariants**
 //! - Each record becomes a row, or removes one. What the columns cannot hold stays in its row as bytes.
-//! - Columns are only added or widened.
+//! - Columns are only added or widened. The column with the name of a field has all its numbers, if one type holds them.
 //! - No file is changed, no name is used twice, and no byte of the store is parsed before a checksum has confirmed it.
 //!
 //! **Not here:** the pointer (`chronik-metadata`), its fencing (`chronik-controller`), requests to the store and to
@@ -14,24 +14,47 @@
 
 mod batch;
 mod columns;
+mod debezium;
 mod decoder;
+mod envelope;
+mod export;
+pub mod garbage;
 mod iceberg;
 mod keys;
 pub mod maintenance;
 mod mutations;
 pub mod names;
 pub mod parquet_file;
+mod partitions;
 pub mod position;
+mod record;
+mod rewrite;
 mod rows;
+pub mod survey;
 #[cfg(test)]
 mod tests;
 
-pub use batch::{Batch, Encoded, Export, NewFile};
+pub use batch::{Batch, BatchOptions, Encoded, NewFile, positions_by_file};
 pub use chronik_config_keys::TableMode;
-pub use columns::Columns;
-pub use decoder::{Decoder, Part, Record, Schemas};
-pub use iceberg::{Changes, Content, DataFile, Manifest, ManifestFile, Metadata, State};
-pub use keys::Keys;
+pub use columns::{Columns, Misfit, Widening};
+pub use decoder::{Decoder, RowSettings};
+pub use export::Export;
+pub use iceberg::{
+    Changes, Content, DataFile, Deletion, DeletionOutcome, Manifest, ManifestFile, Metadata,
+    SNAPSHOTS_MAX, State,
+};
+pub use keys::{IndexLocation, KeyIndex, Keys, Matches, RemovalFile, Removals};
+pub use record::{Part, Record, Schemas};
+pub use rewrite::{Purpose, Rewrite, RewriteInput, RewriteOptions};
+
+/// The version of the files of a table: the property `chronik.format`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TableFormat {
+    /// Release 0.11.0 can continue the table.
+    V1 = 1,
+    /// With numbered metadata files, entries for removed files, indexes of keys and remembered deletions.
+    V2 = 2,
+}
 
 /// A file cannot be written or read.
 #[derive(Debug, thiserror::Error)]
@@ -45,6 +68,15 @@ pub enum Error {
     /// A record of an [`Export`] was not there in its first pass.
     #[error("a record needs a column that the first read has not found")]
     NewColumn,
+    /// A rewrite has found numbers that a widened column does not hold.
+    #[error("the new type of a column does not hold its earlier numbers")]
+    Misfit(Misfit),
+    /// `table.value.format` needs a schema that the subject of the values lacks.
+    #[error("its subject has no Protobuf schema")]
+    NoProtobufSchema,
+    /// It names a message that this schema lacks.
+    #[error(transparent)]
+    NoProtobufMessage(chronik_schema::Error),
     /// A later version has written it.
     #[error(transparent)]
     Newer(#[from] chronik_types::NewerFormat),

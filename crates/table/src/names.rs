@@ -1,8 +1,11 @@
 //! Names in the store: `tables/TOPIC/TABLE_ID/data|metadata/CLUSTER-GENERATION-CATALOG-RANDOM-CRC-TAG.EXTENSION`.
+//!
+//! From format 2 on, the name of a metadata file also begins with its generation, as Iceberg specifies. ClickHouse needs that.
 
-use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TablePointer;
 use chronik_types::Uuid;
+
+use crate::TableFormat;
 
 /// The folder of all tables.
 pub const TABLES: &str = "tables";
@@ -13,15 +16,31 @@ const CLUSTER_CHARACTERS: usize = 22;
 pub(crate) enum FileType {
     Parquet,
     Avro,
+    /// A metadata file of format 1.
+    UnnumberedMetadata,
     Metadata,
+    CompressedMetadata,
 }
 
 impl FileType {
+    const ALL: [Self; 5] = [
+        Self::Parquet,
+        Self::Avro,
+        Self::UnnumberedMetadata,
+        Self::Metadata,
+        Self::CompressedMetadata,
+    ];
+
+    fn is_numbered(self) -> bool {
+        matches!(self, Self::Metadata | Self::CompressedMetadata)
+    }
+
     fn folder_and_extension(self) -> (&'static str, &'static str) {
         match self {
             Self::Parquet => ("data", "parquet"),
             Self::Avro => ("metadata", "avro"),
-            Self::Metadata => ("metadata", "metadata.json"),
+            Self::UnnumberedMetadata | Self::Metadata => ("metadata", "metadata.json"),
+            Self::CompressedMetadata => ("metadata", "gz.metadata.json"),
         }
     }
 }
@@ -44,20 +63,28 @@ pub struct FileName<'n> {
     /// The schema ID of a data file, or the time of the first deletion in a delete file, in seconds.
     pub(crate) tag: u64,
     random: u64,
-    file_type: FileType,
+    pub(crate) file_type: FileType,
 }
 
 impl<'n> FileName<'n> {
     /// `None` for a name that no broker writes.
     #[must_use]
     pub fn parse(name: &'n str) -> Option<Self> {
-        let mut parts = name.split('/').skip(1);
-        let (table, table_id) = (parts.next()?, parts.next()?.parse().ok()?);
-        let (stem, extension) = parts.nth(1)?.split_once('.')?;
+        FileType::ALL.into_iter().find_map(|file_type| Self::parse_as(name, file_type))
+    }
+
+    fn parse_as(name: &'n str, file_type: FileType) -> Option<Self> {
+        let (_, extension) = file_type.folder_and_extension();
+        let mut parts = name.strip_suffix(extension)?.strip_suffix('.')?.split('/').skip(1);
+        let table = parts.next()?;
+        let table_id = parts.next()?.parse().ok()?;
+        let stem = parts.nth(1)?;
+        let stem = if file_type.is_numbered() { stem.split_once('-')?.1 } else { stem };
+
         let (cluster, numbers) = stem.split_at_checked(CLUSTER_CHARACTERS)?;
         let mut numbers = numbers.split('-').skip(1);
         let mut number = |radix| u64::from_str_radix(numbers.next()?, radix).ok();
-        let mut types = [FileType::Parquet, FileType::Avro, FileType::Metadata].into_iter();
+
         let parsed = Self {
             table,
             table_id,
@@ -67,7 +94,7 @@ impl<'n> FileName<'n> {
             random: number(16)?,
             crc: number(16)?.try_into().ok()?,
             tag: number(10)?,
-            file_type: types.find(|one| one.folder_and_extension().1 == extension)?,
+            file_type,
         };
         (parsed.whole() == name).then_some(parsed)
     }
@@ -76,8 +103,10 @@ impl<'n> FileName<'n> {
         let Self { table, table_id, cluster, generation, catalog, crc, tag, random, file_type } =
             self;
         let (folder, extension) = file_type.folder_and_extension();
+        let version =
+            if file_type.is_numbered() { format!("{generation:05}-") } else { String::new() };
         format!(
-            "{TABLES}/{table}/{table_id}/{folder}/{cluster}-{generation}-{catalog}-{random:016x}-{crc:08x}-{tag}.{extension}"
+            "{TABLES}/{table}/{table_id}/{folder}/{version}{cluster}-{generation}-{catalog}-{random:016x}-{crc:08x}-{tag}.{extension}"
         )
     }
 
@@ -86,16 +115,13 @@ impl<'n> FileName<'n> {
     pub fn is_of(&self, pointer: &TablePointer) -> bool {
         pointer.table_id == self.table_id.into() && pointer.name == self.table
     }
+}
 
-    /// Whether no commit after the catalog with this image and number can add the file. It is garbage unless its table in
-    /// that catalog reaches it.
-    #[must_use]
-    pub fn is_decided(&self, base: &MetadataImage, number: u64) -> bool {
-        match base.table(self.table).filter(|table| self.is_of(&table.pointer)) {
-            Some(table) => self.generation <= table.pointer.generation,
-            None => self.catalog < number,
-        }
-    }
+/// The format of a table; `None` before its first commit.
+#[must_use]
+pub fn format_of(pointer: &TablePointer) -> Option<TableFormat> {
+    let is_numbered = FileName::parse(&pointer.metadata_file)?.file_type.is_numbered();
+    Some(if is_numbered { TableFormat::V2 } else { TableFormat::V1 })
 }
 
 /// The folder with the files of a table.
@@ -121,6 +147,8 @@ pub struct Namer {
     pub catalog: u64,
     /// A random number.
     pub random: u64,
+    /// The format of the files.
+    pub format: TableFormat,
 }
 
 impl Namer {
@@ -130,11 +158,18 @@ impl Namer {
 
     pub(crate) fn next(&mut self, file_type: FileType, crc: u32, tag: u64) -> String {
         self.random = self.random.wrapping_add(1);
-        let Self { pointer, cluster, catalog, random } = self.clone();
-        let (table, table_id, generation) =
-            (&*pointer.name, pointer.table_id.into(), self.generation());
-        FileName { table, table_id, cluster, generation, catalog, crc, tag, random, file_type }
-            .whole()
+        FileName {
+            table: &self.pointer.name,
+            table_id: self.pointer.table_id.into(),
+            cluster: self.cluster,
+            generation: self.generation(),
+            catalog: self.catalog,
+            crc,
+            tag,
+            random: self.random,
+            file_type,
+        }
+        .whole()
     }
 }
 

@@ -4,7 +4,8 @@
 
 use chronik_schema::typed::{Datum, Member};
 
-use crate::columns::{Column, Columns, Counters, Fields, Kind, id, rescaled};
+use crate::columns::numbers::{Cell, Number};
+use crate::columns::{Column, Columns, Counters, Fields, Kind, id};
 
 /// The values of one column.
 #[derive(Default)]
@@ -18,6 +19,16 @@ pub(crate) struct Values {
     pub ends: Vec<u32>,
 }
 
+impl Values {
+    #[inline]
+    pub fn push(&mut self, cell: Cell) {
+        match cell {
+            Cell::Bits(bits) => self.numbers.push(bits),
+            Cell::Unscaled(number) => self.numbers.extend([(number >> 64) as i64, number as i64]),
+        }
+    }
+}
+
 /// One entry of a column in Parquet.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Level {
@@ -25,7 +36,7 @@ pub(crate) struct Level {
     pub repetition: i16,
 }
 
-/// See the module.
+/// The rows of one row group.
 #[derive(Default)]
 pub(crate) struct Rows {
     /// By the ID of the column.
@@ -90,12 +101,8 @@ impl Rows {
     }
 
     /// Sets the fields of a value in the current row. Returns the name of the first one that has no column.
-    pub fn set_value(&mut self, columns: &mut Columns, value: Datum<'_>) -> Option<String> {
-        let members = match value {
-            Datum::Struct(members) => members,
-            other => vec![Member::declared("value", other)],
-        };
-        self.set_members(&mut columns.fields, self.count, &members, &mut columns.counters);
+    pub fn set_fields(&mut self, columns: &mut Columns, members: &[Member<'_>]) -> Option<String> {
+        self.set_members(&mut columns.fields, self.count, members, &mut columns.counters);
         self.unfit.take()
     }
 
@@ -134,32 +141,23 @@ impl Rows {
         value: &Datum<'_>,
         counters: &mut Counters,
     ) -> Option<()> {
-        column.kind.widen(value, counters);
+        column.has_plain_forms |= matches!(value, Datum::Refined(_)) && column.kind.is_plain();
+        let value = column.kind.form_of(value);
         let id = column.id;
-        let double = |number: f64| number.to_bits().cast_signed();
+        if let Some(number) = Number::of(value) {
+            column.promote(number, value, counters);
+            let cell = number.cell(&column.kind)?;
+            return self.begin(id, slot).map(|(_, values)| values.push(cell));
+        }
+
         let number = match (&mut column.kind, value) {
-            (Kind::Double, Datum::Int(number)) => double((*number).into()),
-            (Kind::Double, Datum::Long(number) | Datum::Integer(number)) => double(*number as f64),
             (_, Datum::Boolean(flag)) => (*flag).into(),
-            (_, Datum::Int(number) | Datum::Date(number)) => (*number).into(),
-            (
-                _,
-                Datum::Long(number)
-                | Datum::Integer(number)
-                | Datum::Timestamp { micros: number, .. },
-            ) => *number,
-            (_, Datum::Float(number)) => double((*number).into()),
-            (_, Datum::Double(number)) => double(*number),
+            (_, Datum::Date(days)) => (*days).into(),
+            (_, Datum::Timestamp { micros, .. }) => *micros,
             (_, Datum::String(text) | Datum::Json(text)) => {
                 return self.set_bytes(id, slot, text.as_bytes());
             }
             (_, Datum::Binary(bytes)) => return self.set_bytes(id, slot, bytes),
-            (Kind::Decimal(_, to), Datum::Decimal { unscaled, scale, .. }) => {
-                let number = rescaled(*unscaled, *scale, *to)?;
-                return self.begin(id, slot).map(|(_, values)| {
-                    values.numbers.extend([(number >> 64) as i64, number as i64])
-                });
-            }
             (Kind::Struct(fields), Datum::Struct(members)) => {
                 let (index, _) = self.begin(id, slot)?;
                 self.set_members(fields, index, members, counters);
@@ -253,7 +251,7 @@ impl Rows {
 }
 
 fn is_empty(value: &Datum<'_>) -> bool {
-    match value {
+    match value.typed() {
         Datum::List(items) => items.is_empty(),
         Datum::Map(entries) => entries.is_empty(),
         _ => false,

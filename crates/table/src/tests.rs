@@ -2,24 +2,29 @@
 
 mod columns;
 mod commits;
+mod formats;
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use chronik_config_keys::TablePartitioning;
+use chronik_config_keys::{TablePartitioning, TableValueFormat};
 use chronik_metadata::record::TablePointer;
 use chronik_schema::framing::{Framed, SchemaId};
 use chronik_schema::{Checks, Format, Schema};
 use chronik_types::Uuid;
 use parquet::file::reader::{FileReader as _, SerializedFileReader};
-use parquet::record::Row;
+use parquet::record::{Field, Row};
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
 
-use crate::maintenance::{self, Rules, Task};
+use crate::maintenance::{self, Job, Rules, Task};
 use crate::names::Namer;
-use crate::parquet_file::Stored;
+use crate::parquet_file::{Downloaded, Selection, Stored};
+use crate::survey::{Findings, Survey, Tolerance};
 use crate::*;
 
 const DAY_MS: i64 = 86_400_000;
+const MERGE_BYTES: u64 = 1 << 20;
 
 /// Schemas with the IDs from 0.
 #[derive(Default)]
@@ -53,6 +58,12 @@ struct Table {
     registry: Registry,
     memory: usize,
     now_ms: i64,
+    format: TableFormat,
+    value_format: TableValueFormat,
+    latest: Option<Schema>,
+    history_ms: i64,
+    /// The bytes of indexes and columns that searches for keys have read.
+    searched_bytes: u64,
 }
 
 impl Table {
@@ -71,6 +82,11 @@ impl Table {
             registry: Registry::default(),
             memory: 1 << 30,
             now_ms: 100 * DAY_MS,
+            format: TableFormat::V2,
+            value_format: TableValueFormat::Auto,
+            latest: None,
+            history_ms: DAY_MS,
+            searched_bytes: 0,
         }
     }
 
@@ -80,17 +96,19 @@ impl Table {
         if name.is_empty() {
             return State::new(&self.pointer, "s3://bucket/tables");
         }
-        let metadata = Metadata::read(name, &self.store[name]).unwrap();
-        let list = metadata.manifest_lists().next_back().unwrap();
-        let read = |file: ManifestFile| {
-            Manifest::read(file.clone(), &self.store[&file.name]).unwrap().into()
-        };
-        let manifests = ManifestFile::read_list(list, &self.store[list])
-            .unwrap()
-            .into_iter()
-            .map(read)
-            .collect();
-        State { columns: metadata.columns().unwrap(), metadata, manifests }
+        let (metadata, _) = Metadata::read(name, self.store[name].clone()).unwrap();
+        let manifests = self.manifests(metadata.manifest_lists().next_back().unwrap());
+        State::of(metadata, manifests.into_iter().map(Into::into).collect()).unwrap()
+    }
+
+    fn manifests(&self, list: &str) -> Vec<Manifest> {
+        let read =
+            |file: ManifestFile| Manifest::read(file.clone(), &self.store[&file.name]).unwrap();
+        ManifestFile::read_list(list, &self.store[list]).unwrap().into_iter().map(read).collect()
+    }
+
+    fn partitioning(&self) -> TablePartitioning {
+        TablePartitioning::parse(&self.pointer.partition_by).unwrap()
     }
 
     fn namer(&self) -> Namer {
@@ -99,6 +117,7 @@ impl Table {
             cluster: Uuid([251; 16]),
             catalog: 7,
             random: self.pointer.generation << 32,
+            format: self.format,
         }
     }
 
@@ -117,44 +136,178 @@ impl Table {
 
     fn commit(&mut self, mut state: State, changes: Changes, mut namer: Namer) {
         let files;
-        (self.pointer, files) = state.commit(changes, &mut namer, self.now_ms).unwrap();
+        (self.pointer, files) =
+            state.commit(changes, &mut namer, self.now_ms, self.history_ms).unwrap();
         self.store.extend(files);
-        let read = self.state();
-        assert_eq!(
-            (read.metadata, read.columns, read.manifests),
-            (state.metadata, state.columns, state.manifests)
-        );
+        assert_eq!(self.state(), state);
     }
 
     /// `removed` are the offsets of partition 0 whose rows a check deletes.
     fn round(&mut self, records: &[Record<'_>], removed: Option<std::ops::Range<i64>>) {
-        let (mut state, mut namer, mut changes) = (self.state(), self.namer(), Changes::default());
-        let mut batch = Batch::new(
-            Decoder::new(state.columns.clone(), self.mode, None),
-            TablePartitioning::Day,
-            self.memory,
-        );
-        removed.into_iter().for_each(|offsets| batch.remove(0, offsets));
+        let mut state = self.state();
+        let settings = RowSettings {
+            mode: self.mode,
+            value_format: self.value_format.clone(),
+            partitioning: self.partitioning(),
+        };
+        let decoder = Decoder::new(state.columns.clone(), settings, self.latest.clone()).unwrap();
+        let options = BatchOptions {
+            format: self.format,
+            memory_bytes: self.memory,
+            now_ms: self.now_ms,
+            topic_partitions: 3,
+        };
+        let mut batch = Batch::new(&state, decoder, options);
+        removed.iter().for_each(|offsets| batch.remove(0, offsets.clone()));
         records.iter().for_each(|record| batch.add(record, &mut self.registry).unwrap());
-        let Encoded { files, columns, keys, .. } = batch.finish(&mut namer).unwrap();
-        let earlier = state.data_files().into_iter();
-        let mut all: Vec<_> = earlier
-            .map(|(data, deletes)| (data.clone(), deletes, keys.find(&self.stored(data)).unwrap()))
-            .collect();
-        for (new, replaced) in files {
-            all.push((new.file.clone(), None, replaced));
-            self.put(new, &mut changes);
+        if let Some(columns) = batch.widened_columns() {
+            self.widen(state, columns.clone());
+            return self.round(records, removed);
         }
-        for (data, deletes, positions) in all {
-            let (path, earlier) =
-                (state.metadata.uri(&data.name), deletes.map(|file| (file, self.deleted(deletes))));
-            let new = changes
-                .delete_rows((&data, &path, positions), earlier, (&mut namer, self.now_ms))
-                .unwrap();
-            new.into_iter().for_each(|new| self.put(new, &mut changes));
+
+        let mut namer = self.namer();
+        let mut changes = Changes::default();
+        let Encoded { files, mut outdated, columns, keys, mut removals, removal_file, .. } =
+            batch.finish(&mut namer).unwrap();
+        files.into_iter().for_each(|new| self.put(new, &mut changes));
+
+        let mut deletions = Vec::new();
+        for (data, deletes) in state.data_files().into_iter().filter(|_| !keys.is_empty()) {
+            let matches = self.find(&keys, &data.name);
+            outdated.extend(matches.outdated);
+            deletions.push((data.clone(), deletes, matches.replaced));
         }
+        removals
+            .files
+            .iter()
+            .for_each(|file| outdated.extend(self.find(&keys, &file.name).outdated));
+        let own = changes.added.iter().zip(positions_by_file(&changes.added, &outdated));
+        deletions.extend(own.map(|(data, positions)| (data.clone(), None, positions)));
+
+        for (data, deletes, positions) in deletions {
+            let uri = state.metadata.uri(&data.name);
+            let deletion = Deletion {
+                data,
+                uri,
+                positions,
+                earlier: deletes.cloned(),
+                earlier_positions: self.deleted(deletes),
+            };
+            let outcome = deletion.encode(&mut namer, self.now_ms).unwrap();
+            changes.removed.extend(outcome.removed);
+            outcome.added.into_iter().for_each(|new| self.put(new, &mut changes));
+        }
+        if let Some(NewFile { file, bytes }) = removal_file {
+            self.store.insert(file.name.clone(), bytes);
+            removals.files.push(RemovalFile {
+                name: file.name,
+                bytes: file.bytes,
+                rows: file.rows,
+                begun_ms: self.now_ms,
+            });
+        }
+
         state.columns = columns;
+        state.removals = removals;
         self.commit(state, changes, namer);
+    }
+
+    /// Has only the footer and the ranges that the keys ask for.
+    fn find(&mut self, keys: &Keys, name: &str) -> Matches {
+        let whole = self.store[name].clone();
+        let slice =
+            |range: &std::ops::Range<u64>| whole.slice(range.start as usize..range.end as usize);
+        let mut download = |ranges: Vec<std::ops::Range<u64>>, parts: &mut Downloaded| {
+            for range in ranges {
+                self.searched_bytes += range.end - range.start;
+                parts.add(range.start, slice(&range));
+            }
+        };
+        let size = whole.len() as u64;
+        let footer = slice(&(size - parquet_file::footer_bytes(&whole).unwrap()..size));
+        let mut file = Stored::open(name, size, footer).unwrap();
+
+        let mut replaced = Vec::new();
+        let mut selection = Selection::All;
+        if let Some(location) = file.index.filter(|_| !keys.needs_scan()) {
+            let index = KeyIndex::read(location, &slice(&location.directory())).unwrap();
+            download(keys.index_ranges(&index), &mut file.parts);
+            let matches = keys.look_up(&index, &file.parts).unwrap();
+            replaced = matches.replaced;
+            selection = Selection::Rows(matches.undecided);
+        }
+
+        download(keys.scan_ranges(&file, &selection), &mut file.parts);
+        let mut matches = keys.scan(&file, &selection).unwrap();
+        matches.replaced.extend(replaced);
+        matches
+    }
+
+    fn widen(&mut self, mut state: State, columns: Columns) {
+        let widening = Widening::between(&state.columns, &columns);
+        let affected =
+            state.data_files().into_iter().filter(|(data, _)| widening.affects(&self.stored(data)));
+        let jobs: Vec<_> =
+            affected.map(|files| Job::new(&[files], Purpose::Widen(widening.clone()))).collect();
+
+        let mut namer = self.namer();
+        let changes = match self.rewrite(&jobs, &mut namer) {
+            Err(Error::Misfit(misfit)) => {
+                state.columns.learn(misfit);
+                Changes::default()
+            }
+            rewritten => {
+                state.columns = columns;
+                rewritten.unwrap()
+            }
+        };
+        self.commit(state, changes, namer);
+    }
+
+    fn rewrite(&mut self, jobs: &[Job], namer: &mut Namer) -> Result<Changes> {
+        let options = RewriteOptions::new(self.mode, &self.state().columns, MERGE_BYTES);
+        let mut changes = Changes::default();
+        for job in jobs {
+            let inputs = job.files.iter().map(|(data, deletes)| {
+                RewriteInput::new(self.stored(data), &self.deleted(deletes.as_ref()))
+            });
+            let mut rewrite = Rewrite::new(
+                &job.files[0].0,
+                inputs.collect(),
+                job.purpose.clone(),
+                options.clone(),
+            )?;
+            while let Some(new) = rewrite.next_file(namer)? {
+                self.put(new, &mut changes);
+            }
+            changes.removed.extend(job.names());
+        }
+        Ok(changes)
+    }
+
+    fn findings(&self, accepted: &[&str]) -> Findings {
+        let state = self.state();
+        let tolerance = Tolerance {
+            error_percent_max: 1.0,
+            accepted_columns: accepted.iter().map(ToString::to_string).collect(),
+        };
+        let mut survey = Survey::default();
+        for question in survey.questions(&state, &tolerance) {
+            let counts = question
+                .count(&self.stored(&question.data), &self.deleted(question.deletes.as_ref()));
+            survey.record(question, counts.unwrap());
+        }
+        assert_eq!(survey.questions(&state, &tolerance), []);
+        survey.findings(&state, &self.partitioning(), &tolerance)
+    }
+
+    /// The fallback columns with their rows.
+    fn fallbacks(&self) -> Vec<String> {
+        self.findings(&[])
+            .columns
+            .iter()
+            .map(|(column, rows)| format!("{} {rows}", column.path))
+            .collect()
     }
 
     /// One round with these values.
@@ -171,25 +324,24 @@ impl Table {
         let rules = Rules {
             now_ms: self.now_ms,
             retention_ms,
-            partitioning: TablePartitioning::Day,
-            merge_bytes: 1 << 20,
+            current_ms: self.now_ms,
+            mode: self.mode,
+            history_ms: self.history_ms,
+            partitioning: self.partitioning(),
+            merge_bytes: MERGE_BYTES,
             finishes_partitions,
         };
-        while let Some(task) = maintenance::next(&self.state(), &rules) {
+        loop {
+            let mut state = self.state();
             let mut namer = self.namer();
-            let changes = match task {
-                Task::Commit(changes) => changes,
-                Task::Merge(files) => {
-                    let inputs = files
-                        .iter()
-                        .map(|(data, deletes)| (self.stored(data), self.deleted(deletes.as_ref())))
-                        .collect();
-                    let (new, changes) = maintenance::merge(&files, inputs, &mut namer).unwrap();
-                    self.store.insert(new.file.name, new.bytes);
-                    changes
+            let changes = match maintenance::next(&mut state, &rules) {
+                None => return,
+                Some(Task::Commit(changes)) => changes,
+                Some(Task::Rewrite(jobs)) => {
+                    Changes { is_rewrite: true, ..self.rewrite(&jobs, &mut namer).unwrap() }
                 }
             };
-            self.commit(self.state(), changes, namer);
+            self.commit(state, changes, namer);
         }
     }
 
@@ -200,6 +352,14 @@ impl Table {
                 SerializedFileReader::new(self.store[&data.name].clone()).unwrap(),
                 self.deleted(deletes),
             );
+            // Readers find a column by its ID, so a file with a retired one would read as null.
+            let schema = file.metadata().file_metadata().schema();
+            for column in schema.get_fields() {
+                let id = column.get_basic_info().id();
+                assert!(
+                    state.columns.top().iter().any(|own| own.id == id && own.name == column.name())
+                );
+            }
             rows.extend(
                 file.get_row_iter(None)
                     .unwrap()
@@ -220,10 +380,16 @@ impl Table {
             .collect()
     }
 
+    fn sorted_texts(&self) -> Vec<String> {
+        let mut texts = self.texts();
+        texts.sort();
+        texts
+    }
+
     fn columns(&self) -> String {
         let all = self.state().columns.describe();
-        all[..all.len() - 8]
-            .iter()
+        all.iter()
+            .take_while(|(name, _)| name != "_kafka_partition")
             .map(|(name, of)| format!("{name} {of}"))
             .collect::<Vec<_>>()
             .join(", ")
@@ -231,8 +397,7 @@ impl Table {
 }
 
 fn text(row: &Row, is_shown: impl Fn(&str) -> bool) -> String {
-    let shown = row
-        .get_column_iter()
-        .filter(|(name, value)| is_shown(name) && **value != parquet::record::Field::Null);
+    let shown =
+        row.get_column_iter().filter(|(name, value)| is_shown(name) && **value != Field::Null);
     shown.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
 }

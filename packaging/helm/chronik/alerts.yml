@@ -421,11 +421,35 @@ groups:
 
       - alert: ChronikTableTypeConflict
         expr: max by (job) (chronik_problems{kind="table_type_conflict"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a table has values in a further or untyped column"
+          description: >-
+            Queries can miss or misread these values. `chronik cluster health` names the columns and the remedy.
+
+      - alert: ChronikTableErrorRows
+        expr: max by (job) (chronik_problems{kind="table_error_rows"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: many records of a table do not decode"
+          description: >-
+            Queries miss their values. `chronik cluster health` names the cause and the remedy.
+
+      - alert: ChronikTableUnpartitioned
+        expr: max by (job) (chronik_problems{kind="table_unpartitioned"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: rows of a table have no partition"
+          description: >-
+            Queries read more files. `chronik cluster health` names the cause and the remedy.
+
+      - alert: ChronikTableHistoryShort
+        expr: max by (job) (chronik_problems{kind="table_history_short"}) > 0
         labels: { severity: info }
         annotations:
-          summary: "{{ $labels.job }}: a field of a table has got a further column for another type"
+          summary: "{{ $labels.job }}: the history of a table is shorter than table.history.ms"
           description: >-
-            Queries of the first column miss these values. `chronik table status` names the columns.
+            The table has the limit of snapshots. Raise table.commit.interval.ms, or lower table.history.ms.
 
       - alert: ChronikRestoreIncomplete
         expr: max by (job) (chronik_problems{kind="restore_incomplete"}) > 0

@@ -11,7 +11,7 @@ use chronik_schema::{
     Schema,
     framing::{Framed, SchemaId},
 };
-use chronik_table::{Columns, Decoder, Export, Part, Record, Schemas, TableMode};
+use chronik_table::{Columns, Decoder, Export, Part, Record, RowSettings, Schemas};
 
 use super::{ConsumeArgs, Consumption, merge::Merge};
 use crate::{
@@ -87,8 +87,9 @@ impl Consumption<'_> {
             }
             result => Some(Ok(result.map_err(|error| format!("schema {id}: {error}")))),
         };
-        let (mut export, mut counts) =
-            (Export::new(Decoder::new(Columns::default(), TableMode::Append, latest)), [(0, 0); 2]);
+        let row_decoder = Decoder::new(Columns::default(), RowSettings::default(), latest);
+        let mut export = Export::new(row_decoder.map_err(failed)?);
+        let mut counts = [(0, 0); 2];
         let mut completeness = Ok(());
         for (pass, (rows, errors)) in counts.iter_mut().enumerate() {
             if pass > 0 {

@@ -221,7 +221,8 @@ impl Plan {
             "journal.file.bytes=16777216".to_owned(),
             "worker.threads=1".to_owned(),
             "table.commit.interval.ms=1000".to_owned(),
-            // Each of these commits replaces up to 100 kB of metadata.
+            // Each of these commits replaces the metadata file, which lists the whole history.
+            "table.history.ms=900000".to_owned(),
             "remote.log.delete.delay.ms=3600000".to_owned(),
         ]
         .into_iter()

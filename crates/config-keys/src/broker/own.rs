@@ -98,6 +98,8 @@ broker_table! { OWN;
         "The default of the topic configuration write.caching: acknowledge records before they are on disk, on the leader (true) or on all replicas (all). A crash can then lose acknowledged records.";
     "table.commit.interval.ms": Long = Some("60000"), AtLeast(100), ClusterWide,
         "The default of the topic configuration table.commit.interval.ms.";
+    "table.history.ms": Long = Some("86400000"), AtLeast(0), ClusterWide,
+        "The default of the topic configuration table.history.ms.";
     "table.threads": Int = None, AtLeast(1), ReadOnly,
         "The threads that encode and merge the files of tables, with low priority. Default: a quarter of the cores, at least one.";
     "table.access": String = Some("broker"), OneOf(&["broker", "direct"]), ReadOnly,

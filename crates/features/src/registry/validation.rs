@@ -247,6 +247,19 @@ impl RecordCheck {
         Ok(Accepted { id, parsed })
     }
 
+    /// The end of an error that names the strategy which would accept this schema, if there is one.
+    fn other_strategy(&mut self, part: Part, framed: &Framed<'_>) -> &'static str {
+        if matches!(part, Part::Key) {
+            ""
+        } else if self.accept(part, SubjectNameStrategy::TopicRecord, framed).is_ok() {
+            ", but by TopicRecordNameStrategy"
+        } else if self.accept(part, SubjectNameStrategy::Record, framed).is_ok() {
+            ", but by RecordNameStrategy"
+        } else {
+            ""
+        }
+    }
+
     fn unknown(&mut self, reason: String) -> String {
         self.doubt.get_or_insert(Doubt::UnknownSchema);
         reason
@@ -268,6 +281,7 @@ impl chronik_table::Schemas for RecordCheck {
             let doubt = self.doubt;
             let accepted =
                 self.accept(part, strategy.unwrap_or(SubjectNameStrategy::Topic), framed);
+            let accepted = accepted.map_err(|reason| reason + self.other_strategy(part, framed));
             // Numbers look like schema IDs.
             self.doubt = if matches!(part, Part::Key) { doubt } else { self.doubt };
             *self.last_accepted(part) = Some(accepted?);

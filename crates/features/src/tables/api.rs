@@ -131,8 +131,8 @@ async fn let_writer_check(tables: &Tables, name: &str) {
     }
 }
 
-fn storage_error(cause: String) -> ApiError {
-    ApiError::new(ErrorCode::KafkaStorageError, cause)
+fn storage_error(cause: impl ToString) -> ApiError {
+    ApiError::new(ErrorCode::KafkaStorageError, cause.to_string())
 }
 
 fn wire_fault(Fault { data_file, rows, text, .. }: Fault) -> TableFault<'static> {
@@ -255,7 +255,7 @@ async fn describe_one(
             (table.state, table.writer) = ("running".into(), writer.map_or(-1, |id| id.0));
             table.cause = messages::ask_writer(tables, writer, question)
                 .await
-                .or(progress.failure())
+                .or(progress.failure().map(|error| error.to_string()))
                 .map(Into::into);
         }
     }

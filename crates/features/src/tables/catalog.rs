@@ -35,7 +35,7 @@ pub struct Loaded {
     pub table_id: Uuid,
     /// The URI of its metadata file.
     pub location: String,
-    /// The content of that file.
+    /// The JSON in that file.
     pub metadata: Bytes,
 }
 
@@ -46,7 +46,7 @@ impl TableCatalog {
 
     /// The time, in milliseconds since the Unix epoch.
     pub fn now_ms(&self) -> i64 {
-        self.0.core.env.clock.wall().0
+        self.0.now_ms()
     }
 
     /// Waits briefly until this node has all metadata that is committed now. Without a quorum, queries go on.

@@ -2,52 +2,49 @@
 //!
 //! **Invariant:** the result depends only on that catalog. A table that cannot be read keeps its files.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use chronik_core::feature::Collection;
 use chronik_metadata::record::TablePointer;
-use chronik_table::names::{FileName, TABLES};
+use chronik_table::garbage::{Base, UsedFiles, Verdict};
+use chronik_table::names::TABLES;
 use chronik_tier::Cause;
-use chronik_types::Uuid;
 
+use super::error::WriteError;
 use super::{Tables, files};
 use crate::store::{Operation, Store};
 
 /// Deletes files of this cluster and of those that it has taken over.
 pub(super) async fn collect(tables: &Tables, collection: Collection<'_>) -> Result<(), Cause> {
-    let Collection { catalog: base, number, taken_over } = collection;
-    let own = tables.core.cluster_id;
+    let Collection { catalog, number, taken_over } = collection;
+    let base = Base { cluster: tables.core.cluster_id, taken_over, catalog, number };
     let store = &tables.store;
 
     let mut token = None;
     // The files of a table follow each other in the listing.
-    let mut current: Option<(Uuid, Option<BTreeSet<String>>)> = None;
+    let mut current_table = None;
+    let mut used = None;
     loop {
         let page = store
             .list(TABLES, token.as_deref())
             .await
             .map_err(|error| store.cause(Operation::List, &error))?;
+
         let mut garbage = Vec::new();
-        for whole in &page.names {
-            // No commit of this cluster can add a file with another ID.
-            let is_decided = |name: &FileName<'_>| {
-                taken_over.contains(&name.cluster)
-                    || name.cluster == own && name.is_decided(base, number)
+        for name in page.names {
+            let is_garbage = match base.verdict(&name) {
+                Verdict::Keep => false,
+                Verdict::Delete => true,
+                Verdict::DeleteIfUnused(pointer) => {
+                    if current_table != Some(pointer.table_id) {
+                        current_table = Some(pointer.table_id);
+                        used = used_files(store, pointer).await.ok();
+                    }
+                    used.as_ref().is_some_and(|used| !used.contains(&name))
+                }
             };
-            let Some(name) = FileName::parse(whole).filter(is_decided) else { continue };
-            if current.as_ref().is_none_or(|(id, _)| *id != name.table_id) {
-                let found = match base.table(name.table).filter(|table| name.is_of(&table.pointer))
-                {
-                    Some(table) => reached(store, &table.pointer).await.ok(),
-                    None => Some(BTreeSet::new()),
-                };
-                current = Some((name.table_id, found));
-            }
-            if matches!(&current, Some((_, Some(reached))) if !reached.contains(whole)) {
-                garbage.push(whole.clone());
-            }
+            garbage.extend(is_garbage.then_some(name));
         }
         store.delete_as_owner(&tables.core, &garbage).await?;
+
         token = page.next;
         if token.is_none() {
             return Ok(());
@@ -55,30 +52,9 @@ pub(super) async fn collect(tables: &Tables, collection: Collection<'_>) -> Resu
     }
 }
 
-/// The files of all snapshots of a pointer.
-async fn reached(store: &Store, pointer: &TablePointer) -> Result<BTreeSet<String>, Cause> {
-    if pointer.metadata_file.is_empty() {
-        return Ok(BTreeSet::new());
-    }
+async fn used_files(store: &Store, pointer: &TablePointer) -> Result<UsedFiles, WriteError> {
     let (metadata, _) = files::metadata(store, &pointer.metadata_file).await?;
-    let lists: Vec<String> = metadata.manifest_lists().map(str::to_owned).collect();
-    let mut names: BTreeSet<String> =
-        metadata.earlier_files().chain([&*pointer.metadata_file]).map(str::to_owned).collect();
-    let mut manifests = BTreeMap::new();
-    for list in lists {
-        manifests.extend(
-            files::manifest_list(store, &list)
-                .await?
-                .into_iter()
-                .map(|file| (file.name.clone(), file)),
-        );
-        names.insert(list);
-    }
-    for (name, file) in manifests {
-        names.extend(
-            files::manifest(store, file).await?.entries.into_iter().map(|entry| entry.name),
-        );
-        names.insert(name);
-    }
-    Ok(names)
+    let oldest_list = metadata.manifest_lists().next().ok_or(chronik_table::Error::Malformed)?;
+    let oldest = files::manifests(store, oldest_list).await?;
+    Ok(UsedFiles::of(pointer, &metadata, oldest.iter().map(|manifest| &**manifest))?)
 }

@@ -2,76 +2,144 @@
 //!
 //! **Invariant:** each commit starts from the committed pointer. A failed one leaves no state, only files for the collector.
 
-use chronik_controller::TableChange;
+use chronik_config_keys::{TableMode, TablePartitioning};
+use chronik_controller::{RECORD_VERSION, TABLES_2_LEVEL, TableChange};
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{TableCommit, TablePointer, TablePosition};
-use chronik_table::names::Namer;
-use chronik_table::{Changes, State};
+use chronik_table::names::{self, Namer};
+use chronik_table::{Changes, RewriteOptions, State, TableFormat};
 
+use super::error::WriteError;
 use super::{Tables, files};
 
-/// The state at the metadata file with this name. An empty name identifies no table.
-pub(super) type KnownState = (String, State);
+/// The history for a commit that is not the writer's. Only a running table expires snapshots.
+pub(super) const WHOLE_HISTORY_MS: i64 = i64::MAX;
+
+/// A state that need not be read from the store again.
+pub(super) struct KnownState {
+    metadata_file: String,
+    state: State,
+}
+
+/// A commit that has begun.
+pub(super) struct Draft {
+    pub state: State,
+    pub namer: Namer,
+    pub mode: TableMode,
+    pub partitioning: TablePartitioning,
+}
 
 /// Checks that this broker has the store of the cluster.
-pub(super) fn check_store(tables: &Tables, image: &MetadataImage) -> Result<(), String> {
+pub(super) fn check_store(tables: &Tables, image: &MetadataImage) -> Result<(), WriteError> {
     let Tables { core, store, .. } = tables;
     if !store.exists_for(image) {
-        return Err(format!("node {} has no remote.log.storage.url", core.options.node_id));
-    } else if !store.is_owner(image) {
+        return Err(WriteError::NoStore(core.options.node_id));
+    }
+    if !store.is_owner(image) {
         let cause = store.obstacle(image).or_else(|| store.failure());
-        return Err(cause.map_or_else(
-            || "the object store has not responded yet".to_owned(),
-            |cause| cause.text,
-        ));
+        return Err(cause.map_or(WriteError::StoreUnconfirmed, WriteError::Store));
     }
     Ok(())
 }
 
-/// Begins a commit after a pointer of this image.
-pub(super) async fn begin(
-    tables: &Tables,
-    image: &MetadataImage,
-    pointer: TablePointer,
-    known: &mut Option<KnownState>,
-) -> Result<(State, Namer), String> {
-    let core = &tables.core;
-    check_store(tables, image)?;
-    let state =
-        match known.take().filter(|(name, _)| !name.is_empty() && *name == pointer.metadata_file) {
-            Some((_, state)) => state,
-            None => files::load(tables, &pointer).await.map_err(|cause| cause.text)?,
-        };
-    let catalog = image.catalogs().next_back().map_or(0, |newest| newest.number);
-    Ok((state, Namer { pointer, cluster: core.cluster_id, catalog, random: core.env.rng.u64() }))
+/// The newest format that all nodes read.
+pub(super) fn cluster_format(image: &MetadataImage) -> TableFormat {
+    if image.feature(RECORD_VERSION) >= Some(TABLES_2_LEVEL) {
+        TableFormat::V2
+    } else {
+        TableFormat::V1
+    }
 }
 
-/// Without `changes`, only the positions change. Returns `None` if another commit came first.
-pub(super) async fn finish(
-    tables: &Tables,
-    (mut state, mut namer): (State, Namer),
-    changes: Option<Changes>,
-    positions: Vec<TablePosition>,
-) -> Result<Option<KnownState>, String> {
-    let mut pointer =
-        TablePointer { generation: namer.pointer.generation + 1, ..namer.pointer.clone() };
-    if let Some(changes) = changes {
-        let (committed, new);
-        let mut names: Vec<_> = changes.added.iter().map(|file| file.name.clone()).collect();
-        let now_ms = tables.core.env.clock.wall().0;
-        (committed, state) =
-            tables.compute(move || (state.commit(changes, &mut namer, now_ms), state)).await;
-        (pointer, new) = committed.map_err(|error| error.to_string())?;
-        names.extend(new.iter().map(|(name, _)| name.clone()));
-        files::put(tables, new).await?;
-        files::confirm(tables, &names).await.map_err(|cause| cause.text)?;
+impl Draft {
+    /// Begins a commit after a pointer of this image.
+    pub async fn begin(
+        tables: &Tables,
+        image: &MetadataImage,
+        pointer: &TablePointer,
+        known: Option<KnownState>,
+    ) -> Result<Self, WriteError> {
+        check_store(tables, image)?;
+        let mode = TableMode::named(&pointer.mode).ok_or(WriteError::LaterVersion)?;
+        let partitioning =
+            TablePartitioning::parse(&pointer.partition_by).ok_or(WriteError::LaterVersion)?;
+
+        // All tables have the empty name before their first commit.
+        let file = &pointer.metadata_file;
+        let state = match known.filter(|known| !file.is_empty() && known.metadata_file == *file) {
+            Some(known) => known.state,
+            None => files::load(tables, pointer).await?,
+        };
+
+        let namer = Namer {
+            pointer: pointer.clone(),
+            cluster: tables.core.cluster_id,
+            catalog: image.catalogs().next_back().map_or(0, |newest| newest.number),
+            random: tables.core.env.rng.u64(),
+            format: cluster_format(image).max(names::format_of(pointer).unwrap_or(TableFormat::V1)),
+        };
+        Ok(Self { state, namer, mode, partitioning })
     }
-    let commit = TableCommit { pointer: pointer.clone(), positions };
+
+    pub fn rewrite_options(&self, tables: &Tables) -> RewriteOptions {
+        RewriteOptions::new(self.mode, &self.state.columns, tables.merge_bytes())
+    }
+
+    /// Ends a draft that has changed nothing.
+    pub fn into_known(self) -> KnownState {
+        KnownState { metadata_file: self.namer.pointer.metadata_file, state: self.state }
+    }
+
+    /// Commits only positions and counters, which needs no file.
+    pub async fn commit_positions(
+        self,
+        tables: &Tables,
+        positions: Vec<TablePosition>,
+    ) -> Result<KnownState, WriteError> {
+        let pointer = TablePointer {
+            generation: self.namer.pointer.generation + 1,
+            ..self.namer.pointer.clone()
+        };
+        send(tables, &pointer, positions).await.map(|()| self.into_known())
+    }
+
+    /// Commits the state with these changes, whose files are stored.
+    pub async fn commit(
+        self,
+        tables: &Tables,
+        changes: Changes,
+        positions: Vec<TablePosition>,
+        history_ms: i64,
+    ) -> Result<KnownState, WriteError> {
+        let Self { mut state, mut namer, .. } = self;
+        let mut names: Vec<_> = changes.added.iter().map(|file| file.name.clone()).collect();
+        let now_ms = tables.now_ms();
+        let (encoded, state) = tables
+            .compute(move || (state.commit(changes, &mut namer, now_ms, history_ms), state))
+            .await;
+        let (pointer, metadata_files) = encoded?;
+
+        names.extend(metadata_files.iter().map(|(name, _)| name.clone()));
+        files::put(tables, metadata_files).await?;
+        files::confirm(tables, &names).await?;
+
+        send(tables, &pointer, positions).await?;
+        Ok(KnownState { metadata_file: pointer.metadata_file, state })
+    }
+}
+
+async fn send(
+    tables: &Tables,
+    pointer: &TablePointer,
+    positions: Vec<TablePosition>,
+) -> Result<(), WriteError> {
     // After an unknown outcome, the next commit starts from the image, and only one of the two is accepted.
+    let commit = TableCommit { pointer: pointer.clone(), positions };
     super::send(&tables.core, TableChange::Commit(Box::new(commit)))
         .await
-        .map_err(|error| error.to_string())?;
+        .map_err(WriteError::Controller)?;
+
     let is_own =
-        tables.core.image().table(&pointer.name).is_some_and(|table| *table.pointer == pointer);
-    Ok(is_own.then_some((pointer.metadata_file, state)))
+        tables.core.image().table(&pointer.name).is_some_and(|table| *table.pointer == *pointer);
+    if is_own { Ok(()) } else { Err(WriteError::Overtaken) }
 }

@@ -15,6 +15,8 @@ use chronik_table::{Changes, DataFile, State, names};
 use chronik_tier::{Cause, CauseKind};
 use futures_util::{StreamExt as _, stream};
 
+use super::commit::{Draft, WHOLE_HISTORY_MS};
+use super::error::WriteError;
 use super::{Tables, commit, files};
 use crate::store::Store;
 
@@ -63,7 +65,7 @@ pub(super) async fn search(
     image: &MetadataImage,
     pointer: &TablePointer,
 ) -> Result<Option<String>, String> {
-    commit::check_store(tables, image)?;
+    commit::check_store(tables, image).map_err(|error| error.to_string())?;
     damage_of(find_missing(&tables.store, pointer).await)
 }
 
@@ -202,16 +204,16 @@ pub(super) async fn give_up(
     let begin = || async {
         let image = tables.core.image();
         let pointer = &image.table(name).ok_or("the table is dropped")?.pointer;
-        commit::begin(tables, &image, TablePointer::clone(pointer), &mut None).await
+        Draft::begin(tables, &image, pointer, None).await.map_err(|error| error.to_string())
     };
-    let (first, _) = begin().await?;
+    let first = begin().await?.state;
     let mut suspects = first.data_files();
     suspects.retain(|(data, _)| data_files.contains(&*data.name));
     let mut faults = lasting_faults(tables, suspects).await?;
     for _ in 0..ATTEMPTS {
-        let (state, mut namer) = begin().await?;
+        let mut draft = begin().await?;
         let current: BTreeMap<_, _> =
-            state.data_files().into_iter().map(|files| (&files.0.name, files)).collect();
+            draft.state.data_files().into_iter().map(|files| (&files.0.name, files)).collect();
         let mut changes = Changes::default();
         faults.retain_mut(|fault| {
             let has_file =
@@ -221,12 +223,16 @@ pub(super) async fn give_up(
             changes.removed.extend(both(files).map(|file| file.name.clone()));
             true
         });
-        namer.pointer.lost_offsets += faults.iter().map(|fault| fault.rows).sum::<u64>();
-        namer.pointer.gap_ms = tables.core.env.clock.wall().0;
-        if faults.is_empty()
-            || commit::finish(tables, (state, namer), Some(changes), Vec::new()).await?.is_some()
-        {
+        if faults.is_empty() {
             return Ok(faults);
+        }
+
+        draft.namer.pointer.lost_offsets += faults.iter().map(|fault| fault.rows).sum::<u64>();
+        draft.namer.pointer.gap_ms = tables.now_ms();
+        match draft.commit(tables, changes, Vec::new(), WHOLE_HISTORY_MS).await {
+            Ok(_) => return Ok(faults),
+            Err(WriteError::Overtaken) => {}
+            Err(error) => return Err(error.to_string()),
         }
     }
     Err("other commits came first; repeat the command".to_owned())

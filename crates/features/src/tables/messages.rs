@@ -132,7 +132,7 @@ fn answer(tables: &Tables, request: AskWriter) -> Option<String> {
         writer.wake();
     }
     let damage = || writer.damage().map(|text| text.trim_end_matches('.').to_owned());
-    writer.failure().map(|(_, cause)| cause).or_else(damage)
+    writer.failure().map(|(_, cause)| cause).or_else(damage).or_else(|| writer.delay())
 }
 
 /// Handles the call of another node; `None` if the message is malformed.

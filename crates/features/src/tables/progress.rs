@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use chronik_config_keys::TableMode;
 use chronik_metadata::{MetadataImage, Topic};
-use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
+use chronik_types::{BrokerId, ErrorCode, TopicId};
 use futures_util::future::join_all;
 
 use super::Tables;
+use super::error::WriteError;
 use super::messages::{self, AskWriter, PartitionRead, PartitionRequest, ReadForTable};
 
 /// The partitions of one request.
@@ -77,15 +78,11 @@ impl ReadPositions {
     }
 
     /// The first partition that cannot be read.
-    pub fn failure(&self) -> Option<String> {
+    pub fn failure(&self) -> Option<WriteError> {
         self.0.iter().find_map(|source| {
-            source.read.err().map(|code| unreadable(source.wanted.partition, code))
+            source.read.err().map(|code| WriteError::Unreadable(source.wanted.partition, code))
         })
     }
-}
-
-pub(super) fn unreadable(partition: PartitionId, code: ErrorCode) -> String {
-    format!("partition {partition} cannot be read from its leader: {code}")
 }
 
 async fn ask(tables: &Tables, leader: BrokerId, request: ReadForTable) -> Vec<Source> {
@@ -133,7 +130,7 @@ pub(super) async fn catch_up(
         let request = AskWriter { topic_id, starts_round: true, checks_files: false };
         *obstacle = messages::ask_writer(tables, tables.writer_of(&image, topic), request)
             .await
-            .or(progress.failure());
+            .or(progress.failure().map(|error| error.to_string()));
         let generation = |image: &MetadataImage| {
             image
                 .table_of(topic)

@@ -11,6 +11,7 @@ use chronik_metadata::record::TablePointer;
 use prometheus_client::encoding::DescriptorEncoder;
 
 use super::Tables;
+use super::fallbacks::Fallbacks;
 use super::writer::Writer;
 
 kinds! {
@@ -21,8 +22,14 @@ kinds! {
         "Put the file back, for example from an earlier version in the bucket. The command shows all missing files, and the other remedies.", "chronik table verify";
     TABLE_GAP: "table_gap", Warn,
         "Check the queries that depend on these rows. The problem ends after a day.", "chronik table status";
-    TABLE_TYPE_CONFLICT: "table_type_conflict", Notice,
-        "Let queries also read the new column, whose name ends with its type. The notice ends after a day.", "chronik table status";
+    TABLE_TYPE_CONFLICT: "table_type_conflict", Warn,
+        "Let queries also read the columns that the problem names, and add them to table.accepted.columns. The problem also ends when their rows have left the table.", "chronik table status";
+    TABLE_ERROR_ROWS: "table_error_rows", Warn,
+        "Follow the steps that the problem names. A rebuilt table has only the records that its topic still has.", "chronik table status";
+    TABLE_UNPARTITIONED: "table_unpartitioned", Warn,
+        "Queries are right, but read more files. A new table with another table.partition.by has only the records that its topic still has.", "chronik table status";
+    TABLE_HISTORY_SHORT: "table_history_short", Notice,
+        "Raise table.commit.interval.ms, query less often, or lower table.history.ms.";
 }
 
 /// A change of a leader or of the controller takes less time.
@@ -45,7 +52,11 @@ fn written(tables: &Tables) -> Vec<(Arc<str>, Arc<TablePointer>, Arc<Writer>)> {
 }
 
 pub(super) fn problems(tables: &Tables) -> Vec<Problem> {
-    let (now, now_ms, mut all) = (tables.core.now(), tables.core.env.clock.wall().0, Vec::new());
+    let now = tables.core.now();
+    let now_ms = tables.now_ms();
+    let image = tables.core.image();
+
+    let mut all = Vec::new();
     for (name, pointer, writer) in written(tables) {
         let mut add = |kind: &Kind, text: String| {
             all.push(Problem::new(kind, text).subject(&name).topics([&*name]))
@@ -80,13 +91,15 @@ pub(super) fn problems(tables: &Tables) -> Vec<Problem> {
                 ),
             );
         }
-        if is_recent(pointer.conflict_ms) {
-            add(
-                &TABLE_TYPE_CONFLICT,
-                format!(
-                    "A field of the table {name} has changed its type, and has a further column."
-                ),
-            );
+
+        if let Some(topic) = image.topic_named(&name) {
+            let settings = tables.core.partitions.settings_of(&image, topic);
+            let fallbacks = Fallbacks {
+                table: &name,
+                config: &settings.config.table,
+                findings: &writer.findings(),
+            };
+            fallbacks.problems().for_each(|(kind, text)| add(kind, text));
         }
     }
     all
@@ -94,7 +107,7 @@ pub(super) fn problems(tables: &Tables) -> Vec<Problem> {
 
 pub(super) fn encode_metrics(tables: &Tables, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
     type Value = fn(&TablePointer, &Writer) -> Option<u64>;
-    let metrics: [(&str, &str, Value); 6] = [
+    let metrics: [(&str, &str, Value); 7] = [
         ("table_lag_offsets", "Offsets that a table of this writer lacks", |_, writer| {
             writer.lag().map(i64::cast_unsigned)
         }),
@@ -106,6 +119,11 @@ pub(super) fn encode_metrics(tables: &Tables, encoder: &mut DescriptorEncoder<'_
             "table_lost_offsets",
             "Offsets that were deleted before it read them",
             |pointer, writer| Some(pointer.lost_offsets + writer.uncounted_offsets()),
+        ),
+        (
+            "table_fallback_values",
+            "Values in further or untyped columns that are not accepted",
+            |_, writer| Some(writer.findings().columns.iter().map(|(_, rows)| rows).sum()),
         ),
         ("table_files", "Files of its current snapshot", |pointer, _| Some(pointer.files)),
         ("table_bytes", "Size of these files", |pointer, _| Some(pointer.bytes)),

@@ -11,8 +11,9 @@ use chronik_table::{Batch, Record};
 use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
 
 use super::Tables;
+use super::error::WriteError;
 use super::messages::{self, PartitionRead, PartitionRequest, ReadForTable};
-use super::progress::{PARTITIONS_MAX, ReadPositions, unreadable};
+use super::progress::{PARTITIONS_MAX, ReadPositions};
 use crate::registry::validation::RecordCheck;
 
 /// The size of one read.
@@ -20,7 +21,7 @@ const READ_BYTES: usize = 2 << 20;
 /// A round ends after this multiple of its memory. Otherwise records that compress well would delay its commit for long.
 const INPUT_FACTOR: usize = 16;
 
-/// See the module.
+/// The records that a round has read so far.
 pub(super) struct Round {
     pub batch: Batch,
     pub schemas: RecordCheck,
@@ -29,7 +30,7 @@ pub(super) struct Round {
     pub lost_offsets: u64,
     pub divergences: u64,
     /// The first partition that could not be read.
-    pub failure: Option<String>,
+    pub failure: Option<WriteError>,
     /// The partition at which the next round begins, if this one has not read everything.
     pub stopped_at: Option<PartitionId>,
     /// The batches that are not added yet, by partition.
@@ -73,9 +74,10 @@ impl Round {
     pub async fn read(
         mut self,
         tables: &Tables,
-        (topic_id, is_keyed): (TopicId, bool),
+        topic_id: TopicId,
+        is_keyed: bool,
         mut plan: VecDeque<(BrokerId, PartitionRequest)>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, WriteError> {
         self.stopped_at = plan.get(TableCommit::POSITIONS_MAX).map(|(_, wanted)| wanted.partition);
         plan.truncate(TableCommit::POSITIONS_MAX);
         let (max_bytes, mut input_bytes) = (READ_BYTES.min(tables.round_bytes() / 16) as u32, 0);
@@ -113,16 +115,13 @@ impl Round {
                 }) {
                     Ok(read) => read,
                     Err(code) => {
-                        self.failure.get_or_insert_with(|| unreadable(wanted.partition, code));
+                        self.failure.get_or_insert(WriteError::Unreadable(wanted.partition, code));
                         continue;
                     }
                 };
                 let reached = self.positions.get(&wanted.partition).map(next_read);
                 if read.is_check && reached.is_some_and(|reached| read.from < reached) {
-                    return Err(format!(
-                        "partition {} was compacted while it was read",
-                        wanted.partition
-                    ));
+                    return Err(WriteError::Compacted(wanted.partition));
                 }
                 if next_read(&read.next) < wanted.end.min(read.stable_end) {
                     unfinished
@@ -140,34 +139,31 @@ impl Round {
         Ok(self)
     }
 
-    async fn add_pending(mut self, tables: &Tables) -> Result<Self, String> {
+    async fn add_pending(mut self, tables: &Tables) -> Result<Self, WriteError> {
         let options = &tables.core.options;
         let (ordinary, largest) = (tables.round_bytes() / 8, options.decompressed_batch_max_bytes);
         let mut result;
         (result, self) =
             tables.compute(move || (self.add_batches(ordinary.min(largest)), self)).await;
-        if matches!(&result, Err(Fault::Batch(_, error)) if error.is_over_limit()) {
+        if matches!(&result, Err(WriteError::BatchTooLarge(_))) {
             (result, self) = Arc::clone(&options.decompression)
                 .run_in_background(largest, move || (self.add_batches(largest), self))
                 .await;
         }
-        match result {
-            Ok(()) => Ok(self),
-            Err(Fault::Batch(partition, error)) if error.is_over_limit() => Err(format!(
-                "a batch of partition {partition} is larger than memory.decompressed.batch.max.bytes"
-            )),
-            Err(Fault::Batch(partition, error)) => {
-                Err(format!("a batch of partition {partition} cannot be read: {error}"))
-            }
-            Err(Fault::Other(text)) => Err(text),
-        }
+        result.map(|()| self)
     }
 
     /// Adds pending batches until the batch of the table is full. It can be repeated after an error in a batch.
-    fn add_batches(&mut self, decompressed_bytes_max: usize) -> Result<(), Fault> {
+    fn add_batches(&mut self, decompressed_bytes_max: usize) -> Result<(), WriteError> {
         while let Some((read, bytes)) = self.pending.front_mut().filter(|_| !self.batch.is_full()) {
             let partition = read.next.partition;
-            let invalid = |error| Fault::Batch(partition, error);
+            let invalid = |error: BatchError| {
+                if error.is_over_limit() {
+                    WriteError::BatchTooLarge(partition)
+                } else {
+                    WriteError::BadBatch(partition, error)
+                }
+            };
             let log = LogState {
                 replica: read.replica,
                 purged_end: read.purged_end,
@@ -212,9 +208,7 @@ impl Round {
                     value: record.value,
                     headers: &headers,
                 };
-                self.batch
-                    .add(&row, &mut self.schemas)
-                    .map_err(|error| Fault::Other(error.to_string()))?;
+                self.batch.add(&row, &mut self.schemas)?;
             }
             if header.is_placeholder() && !read.is_check {
                 self.lost_offsets += lost_among(&next, &(header.base_offset.0.max(from)..end));
@@ -242,9 +236,4 @@ fn check_up_to(batch: &mut Batch, read: &mut PartitionRead, end: i64) -> u64 {
     }
     read.from = end;
     u64::from(keeps)
-}
-
-enum Fault {
-    Batch(PartitionId, BatchError),
-    Other(String),
 }

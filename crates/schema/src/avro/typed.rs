@@ -6,7 +6,9 @@ use super::logical::Logical;
 use super::types::{Field, Id, Kind, Type, Types};
 use crate::Error;
 use crate::framing::Guid;
-use crate::typed::meaning::{Meaning, VARIABLE_DECIMAL, decimal_text};
+use crate::typed::meaning::{
+    Meaning, VARIABLE_DECIMAL, sample_of_variable_decimal, variable_decimal,
+};
 use crate::typed::{Allowance, Datum, LEVELS_MAX, Member, Origin};
 
 pub(super) fn read<'a>(types: &'a Types, root: Id, bytes: &'a [u8]) -> Result<Datum<'a>, Error> {
@@ -35,7 +37,9 @@ fn meaning(of: &Type) -> Option<Meaning> {
         Some(Logical::Timestamp { digits, is_local }) => {
             Some(Meaning::Timestamp { digits, has_zone: !is_local })
         }
-        Some(Logical::Decimal { precision, scale }) => Some(Meaning::Decimal { precision, scale }),
+        Some(Logical::Decimal { precision, scale }) => {
+            Some(Meaning::Decimal { precision, scale: scale.into() })
+        }
         Some(_) => None,
         None => Meaning::of_connect(
             attribute("connect.name")?.as_str()?,
@@ -50,7 +54,10 @@ fn of_bytes<'a>(of: &Type, bytes: &'a [u8]) -> Datum<'a> {
         Some(Logical::Uuid) => {
             bytes.try_into().ok().map(|id| Datum::String(Guid(id).to_string().into()))
         }
-        Some(logical @ (Logical::BigDecimal | Logical::Duration)) => {
+        Some(logical @ Logical::BigDecimal) => {
+            logical.write_bytes(&mut text, bytes).then(|| Datum::wide_number(text.into(), None))
+        }
+        Some(logical @ Logical::Duration) => {
             logical.write_bytes(&mut text, bytes).then(|| Datum::Json(text.into()))
         }
         _ => meaning(of).and_then(|meaning| meaning.of_bytes(bytes)),
@@ -158,7 +165,7 @@ impl<'a> Walk<'a> {
                     [
                         Member { value: Datum::Int(scale), .. },
                         Member { value: Datum::Binary(bytes), .. },
-                    ] if of.full_name() == VARIABLE_DECIMAL => decimal_text(bytes, (*scale).into()),
+                    ] if of.full_name() == VARIABLE_DECIMAL => variable_decimal(bytes, *scale),
                     _ => None,
                 };
                 number.unwrap_or(Datum::Struct(members))
@@ -204,18 +211,19 @@ impl<'a> Walk<'a> {
             Kind::Float => Datum::Float(0.0),
             Kind::Double => Datum::Double(0.0),
             Kind::Bytes | Kind::Fixed(_) if matches!(of.logical, Some(Logical::BigDecimal)) => {
-                Datum::Json("".into())
+                sample_of_variable_decimal()
             }
             Kind::Bytes | Kind::Fixed(_) => of_bytes(of, &[0; 16]),
-            Kind::String => meaning(of)
-                .and_then(|meaning| meaning.of_text("1970-01-01T00:00:00Z"))
-                .unwrap_or(Datum::String("".into())),
+            Kind::String => {
+                meaning(of).and_then(Meaning::sample_of_text).unwrap_or(Datum::String("".into()))
+            }
             Kind::Enum(_) => Datum::String("".into()),
             Kind::Union(branches) if !self.has_several(branches) => branches
                 .iter()
                 .find(|id| !self.is_null(**id))
                 .map_or(Datum::Null, |id| self.sample(*id)),
-            _ if self.is_text(id) || of.full_name() == VARIABLE_DECIMAL => Datum::Json("".into()),
+            _ if self.is_text(id) => Datum::Json("".into()),
+            _ if of.full_name() == VARIABLE_DECIMAL => sample_of_variable_decimal(),
             Kind::Record(record) => self.within(id, |walk| {
                 let fields = record.fields.iter().map(|field| Member {
                     name: (&field.name).into(),

@@ -34,6 +34,8 @@ pub(super) struct Node {
     pub types: Vec<Type>,
     /// Its logical type.
     pub meaning: Option<crate::typed::meaning::Meaning>,
+    /// Whether it is Debezium's number without a fixed scale.
+    pub is_variable_decimal: bool,
     /// The names in `properties`, in their order.
     pub properties: Vec<String>,
     /// The types that its keywords restrict.

@@ -63,6 +63,9 @@ impl Walk<'_> {
             ([Type::String], _) => Layout::String,
             ([], []) if constants.is_some_and(is_text) => Layout::String,
             _ if levels >= LEVELS_MAX => Layout::Text,
+            ([Type::Object], _) if node.is_variable_decimal => {
+                Layout::DecimalObject(Box::new(self.of_all(node, levels)))
+            }
             ([] | [Type::Object], _) if has_properties || !node.list("allOf").is_empty() => {
                 self.of_all(node, levels)
             }

@@ -174,6 +174,8 @@ impl<'d, 'b> Loader<'d, 'b> {
             node.fault = Some(Error::invalid(cause).at_line(json.line));
         }
         node.meaning = crate::typed::meaning::Meaning::of_json_schema(json);
+        node.is_variable_decimal = json.get("title").and_then(Json::as_str)
+            == Some(crate::typed::meaning::VARIABLE_DECIMAL);
         let properties = json.get("properties").and_then(Json::as_object).unwrap_or_default();
         node.properties = properties.iter().map(|(name, _)| name.clone()).collect();
         let is_only_reference = !draft.is_modern() && json.get("$ref").is_some();

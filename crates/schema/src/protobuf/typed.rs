@@ -6,7 +6,7 @@ use super::well_known::{Readable, WellKnown};
 use super::wire::{self, Item, Items};
 use super::{decode, validate};
 use crate::limits::Budget;
-use crate::typed::meaning::decimal_text;
+use crate::typed::meaning::{refine_decimal_struct, variable_decimal};
 use crate::typed::{Allowance, Datum, LEVELS_MAX, Member, Origin, Typed};
 use crate::{Error, time};
 
@@ -52,8 +52,7 @@ impl<'a> Walk<'a> {
             (Some(WellKnown::Wrapper), [only]) if !only.is_repeated() => {
                 Some(self.single(only, items.all(only.number))?)
             }
-            // The scale comes with each value.
-            (Some(WellKnown::Text(Readable::Decimal)), _) if self.is_sample => Some(Datum::Null),
+
             (Some(WellKnown::Text(Readable::Date)), _) if self.is_sample => Datum::date(0),
             (Some(WellKnown::Text(readable)), _) => of_readable(readable, &items),
             (Some(_), _) | (_, []) => None,
@@ -63,7 +62,10 @@ impl<'a> Walk<'a> {
                 self.path.push(Some(id));
                 let members = self.members(id, &items);
                 self.path.pop();
-                Some(Datum::Struct(members?))
+                let fields = Datum::Struct(members?);
+                // Connect's converter nests the message in that of the change event.
+                let is_number = definition.full_name.ends_with(".VariableScaleDecimal");
+                Some(if is_number { refine_decimal_struct(fields) } else { fields })
             }
         };
         typed.map_or_else(
@@ -192,11 +194,6 @@ fn of_readable(readable: Readable, items: &Items<'_>) -> Option<Datum<'static>> 
         }
         Readable::Date => Datum::date(time::parse_date(&text()?)?),
         Readable::Duration | Readable::TimeOfDay => text().map(|text| Datum::String(text.into())),
-        Readable::Decimal => {
-            let (unscaled, scale) = (items.bytes(1), items.int32(3));
-            let fixed =
-                u32::try_from(scale).ok().and_then(|scale| Datum::decimal(unscaled, 38, scale));
-            fixed.or_else(|| decimal_text(unscaled, scale.into()))
-        }
+        Readable::Decimal => variable_decimal(items.bytes(1), items.int32(3)),
     }
 }

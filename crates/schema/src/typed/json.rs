@@ -9,11 +9,13 @@ use serde::Deserialize;
 use serde::de::{Deserializer as _, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::meaning::{Meaning, VARIABLE_DECIMAL, decimal_text};
-use super::{Allowance, Datum, LEVELS_MAX, Member, Origin, Typed};
+use super::meaning::{
+    Meaning, refine_decimal_struct, sample_of_variable_decimal, variable_decimal,
+};
+use super::{Allowance, Datum, Member, Origin, Typed};
 use crate::Error;
 use crate::decimal::Decimal;
-use crate::json::{self, Comments, Json};
+use crate::json;
 
 /// The types that the values of a JSON text should have. A value of another type keeps its own.
 #[derive(Debug, Default)]
@@ -29,11 +31,16 @@ pub(crate) enum Layout {
     String,
     Base64,
     Logical(Meaning),
+    /// Debezium's number without a fixed scale, in a schema of Kafka Connect.
     VariableDecimal,
+    /// The same in JSON Schema, with the layout of its object.
+    DecimalObject(Box<Layout>),
     /// The properties by name, each with its place in the schema.
     Object(BTreeMap<String, (usize, Layout)>),
     Array(Box<Layout>),
     Map(Box<Layout>),
+    /// A map with integers as keys, which Kafka Connect writes as an array of pairs.
+    Pairs(Box<Layout>),
 }
 
 impl Layout {
@@ -43,48 +50,14 @@ impl Layout {
         )
     }
 
-    /// The layout of a schema in the JSON converter of Kafka Connect.
-    fn of_connect(schema: &Json, levels: usize) -> Self {
-        let text = |key| schema.get(key).and_then(Json::as_str);
-        let inner = |key| {
-            Box::new(
-                schema.get(key).map_or(Self::Text, |inner| Self::of_connect(inner, levels + 1)),
-            )
-        };
-        if let Some(meaning) =
-            text("name").and_then(|name| Meaning::of_connect(name, schema.get("parameters")))
-        {
-            return Self::Logical(meaning);
-        }
-        match text("type").unwrap_or_default() {
-            "struct" if text("name") == Some(VARIABLE_DECIMAL) => Self::VariableDecimal,
-            "boolean" => Self::Boolean,
-            "int8" | "int16" | "int32" => Self::Int,
-            "int64" => Self::Long,
-            "float" | "double" => Self::Double,
-            "string" => Self::String,
-            "bytes" => Self::Base64,
-            _ if levels >= LEVELS_MAX => Self::Text,
-            "array" => Self::Array(inner("items")),
-            "map" => Self::Map(inner("values")),
-            "struct" => {
-                let fields =
-                    schema.get("fields").and_then(Json::as_array).unwrap_or_default().iter();
-                Self::object(fields.filter_map(|one| {
-                    Some((
-                        one.get("field")?.as_str()?.to_owned(),
-                        Self::of_connect(one, levels + 1),
-                    ))
-                }))
-            }
-            _ => Self::Text,
-        }
-    }
-
     pub fn sample(&self) -> Datum<'_> {
         match self {
             Self::Unknown => Datum::Null,
-            Self::Text | Self::VariableDecimal => Datum::Json("".into()),
+            Self::Text => Datum::Json("".into()),
+            Self::VariableDecimal => sample_of_variable_decimal(),
+            Self::DecimalObject(object) => refine_decimal_struct(object.sample()),
+            Self::Pairs(value) => Datum::Json("".into())
+                .refine(Some(Datum::Map(vec![(Datum::Long(0), value.sample())]))),
             Self::Boolean => Datum::Boolean(false),
             Self::Int => Datum::Int(0),
             Self::Long => Datum::Long(0),
@@ -118,13 +91,18 @@ impl Layout {
                 allowance,
             )?,
             Self::Object(properties) => members(properties, text, allowance)?,
+            Self::VariableDecimal => self.value(text.trim(), allowance)?,
             _ => members(&none, text, allowance)?,
         };
         Ok(Typed { value, omission: None })
     }
 
     /// `text` is valid JSON.
-    fn value<'a>(&self, text: &'a str, allowance: &mut Allowance) -> Result<Datum<'a>, Error> {
+    pub(super) fn value<'a>(
+        &self,
+        text: &'a str,
+        allowance: &mut Allowance,
+    ) -> Result<Datum<'a>, Error> {
         let typed = self.typed(text, allowance)?;
         allowance.add_content(typed.or_else(|| scalar(text)).unwrap_or(Datum::Json(text.into())))
     }
@@ -148,17 +126,17 @@ impl Layout {
                 Some(Datum::Integer(number)) if number.unsigned_abs() <= 1 << 53 => {
                     Some(Datum::Double(number as f64))
                 }
-                other => other.filter(|number| matches!(number, Datum::Double(_))),
+                Some(Datum::String(name)) => non_finite(&name),
+                other => other.filter(|number| !matches!(number, Datum::Boolean(_))),
             },
             (Self::Base64, _) => base64().map(|bytes| Datum::Binary(bytes.into())),
             (Self::VariableDecimal, _) => {
                 serde_json::from_str(text).ok().and_then(|VariableDecimal { scale, value }| {
-                    decimal_text(&STANDARD.decode(value).ok()?, scale.into())
+                    variable_decimal(&STANDARD.decode(value).ok()?, scale)
                 })
             }
             (Self::Logical(meaning @ Meaning::Decimal { precision, scale }), _) => {
-                let of_number =
-                    || Decimal::parse(text)?.to_bytes(*precision, (*scale).into(), None).ok();
+                let of_number = || Decimal::parse(text)?.to_bytes(*precision, *scale, None).ok();
                 base64().or_else(of_number).and_then(|bytes| meaning.of_bytes(&bytes))
             }
             (Self::Logical(meaning), Some(b'"')) => {
@@ -171,6 +149,12 @@ impl Layout {
                     .into_iter()
                     .map(|(_, item)| layout.typed(item, allowance));
                 items.collect::<Result<Option<_>, _>>()?.map(Datum::List)
+            }
+            (Self::DecimalObject(object), _) => {
+                object.typed(text, allowance)?.map(refine_decimal_struct)
+            }
+            (Self::Pairs(layout), Some(b'[')) => {
+                Some(Datum::Json(text.into()).refine(pairs(layout, text, allowance)?))
             }
             (Self::Map(layout), Some(b'{')) => {
                 let all = entries(text, allowance)?.into_iter();
@@ -207,21 +191,48 @@ fn members<'a>(
     Ok(Datum::Struct(members))
 }
 
-/// `None` also for a number that neither a long nor a double holds.
+/// `None` if a key is no integer, or a value does not have the layout.
+fn pairs<'a>(
+    layout: &Layout,
+    text: &'a str,
+    allowance: &mut Allowance,
+) -> Result<Option<Datum<'a>>, Error> {
+    let mut map = Vec::new();
+    for (_, pair) in entries(text, allowance)? {
+        let Ok((key, value)) = serde_json::from_str::<(i64, &RawValue)>(pair) else {
+            return Ok(None);
+        };
+        let Some(value) = layout.typed(value.get(), allowance)? else { return Ok(None) };
+        map.push((Datum::Long(key), value));
+    }
+    Ok(Some(Datum::map(map)))
+}
+
+/// The doubles that JSON has only as strings.
+pub(super) fn non_finite(name: &str) -> Option<Datum<'static>> {
+    match name {
+        "NaN" => Some(Datum::Double(f64::NAN)),
+        "Infinity" => Some(Datum::Double(f64::INFINITY)),
+        "-Infinity" => Some(Datum::Double(f64::NEG_INFINITY)),
+        _ => None,
+    }
+}
+
+/// `None` also for a number beyond the range of a double.
 fn scalar(text: &str) -> Option<Datum<'_>> {
     match text.as_bytes().first()? {
         b'n' => Some(Datum::Null),
         first @ (b't' | b'f') => Some(Datum::Boolean(*first == b't')),
         b'"' => string(text).map(Datum::String),
         b'{' | b'[' => None,
-        _ if !text.bytes().any(|byte| matches!(byte, b'.' | b'e' | b'E')) => {
-            text.parse().ok().map(Datum::Integer)
-        }
+        _ if !text.bytes().any(|byte| matches!(byte, b'.' | b'e' | b'E')) => Some(
+            text.parse().map_or_else(|_| Datum::wide_number(text.into(), Some(0)), Datum::Integer),
+        ),
         _ => text.parse().ok().filter(|number: &f64| number.is_finite()).map(Datum::Double),
     }
 }
 
-fn string(text: &str) -> Option<Cow<'_, str>> {
+pub(super) fn string(text: &str) -> Option<Cow<'_, str>> {
     let content = text.strip_prefix('"')?.strip_suffix('"')?;
     if content.contains('\\') {
         serde_json::from_str(text).ok().map(Cow::Owned)
@@ -237,7 +248,10 @@ fn not_json(error: serde_json::Error) -> Error {
 type Entry<'a> = (Cow<'a, str>, &'a str);
 
 /// The keys and the texts of the values of an object, or the texts of the items of an array.
-fn entries<'a>(text: &'a str, allowance: &mut Allowance) -> Result<Vec<Entry<'a>>, Error> {
+pub(super) fn entries<'a>(
+    text: &'a str,
+    allowance: &mut Allowance,
+) -> Result<Vec<Entry<'a>>, Error> {
     let mut parser = serde_json::Deserializer::from_str(text);
     let all = parser.deserialize_any(Entries(allowance));
     all.and_then(|all| parser.end().map(|()| all)).map_err(not_json)
@@ -272,49 +286,4 @@ impl<'a> Visitor<'a> for Entries<'_> {
         }
         Ok(all)
     }
-}
-
-/// The types of JSON payloads that have no schema in the registry.
-#[derive(Debug, Default)]
-pub struct JsonLayout(Layout);
-
-impl JsonLayout {
-    /// For Debezium's change events, with the text of their schema if they have one.
-    #[must_use]
-    pub fn of_change_events(schema: Option<&str>) -> Self {
-        let without_schema =
-            || Layout::object([("after".to_owned(), Layout::Object(BTreeMap::new()))].into_iter());
-        let schema = schema.and_then(|text| json::parse(text, Comments::Rejected).ok());
-        Self(
-            schema
-                .map(|schema| Layout::of_connect(&schema, 0))
-                .filter(|layout| matches!(layout, Layout::Object(_)))
-                .unwrap_or_else(without_schema),
-        )
-    }
-
-    /// A value with all fields that are known.
-    #[must_use]
-    pub fn sample(&self) -> Datum<'_> {
-        self.0.sample()
-    }
-
-    /// Decodes a payload.
-    ///
-    /// # Errors
-    /// If it is not JSON, or beyond the limits.
-    pub fn read<'a>(&self, bytes: &'a [u8]) -> Result<Typed<'a>, Error> {
-        self.0.read(bytes)
-    }
-}
-
-/// The schema and the payload of a value from the JSON converter of Kafka Connect. Another value is its own payload.
-#[must_use]
-pub fn split_envelope(bytes: &[u8]) -> (Option<&str>, &[u8]) {
-    let all = str::from_utf8(bytes)
-        .ok()
-        .and_then(|text| entries(text, &mut Allowance::of_sample()).ok())
-        .unwrap_or_default();
-    let find = |name: &str| all.iter().find(|(key, _)| key == name).map(|(_, text)| *text);
-    find("payload").map_or((None, bytes), |payload| (find("schema"), payload.as_bytes()))
 }

@@ -1,6 +1,7 @@
 //! Logical types, also those of Kafka Connect and Debezium.
 
 use super::Datum;
+use super::exact::DIGITS_MAX;
 use crate::json::Json;
 use crate::{decimal, time};
 
@@ -11,9 +12,21 @@ pub(crate) const VARIABLE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Meaning {
     Date,
-    Time { digits: u32 },
-    Timestamp { digits: u32, has_zone: bool },
-    Decimal { precision: u32, scale: u32 },
+    Time {
+        digits: u32,
+    },
+    Timestamp {
+        digits: u32,
+        has_zone: bool,
+    },
+    Decimal {
+        precision: u32,
+        scale: i64,
+    },
+    /// The text of a date, with `Z` at its end.
+    IsoDate,
+    /// The text of a timestamp without a zone, also with `Z` at its end.
+    IsoTimestamp,
 }
 
 impl Meaning {
@@ -21,7 +34,7 @@ impl Meaning {
     pub fn of_connect(name: &str, parameters: Option<&Json>) -> Option<Self> {
         let simple = name.strip_prefix("io.debezium.time.");
         let timestamp = |digits, has_zone| Self::Timestamp { digits, has_zone };
-        let number = |key: &str| parameters?.get(key)?.as_str()?.parse().ok();
+        let number = |key: &str| parameters?.get(key)?.as_str()?.parse::<i32>().ok();
         Some(match simple.or_else(|| name.strip_prefix("org.apache.kafka.connect.data."))? {
             "Date" => Self::Date,
             "Time" => Self::Time { digits: 3 },
@@ -31,9 +44,12 @@ impl Meaning {
             "MicroTimestamp" => timestamp(6, false),
             "NanoTimestamp" => timestamp(9, false),
             "ZonedTimestamp" => timestamp(6, true),
+            "IsoDate" => Self::IsoDate,
+            "IsoTimestamp" => Self::IsoTimestamp,
             "Decimal" => Self::Decimal {
-                precision: number("connect.decimal.precision").unwrap_or(38),
-                scale: number("scale")?,
+                precision: number("connect.decimal.precision")
+                    .map_or(DIGITS_MAX, i32::unsigned_abs),
+                scale: number("scale")?.into(),
             },
             _ => return None,
         })
@@ -64,7 +80,7 @@ impl Meaning {
                 };
                 Datum::timestamp(micros, has_zone)
             }
-            Self::Decimal { .. } => None,
+            Self::Decimal { .. } | Self::IsoDate | Self::IsoTimestamp => None,
         }
     }
 
@@ -75,22 +91,62 @@ impl Meaning {
                 let (seconds, nanos) = time::parse_timestamp(text)?;
                 Datum::timestamp(i128::from(seconds) * 1_000_000 + i128::from(nanos / 1000), true)
             }
+            Self::IsoDate | Self::IsoTimestamp => {
+                let local = text.trim_end_matches('Z');
+                let typed = if self == Self::IsoDate {
+                    Self::Date.of_text(local)
+                } else {
+                    Datum::parse_time(local)
+                };
+                Some(Datum::String(text.to_owned().into()).refine(typed))
+            }
             _ => None,
         }
     }
 
     pub fn of_bytes(self, bytes: &[u8]) -> Option<Datum<'static>> {
         let Self::Decimal { precision, scale } = self else { return None };
-        Datum::decimal(bytes, precision, scale).or_else(|| decimal_text(bytes, scale.into()))
+        let fixed_scale = u32::try_from(scale).ok();
+        let fixed = fixed_scale.and_then(|scale| Datum::decimal(bytes, precision, scale));
+        fixed.or_else(|| Some(Datum::wide_number(decimal_text(bytes, scale)?.into(), fixed_scale)))
     }
 
     pub fn sample(self) -> Datum<'static> {
-        self.of_integer(0).or_else(|| self.of_bytes(&[0])).unwrap_or(Datum::Null)
+        let sample = self.of_integer(0).or_else(|| self.of_bytes(&[0]));
+        sample.or_else(|| self.sample_of_text()).unwrap_or(Datum::Null)
+    }
+
+    pub fn sample_of_text(self) -> Option<Datum<'static>> {
+        self.of_text(if self == Self::IsoDate { "1970-01-01Z" } else { "1970-01-01T00:00:00Z" })
     }
 }
 
 /// A decimal as a JSON number.
-pub(crate) fn decimal_text(unscaled: &[u8], scale: i64) -> Option<Datum<'static>> {
+fn decimal_text(unscaled: &[u8], scale: i64) -> Option<String> {
     let mut text = String::new();
-    decimal::write(&mut text, unscaled, scale).then(|| Datum::Json(text.into()))
+    decimal::write(&mut text, unscaled, scale).then_some(text)
+}
+
+/// A decimal whose scale comes with each value. No bytes stand for 0, as in Protobuf.
+pub(crate) fn variable_decimal(unscaled: &[u8], scale: i32) -> Option<Datum<'static>> {
+    let text = decimal_text(if unscaled.is_empty() { &[0] } else { unscaled }, scale.into())?;
+    Some(Datum::wide_number(text.into(), None))
+}
+
+pub(crate) fn sample_of_variable_decimal() -> Datum<'static> {
+    Datum::wide_number("0".into(), None)
+}
+
+/// The fields of a [`VARIABLE_DECIMAL`] in Protobuf or JSON Schema, as a number.
+pub(crate) fn refine_decimal_struct(fields: Datum<'_>) -> Datum<'_> {
+    let number = match (fields.field("value"), fields.field("scale")) {
+        (Some(Datum::Binary(unscaled)), Some(Datum::Int(scale))) => {
+            variable_decimal(unscaled, *scale)
+        }
+        _ => None,
+    };
+    match number {
+        Some(Datum::Refined(number)) => fields.refine(Some(number.typed)),
+        _ => fields,
+    }
 }

@@ -112,6 +112,10 @@ fn a_topic_key_is_used_exactly_if_code_reads_it() {
         // `TopicCompression` contains the levels.
         _ if name.starts_with("compression.") => is_read("compression.type"),
         "table.commit.interval.ms" => reads_field(&of_tables, "commit_interval_ms"),
+        "table.accepted.columns" => reads_field(&of_tables, "accepted_columns"),
+        "table.error.percent.max" => reads_field(&of_tables, "error_percent_max"),
+        "table.history.ms" => reads_field(&of_tables, "history_ms"),
+        "table.value.format" => reads_field(&of_tables, "value_format"),
         "table.retention.ms" => reads_field(&of_tables, "retention_ms"),
         _ => is_read(name),
     };

@@ -218,7 +218,7 @@ fn of_tier(cluster: &Cluster) -> Entries {
     cluster.run(&format!("profile set tiered -b {}", node.address));
     cluster.run("topic create orders -c remote.storage.enable=true -P tiered");
     cluster.run("topic create events -c table.enable=true -P tiered");
-    cluster.run("produce events x -P tiered");
+    cluster.run("produce events 1 -P tiered");
     let mut entries = run(cluster, WITH_STORE);
     // A restore and faults would need further nodes.
     let (restore, faults) = (Some(Restore::default()), vec![Cause::default()]);

@@ -60,7 +60,9 @@ fn type_of(key: &ConfigKey) -> String {
         | Check::NonEmpty
         | Check::ThrottledReplicas
         | Check::AddressCounts
-        | Check::OffsetReset => name,
+        | Check::OffsetReset
+        | Check::TablePartitioning
+        | Check::TableValueFormat => name,
     }
 }
 

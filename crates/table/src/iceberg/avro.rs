@@ -26,6 +26,11 @@ impl Output {
         self
     }
 
+    pub fn boolean(&mut self, flag: bool) -> &mut Self {
+        self.0.push(flag.into());
+        self
+    }
+
     /// The branch of a union of null and a type, for a value that is not null.
     pub fn some(&mut self) -> &mut Self {
         self.long(1)
@@ -61,6 +66,13 @@ impl Output {
 pub(super) struct Input<'b>(&'b [u8]);
 
 impl<'b> Input<'b> {
+    /// A value in the header of a file.
+    pub fn header(file: &'b [u8], key: &str) -> Result<Option<&'b str>> {
+        let mut input = Self(file.strip_prefix(MAGIC).ok_or(Error::Malformed)?);
+        let pairs = input.array(|pair| Ok((pair.text()?, pair.text()?)))?;
+        Ok(pairs.into_iter().find(|(own, _)| *own == key).map(|(_, value)| value))
+    }
+
     /// The records of a file.
     pub fn read_file<T>(file: &'b [u8], read: impl Fn(&mut Self) -> Result<T>) -> Result<Vec<T>> {
         let mut input = Self(file.strip_prefix(MAGIC).ok_or(Error::Malformed)?);
@@ -89,6 +101,10 @@ impl<'b> Input<'b> {
     pub fn bytes(&mut self) -> Result<&'b [u8]> {
         let length: usize = self.long()?;
         self.0.split_off(..length).ok_or(Error::Malformed)
+    }
+
+    pub fn boolean(&mut self) -> Result<bool> {
+        Ok(*self.0.split_off_first().ok_or(Error::Malformed)? != 0)
     }
 
     pub fn text(&mut self) -> Result<&'b str> {

@@ -1,11 +1,14 @@
 //! Manifests and manifest lists of Iceberg's format 2. Each entry has its snapshot and sequence number.
 
-use serde_json::{Value, json};
+use std::ops::RangeInclusive;
 
 use super::Metadata;
 use super::avro::{Input, Output};
+use super::schemas::{entry_schema, list_schema};
+use crate::columns::id;
 use crate::names::{self, FileName, FileType, Namer};
 use crate::parquet_file::FILE_PATH_ID;
+use crate::partitions::Partition;
 use crate::{Error, Result};
 
 /// What a file has.
@@ -34,12 +37,11 @@ pub(crate) struct ColumnStats {
 /// A data or delete file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DataFile {
-    /// What it has.
+    /// Data rows or position deletes.
     pub content: Content,
     /// Its name in the store.
     pub name: String,
-    /// Its day or hour since 1970.
-    pub partition: Option<i32>,
+    pub(crate) partition: Option<Partition>,
     /// Its rows or positions.
     pub rows: u64,
     /// Its size.
@@ -50,14 +52,26 @@ pub struct DataFile {
 }
 
 impl DataFile {
-    pub(crate) fn highest(&self, id: i32) -> Option<&[u8]> {
-        Some(&self.stats.iter().find(|stats| stats.id == id)?.bounds.as_ref()?.1)
+    pub(super) fn stats_of(&self, id: i32) -> Option<&ColumnStats> {
+        self.stats.iter().find(|stats| stats.id == id)
+    }
+
+    /// The timestamps of its oldest and its newest row.
+    pub(crate) fn times_ms(&self) -> Option<RangeInclusive<i64>> {
+        let (lowest, highest) = self.stats_of(id::TIMESTAMP)?.bounds.as_ref()?;
+        let millis = |bytes: &[u8]| Some(i64::from_le_bytes(bytes.try_into().ok()?) / 1000);
+        Some(millis(lowest)?..=millis(highest)?)
+    }
+
+    /// Its rows with an error, deleted ones included.
+    pub(crate) fn error_rows(&self) -> u64 {
+        self.stats_of(id::ERROR).map_or(0, |stats| self.rows.saturating_sub(stats.nulls))
     }
 
     /// The name of the data file whose rows a delete file deletes.
     #[must_use]
     pub fn target(&self) -> Option<&str> {
-        str::from_utf8(self.highest(FILE_PATH_ID)?).ok().map(names::at_end_of)
+        str::from_utf8(&self.stats_of(FILE_PATH_ID)?.bounds.as_ref()?.1).ok().map(names::at_end_of)
     }
 
     /// See [`FileName::tag`].
@@ -85,134 +99,92 @@ pub struct Manifest {
     pub file: ManifestFile,
     /// Its files.
     pub entries: Vec<DataFile>,
+    /// The files that its snapshot has removed, for incremental readers.
+    pub(super) removed: Vec<DataFile>,
 }
 
-fn field(id: i32, name: &str, of: Value) -> Value {
-    json!({"name": name, "type": of, "field-id": id})
-}
+/// The status of an entry.
+const EXISTING: i64 = 0;
+const ADDED: i64 = 1;
+const DELETED: i64 = 2;
+/// The key of the header with the Avro type of the partitions. Without it, they are `int`.
+const PARTITION_TYPE: &str = "chronik.partition-type";
 
-fn optional(id: i32, name: &str, of: Value) -> Value {
-    json!({"name": name, "type": ["null", of], "default": null, "field-id": id})
-}
+impl Partition {
+    fn avro_type(&self) -> &'static str {
+        match self {
+            Self::Time(_) => "int",
+            Self::Long(_) => "long",
+            Self::Boolean(_) => "boolean",
+            Self::Text(_) => "string",
+        }
+    }
 
-fn record(name: &str, fields: Vec<Value>) -> Value {
-    json!({"type": "record", "name": name, "fields": fields})
-}
+    fn write(&self, out: &mut Output) {
+        match self {
+            Self::Time(number) => out.long(*number),
+            Self::Long(number) => out.long(*number),
+            Self::Boolean(flag) => out.boolean(*flag),
+            Self::Text(text) => out.bytes(&**text),
+        };
+    }
 
-/// A map by the ID of a column.
-fn by_column(id: i32, name: &str, key_id: i32, of: &str) -> Value {
-    let parts = vec![field(key_id, "key", json!("int")), field(key_id + 1, "value", json!(of))];
-    optional(
-        id,
-        name,
-        json!({"type": "array", "logicalType": "map", "items": record(&format!("k{key_id}_v{}", key_id + 1), parts)}),
-    )
-}
+    fn read(input: &mut Input<'_>, avro_type: &str) -> Result<Self> {
+        match avro_type {
+            "int" => input.long().map(Self::Time),
+            "long" => input.long().map(Self::Long),
+            "boolean" => input.boolean().map(Self::Boolean),
+            "string" => Ok(Self::Text(input.text()?.into())),
+            _ => Err(Error::Malformed),
+        }
+    }
 
-fn entry_schema(spec: &Value) -> Value {
-    let partition = spec.as_array().into_iter().flatten().map(|one| {
-        let is_day = one.get("transform").is_some_and(|name| name == "day");
-        let of = if is_day { json!({"type": "int", "logicalType": "date"}) } else { json!("int") };
-        optional(
-            super::metadata::PARTITION_FIELD_ID,
-            one.get("name").and_then(Value::as_str).unwrap_or_default(),
-            of,
-        )
-    });
-    let file = vec![
-        field(134, "content", json!("int")),
-        field(100, "file_path", json!("string")),
-        field(101, "file_format", json!("string")),
-        field(102, "partition", record("r102", partition.collect())),
-        field(103, "record_count", json!("long")),
-        field(104, "file_size_in_bytes", json!("long")),
-        by_column(109, "value_counts", 119, "long"),
-        by_column(110, "null_value_counts", 121, "long"),
-        by_column(125, "lower_bounds", 126, "bytes"),
-        by_column(128, "upper_bounds", 129, "bytes"),
-    ];
-    let fields = vec![
-        field(0, "status", json!("int")),
-        optional(1, "snapshot_id", json!("long")),
-        optional(3, "sequence_number", json!("long")),
-        optional(4, "file_sequence_number", json!("long")),
-        field(2, "data_file", record("r2", file)),
-    ];
-    record("manifest_entry", fields)
-}
-
-fn list_schema() -> Value {
-    let required = [
-        (500, "manifest_path", "string"),
-        (501, "manifest_length", "long"),
-        (502, "partition_spec_id", "int"),
-        (517, "content", "int"),
-        (515, "sequence_number", "long"),
-        (516, "min_sequence_number", "long"),
-        (503, "added_snapshot_id", "long"),
-        (504, "added_files_count", "int"),
-        (505, "existing_files_count", "int"),
-        (506, "deleted_files_count", "int"),
-        (512, "added_rows_count", "long"),
-        (513, "existing_rows_count", "long"),
-        (514, "deleted_rows_count", "long"),
-    ];
-    let summary = vec![
-        field(509, "contains_null", json!("boolean")),
-        optional(510, "lower_bound", json!("bytes")),
-        optional(511, "upper_bound", json!("bytes")),
-    ];
-    let partitions = optional(
-        507,
-        "partitions",
-        json!({"type": "array", "element-id": 508, "items": record("r508", summary)}),
-    );
-    record(
-        "manifest_file",
-        required
-            .into_iter()
-            .map(|(id, name, of)| field(id, name, json!(of)))
-            .chain([partitions])
-            .collect(),
-    )
+    /// Iceberg's encoding of a single value.
+    fn bound(&self) -> Vec<u8> {
+        match self {
+            Self::Time(number) => number.to_le_bytes().to_vec(),
+            Self::Long(number) => number.to_le_bytes().to_vec(),
+            Self::Boolean(flag) => vec![u8::from(*flag)],
+            Self::Text(text) => text.as_bytes().to_vec(),
+        }
+    }
 }
 
 impl Manifest {
-    /// Encodes a manifest of the snapshot with this ID. The entries have one content, and all or none a partition.
+    /// Encodes a manifest of the snapshot with this ID. Its files have one content, and all or none a partition.
     pub(super) fn write(
         entries: Vec<DataFile>,
+        removed: Vec<DataFile>,
         metadata: &Metadata,
         snapshot_id: i64,
         namer: &mut Namer,
     ) -> (Self, Vec<u8>) {
-        let content = entries.first().map_or(Content::Data, |file| file.content);
-        let is_partitioned = entries.iter().any(|file| file.partition.is_some());
         let mut out = Output::default();
         for file in &entries {
-            out.long(i64::from(file.snapshot_id == snapshot_id)).some().long(file.snapshot_id);
-            out.some().long(file.sequence).some().long(file.sequence);
-            out.long(file.content as i64).bytes(metadata.uri(&file.name)).bytes("PARQUET");
-            file.partition.into_iter().for_each(|partition| _ = out.some().long(partition));
-            out.long(file.rows).long(file.bytes);
-            out.some().array(file.stats.iter(), |out, stats| out.long(stats.id).long(file.rows));
-            out.some().array(file.stats.iter(), |out, stats| out.long(stats.id).long(stats.nulls));
-            let bounds =
-                file.stats.iter().filter_map(|stats| Some((stats.id, stats.bounds.as_ref()?)));
-            out.some().array(bounds.clone(), |out, (id, bounds)| out.long(id).bytes(&bounds.0));
-            out.some().array(bounds, |out, (id, bounds)| out.long(id).bytes(&bounds.1));
+            let status = if file.snapshot_id == snapshot_id { ADDED } else { EXISTING };
+            write_entry(&mut out, status, file, metadata);
         }
-        let (spec, (schema_id, schema)) =
-            (metadata.spec(is_partitioned), metadata.current_schema());
+        removed.iter().for_each(|file| write_entry(&mut out, DELETED, file, metadata));
+
+        let first = entries.first().or(removed.first());
+        let content = first.map_or(Content::Data, |file| file.content);
+        let partition = first.and_then(|file| file.partition.as_ref());
+        let is_partitioned = partition.is_some();
+        let partition_type = partition.map_or("int", Partition::avro_type);
+        let spec = metadata.spec(is_partitioned);
+        let (schema_id, schema) = metadata.current_schema();
         let header = [
-            ("avro.schema", entry_schema(&spec).to_string()),
+            ("avro.schema", entry_schema(&spec, partition_type).to_string()),
             ("schema", schema),
             ("schema-id", schema_id.to_string()),
             ("partition-spec", spec.to_string()),
             ("partition-spec-id", u8::from(is_partitioned).to_string()),
             ("format-version", "2".to_owned()),
             ("content", if content == Content::Data { "data" } else { "deletes" }.to_owned()),
+            (PARTITION_TYPE, partition_type.to_owned()),
         ];
-        let bytes = out.into_file(entries.len(), &header);
+
+        let bytes = out.into_file(entries.len() + removed.len(), &header);
         let name = namer.next(FileType::Avro, chronik_types::crc32c(&bytes), 0);
         let file = ManifestFile {
             name,
@@ -222,7 +194,7 @@ impl Manifest {
             sequence: namer.generation(),
             snapshot_id,
         };
-        (Self { file, entries }, bytes)
+        (Self { file, entries, removed }, bytes)
     }
 
     /// Checks and decodes a manifest.
@@ -231,40 +203,61 @@ impl Manifest {
     /// If it is damaged.
     pub fn read(file: ManifestFile, bytes: &[u8]) -> Result<Self> {
         names::check(&file.name, bytes)?;
-        let entries = Input::read_file(bytes, |input| {
-            input.long::<i64>()?;
-            let (snapshot_id, sequence) = (input.some()?.long()?, input.some()?.long()?);
-            input.some()?.long::<i64>()?;
-            let (content, name) =
-                (Content::read(input)?, names::at_end_of(input.text()?).to_owned());
-            input.text()?;
-            let partition = file.is_partitioned.then(|| input.some()?.long()).transpose()?;
-            let (rows, bytes) = (input.long()?, input.long()?);
-            let mut counts =
-                || input.some()?.array(|pair| Ok((pair.long::<i32>()?, pair.long::<u64>()?)));
-            let nulls = counts().and_then(|_| counts())?;
-            let mut bounds =
-                || input.some()?.array(|pair| Ok((pair.long::<i32>()?, pair.bytes()?.to_vec())));
-            let mut bounds = bounds()?.into_iter().zip(bounds()?).peekable();
-            let stats = nulls.into_iter().map(|(id, nulls)| {
-                let bounds = bounds
-                    .next_if(|(lowest, _)| lowest.0 == id)
-                    .map(|(lowest, highest)| (lowest.1, highest.1));
-                ColumnStats { id, nulls, bounds }
-            });
-            Ok(DataFile {
-                content,
-                name,
-                partition,
-                rows,
-                bytes,
-                stats: stats.collect(),
-                snapshot_id,
-                sequence,
-            })
-        })?;
-        Ok(Self { file, entries })
+        let partition_type = Input::header(bytes, PARTITION_TYPE)?.unwrap_or("int");
+        let partition_type = file.is_partitioned.then_some(partition_type);
+
+        let mut manifest = Self { file, entries: Vec::new(), removed: Vec::new() };
+        for (status, entry) in Input::read_file(bytes, |input| read_entry(input, partition_type))? {
+            let list =
+                if status == DELETED { &mut manifest.removed } else { &mut manifest.entries };
+            list.push(entry);
+        }
+        Ok(manifest)
     }
+}
+
+fn write_entry(out: &mut Output, status: i64, file: &DataFile, metadata: &Metadata) {
+    out.long(status).some().long(file.snapshot_id);
+    out.some().long(file.sequence).some().long(file.sequence);
+    out.long(file.content as i64).bytes(metadata.uri(&file.name)).bytes("PARQUET");
+    if let Some(partition) = &file.partition {
+        partition.write(out.some());
+    }
+    out.long(file.rows).long(file.bytes);
+
+    let bounds = file.stats.iter().filter_map(|stats| Some((stats.id, stats.bounds.as_ref()?)));
+    out.some().array(file.stats.iter(), |out, stats| out.long(stats.id).long(file.rows));
+    out.some().array(file.stats.iter(), |out, stats| out.long(stats.id).long(stats.nulls));
+    out.some().array(bounds.clone(), |out, (id, (lowest, _))| out.long(id).bytes(lowest));
+    out.some().array(bounds, |out, (id, (_, highest))| out.long(id).bytes(highest));
+}
+
+/// Returns the status and the file.
+fn read_entry(input: &mut Input<'_>, partition_type: Option<&str>) -> Result<(i64, DataFile)> {
+    let status = input.long()?;
+    let snapshot_id = input.some()?.long()?;
+    let sequence = input.some()?.long()?;
+    let _file_sequence: i64 = input.some()?.long()?;
+    let content = Content::read(input)?;
+    let name = names::at_end_of(input.text()?).to_owned();
+    let _file_format = input.text()?;
+    let partition = partition_type.map(|of| Partition::read(input.some()?, of)).transpose()?;
+    let rows = input.long()?;
+    let bytes = input.long()?;
+
+    let mut counts = || input.some()?.array(|pair| Ok((pair.long::<i32>()?, pair.long::<u64>()?)));
+    let _values = counts()?;
+    let nulls = counts()?;
+    let mut bounds =
+        || input.some()?.array(|pair| Ok((pair.long::<i32>()?, pair.bytes()?.to_vec())));
+    let mut bounds = bounds()?.into_iter().zip(bounds()?).peekable();
+    let stats = nulls.into_iter().map(|(id, nulls)| {
+        let own = bounds.next_if(|((own, _), _)| *own == id);
+        ColumnStats { id, nulls, bounds: own.map(|((_, lowest), (_, highest))| (lowest, highest)) }
+    });
+
+    let stats = stats.collect();
+    Ok((status, DataFile { content, name, partition, rows, bytes, stats, snapshot_id, sequence }))
 }
 
 /// Encodes the list of a snapshot.
@@ -274,8 +267,9 @@ pub(super) fn write_list<'m>(
     snapshot_id: i64,
     sequence: u64,
 ) -> Vec<u8> {
-    let (mut out, count) = (Output::default(), manifests.len());
-    for Manifest { file, entries } in manifests {
+    let mut out = Output::default();
+    let count = manifests.len();
+    for Manifest { file, entries, removed } in manifests {
         let lowest = entries.iter().map(|entry| entry.sequence).min().unwrap_or(file.sequence);
         out.bytes(metadata.uri(&file.name))
             .long(file.bytes)
@@ -287,15 +281,16 @@ pub(super) fn write_list<'m>(
         let rows = |files: &[&DataFile]| files.iter().map(|entry| entry.rows).sum::<u64>();
         out.long(added.len())
             .long(existing.len())
-            .long(0)
+            .long(removed.len())
             .long(rows(&added))
             .long(rows(&existing))
-            .long(0);
-        let partitions = entries.iter().filter_map(|entry| entry.partition);
+            .long(rows(&Vec::from_iter(removed)));
+
+        let partitions = entries.iter().chain(removed).filter_map(|entry| entry.partition.as_ref());
         out.some().array(
             partitions.clone().min().zip(partitions.max()).into_iter(),
             |out, (lowest, highest)| {
-                out.long(0).some().bytes(lowest.to_le_bytes()).some().bytes(highest.to_le_bytes())
+                out.boolean(false).some().bytes(lowest.bound()).some().bytes(highest.bound())
             },
         );
     }

@@ -1,24 +1,59 @@
-//! Iceberg's metadata file. Spec 0 has no partitions, and spec 1 the days or hours.
+//! Iceberg's metadata file. Spec 0 has no partitions, and spec 1 those of `table.partition.by`.
 
 use std::collections::BTreeMap;
+use std::io::{Read as _, Write as _};
 
-use chronik_config_keys::TablePartitioning;
+use bytes::Bytes;
+use chronik_config_keys::{PartitionTransform, TablePartitioning};
 use chronik_metadata::record::TablePointer;
 use chronik_types::{NewerFormat, Uuid};
+use flate2::Compression;
+use flate2::read::GzDecoder;
+use flate2::write::GzEncoder;
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use crate::columns::{Column, Columns, Kind, id};
-use crate::{Error, Result, mutations, names};
+use crate::names::{FileName, FileType, Namer};
+use crate::{DataFile, Error, Removals, Result, TableFormat, mutations, names};
 
 pub(super) const PARTITION_FIELD_ID: i32 = 1000;
 /// The version of the properties and of the layout of the other files.
-const FORMAT: (&str, u32) = ("chronik.format", 1);
+const FORMAT: &str = "chronik.format";
+/// The generation of the first commit in that format.
+const FORMAT_SINCE: &str = "chronik.format.since";
+const REMOVALS: &str = "chronik.removals";
 const COLUMNS: &str = "chronik.columns";
 /// DuckDB ignores a snapshot that is later than the start of its query, by the clock of its own machine.
 const DATED_BACK_MS: i64 = 5_000;
-/// The number of snapshots, and the time for which one stays after its successor.
-const HISTORY_MAX: (usize, i64) = (100, 86_400_000);
+/// Each commit writes the list of all snapshots. This is a day of the commits that queries can cause, with their merges.
+pub const SNAPSHOTS_MAX: usize = 20_000;
+/// Format 1 has no compression.
+const FORMAT_1_SNAPSHOTS_MAX: usize = 100;
+const EARLIER_FILES_MAX: usize = 100;
+/// A larger file is compressed.
+const PLAIN_BYTES_MAX: usize = 256 << 10;
+
+/// The summary of a snapshot. As a map, it would take five times the memory.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+struct Summary(Box<RawValue>);
+
+impl PartialEq for Summary {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.get() == other.0.get()
+    }
+}
+
+impl Eq for Summary {}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct LoggedSnapshot {
+    timestamp_ms: i64,
+    snapshot_id: i64,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -29,7 +64,7 @@ struct Snapshot {
     sequence_number: u64,
     timestamp_ms: i64,
     manifest_list: String,
-    summary: BTreeMap<String, String>,
+    summary: Summary,
     schema_id: u32,
 }
 
@@ -61,7 +96,7 @@ pub struct Metadata {
     current_snapshot_id: i64,
     refs: Value,
     snapshots: Vec<Snapshot>,
-    snapshot_log: Vec<Value>,
+    snapshot_log: Vec<LoggedSnapshot>,
     metadata_log: Vec<Earlier>,
 }
 
@@ -92,15 +127,11 @@ fn schema_id(schema: &Value) -> Option<u64> {
 
 impl Metadata {
     /// A table before its first snapshot. `root` is the URI of the store, without a slash at its end.
-    pub(super) fn new(pointer: &TablePointer, root: &str, partitioning: TablePartitioning) -> Self {
-        let (table_id, is_partitioned) =
-            (Uuid::from(pointer.table_id), partitioning != TablePartitioning::None);
-        let (unit, name) = (partitioning.name(), format!("_kafka_{}", partitioning.name()));
-        let by_time = json!([{"name": name, "transform": unit, "source-id": id::TIMESTAMP, "field-id": PARTITION_FIELD_ID}]);
-        let specs = [json!({"spec-id": 0, "fields": []}), json!({"spec-id": 1, "fields": by_time})];
+    pub(super) fn new(pointer: &TablePointer, root: &str) -> Self {
+        let table_id = Uuid::from(pointer.table_id);
         // Readers only read, and must not remove files.
-        let properties = [(FORMAT.0, FORMAT.1.to_string()), ("gc.enabled", "false".to_owned())];
-        Self {
+        let properties = [(FORMAT, "1".to_owned()), ("gc.enabled", "false".to_owned())];
+        let mut metadata = Self {
             format_version: 2,
             table_uuid: chronik_schema::framing::Guid(table_id.0).to_string(),
             location: format!("{root}/{}", names::folder(pointer)),
@@ -109,9 +140,9 @@ impl Metadata {
             last_column_id: 0,
             schemas: Vec::new(),
             current_schema_id: 0,
-            partition_specs: specs.into_iter().take(1 + usize::from(is_partitioned)).collect(),
-            default_spec_id: is_partitioned.into(),
-            last_partition_id: PARTITION_FIELD_ID - i32::from(!is_partitioned),
+            partition_specs: vec![json!({"spec-id": 0, "fields": []})],
+            default_spec_id: 0,
+            last_partition_id: PARTITION_FIELD_ID - 1,
             sort_orders: json!([{"order-id": 0, "fields": []}]),
             default_sort_order_id: 0,
             properties: properties.map(|(key, value)| (key.to_owned(), value)).into(),
@@ -120,23 +151,92 @@ impl Metadata {
             snapshots: Vec::new(),
             snapshot_log: Vec::new(),
             metadata_log: Vec::new(),
+        };
+
+        if let Some(TablePartitioning::Timestamp(transform)) =
+            TablePartitioning::parse(&pointer.partition_by)
+        {
+            metadata.add_spec(
+                &format!("_kafka_{}", transform.name()),
+                transform.name(),
+                id::TIMESTAMP,
+            );
         }
+        metadata
     }
 
-    /// Checks and decodes the metadata file with this name.
+    fn add_spec(&mut self, name: &str, transform: &str, source_id: i32) {
+        let field = json!({"name": name, "transform": transform, "source-id": source_id, "field-id": PARTITION_FIELD_ID});
+        self.partition_specs.push(json!({"spec-id": 1, "fields": [field]}));
+        self.default_spec_id = 1;
+        self.last_partition_id = PARTITION_FIELD_ID;
+    }
+
+    /// Checks and decodes the metadata file with this name. Also returns its JSON.
     ///
     /// # Errors
     /// If it is damaged, or from a later version.
-    pub fn read(name: &str, bytes: &[u8]) -> Result<Self> {
-        names::check(name, bytes)?;
-        let metadata: Self = serde_json::from_slice(bytes)?;
-        let format = metadata
-            .properties
-            .get(FORMAT.0)
-            .and_then(|text| text.parse().ok())
-            .ok_or(Error::Malformed)?;
-        NewerFormat::check("the table", format, FORMAT.1)?;
-        Ok(metadata)
+    pub fn read(name: &str, bytes: Bytes) -> Result<(Self, Bytes)> {
+        names::check(name, &bytes)?;
+        let mut json = bytes;
+        if FileName::parse(name).is_some_and(|name| name.file_type == FileType::CompressedMetadata)
+        {
+            let mut plain = Vec::new();
+            GzDecoder::new(&*json).read_to_end(&mut plain).map_err(serde_json::Error::io)?;
+            json = plain.into();
+        }
+
+        let metadata: Self = serde_json::from_slice(&json)?;
+        let format = metadata.properties.get(FORMAT).and_then(|text| text.parse().ok());
+        NewerFormat::check("the table", format.ok_or(Error::Malformed)?, TableFormat::V2 as u32)?;
+        Ok((metadata, json))
+    }
+
+    /// The name and the content of its file.
+    pub(super) fn write(&self, namer: &mut Namer) -> Result<(String, Bytes)> {
+        let mut bytes = serde_json::to_vec(self)?;
+        let file_type = match namer.format {
+            TableFormat::V1 => FileType::UnnumberedMetadata,
+            TableFormat::V2 if bytes.len() <= PLAIN_BYTES_MAX => FileType::Metadata,
+            TableFormat::V2 => {
+                let mut encoder = GzEncoder::new(Vec::new(), Compression::new(3));
+                bytes = encoder
+                    .write_all(&bytes)
+                    .and_then(|()| encoder.finish())
+                    .map_err(serde_json::Error::io)?;
+                FileType::CompressedMetadata
+            }
+        };
+        Ok((namer.next(file_type, chronik_types::crc32c(&bytes), 0), bytes.into()))
+    }
+
+    /// `None` in format 1.
+    fn format_since(&self) -> Option<u64> {
+        self.properties.get(FORMAT_SINCE)?.parse().ok()
+    }
+
+    /// Whether the table has format 2, but this file is older.
+    pub(crate) fn predates_format(&self, file: &DataFile) -> bool {
+        self.format_since().is_some_and(|generation| file.sequence < generation)
+    }
+
+    pub(crate) fn removals(&self) -> Result<Removals> {
+        let stored = self.properties.get(REMOVALS).map(|text| serde_json::from_str(text));
+        Ok(stored.transpose()?.unwrap_or_default())
+    }
+
+    pub(super) fn set_removals(&mut self, removals: &Removals) -> Result<()> {
+        if *removals == Removals::default() {
+            self.properties.remove(REMOVALS);
+        } else {
+            self.properties.insert(REMOVALS.to_owned(), serde_json::to_string(removals)?);
+        }
+        Ok(())
+    }
+
+    /// The generations that have added the snapshots, the oldest first.
+    pub(crate) fn generations(&self) -> impl Iterator<Item = u64> {
+        self.snapshots.iter().map(|snapshot| snapshot.sequence_number)
     }
 
     /// The columns of the table.
@@ -178,8 +278,20 @@ impl Metadata {
     /// Returns whether the schema has changed.
     pub(super) fn set_columns(&mut self, columns: &Columns) -> Result<bool> {
         self.properties.insert(COLUMNS.to_owned(), serde_json::to_string(columns)?);
-        (self.current_schema_id, self.last_column_id) =
-            (columns.counters.version, columns.counters.last_id);
+        self.current_schema_id = columns.counters.version;
+        self.last_column_id = columns.counters.last_id;
+
+        if self.default_spec_id == 0
+            && let Some(column) = columns.partition_source()
+            && let Some(transform) = &column.partition
+        {
+            // Only an identity may share the name of its column.
+            let is_identity = transform == PartitionTransform::Identity.name();
+            let name =
+                if is_identity { column.name.clone() } else { format!("_kafka_{transform}") };
+            self.add_spec(&name, transform, column.id);
+        }
+
         let is_new = self.schemas.last().and_then(schema_id) != Some(self.current_schema_id.into());
         if is_new {
             self.schemas.push(json!({"type": "struct", "schema-id": self.current_schema_id, "fields": struct_fields(columns.top().iter())}));
@@ -187,8 +299,14 @@ impl Metadata {
         Ok(is_new)
     }
 
-    /// Begins the successor of the file with this name, which is empty for none.
-    pub(super) fn advance(&mut self, name: &str, now_ms: i64) {
+    /// Begins the next metadata file.
+    pub(super) fn advance(&mut self, namer: &Namer, now_ms: i64) {
+        if namer.format == TableFormat::V2 && self.format_since().is_none() {
+            self.properties.insert(FORMAT.to_owned(), (namer.format as u32).to_string());
+            self.properties.insert(FORMAT_SINCE.to_owned(), namer.generation().to_string());
+        }
+
+        let name = &namer.pointer.metadata_file;
         if !name.is_empty() {
             self.metadata_log.push(Earlier {
                 timestamp_ms: self.last_updated_ms,
@@ -218,43 +336,54 @@ impl Metadata {
         snapshot_id: i64,
         sequence_number: u64,
         list: &str,
-        summary: BTreeMap<String, String>,
+        summary: Box<RawValue>,
     ) {
-        let (timestamp_ms, schema_id) = (self.last_updated_ms, self.current_schema_id);
         let parent_snapshot_id = self.snapshots.last().map(|parent| parent.snapshot_id);
         let manifest_list = self.uri(list);
         self.snapshots.push(Snapshot {
             snapshot_id,
             parent_snapshot_id,
             sequence_number,
-            timestamp_ms,
+            timestamp_ms: self.last_updated_ms,
             manifest_list,
-            summary,
-            schema_id,
+            summary: Summary(summary),
+            schema_id: self.current_schema_id,
         });
-        (self.current_snapshot_id, self.last_sequence_number) = (snapshot_id, sequence_number);
+        self.current_snapshot_id = snapshot_id;
+        self.last_sequence_number = sequence_number;
         self.refs = json!({"main": {"snapshot-id": snapshot_id, "type": "branch"}});
     }
 
     /// The number of snapshots that are too old.
-    pub(crate) fn expired(&self, now_ms: i64) -> usize {
+    pub(crate) fn expired(&self, now_ms: i64, history_ms: i64) -> usize {
         let replaced = self
             .snapshots
             .iter()
             .skip(1)
-            .take_while(|next| now_ms - next.timestamp_ms > HISTORY_MAX.1);
-        replaced.count().max(self.snapshots.len().saturating_sub(HISTORY_MAX.0))
+            .take_while(|next| now_ms - next.timestamp_ms - DATED_BACK_MS > history_ms);
+        let limit =
+            if self.format_since().is_some() { SNAPSHOTS_MAX } else { FORMAT_1_SNAPSHOTS_MAX };
+        replaced.count().max(self.snapshots.len().saturating_sub(limit))
+    }
+
+    /// The length of the history, if [`SNAPSHOTS_MAX`] shortens it.
+    pub(crate) fn limited_history_ms(&self) -> Option<i64> {
+        let oldest = self.snapshots.first().filter(|_| self.snapshots.len() >= SNAPSHOTS_MAX)?;
+        Some(self.last_updated_ms - oldest.timestamp_ms)
     }
 
     /// Removes these snapshots, with the schemas and metadata files that only they need.
-    pub(super) fn expire(&mut self, now_ms: i64) {
-        self.snapshots.drain(..self.expired(now_ms));
+    pub(super) fn expire(&mut self, now_ms: i64, history_ms: i64) {
+        self.snapshots.drain(..self.expired(now_ms, history_ms));
         let (first_ms, first_schema) =
             self.snapshots.first().map_or((0, 0), |first| (first.timestamp_ms, first.schema_id));
         self.schemas.retain(|schema| schema_id(schema) >= Some(first_schema.into()));
         self.metadata_log.retain(|earlier| earlier.timestamp_ms >= first_ms);
-        self.metadata_log.drain(..self.metadata_log.len().saturating_sub(HISTORY_MAX.0));
-        let entry = |snapshot: &Snapshot| json!({"timestamp-ms": snapshot.timestamp_ms, "snapshot-id": snapshot.snapshot_id});
+        self.metadata_log.drain(..self.metadata_log.len().saturating_sub(EARLIER_FILES_MAX));
+        let entry = |snapshot: &Snapshot| LoggedSnapshot {
+            timestamp_ms: snapshot.timestamp_ms,
+            snapshot_id: snapshot.snapshot_id,
+        };
         self.snapshot_log = self.snapshots.iter().map(entry).collect();
     }
 }

@@ -14,14 +14,15 @@ use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use parquet::file::writer::{SerializedColumnWriter, SerializedFileWriter};
 use parquet::schema::types::{Type, TypePtr};
 
-use super::{CHECKSUMS, FILE_PATH_ID, POSITION_ID, STEP_ROWS, footer_bytes};
+use super::{CHECKSUMS, FILE_PATH_ID, KEY_INDEX, POSITION_ID, STEP_ROWS, footer_bytes};
 use crate::columns::{Column, Kind, id};
 use crate::iceberg::ColumnStats;
+use crate::keys::index::{IndexEntry, IndexLocation};
 use crate::rows::{Level, Rows, Values};
 use crate::{Error, Result};
 
-/// Manifests have statistics for the columns up to this ID.
-const STATISTICS_ID_MAX: i32 = id::HEADER_VALUE + 32;
+/// Manifests have statistics for the columns of the record, and for this many others.
+const STATISTICS_MAX: usize = 32;
 /// A column with more distinct values gains little from a dictionary.
 const DICTIONARY_BYTES_MAX: usize = 64 << 10;
 
@@ -39,7 +40,7 @@ fn decimal_bytes(precision: u32) -> usize {
     (1..16).find(|bytes| 10_u128.pow(precision) <= 1 << (8 * bytes - 1)).unwrap_or(16)
 }
 
-fn parquet_type(column: &Column, repetition: Repetition) -> Result<TypePtr> {
+pub(super) fn parquet_type(column: &Column, repetition: Repetition) -> Result<TypePtr> {
     let optional = |inner: &Column| parquet_type(inner, Repetition::OPTIONAL);
     let group = |logical, fields| {
         let builder = Type::group_type_builder(&column.name)
@@ -138,7 +139,7 @@ pub(crate) fn write_rows<W: Write + Send>(
     Ok(())
 }
 
-fn write_leaf(
+pub(super) fn write_leaf(
     column: &mut SerializedColumnWriter<'_>,
     kind: &Kind,
     levels: &[Level],
@@ -219,7 +220,7 @@ fn write_values<T: DataType>(
 
 /// A file with the deleted rows of the data file at `path`, in order.
 pub(crate) fn delete_file(path: &str, positions: &[u64]) -> Result<Finished> {
-    let column = |id, name: &str, kind| Column { id, name: name.to_owned(), kind };
+    let column = Column::new;
     let columns =
         [column(FILE_PATH_ID, "file_path", Kind::String), column(POSITION_ID, "pos", Kind::Long)];
     let (mut file, levels) = (
@@ -240,23 +241,39 @@ pub(crate) fn delete_file(path: &str, positions: &[u64]) -> Result<Finished> {
     group.close()?;
     let bounds = Some((path.as_bytes().to_vec(), path.as_bytes().to_vec()));
     let stats = vec![ColumnStats { id: FILE_PATH_ID, nulls: 0, bounds }];
-    Ok(Finished { stats, ..finish(file)? })
+    Ok(Finished { stats, ..finish(file, Vec::new())? })
 }
 
-pub(crate) fn finish(mut file: SerializedFileWriter<Vec<u8>>) -> Result<Finished> {
+/// Ends a file. Without `keys`, it has no index.
+pub(crate) fn finish(
+    mut file: SerializedFileWriter<Vec<u8>>,
+    keys: Vec<IndexEntry>,
+) -> Result<Finished> {
+    if !keys.is_empty() {
+        let start = file.bytes_written() as u64;
+        let written = IndexLocation::write(keys, start, |bytes| file.write_all(bytes));
+        let location = written.map_err(parquet::errors::ParquetError::from)?;
+        file.append_key_value_metadata(KeyValue::new(KEY_INDEX.to_owned(), location.text()));
+    }
+
     file.flush().map_err(parquet::errors::ParquetError::from)?;
-    let (groups, mut checksums) = (file.flushed_row_groups(), String::new());
+    let groups = file.flushed_row_groups();
+    let mut checksums = String::new();
     for chunk in groups.iter().flat_map(RowGroupMetaData::columns) {
         let (start, length) = chunk.byte_range();
         let bytes =
             file.inner().get(start as usize..(start + length) as usize).ok_or(Error::Malformed)?;
         checksums += &format!("{:08x}", chronik_types::crc32c(bytes));
     }
+
     let rows = groups.iter().map(|group| group.num_rows().cast_unsigned()).sum();
     let of_column = |index: usize| {
         statistics(groups.iter().filter_map(|group| group.columns().get(index)).collect())
     };
-    let stats = (0..file.schema_descr().num_columns()).filter_map(of_column).collect();
+    let all = (0..file.schema_descr().num_columns()).filter_map(of_column).enumerate();
+    let kept = all.filter(|(place, stats)| *place < STATISTICS_MAX || stats.id <= id::ERROR);
+    let stats = kept.map(|(_, stats)| stats).collect();
+
     file.append_key_value_metadata(KeyValue::new(CHECKSUMS.to_owned(), checksums));
     let mut bytes = file.into_inner()?;
     bytes.shrink_to_fit();
@@ -270,7 +287,7 @@ pub(crate) fn finish(mut file: SerializedFileWriter<Vec<u8>>) -> Result<Finished
 fn statistics(chunks: Vec<&ColumnChunkMetaData>) -> Option<ColumnStats> {
     let column = chunks.first()?.column_descr();
     let id = column.self_type().get_basic_info().id();
-    if column.path().parts().len() > 1 || id > STATISTICS_ID_MAX {
+    if column.path().parts().len() > 1 {
         return None;
     }
     let (mut nulls, mut lowest, mut highest) = (0, Vec::new(), Vec::new());

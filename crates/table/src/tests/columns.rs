@@ -36,19 +36,19 @@ fn plain_json_gets_a_column_for_each_field_and_type() {
         "[1]",
         "7",
     ]);
-    let expected = "id double, id__long long, id__string string, id_2 string, a__b string, _pos_2 boolean, value string, value__double double";
+    let expected = "id decimal(38, 9), id__string string, id_2 string, a__b string, _pos_2 boolean, value string, value__double double";
     assert_eq!(table.columns(), expected);
     let rows = [
-        r#"id=12.0 id_2="x" a__b="{"c":[1]}" _pos_2=true"#,
-        "id=12.5",
-        "id__long=9007199254740993",
+        r#"id=12.000000000 id_2="x" a__b="{"c":[1]}" _pos_2=true"#,
+        "id=12.500000000",
+        "id=9007199254740993.000000000",
         r#"id__string="ä""#,
         r#"value="[1]""#,
         "value__double=7.0",
     ];
     assert_eq!(
         (table.texts(), table.state().columns.conflicts()),
-        (rows.map(str::to_owned).to_vec(), 3)
+        (rows.map(str::to_owned).to_vec(), 2)
     );
 }
 
@@ -89,7 +89,7 @@ fn a_value_that_does_not_fit_keeps_its_bytes_and_leaves_no_column() {
 }
 
 #[test]
-fn avro_is_widened_renamed_and_split() {
+fn avro_is_widened_and_renamed() {
     let decimal = |precision| {
         format!(
             r#"{{"name":"d","type":{{"type":"bytes","logicalType":"decimal","precision":{precision},"scale":2}}}}"#
@@ -118,13 +118,10 @@ fn avro_is_widened_renamed_and_split() {
             ),
         ],
     );
-    assert_eq!(
-        table.columns(),
-        "n long, n__double double, f double, d decimal(30, 2), later string"
-    );
+    assert_eq!(table.columns(), "n double, f double, d decimal(30, 2), later string");
     assert_eq!(
         table.texts(),
-        ["n=1 f=0.5 d=-1.25", "n=5000000000 f=0.1 d=-12345678901234567890.12", "n__double=1.5"]
+        ["n=1.0 f=0.5 d=-1.25", "n=5000000000.0 f=0.1 d=-12345678901234567890.12", "n=1.5"]
     );
 }
 
@@ -237,14 +234,13 @@ fn a_table_starts_with_the_protobuf_message_of_its_records() {
             old.encode(message, r#"{"id":7}"#).unwrap(),
         ]
         .concat();
-        let decoder = Decoder::new(Columns::default(), TableMode::Append, Some(latest));
-        let mut batch = Batch::new(decoder, TablePartitioning::None, 1 << 20);
-        let record = Record { value: Some(&value), ..Record::default() };
-        batch.add(&record, &mut Registry(vec![old])).unwrap();
-        let columns = batch.finish(&mut Table::new(TableMode::Append).namer()).unwrap().columns;
-        let described: Vec<_> =
-            columns.describe().iter().map(|(name, of)| format!("{name} {of}")).collect();
-        assert_eq!(described[..3], ["id long", "note string", "_kafka_partition int"]);
+        let mut table = Table {
+            latest: Some(latest),
+            registry: Registry(vec![old]),
+            ..Table::new(TableMode::Append)
+        };
+        table.add(&[value]);
+        assert_eq!(table.columns(), "id long, note string");
     }
 }
 
@@ -279,7 +275,7 @@ fn an_empty_list_whose_items_bring_their_type_is_no_error() {
     let mut table = Table::new(TableMode::Append);
     let value = table.registry.encode(Protobuf, schema, r#"{"id":1}"#);
     table.add(&[value]);
-    assert_eq!(table.texts(), ["id=1"]);
+    assert_eq!(table.texts(), ["id=1 rates=[] named={}"]);
 }
 
 #[test]
@@ -295,8 +291,8 @@ fn change_events_replace_and_remove_the_row_of_their_key() {
         r#"{{"schema":{schema},"payload":{{"op":"c","after":{{"price":"BOI="}}}}}}"#
     )]);
     assert_eq!(table.texts(), ["price=12.50"]);
-    table.add(&[r#"{"op":"t"}"#]);
-    assert!(table.texts().concat().contains("truncated") && table.pointer.rows == 1);
+    table.add(&[r#"{"op":"m"}"#]);
+    assert!(table.texts().concat().contains("has no row") && table.pointer.rows == 1);
     table.add(&[r#"{"op":"d","after":null}"#]);
     assert_eq!(table.pointer.files, 0);
 }
@@ -315,19 +311,9 @@ fn the_fields_of_change_events_follow_their_names() {
 }
 
 #[test]
-fn a_decimal_of_debezium_without_a_fixed_scale_is_a_number_as_text() {
-    let mut table = Table::new(TableMode::Debezium);
-    let field = r#"{"field":"n","type":"struct","name":"io.debezium.data.VariableScaleDecimal"}"#;
-    let schema = format!(
-        r#"{{"type":"struct","fields":[{{"field":"after","type":"struct","fields":[{field}]}}]}}"#
-    );
-    table.add(&[format!(r#"{{"schema":{schema},"payload":{{"op":"c","after":{{"n":{{"scale":2,"value":"BOI="}}}}}}}}"#)]);
-    assert_eq!(table.texts(), [r#"n="12.50""#]);
-}
-
-#[test]
 fn an_export_has_the_columns_of_its_first_pass() {
-    let mut export = Export::new(Decoder::new(Columns::default(), TableMode::Append, None));
+    let mut export =
+        Export::new(Decoder::new(Columns::default(), RowSettings::default(), None).unwrap());
     let add = |export: &mut Export<Vec<u8>>| {
         for value in [&br#"{"a":1}"#[..], br#"{"b":true}"#] {
             let record = Record {

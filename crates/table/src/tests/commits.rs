@@ -2,10 +2,9 @@
 
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{Change, TableCommit, TablePosition, TierPointer};
-use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
 
 use super::*;
+use crate::garbage::{Base, UsedFiles, Verdict};
 use crate::names::FileName;
 use crate::position::{
     LogState, Resumption, after_check, after_read, give_up, lost_among, outdated, restored, resume,
@@ -93,22 +92,96 @@ fn a_table_equals_its_model_through_rounds_and_merges() {
 }
 
 #[test]
-fn wild_timestamps_share_a_file_and_time_ends_files_and_snapshots() {
-    let mut table = Table::new(TableMode::Append);
-    let times = (0..20).map(|day| day * DAY_MS).chain([-1, i64::MAX, i64::MIN]);
-    let records: Vec<_> =
-        times.map(|timestamp| Record { timestamp, ..Record::default() }).collect();
-    table.round(&records, None);
-    assert_eq!((table.pointer.files, table.pointer.rows), (9, 23));
-    assert_eq!(table.texts().iter().filter(|row| row.contains("outside the years")).count(), 2);
-    table.round(&records[..8], None);
-    table.maintain(-1, true);
-    assert_eq!((table.pointer.files, table.pointer.rows), (9, 31));
-    table.maintain(96 * DAY_MS, true);
-    assert_eq!((table.pointer.files, table.state().metadata.manifest_lists().count()), (5, 11));
-    table.now_ms += 2 * DAY_MS;
-    table.maintain(-1, true);
+fn the_history_follows_its_time_and_keeps_exactly_its_files() {
+    let mut table = Table { history_ms: 10 * 60_000, ..Table::new(TableMode::Latest) };
+    for round in 0..30_u8 {
+        let keys = [[round % 7], [round]];
+        table.round(
+            &keys.each_ref().map(|key| Record {
+                key: Some(key),
+                value: Some(b"1"),
+                ..Record::default()
+            }),
+            None,
+        );
+        table.maintain(-1, false);
+        table.now_ms += 60_000;
+    }
+
+    let metadata = table.state().metadata;
+    let mut reached = std::collections::BTreeSet::from([table.pointer.metadata_file.clone()]);
+    reached.extend(metadata.earlier_files().chain(metadata.manifest_lists()).map(str::to_owned));
+    for manifest in metadata.manifest_lists().flat_map(|list| table.manifests(list)) {
+        reached
+            .extend(manifest.entries.into_iter().map(|file| file.name).chain([manifest.file.name]));
+    }
+    let oldest = table.manifests(metadata.manifest_lists().next().unwrap());
+    let used = UsedFiles::of(&table.pointer, &metadata, oldest.iter()).unwrap();
+    assert!(table.store.keys().filter(|name| used.contains(name)).eq(&reached));
+    assert!(metadata.manifest_lists().count() > 10 && reached.len() < table.store.len());
+
+    table.now_ms += table.history_ms;
+    table.maintain(-1, false);
     assert_eq!(table.state().metadata.manifest_lists().count(), 1);
+}
+
+#[test]
+fn a_long_history_is_compressed() {
+    let mut table = Table::new(TableMode::Append);
+    let mut state = table.state();
+    for _ in 0..500 {
+        state.columns.counters.version += 1;
+        let (pointer, files) =
+            state.commit(Changes::default(), &mut table.namer(), table.now_ms, DAY_MS).unwrap();
+        table.pointer = pointer;
+        table.store = files.into_iter().collect();
+        if table.pointer.metadata_file.ends_with(".gz.metadata.json") {
+            break;
+        }
+    }
+
+    let name = &table.pointer.metadata_file;
+    assert!(
+        name.contains(&format!("/metadata/{:05}-", table.pointer.generation))
+            && table.store[name].len() < 30_000,
+        "{name}"
+    );
+    assert!(table.state().metadata.manifest_lists().count() > 100);
+}
+
+#[test]
+fn an_update_reads_one_block_of_each_file_also_after_an_upgrade() {
+    let mut table = Table { format: TableFormat::V1, ..Table::new(TableMode::Latest) };
+    let keys: Vec<_> = (0..20_000_u32).map(u32::to_be_bytes).collect();
+    let records: Vec<_> = keys
+        .iter()
+        .map(|key| Record { key: Some(key), value: Some(b"1"), ..Record::default() })
+        .collect();
+    table.round(&records, None);
+    assert_eq!(names::format_of(&table.pointer), Some(TableFormat::V1));
+
+    table.format = TableFormat::V2;
+    table.round(&[], None);
+    table.maintain(-1, false);
+    assert_eq!(table.pointer.files, 2);
+    table.round(&records[17_000..17_001], None);
+    assert_eq!((table.searched_bytes, table.pointer.rows), (2 * 4096, 20_000));
+}
+
+#[test]
+fn a_verification_covers_the_index() {
+    let mut table = Table::new(TableMode::Latest);
+    table.add(&["1"]);
+    let data = table.state().data_files()[0].0.clone();
+    let location = table.stored(&data).index.unwrap();
+    for at in location.blocks().chain(location.directory()) {
+        let mut bytes = table.store[&data.name].to_vec();
+        bytes[at as usize] ^= 1;
+        assert!(
+            Stored::open(&data.name, data.bytes, bytes.into()).unwrap().verify().is_err(),
+            "{at}"
+        );
+    }
 }
 
 #[test]
@@ -268,16 +341,15 @@ fn each_damaged_byte_is_detected_before_it_is_parsed() {
         bytes[at] ^= 0x55;
         Bytes::from(bytes)
     };
+    let merge = |file| {
+        let options = RewriteOptions::new(table.mode, &state.columns, MERGE_BYTES);
+        Rewrite::new(&data, vec![RewriteInput::new(file, &[])], Purpose::Merge, options)?
+            .next_file(&mut table.namer())
+    };
     // No reader needs the magic at the start.
     for at in 4..data.bytes as usize {
         let opened = Stored::open(&data.name, data.bytes, damaged(&data.name, at));
-        assert!(
-            matches!(
-                opened.and_then(|file| Stored::merge(&[(file, Vec::new())])),
-                Err(Error::Checksum)
-            ),
-            "{at}"
-        );
+        assert!(matches!(opened.and_then(merge), Err(Error::Checksum)), "{at}");
     }
     let verify = |bytes| Stored::open(&data.name, data.bytes, bytes)?.verify();
     verify(table.store[&data.name].clone()).unwrap();
@@ -291,7 +363,7 @@ fn each_damaged_byte_is_detected_before_it_is_parsed() {
         Err(Error::Checksum)
     ));
     assert!(matches!(ManifestFile::read_list(list, &damaged(list, 9)), Err(Error::Checksum)));
-    assert!(matches!(Metadata::read(metadata, &damaged(metadata, 9)), Err(Error::Checksum)));
+    assert!(matches!(Metadata::read(metadata, damaged(metadata, 9)), Err(Error::Checksum)));
 }
 
 #[test]
@@ -299,7 +371,12 @@ fn only_files_that_no_later_commit_can_add_are_decided() {
     let mut table = Table::new(TableMode::Append);
     let created = table.pointer.clone();
     table.add(&["1"]);
-    let name = FileName::parse(&table.pointer.metadata_file).unwrap();
+    let own = table.namer().cluster;
+    let is_decided = |catalog: &MetadataImage, number| {
+        Base { cluster: own, taken_over: &[], catalog, number }
+            .verdict(&table.pointer.metadata_file)
+            != Verdict::Keep
+    };
     let base = |pointer: &TablePointer| {
         let mut image = MetadataImage::default();
         image
@@ -313,10 +390,14 @@ fn only_files_that_no_later_commit_can_add_are_decided() {
             .unwrap();
         image
     };
-    assert!(name.is_decided(&base(&table.pointer), 0) && !name.is_decided(&base(&created), 99));
+    assert!(is_decided(&base(&table.pointer), 0) && !is_decided(&base(&created), 99));
     let predecessor =
         base(&TablePointer { table_id: Uuid([2; 16]).into(), generation: 9, ..created });
-    assert!(name.is_decided(&predecessor, 8) && !name.is_decided(&predecessor, 7));
+    assert!(is_decided(&predecessor, 8) && !is_decided(&predecessor, 7));
+    for (taken_over, verdict) in [(&[][..], Verdict::Keep), (&[own], Verdict::Delete)] {
+        let copy = Base { cluster: Uuid([3; 16]), taken_over, catalog: &predecessor, number: 8 };
+        assert_eq!(copy.verdict(&table.pointer.metadata_file), verdict);
+    }
     for other in [
         "a.b/../x",
         "a.b/AQEBAQEBAQEBAQEBAQEBAQ/data/x.parquet",

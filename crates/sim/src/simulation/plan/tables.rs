@@ -48,6 +48,10 @@ fn table(rng: &Rng, topic: &'static str, chaos: Duration) -> TablePlan {
     let mut configs = vec![
         ("table.enable", "true".to_owned()),
         ("table.commit.interval.ms", interval_ms.to_string()),
+        // An orphan stays until the snapshot of its generation has expired.
+        ("table.history.ms", between(&rng.fork("history"), 0, 10_000).to_string()),
+        // The values of the clients are not JSON.
+        ("table.error.percent.max", "100".to_owned()),
     ];
     if topic != COMPACTED {
         let unit = ["day", "hour", "none"][rng.below(3) as usize];

@@ -59,7 +59,9 @@ impl Files {
     /// The metadata file of a pointer that has one.
     pub fn metadata(&self, store: &SimStore, name: &str) -> Result<Rc<Metadata>, String> {
         cached((&self.metadata, store), name, |bytes| {
-            Metadata::read(name, &bytes).map_err(|error| error.to_string())
+            Metadata::read(name, bytes)
+                .map(|(metadata, _)| metadata)
+                .map_err(|error| error.to_string())
         })
     }
 
@@ -168,7 +170,8 @@ fn binary(field: &Field) -> &[u8] {
 
 /// Checks that the times in a metadata file increase, and that none is after `limit_ms`.
 pub fn check_times(store: &SimStore, name: &str, limit_ms: i64) -> Checked {
-    let json: Value = serde_json::from_slice(&object(store, name)?).expect("was read before");
+    let (_, text) = Metadata::read(name, object(store, name)?).expect("was read before");
+    let json: Value = serde_json::from_slice(&text).expect("was read before");
     let updated_ms = json["last-updated-ms"].as_i64();
     for list in ["snapshots", "snapshot-log", "metadata-log"] {
         let entries = json[list].as_array().into_iter().flatten();

@@ -1,0 +1,56 @@
+//! The parts of a file that are in memory.
+
+use std::ops::Range;
+
+use bytes::{Buf as _, Bytes};
+use parquet::errors::ParquetError;
+use parquet::file::reader::{ChunkReader, Length};
+
+/// Ranges of one file.
+#[derive(Default)]
+pub struct Downloaded(Vec<Placed>);
+
+impl Downloaded {
+    /// Adds the bytes at this position.
+    pub fn add(&mut self, start: u64, bytes: Bytes) {
+        self.0.push(Placed(start, bytes));
+    }
+
+    /// `None` unless one part has the whole range.
+    #[must_use]
+    pub fn get(&self, range: &Range<u64>) -> Option<Bytes> {
+        self.0.iter().find_map(|part| part.slice(range))
+    }
+}
+
+/// Bytes of a file, with the position of the first.
+pub(super) struct Placed(pub u64, pub Bytes);
+
+impl Placed {
+    fn slice(&self, range: &Range<u64>) -> Option<Bytes> {
+        let start = range
+            .start
+            .checked_sub(self.0)
+            .filter(|_| range.start <= range.end && range.end <= self.len())?;
+        Some(self.1.slice(start as usize..(range.end - self.0) as usize))
+    }
+}
+
+impl Length for Placed {
+    fn len(&self) -> u64 {
+        self.0 + self.1.len() as u64
+    }
+}
+
+impl ChunkReader for Placed {
+    type T = bytes::buf::Reader<Bytes>;
+
+    fn get_read(&self, start: u64) -> Result<Self::T, ParquetError> {
+        self.get_bytes(start, self.len().saturating_sub(start) as usize).map(Bytes::reader)
+    }
+
+    fn get_bytes(&self, start: u64, length: usize) -> Result<Bytes, ParquetError> {
+        self.slice(&(start..start.saturating_add(length as u64)))
+            .ok_or_else(|| ParquetError::EOF("a page leaves its chunk".to_owned()))
+    }
+}
