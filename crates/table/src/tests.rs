@@ -3,6 +3,7 @@
 mod columns;
 mod commits;
 mod formats;
+mod numbers;
 
 use std::collections::BTreeMap;
 
