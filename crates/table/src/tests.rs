@@ -1,5 +1,6 @@
 //! Tables in a map, read back with the row reader of `parquet`.
 
+mod change_events;
 mod columns;
 mod commits;
 mod formats;
