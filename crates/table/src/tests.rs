@@ -5,6 +5,7 @@ mod columns;
 mod commits;
 mod formats;
 mod numbers;
+mod partitions;
 
 use std::collections::BTreeMap;
 
