@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_controller::{
     AlterTable, ConfigChange, FeatureUpdate, IncrementalAlterConfigs, PACKED_LEVEL, RECORD_VERSION,
-    RECOVERY_LEVEL, Request, ResourceName, Response, TableChange, UpdateFeatures,
+    RECOVERY_LEVEL, Request, ResourceName, Response, TABLES_2_LEVEL, TableChange, UpdateFeatures,
 };
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
 use chronik_features::store::{StoreLimits, StoreOptions};
@@ -381,5 +381,26 @@ async fn a_table_needs_the_level_and_a_shared_store() {
             .unwrap_err()
             .contains("need table.mode=append")
     );
+    test.cluster.stop().await;
+}
+
+#[tokio::test]
+async fn format_2_and_its_settings_wait_for_the_level_and_reach_a_paused_table() {
+    let test = Test::start(1, NEVER, &[]).await;
+    test.append().await;
+    test.await_rows(80).await;
+    test.set("table.enable", "false").unwrap();
+    let is_numbered = || test.pointer().metadata_file.contains("/metadata/000");
+    assert!(!is_numbered());
+    for (key, value) in [("table.value.format", "text"), ("table.partition.by", "day(created)")] {
+        assert!(test.set(key, value).unwrap_err().contains("finish-upgrade"));
+    }
+
+    upgrade(&test.cluster, TABLES_2_LEVEL);
+    eventually("the new name", is_numbered).await;
+    assert_eq!(test.pointer().rows, 80);
+    test.set("table.value.format", "text").unwrap();
+    assert!(test.set("table.partition.by", "day(created)").unwrap_err().contains("cannot change"));
+    assert!(test.set("table.partition.by", "region").unwrap_err().contains("identity(COLUMN)"));
     test.cluster.stop().await;
 }
