@@ -1,12 +1,14 @@
-"""Spark and Trino with the printed settings: without a login, with one, and as a user who may not read."""
+"""Spark and Trino with the printed settings: each kind of commit, each login, a proxy, and a user who may not read."""
 
 import json
 import os
 
+import histories
 import tools
+from gateway import Gateway, Provider
 from nodes import expect
 from programs import Program
-from runner.common import Failure, await_state
+from runner.common import Failure, await_state, command
 from runner.process import free_ports
 from tables import LoginCluster, TableCluster, check, consumed, objects, request
 
@@ -15,31 +17,68 @@ PARTITIONS = 2
 COLUMNS = ["_kafka_partition", "_kafka_offset", "number", "text", "added"]
 # Trino asks for names in lower case.
 APPEND, LATEST = "Orders", "prices"
+TRUST_STORE = "-Djavax.net.ssl.trustStore=trusted.jks"
 
 
 def run(environment):
-    with TableCluster(environment.dir / "open") as cluster, LoginCluster(environment.dir / "closed") as closed:
-        results = {"c": fill(cluster, environment.random), "ann": fill_closed(closed)}
-        catalogs = {"c": (cluster, None), "ann": (closed, "ann"), "bob": (closed, "bob")}
-        # The rows of each query, or None if it must be refused.
-        queries = {}
-        for catalog, tables in results.items():
-            for topic, rows in tables.items():
-                select, order = f"SELECT {', '.join(COLUMNS)} FROM {catalog}.topics.{topic}", "ORDER BY 1, 2"
-                queries[f"{select} {order}"] = [[row.get(name) for name in COLUMNS] for row in rows]
-                queries[f"{select} WHERE number >= 2 AND added IS NULL {order}"] = [
-                    [row.get(name) for name in COLUMNS] for row in rows if row["number"] >= 2 and "added" not in row
-                ]
-                queries[f"SELECT count(*), count(_kafka_timestamp), count(_kafka_error) FROM {catalog}.topics.{topic}"] = [[len(rows), len(rows), 0]]
-        queries[f"SELECT number FROM bob.topics.{APPEND}"] = None
+    with (
+        TableCluster(environment.dir / "open") as cluster, Provider(environment.dir) as provider,
+        LoginCluster(environment.dir / "closed", settings=provider.settings) as closed, Gateway(closed.nodes[0], environment.dir) as gateway,
+    ):
+        written = histories.write(cluster, environment.random)
+        results = {"c": fill(cluster, environment.random)} | dict.fromkeys(["ann", "by_token", "by_provider"], fill_closed(closed))
+
         for engine, files in (spark, f"{APPEND}.data_files"), (trino, f'"{APPEND.lower()}$files"'):
-            own = queries | {f"SELECT sum(record_count) FROM c.topics.{files}": [[len(results["c"][APPEND])]]}
-            settings = {catalog: source.connect(engine.__name__, user) for catalog, (source, user) in catalogs.items()}
-            for (query, expected), found in zip(own.items(), engine(environment.dir / engine.__name__, settings, list(own)), strict=True):
+            name = engine.__name__
+            settings = {"c": cluster.connect(name), "ann": closed.connect(name, "ann"), "bob": closed.connect(name, "bob")}
+            for login in "token", "provider":
+                printed = closed.run("table", "connect", name, "--login", login, "--console", gateway.url)
+                settings[f"by_{login}"] = provider.fill_in(printed, "ann")
+
+            # The rows of each query, or None if it must be refused.
+            queries = dict([*catalog_queries(results), *history_queries(written, name)])
+            queries[f"SELECT number FROM bob.topics.{APPEND}"] = None
+            for catalog in "c", "ann":
+                queries[f"SELECT sum(record_count) FROM {catalog}.topics.{files}"] = [[len(results[catalog][APPEND])]]
+
+            for (query, expected), found in zip(queries.items(), engine(environment.dir / name, settings, list(queries)), strict=True):
                 if expected is not None:
-                    expect(f"{engine.__name__}: {query}", found, expected)
+                    expect(f"{name}: {query}", found, expected)
                 elif not isinstance(found, str) or "may not read" not in found:
-                    raise Failure(f"{engine.__name__}: {query} must be refused: {found!r:.2000}")
+                    raise Failure(f"{name}: {query} must be refused: {found!r:.2000}")
+
+
+def catalog_queries(results):
+    for catalog, tables in results.items():
+        for topic, rows in tables.items():
+            select = f"SELECT {', '.join(COLUMNS)} FROM {catalog}.topics.{topic}"
+            matching = [row for row in rows if row["number"] >= 2 and "added" not in row]
+            yield f"{select} ORDER BY 1, 2", [[row.get(name) for name in COLUMNS] for row in rows]
+            yield f"{select} WHERE number >= 2 AND added IS NULL ORDER BY 1, 2", [[row.get(name) for name in COLUMNS] for row in matching]
+            yield f"SELECT count(*), count(_kafka_timestamp), count(_kafka_error) FROM {catalog}.topics.{topic}", [[len(rows), len(rows), 0]]
+
+
+def history_queries(written, engine):
+    quote = "`" if engine == "spark" else '"'
+    for history in written:
+        table = f"c.topics.{quote}{history.topic}{quote}"
+        yield f"SELECT number FROM {table} ORDER BY _kafka_offset", [[row["number"]] for row in history.rows]
+
+        for condition in history.filters:
+            offsets = [[row["_kafka_offset"]] for row in history.rows if condition.matches(row)]
+            yield f"SELECT _kafka_offset FROM {table} WHERE {condition.text(engine)} ORDER BY 1", offsets
+
+        if "line" in history.rows[0]:
+            prices = ["line.price", "element_at(prices, 1)", "by_name['a'].price"]
+            sums = ", ".join(f"CAST(sum({price}) * 10000 AS bigint)" for price in prices)
+            yield f"SELECT {sums} FROM {table}", [[sum(row["line"]["price"] for row in history.rows) * 10000] * len(prices)]
+
+
+def write_trust_store(folder):
+    command([
+        tools.JAVA_25.with_name("keytool"), "-importcert", "-noprompt", "-file", os.environ["SSL_CERT_FILE"],
+        "-keystore", "trusted.jks", "-storetype", "JKS", "-storepass", "unused",
+    ], cwd=folder)
 
 
 def fill(cluster, random):
@@ -74,11 +113,14 @@ def spark(folder, settings, queries):
     environment = tools.FOLDER / "pyspark"
     with Program(folder, [
         environment / "bin/spark-submit", "--master", "local[1]", "--properties-file", "spark.conf", "--driver-class-path", tools.FOLDER / "spark/*",
-        "--driver-java-options", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1", tools.HERE / "spark/query.py", "queries.json", "results.json",
+        "--driver-java-options", f"-XX:+UseSerialGC -XX:TieredStopAtLevel=1 {TRUST_STORE}",
+        tools.HERE / "spark/query.py", "queries.json", "results.json",
     ], {"PATH": f"{environment}/bin:{os.environ['PATH']}", "SPARK_LOCAL_IP": "127.0.0.1", "SPARK_LOCAL_HOSTNAME": "localhost"}) as program:
         catalogs = "".join(text.replace("spark.sql.catalog.c", f"spark.sql.catalog.{name}") for name, text in settings.items())
         (folder / "spark.conf").write_text(f"{catalogs}spark.ui.enabled=false\nspark.sql.shuffle.partitions=1\n")
         (folder / "queries.json").write_text(json.dumps(queries))
+        write_trust_store(folder)
+
         program.launch()
         if program.await_exit(TIMEOUT_S):
             raise Failure(f"Spark failed:\n{program.tail()}")
@@ -100,7 +142,7 @@ def trino(folder, settings, queries):
 
     with Program(folder, [
         tools.JAVA_25, "-Xmx2g", "-XX:TieredStopAtLevel=1", "-Djdk.attach.allowAttachSelf=true", "-Dconfig=config.properties",
-        "-cp", home / "lib/*", "io.trino.server.TrinoServer",
+        TRUST_STORE, "-cp", home / "lib/*", "io.trino.server.TrinoServer",
     ]) as server:
         tools.properties(folder / "config.properties", {
             "node.environment": "test", "node.internal-address": "127.0.0.1", "http-server.http.port": port, "discovery.uri": url,
@@ -109,6 +151,8 @@ def trino(folder, settings, queries):
         (folder / "catalog").mkdir()
         for name, text in settings.items():
             (folder / f"catalog/{name}.properties").write_text(text)
+        write_trust_store(folder)
+
         server.launch()
         await_state("the start of Trino", lambda: server.check_alive() or "SERVER STARTED" in server.log(), TIMEOUT_S, every_s=0.5)
         await_state("a node of Trino", lambda: result("SELECT count(*) FROM system.runtime.nodes") == [[1]], TIMEOUT_S, every_s=0.5)

@@ -71,6 +71,17 @@ def run(environment):
         await_state("the end of the right", lambda: ann.call("GET", f"{TABLES}/orders")[0] == 403, TIMEOUT_S)
         expect("the files after the end of the right", {ann.file(name, token)[0] for name in own}, {403})
         check_no_rows(readers, "orders")
+        check_levels(cluster, ann)
+
+
+def check_levels(cluster, ann):
+    """ClickHouse asks for a topic with a dot in a namespace with two levels. The rights are those of the whole name."""
+    cluster.run("topic", "create", "shop.sales", "-c", "table.enable=true")
+    cluster.sync("shop.sales")
+
+    for operation, topic, status in ("read", "sales", 404), ("describe", "shop.sales", 403), ("read", "shop.sales", 200):
+        cluster.run("acl", "grant", "ann", operation, f"topic:{topic}", "--yes")
+        expect(f"a load with {operation} on {topic}", ann.call("GET", "/v1/namespaces/topics%1Fshop/tables/sales")[0], status)
 
 
 def check_no_rows(readers, topic):

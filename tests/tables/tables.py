@@ -1,10 +1,13 @@
-"""Clusters with tables, and DuckDB and pyiceberg with the settings that `chronik table connect` prints."""
+"""Clusters with tables, and readers in this process with the settings that `chronik table connect` prints."""
 
+import functools
+import itertools
 import json
 import os
 import sysconfig
 import urllib.error
 import urllib.request
+from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -14,7 +17,7 @@ import pyarrow as pa
 import records
 from nodes import TIMEOUT_S, Node, TierCluster, expect
 from runner.cluster import DIRECT
-from runner.common import Failure, await_state
+from runner.common import Failure, await_state, command
 from store import ACCESS_KEY, REGION, SECRET_KEY
 
 # In place of a proxy: the node uses its folder `remote`.
@@ -23,10 +26,22 @@ SETTINGS = {"table.commit.interval.ms": 300, "log.retention.ms": -1, "log.messag
 PLACE = ["_kafka_partition", "_kafka_offset"]
 # A reader that lacks keys must fail, and not ask the metadata service of a cloud.
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
+os.environ.setdefault("POLARS_ICEBERG_PLANNER", "pyiceberg")
 
 
 def password(user):
     return f"secret-of-{user}"
+
+
+def key_store(folder):
+    """A file with a key and a certificate that `SSL_CERT_FILE` has issued. polars accepts no issuer as a server."""
+    issuer = Path(os.environ["SSL_CERT_FILE"])
+    command([
+        "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "1", "-subj", "/CN=server",
+        "-CA", issuer, "-CAkey", issuer.with_name("key.pem"), "-keyout", "server.pem", "-out", "server.pem",
+        "-addext", "subjectAltName=IP:127.0.0.1,DNS:localhost", "-addext", "basicConstraints=CA:FALSE",
+    ], cwd=folder)
+    return folder / "server.pem"
 
 
 class TableCluster(TierCluster):
@@ -69,6 +84,26 @@ class TableCluster(TierCluster):
     def readers(self, user=None):
         return [kind(self.connect(kind.name, user)) for kind in (DuckDb, PyIceberg)]
 
+    def all_readers(self, user=None):
+        return [kind(self.connect(kind.name, user)) for kind in READERS]
+
+    def catalog_url(self):
+        return f"http://{self.nodes[0].admin_address}/iceberg"
+
+    def load(self, topic):
+        """The response of a catalog without logins."""
+        status, body = request("GET", f"{self.catalog_url()}/v1/namespaces/topics/tables/{topic}")
+        expect(f"the status of a load of {topic}", status, 200)
+        return json.loads(body)
+
+    def snapshots(self, topic):
+        return self.load(topic)["metadata"]["snapshots"]
+
+    def await_operation(self, topic, operation):
+        def has_operation():
+            return any(snapshot["summary"]["operation"] == operation for snapshot in self.snapshots(topic))
+        await_state(f"a snapshot of {topic} with {operation}", has_operation, TIMEOUT_S, every_s=0.2)
+
 
 class LoginNode(Node):
     """Has TLS on all listeners if it has a key store."""
@@ -90,12 +125,20 @@ class LoginCluster(TableCluster):
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         } | (settings or {}), LoginNode)
         self.user = "admin"
+        self.sasl = None
+
+    @contextmanager
+    def logged_in(self, sasl):
+        """Commands have these properties instead of the login of `user`."""
+        self.sasl = sasl
+        yield
+        self.sasl = None
 
     def begin(self, *arguments):
-        login = {
-            "security.protocol": self.nodes[0].protocol, "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": self.user,
-            "sasl.password": password(self.user),
-        } | ({"ssl.truststore.location": os.environ["SSL_CERT_FILE"]} if self.nodes[0].protocol == "SASL_SSL" else {})
+        sasl = self.sasl or {"sasl.mechanism": "SCRAM-SHA-512", "sasl.username": self.user, "sasl.password": password(self.user)}
+        login = {"security.protocol": self.nodes[0].protocol} | sasl
+        if self.nodes[0].protocol == "SASL_SSL":
+            login["ssl.truststore.location"] = os.environ["SSL_CERT_FILE"]
         return super().begin(*arguments, *(f"-X{key}={value}" for key, value in login.items()))
 
     def add_user(self, user, operations, *topics):
@@ -129,6 +172,9 @@ class DuckDb(Reader):
     def scan(self, topic, where=None):
         return self.connection.sql(f'SELECT * FROM c.topics."{topic}" WHERE {where or "true"}').to_arrow_table()
 
+    def summary(self, topic, columns):
+        return self.connection.sql(f'SELECT {columns} FROM c.topics."{topic}"').to_arrow_table()
+
 
 class PyIceberg(Reader):
     name = "pyiceberg"
@@ -143,6 +189,57 @@ class PyIceberg(Reader):
 
     def scan(self, topic, where=None):
         return self.load(topic).scan(where or "true").to_arrow()
+
+
+class Polars(Reader):
+    name = "polars"
+
+    def __init__(self, code):
+        names = {}
+        exec(code, names)  # noqa: S102
+        self.catalog = names["catalog"]
+        self.frame = names["scan"]
+
+    def scan(self, topic, where=None):
+        return self.frame(topic).sql(f"SELECT * FROM self WHERE {where or 'true'}").collect().to_arrow()
+
+    def summary(self, topic, columns):
+        return self.frame(topic).sql(f"SELECT {columns} FROM self").collect().to_arrow()
+
+
+class ClickHouse(Reader):
+    """A process has one instance of ClickHouse, so each reader gives its database another name."""
+
+    name = "clickhouse"
+    numbers = itertools.count()
+
+    def __init__(self, statements):
+        self.database = f"c{next(self.numbers)}"
+        self.session().query(statements.replace("DATABASE c ", f"DATABASE {self.database} "))
+
+    @staticmethod
+    @functools.cache
+    def session():
+        # The import takes a second, and most tests do not need it.
+        from chdb.session import Session
+        return Session()
+
+    def query(self, text):
+        return pa.ipc.open_file(self.session().query(text, "Arrow").bytes()).read_all()
+
+    def scan(self, topic, where=None):
+        table = self.query(f"SELECT * FROM {self.database}.`topics.{topic}` WHERE {where or 'true'}")
+
+        # ClickHouse has one type for text and bytes.
+        for name in "_kafka_key", "_kafka_value":
+            table = table.set_column(table.schema.get_field_index(name), name, table[name].cast(pa.binary()))
+        return table
+
+    def summary(self, topic, columns):
+        return self.query(f"SELECT {columns} FROM {self.database}.`topics.{topic}`")
+
+
+READERS = [DuckDb, PyIceberg, ClickHouse, Polars]
 
 
 def rows(table):
