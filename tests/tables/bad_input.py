@@ -4,12 +4,14 @@ import json
 import re
 import struct
 
+import topic_cases
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from nodes import expect
 from runner.common import Failure
 from tables import TableCluster, check, objects, project
 
-DAY_MS = 86_400_000
+HOUR_MS = 3_600_000
+DAY_MS = 24 * HOUR_MS
 
 
 def run(environment):
@@ -19,10 +21,7 @@ def run(environment):
             case(Topic(cluster, readers, case.__name__), environment.random)
 
 
-class Topic:
-    def __init__(self, cluster, readers, name):
-        self.cluster, self.readers, self.name = cluster, readers, name
-
+class Topic(topic_cases.Topic):
     def rows_of(self, messages, config=None):
         """Writes the messages, and a good one after their commit. Returns the rows of the former, which both readers agree on."""
         self.cluster.create(self.name, 1, config)
@@ -78,7 +77,8 @@ def changing_types(topic, _):
     for amount, row in zip(amounts, found):
         values = [json.loads(value) if isinstance(amount, dict | list) else value for value in fields(row).values()]
         expect(f"the row of {amount!r}", (values, row["_kafka_error"]), ([amount], None))
-    expect("the columns of numbers and text", [list(fields(found[at])) for at in (0, 1, 2, -1)], [["amount"], ["amount"], ["amount__string"], ["amount"]])
+    expect("the column of numbers", [row["amount"] for row in found], [amount if type(amount) in (int, float) else None for amount in amounts])
+    expect("the column of text", list(fields(found[2])), ["amount__string"])
     topic.cluster.await_problem("table_type_conflict")
 
 
@@ -109,8 +109,8 @@ def odd_names(topic, _):
 
 
 def wild_timestamps(topic, random):
-    """Up to the year 9999, a timestamp must be exact. 300 days must not have 300 files."""
-    exact = [1, 253_402_300_799_999, *(day * DAY_MS + random.randrange(DAY_MS) for day in random.sample(range(1, 100_000), 300))]
+    """Up to the year 9999, a timestamp must be exact, and its row must reach the partition of its hour."""
+    exact = [1, 253_402_300_799_999, *(day * DAY_MS + random.randrange(DAY_MS) for day in random.sample(range(1, 100_000), 100))]
     wild = [253_402_300_800_000, 2**63 // 1000, 2**63 // 1000 + 1, 2**62, 2**63 - 1, -1]
     config = {"table.partition.by": "hour"}
     found = topic.rows_of([{"value": json.dumps({"number": n}), "timestamp": ms} for n, ms in enumerate(wild + exact)], config)
@@ -118,8 +118,9 @@ def wild_timestamps(topic, random):
     expect("rows without their number or their bytes", [n for n, row in enumerate(found) if row["number"] != n and not row["_kafka_value"]], [])
     early = [row for row in found if row["_kafka_timestamp"] is not None and row["_kafka_timestamp"] < 10_957 * DAY_MS * 1000]
     check(topic.readers, topic.name, early, "_kafka_timestamp < '2000-01-01T00:00:00+00:00'")
-    if (files := topic.cluster.status(topic.name)["files"]) > 40:
-        raise Failure(f"{files} files for {len(found)} rows")
+
+    hours = {ms // HOUR_MS for ms in exact}
+    topic_cases.eventually(lambda: expect("the hours without a partition", hours - topic.rows_by_partition().keys(), set()))
 
 
 def bad_keys(topic, _):

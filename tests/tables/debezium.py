@@ -23,6 +23,7 @@ COLUMNS = {
         "uid uuid": "md5(n::text)::uuid", "raw bytea": "decode(md5(n::text), 'hex')",
     },
 }
+CONNECTORS = {"plain": {"key.converter.schemas.enable": False, "value.converter.schemas.enable": False}, "typed": {}}
 PARSERS = {
     "price": lambda number: Decimal(str(number)), "day": date.fromisoformat, "wall": datetime.fromisoformat, "created": datetime.fromisoformat,
     "raw": lambda text: bytes.fromhex(text[2:]),
@@ -81,7 +82,7 @@ def run(environment):
             database.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, {', '.join(columns)}); {insert(table, 1, 300)}")
             cluster.create(topic(table), 3, {"table.mode": "debezium"})
         readers = cluster.readers()
-        with worker(environment.dir, cluster, database) as connect:
+        with worker(environment.dir, cluster, database, CONNECTORS) as connect:
             connect.launch()
             for step in zip(*(changes(table, environment.random) for table in COLUMNS)):
                 for table, statements in zip(COLUMNS, step):
@@ -100,10 +101,7 @@ def await_equal(cluster, connect, readers, table, expected):
         connect.check_alive()
         return cluster.status(topic(table))["rows"] == len(expected) and read(readers[1]) == expected
     cluster.sync(topic(table))
-    try:
-        await_state(f"the first event of {table}", lambda: connect.check_alive() or cluster.status(topic(table))["rows"], START_TIMEOUT_S, every_s=1)
-    except Late as late:
-        raise Failure(f"{late}:\n{connect.tail()}") from None
+    await_first_event(cluster, connect, table)
     try:
         await_state(table, is_equal, TIMEOUT_S, every_s=0.5)
     except Late:
@@ -112,14 +110,22 @@ def await_equal(cluster, connect, readers, table, expected):
         expect(f"the rows of {table} in {reader.name}", read(reader), expected)
 
 
-def worker(folder, cluster, database):
+def await_first_event(cluster, connect, table):
+    try:
+        await_state(f"the first event of {table}", lambda: connect.check_alive() or cluster.status(topic(table))["rows"], START_TIMEOUT_S, every_s=1)
+    except Late as late:
+        raise Failure(f"{late}:\n{connect.tail()}") from None
+
+
+def worker(folder, cluster, database, connectors):
+    """Kafka Connect with one connector for each table. `connectors` has their further settings, by table."""
     converters = {f"{part}.converter": "org.apache.kafka.connect.json.JsonConverter" for part in ("key", "value")}
     files = {"worker": converters | {
         "bootstrap.servers": cluster.bootstrap, "offset.storage.file.filename": folder / "offsets", "plugin.discovery": "service_load",
         "listeners": f"http://127.0.0.1:{free_ports(1)[0]}",
     }}
-    for table in COLUMNS:
-        files[table] = converters | {f"{name}.schemas.enable": table == "typed" for name in converters} | {
+    for table, settings in connectors.items():
+        files[table] = converters | settings | {
             "name": table, "connector.class": "io.debezium.connector.postgresql.PostgresConnector", "topic.prefix": table,
             "database.hostname": "127.0.0.1", "database.port": database.port, "database.user": "test", "database.dbname": "postgres",
             "plugin.name": "pgoutput", "slot.name": table, "publication.name": table, "table.include.list": f"public.{table}",

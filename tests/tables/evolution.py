@@ -158,20 +158,20 @@ def avro(environment, registry, is_new):
     return AvroSerializer(registry, json.dumps(schema)), pairs
 
 
-def compiled(folder, text):
-    """The class of `Order`, in a pool of its own, because both versions have that name."""
+def compiled(folder, text, message):
+    """The class of a message, in a pool of its own, because the versions of a schema have the same names."""
     (folder / "order.proto").write_text(text)
     command([sys.executable, "-m", "grpc_tools.protoc", "-I.", "--descriptor_set_out=descriptors", "--include_imports", "order.proto"], cwd=folder)
     pool = descriptor_pool.DescriptorPool()
     for file in descriptor_pb2.FileDescriptorSet.FromString((folder / "descriptors").read_bytes()).file:
         pool.Add(file)
-    return message_factory.GetMessageClass(pool.FindMessageTypeByName("shop.Order"))
+    return message_factory.GetMessageClass(pool.FindMessageTypeByName(message))
 
 
 def protobuf(environment, registry, is_new):
     random = environment.random
     number, title, item, added = ("int64", "heading", "article", "string added = 13;") if is_new else ("int32", "title", "item", "")
-    order = compiled(environment.dir, PROTO % {"number": number, "title": title, "item": item, "added": added})
+    order = compiled(environment.dir, PROTO % {"number": number, "title": title, "item": item, "added": added}, "shop.Order")
     absent = {
         "number": 0, "title": "", "small": 0, "large": 0, "state": "NEW", "raw": b"", "flag": None, "lines": [], "by_id": {}, "created": None,
         "card": None, "account": None, "added": "" if is_new else None,
