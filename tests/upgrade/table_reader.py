@@ -1,4 +1,4 @@
-"""Rows of tables as JSON, read by DuckDB: `table_reader.py STATEMENTS TOPIC…`. Runs in the Python environment of tests/tables."""
+"""The first column of each query in DuckDB, as JSON: `table_reader.py STATEMENTS QUERY…`. Runs in the Python environment of tests/tables."""
 
 import json
 import sys
@@ -7,15 +7,9 @@ from pathlib import Path
 
 import duckdb
 
-# The layout of `acknowledged.line`. `concat_ws` omits the error unless the row has one.
-ROW = """concat_ws(
-    ' ', _kafka_offset, epoch_ms(_kafka_timestamp), decode(_kafka_key), amount::BIGINT,
-    _kafka_headers[1].key || '=' || decode(_kafka_headers[1].value), _kafka_error
-)"""
-
 
 def main() -> None:
-    statements, *topics = sys.argv[1:]
+    statements, *queries = sys.argv[1:]
 
     packages = Path(sysconfig.get_path("purelib"))
     connection = duckdb.connect(config={"autoinstall_known_extensions": "false", "threads": 1})
@@ -24,11 +18,8 @@ def main() -> None:
     connection.execute("SET enable_progress_bar = false")
     connection.execute(statements)
 
-    rows: dict[str, list[str]] = {}
-    for topic in topics:
-        result = connection.sql(f'SELECT {ROW} FROM c.topics."{topic}" ORDER BY _kafka_offset')
-        rows[topic] = [row[0] for row in result.fetchall()]
-    print(json.dumps(rows))
+    results = [connection.sql(query).fetchall() for query in queries]
+    print(json.dumps([[row[0] for row in rows] for rows in results]))
 
 
 if __name__ == "__main__":

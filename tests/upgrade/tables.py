@@ -27,6 +27,11 @@ TOPICS = {
 # A data file is rewritten when a fifth of its rows are deleted. The first file stays below that, and so keeps its delete file.
 FIRST_ROWS = 40
 READER = [CACHE / "tables/python/bin/python", "-I", Path(__file__).with_name("table_reader.py")]
+# The layout of `acknowledged.line`. `concat_ws` omits the error unless the row has one.
+ROW = """concat_ws(
+    ' ', _kafka_offset, epoch_ms(_kafka_timestamp), decode(_kafka_key), amount::BIGINT,
+    _kafka_headers[1].key || '=' || decode(_kafka_headers[1].value), _kafka_error
+)"""
 
 
 def install_reader() -> None:
@@ -105,16 +110,26 @@ def sync(node: Node, state: Acknowledged) -> None:
 
 
 def read(node: Node, topics: list[str]) -> dict[str, list[str]]:
+    results = query(node, [f'SELECT {ROW} FROM c.topics."{topic}" ORDER BY _kafka_offset' for topic in topics])
+    return dict(zip(topics, results))
+
+
+def query(node: Node, queries: list[str]) -> list[list[Any]]:
+    """The first column of each result."""
     printed = chronik(node, "connect", "duckdb")
     statements = printed.replace("USER", "admin").replace("PASSWORD", "password")
 
     # The reader gets no proxy and no keys from the environment, and must not ask the metadata service of a cloud.
     environment = {"HOME": str(node.folder), "AWS_EC2_METADATA_DISABLED": "true"}
-    return json.loads(command([*READER, statements, *topics], env=environment, timeout=2 * TIMEOUT_S))
+    return json.loads(command([*READER, statements, *queries], env=environment, timeout=2 * TIMEOUT_S))
 
 
 def metadata(node: Node, topic: str) -> dict[str, Any]:
-    """Iceberg's metadata of a table, from the REST catalog."""
+    return load(node, topic)["metadata"]
+
+
+def load(node: Node, topic: str) -> dict[str, Any]:
+    """Iceberg's metadata of a table and its location, from the REST catalog."""
     login = b"grant_type=client_credentials&client_id=admin&client_secret=password"
     catalog = f"http://{node.admin_address}/iceberg/v1"
     with node.session.open(f"{catalog}/oauth/tokens", login, TIMEOUT_S) as response:
@@ -122,7 +137,7 @@ def metadata(node: Node, topic: str) -> dict[str, Any]:
 
     request = urllib.request.Request(f"{catalog}/namespaces/topics/tables/{topic}", headers={"Authorization": f"Bearer {token}"})
     with node.session.open(request, timeout=TIMEOUT_S) as response:
-        return json.load(response)["metadata"]
+        return json.load(response)
 
 
 def check_delete_files(node: Node) -> None:
