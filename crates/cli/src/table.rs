@@ -212,14 +212,37 @@ async fn remove(
     tables::drop(client, name, rebuilds, true).await?;
     let rows = tables::status(client, Some(name)).await?.tables.first().map_or(0, |one| one.rows);
     let next = if rebuilds { " A new one gets the records that the topic still has." } else { "" };
-    let effect =
-        format!("The table {name} will be deleted with {}.{next}\n", plural(rows as usize, "row"));
+    let loss = only_in_table(client, name).await;
+    let effect = format!(
+        "The table {name} will be deleted with {}.{next}{loss}\n",
+        plural(rows as usize, "row")
+    );
     if options.dry_run {
         return context.output.message(&effect);
     }
     context.confirm_loss(effect.trim_end(), name, options.yes)?;
     tables::drop(client, name, rebuilds, false).await?;
     context.output.message(&format!("Dropped the table {name}.{next}\n"))
+}
+
+/// A sentence about the records that the topic has deleted. The table can have their only copy.
+async fn only_in_table(client: &Client, name: &str) -> String {
+    match tokio::time::timeout(LOOKUP_TIMEOUT, deleted_offsets(client, name)).await {
+        Ok(Some(0)) => String::new(),
+        Ok(Some(count)) => format!(
+            " The topic has deleted {}, whose rows no new table can get.",
+            plural(count as usize, "offset")
+        ),
+        Ok(None) | Err(_) => " It is unknown whether a topic still has these records.".to_owned(),
+    }
+}
+
+/// `None` without the topic, or if a partition does not respond.
+async fn deleted_offsets(client: &Client, name: &str) -> Option<i64> {
+    let metadata = client.metadata(Topics::Named(&[name])).await.ok()?;
+    let partitions = extent::partitions(metadata.topic(name)?);
+    let extents = extent::read(client, &partitions, Isolation::ReadUncommitted).await.ok()?;
+    partitions.iter().map(|partition| extents.get(partition)?.start).sum()
 }
 
 /// A sentence about the offsets from the last stable ones on. They can have committed records, but are no lag of a table.
