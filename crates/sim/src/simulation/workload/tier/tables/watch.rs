@@ -6,6 +6,7 @@ use std::time::Duration;
 use chronik_env::store::SimStore;
 use chronik_metadata::Table;
 use chronik_metadata::record::TierCatalog;
+use chronik_table::names::FileName;
 use chronik_tier::catalog::Catalog;
 use chronik_tier::names;
 use chronik_types::{Offset, Uuid};
@@ -103,8 +104,10 @@ fn follows(tier: &Tier, earlier: &Snapshot, later: &Snapshot) -> Checked {
     }
     if old.generation > 0 && old.metadata_file != new.metadata_file {
         let metadata = tier.tables.files.metadata(&tier.store, &new.metadata_file)?;
-        // The history has the last 100 files.
-        let is_kept = new.generation - old.generation < 90;
+        // Only the oldest files leave the history.
+        let generation = |name: &str| FileName::parse(name).map(|name| name.generation);
+        let oldest = metadata.earlier_files().next();
+        let is_kept = oldest.is_some_and(|name| generation(name) <= generation(&old.metadata_file));
         if is_kept && !metadata.earlier_files().any(|name| name == old.metadata_file) {
             return Err(format!("its history lacks {}", old.metadata_file));
         }
