@@ -31,7 +31,8 @@ const PAGES = [
   ["nodes", "/nodes", /Busiest clients/],
   ["latency", "/latency", /Produce requests take/],
   ["metadata", "/metadata", /Newest entries/],
-  ["configuration", "/configuration", /compression\.type/],
+  // The page has only the first rows of its list, and new keys change which those are.
+  ["configuration", "/configuration", /^[a-z]+(\.[a-z]+)+$/],
   ["events", "/events", /ABOUT|No event was recorded/],
   ["access-open", "/access", /does not check rights/],
   ["missing", "/nonsense", /Page not found/],

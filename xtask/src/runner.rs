@@ -100,7 +100,7 @@ fn clock(duration: Duration) -> String {
 }
 
 fn print_failures(outcome: &Outcome) {
-    const MARKS: [&str; 5] = ["FAIL", "TIMEOUT [", "panicked at", "error:", "error["];
+    const MARKS: [&str; 6] = ["FAIL", "TIMEOUT [", "panicked at", "error:", "error[", "✖"];
     const LINES_PER_FAILURE: usize = 25;
     const LINES_MAX: usize = 100;
     let mut left = 0;
