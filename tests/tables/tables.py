@@ -215,7 +215,7 @@ class ClickHouse(Reader):
 
     def __init__(self, statements):
         self.database = f"c{next(self.numbers)}"
-        self.session().query(statements.replace("DATABASE c ", f"DATABASE {self.database} "))
+        self.statements = statements.replace("DATABASE c ", f"DATABASE {self.database} ")
 
     @staticmethod
     @functools.cache
@@ -225,7 +225,12 @@ class ClickHouse(Reader):
         return Session()
 
     def query(self, text):
-        return pa.ipc.open_file(self.session().query(text, "Arrow").bytes()).read_all()
+        self.session().query(self.statements)
+        try:
+            return pa.ipc.open_file(self.session().query(text, "Arrow").bytes()).read_all()
+        finally:
+            # When the process ends, ClickHouse asks the catalog of each database that is left, and retries for minutes if it is gone.
+            self.session().query(f"DROP DATABASE {self.database} SYNC")
 
     def scan(self, topic, where=None):
         table = self.query(f"SELECT * FROM {self.database}.`topics.{topic}` WHERE {where or 'true'}")
