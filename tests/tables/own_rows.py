@@ -28,6 +28,7 @@ def run(environment):
 def miss_tombstone(cluster, topic, key):
     cluster.sync(topic)
     cluster.run("topic", "alter", topic, "-c", "table.enable=false")
+    tombstone = records.ends(cluster, [topic], 1)[topic, 0]
     cluster.write(topic, [{"key": key, "value": None}])
 
     def is_purged():
@@ -35,8 +36,18 @@ def miss_tombstone(cluster, topic, key):
         cluster.write(topic, [{"key": "other", "value": "{}"}])
         for node in cluster.nodes:
             records.flush(node)
-        return all(found != key for _, found, _ in records.read(cluster, topic))
+        return not any_replica_has(cluster, topic, tombstone) and all(found != key for _, found, _ in records.read(cluster, topic))
     await_state("the removal of the tombstone", is_purged, TIMEOUT_S, every_s=0.2)
+
+
+def any_replica_has(cluster, topic, offset):
+    """Each replica compacts by itself, and any of them can write the table later."""
+    try:
+        segments = [path.read_bytes() for path in cluster.dir.rglob(f"{topic}-0/*.log")]
+    except FileNotFoundError:
+        # A compaction has just replaced the segment.
+        return True
+    return any(first <= offset <= last and count > 0 for data in segments for first, last, count, _ in records.batches(data))
 
 
 def keys_after_missed_tombstone(cluster, key):
