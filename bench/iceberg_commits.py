@@ -71,6 +71,12 @@ def await_idle(broker: rig.Broker) -> None:
     await_state("an idle broker", is_idle, TIMEOUT_S)
 
 
+def reset_peak_memory(broker: rig.Broker) -> None:
+    """The start has its own peak. A difference from the memory after it would be too low, because the table reuses what the start has freed."""
+    assert broker.process
+    Path(f"/proc/{broker.process.pid}/clear_refs").write_text("5")
+
+
 class Committer:
     def __init__(self, broker: rig.Broker) -> None:
         self.broker = broker
@@ -118,14 +124,14 @@ def build_keyed(table: rig.Table, folder: Path, keys: int) -> None:
     # A new process has no free memory left from the producer.
     with running(folder, SETTINGS) as broker:
         cpu = cpu_seconds(broker)
-        memory = broker.rss()
+        reset_peak_memory(broker)
         enable(broker, TOPIC)
         rig.client(broker, "table", "sync", TOPIC, "--wait", f"{TIMEOUT_S}s")
         await_idle(broker)
 
         name = f"{keys:,} keys, backlog"
         table.add(f"{name}: speed", "records per CPU second", keys / (cpu_seconds(broker) - cpu))
-        table.add(f"{name}: added memory, peak", "MB", broker.rss("VmHWM") - memory)
+        table.add(f"{name}: memory of the whole broker, peak", "MB", broker.rss("VmHWM"))
         table.add(f"{name}: files", "", sync(broker, TOPIC, keys)["files"])
 
 
@@ -134,17 +140,17 @@ def update_keyed(table: rig.Table, folder: Path, keys: int, updates: int) -> Non
     name = f"{keys:,} keys, commit of {updates:,}"
 
     with running(folder, SETTINGS) as broker:
-        memory = broker.rss()
         committer = Committer(broker)
         sync(broker, TOPIC, keys)
         await_idle(broker)
+        reset_peak_memory(broker)
 
         first, *others = [committer.measure(draw.sample(range(keys), updates)) for _ in range(1 + SAMPLES)]
         sync(broker, TOPIC, keys)
 
         report(table, f"{name}, first after a start", [first])
         report(table, name, others)
-        table.add(f"{name}: added memory, peak", "MB", broker.rss("VmHWM") - memory)
+        table.add(f"{name}: memory of the whole broker, peak", "MB", broker.rss("VmHWM"))
 
 
 def history(table: rig.Table, folder: Path, commits: int) -> None:
