@@ -8,7 +8,7 @@ from pathlib import Path
 
 from clusterfaults import ADMIN_PORT, Node
 from outage_rows import cli
-from rig import command
+from rig import Failure, command
 
 ALERTS = Path(__file__).resolve().parents[2] / "packaging/prometheus/alerts.yml"
 TIMEOUT_S = 30
@@ -48,6 +48,14 @@ def console(node: Node) -> list[str]:
 def scrape(node: Node) -> dict[str, float]:
     """The series of `chronik_problems`."""
     return {name: float(value) for name, value in re.findall(r"^(chronik_problems\{.*\}) (\S+)$", get(node, "/metrics"), re.MULTILINE)}
+
+
+def check_metrics_page(node: Node) -> None:
+    """promtool reads the page. Its only remark is about a name that has been released, and so must stay."""
+    done = subprocess.run(["promtool", "check", "metrics"], input=get(node, "/metrics"), capture_output=True, text=True, check=False)
+    remarks = [line for line in done.stderr.splitlines() if not line.startswith("metadata_wal_write_latency_ms ")]
+    if remarks:
+        raise Failure(f"promtool objects to /metrics: {remarks}")
 
 
 def metric(series: dict[str, float], kind: str) -> float:

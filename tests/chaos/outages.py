@@ -115,6 +115,7 @@ def run_row(name: str, options: argparse.Namespace) -> str:
             except Failure as failure:
                 raise Failure(f"{failure}\n{places.run(outage.observer, 'cluster', 'health').stdout}") from None
             places.check_alert(outage.alert, during, places.scrape(outage.observer), workspace.dir)
+            places.check_metrics_page(outage.observer)
             summary = ", ".join(f"{place} {seconds:.0f} s" for place, seconds in times.items())
             if cluster.panics() or (options.full and max(times.values()) > TARGET_S):
                 raise Failure(f"{summary}; panics: {cluster.panics()}")

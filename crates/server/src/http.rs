@@ -5,13 +5,15 @@
 //! | `GET /livez` | 200 while the process runs |
 //! | `GET /readyz` | 200 while the node accepts requests, otherwise 503 |
 //! | `GET /readyz?in_sync` | the same, after its replicas have caught up once |
-//! | `GET /metrics` | metrics in OpenMetrics format, for Prometheus; 404 with `admin.metrics.enable=false`; 401 or 403 with `admin.metrics.login.enable` |
+//! | `GET /metrics` | metrics for Prometheus, in the format that `Accept` selects; 404 with `admin.metrics.enable=false`; 401 or 403 with `admin.metrics.login.enable` |
 //! | `GET /loglevel`, `PUT /loglevel` with the level as body | the current level |
 //! | `POST /flush` | 200 when all records are in segment files |
 //! | `/iceberg/…` | the catalog and the files of tables; see `iceberg` |
 //! | others | the web console |
 //!
 //! `access` specifies who can use them. The default address is the loopback interface.
+
+mod metrics_format;
 
 use std::sync::{Arc, OnceLock};
 
@@ -20,7 +22,7 @@ use axum::{
     extract::{DefaultBodyLimit, RawQuery, Request, State},
     http::{
         HeaderMap, StatusCode,
-        header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE},
+        header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, VARY, WWW_AUTHENTICATE},
     },
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
@@ -31,6 +33,7 @@ use chronik_config::AdminUsers;
 use prometheus_client::encoding::text;
 use tokio::sync::RwLock;
 
+use self::metrics_format::MetricsFormat;
 use crate::{
     access,
     console::Console,
@@ -151,15 +154,18 @@ async fn metrics(
         None => return not_now(),
     };
     measured.await;
+
+    let accept = headers.get(ACCEPT).and_then(|value| value.to_str().ok());
+    let format = MetricsFormat::negotiate(accept.unwrap_or_default());
     // Some metrics visit all partitions.
     let encoded = chronik_env::blocking(move || {
         let mut body = String::new();
-        text::encode(&mut body, &registry.lock()).map(|()| body)
+        text::encode(&mut body, &registry.lock())?;
+        Ok::<_, std::fmt::Error>(format.convert(body))
     });
     match encoded.await {
         Ok(body) => {
-            let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-            ([(CONTENT_TYPE, kind)], body).into_response()
+            ([(CONTENT_TYPE, format.content_type()), (VARY, "Accept")], body).into_response()
         }
         Err(error) => failed(&error),
     }

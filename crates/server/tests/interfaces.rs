@@ -46,7 +46,8 @@ fn check_file(path: &str, current: &str) {
 /// One request to an admin listener. Returns the head and the body of the response.
 fn http(port: u16, request: &str) -> (String, String) {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    stream.write_all(format!("{request} HTTP/1.0\r\n\r\n").as_bytes()).unwrap();
+    let accept = "Accept: application/openmetrics-text, */*";
+    stream.write_all(format!("{request} HTTP/1.0\r\n{accept}\r\n\r\n").as_bytes()).unwrap();
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();
     let (head, body) = response.split_once("\r\n\r\n").unwrap();

@@ -82,8 +82,9 @@ impl Metrics {
 
 <!-- Generated from running nodes by `{UPDATE}`; do not edit. -->
 
-Each node serves these series in OpenMetrics format at `/metrics` of its admin listener, by default
+Each node serves these series at `/metrics` of its admin listener, by default
 `http://127.0.0.1:9644/metrics`. `admin.listener` and `admin.metrics.enable` in the [configuration](configuration.md) change that.
+The format is OpenMetrics if the header `Accept` asks for it, and otherwise Prometheus' text format.
 `packaging/grafana/chronik.json` is a dashboard, and `packaging/prometheus/alerts.yml` contains alert rules.
 
 A histogram consists of the series `_bucket`, with the further label `le`, `_sum` and `_count`. A series with a label whose values
