@@ -2,8 +2,9 @@
 
 mod decision;
 mod names;
+pub mod warnings;
 
-pub use decision::{Decision, Question, ends_open_access, explain};
+pub use decision::{Decision, Question, explain};
 pub(crate) use decision::{broker_settings, explain_with, is_open};
 pub use names::{Resource, operation_name, parse_host, parse_operation, parse_principal};
 
@@ -40,11 +41,7 @@ pub struct Entry {
 
 impl From<&Acl> for Entry {
     fn from(acl: &Acl) -> Self {
-        let resource = Resource {
-            resource_type: acl.resource_type,
-            pattern: acl.pattern_type,
-            name: acl.resource.to_string(),
-        };
+        let resource = Resource::of(acl);
         Self {
             principal: acl.principal.to_string(),
             permission: match acl.permission {

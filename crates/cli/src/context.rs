@@ -15,7 +15,7 @@ use crate::{
     args::Global,
     exit::Exit,
     failure::{Failure, Result},
-    output::{Output, write_error},
+    output::{Output, warn, write_error},
     profile::{Profiles, Protection},
     properties::{self, Properties},
     registry::{self, OptionalRegistry},
@@ -154,16 +154,16 @@ impl Context {
         }
     }
 
-    /// Warns of a side effect of a change, and asks for confirmation at a terminal. Scripts continue after the warning.
-    pub(crate) fn confirm_risk(
+    /// Warns of the side effects of a change, if it has any, and then asks for confirmation at a terminal. Scripts continue.
+    pub(crate) fn confirm_risks(
         &self,
         effect: &str,
-        warning: &str,
+        warnings: &[String],
         is_confirmed: bool,
     ) -> Result<()> {
         self.check_writable()?;
-        write_error(&format!("{warning}\n"));
-        match has_terminal() {
+        warn(warnings);
+        match has_terminal() && !warnings.is_empty() {
             true => self.ask(effect, "yes", is_confirmed),
             false => self.confirm_change(effect, is_confirmed),
         }
@@ -173,6 +173,11 @@ impl Context {
     pub(crate) fn confirm_loss(&self, effect: &str, word: &str, is_confirmed: bool) -> Result<()> {
         self.check_writable()?;
         self.ask(effect, word, is_confirmed)
+    }
+
+    /// Ends a dry run with the effect that the user would have to confirm.
+    pub(crate) fn show_dry_run(&self, effect: &str) -> Result<()> {
+        self.output.message(&format!("{effect}\nNothing was changed.\n"))
     }
 
     /// Whether the profile allows changes.

@@ -198,6 +198,13 @@ pub(crate) fn write_error(text: &str) {
     let _ = anstream::stderr().write_all(text.as_bytes());
 }
 
+/// Prints warnings, also with `--quiet`: they say that a change does not do what the user expects.
+pub(crate) fn warn(warnings: &[String]) {
+    for warning in warnings {
+        write_error(&format!("Warning: {}\n", crate::schema::plain(warning)));
+    }
+}
+
 /// Completes when the reader of standard output has ended.
 pub(crate) async fn closed_pipe() {
     use rustix::event::{PollFd, PollFlags, Timespec, poll};

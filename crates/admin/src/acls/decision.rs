@@ -13,13 +13,13 @@ use chronik_security::{
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{Entry, Grant, Resource, read};
+use super::{Entry, Resource, read};
 use crate::{
     Result,
     settings::{self, Setting, Target, value},
 };
 
-const OPEN_ACCESS: &str = "allow.everyone.if.no.acl.found";
+pub(super) const OPEN_ACCESS: &str = "allow.everyone.if.no.acl.found";
 
 /// Whether a user may do something.
 #[derive(Clone, Debug)]
@@ -141,38 +141,6 @@ fn decide(acls: &[Acl], question: &Question, is_open: bool) -> Decision {
         };
     }
     Decision { allowed, reason, entry }
-}
-
-/// Whether a grant can take access from other users, because its resources are open to all until they have an entry.
-///
-/// # Errors
-/// See [`chronik_client::Error`].
-pub async fn ends_open_access(client: &Client, grant: &Grant) -> Result<bool> {
-    let allows_everything = grant.permission == Permission::Allow
-        && grant.principal == "User:*"
-        && grant.host == WILDCARD
-        && grant.operations.contains(&Operation::All);
-    if allows_everything || read(client).await?.iter().any(|acl| covers(acl, &grant.resource)) {
-        return Ok(false);
-    }
-
-    // Kafka lists the key only if it is set, and hides its value like a secret.
-    let settings = broker_settings(client).await?;
-    Ok(match settings.iter().find(|setting| setting.key == OPEN_ACCESS) {
-        Some(setting) => {
-            setting.value.as_ref().is_none_or(|value| value.eq_ignore_ascii_case("true"))
-        }
-        None => settings.is_empty(),
-    })
-}
-
-/// Whether an entry applies to all resources of a pattern.
-fn covers(acl: &Acl, resource: &Resource) -> bool {
-    let has_names = match acl.pattern_type {
-        PatternType::Literal => &*acl.resource == WILDCARD || resource.is_of(acl),
-        PatternType::Prefixed => resource.name.starts_with(&*acl.resource),
-    };
-    acl.resource_type == resource.resource_type && has_names
 }
 
 /// The settings of a broker that concern decisions; empty if the user may not read them.

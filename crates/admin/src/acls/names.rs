@@ -44,14 +44,14 @@ pub fn operation_name(operation: Operation) -> String {
     name
 }
 
-/// Parses the word for an operation.
+/// Parses the word for an operation, also in Kafka's spellings `DescribeConfigs` and `DESCRIBE_CONFIGS`.
 ///
 /// # Errors
 /// No operation has this name.
 pub fn parse_operation(text: &str) -> Result<Operation, String> {
     let mut all = Operation::ALL_VALUES.iter().copied();
-    let wanted = text.to_lowercase().replace('_', "-");
-    all.find(|operation| operation_name(*operation) == wanted).ok_or_else(|| {
+    let wanted = text.to_lowercase().replace(['_', '-'], "");
+    all.find(|operation| operation_name(*operation).replace('-', "") == wanted).ok_or_else(|| {
         let names: Vec<_> = Operation::ALL_VALUES.iter().copied().map(operation_name).collect();
         format!("use one of {}", names.join(", "))
     })
@@ -69,6 +69,16 @@ pub struct Resource {
 }
 
 impl Resource {
+    /// The resource of an entry.
+    #[must_use]
+    pub fn of(acl: &Acl) -> Self {
+        Self {
+            resource_type: acl.resource_type,
+            pattern: acl.pattern_type,
+            name: acl.resource.to_string(),
+        }
+    }
+
     /// Whether an entry has exactly this resource.
     #[must_use]
     pub fn is_of(&self, acl: &Acl) -> bool {

@@ -1,7 +1,7 @@
 //! `chronik acl grant` and `chronik acl revoke`.
 
 use chronik_admin::acls::{
-    self, Entry, Grant, Resource, parse_host, parse_operation, parse_principal,
+    self, Entry, Grant, Resource, parse_host, parse_operation, parse_principal, warnings,
 };
 use chronik_client::Results;
 use chronik_security::acl::{Acl, Host, Operation, Permission, WILDCARD};
@@ -12,6 +12,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::warn,
 };
 
 /// Arguments of `acl grant`.
@@ -81,44 +82,25 @@ pub(super) async fn grant(context: &Context, args: &GrantArgs) -> Result<()> {
         permission: permission(args.deny),
     };
     let acls = grant.entries();
-    let warning = open_access_warning(context, &grant).await;
+    // The grant itself reports a failed connection, and its dry run needs no cluster.
+    let warnings = match context.client().await {
+        Ok(client) => warnings::of_grant(&client, &acls).await,
+        Err(_) => warnings::of_spelling(&acls),
+    };
     if args.options.dry_run {
-        warning.iter().for_each(|warning| context.output.note(warning));
+        warn(&warnings);
         return context.output.message(&lines("Would add", &acls));
     }
 
-    let effect = lines("Add", &acls);
-    match warning {
-        Some(warning) => context.confirm_risk(effect.trim_end(), &warning, args.options.yes)?,
-        None => context.confirm_change(effect.trim_end(), args.options.yes)?,
-    }
+    context.confirm_risks(lines("Add", &acls).trim_end(), &warnings, args.options.yes)?;
     let client = context.client().await?;
     report(context, "Added", acls::add(&client, acls).await?)
 }
 
-/// `None` also without a connection: the grant itself reports that, and its dry run needs no cluster.
-async fn open_access_warning(context: &Context, grant: &Grant) -> Option<String> {
-    let client = context.client().await.ok()?;
-    let resource = &grant.resource;
-
-    let finding = match acls::ends_open_access(&client, grant).await {
-        Ok(false) => return None,
-        Ok(true) => format!("this is the first entry for {resource}"),
-        Err(error) => {
-            let cause = Failure::from(error).message;
-            format!("could not check whether this is the first entry for {resource} ({cause})")
-        }
-    };
-    Some(format!(
-        "Warning: {finding}. With allow.everyone.if.no.acl.found=true, the first entry takes all \
-         access there from the users that no entry allows."
-    ))
-}
-
 pub(super) async fn revoke(context: &Context, args: &RevokeArgs) -> Result<()> {
     let client = context.client().await?;
-    let mut acls = acls::read(&client).await?;
-    acls.retain(|acl| {
+    let existing = acls::read(&client).await?;
+    let (acls, remaining): (Vec<_>, Vec<_>) = existing.into_iter().partition(|acl| {
         *acl.principal == *args.user
             && acl.permission == permission(args.deny)
             && (args.operation.is_empty() || args.operation.contains(&acl.operation))
@@ -129,10 +111,13 @@ pub(super) async fn revoke(context: &Context, args: &RevokeArgs) -> Result<()> {
         return Err(Failure::new(Exit::NotFound, "no entry matches; nothing was changed")
             .help(format!("`chronik acl list {}` shows the entries.", args.user)));
     }
+
+    let warnings = Vec::from_iter(warnings::of_removal(&client, &acls, &remaining).await);
     if args.options.dry_run {
+        warn(&warnings);
         return context.output.message(&lines("Would remove", &acls));
     }
-    context.confirm_change(lines("Remove", &acls).trim_end(), args.options.yes)?;
+    context.confirm_risks(lines("Remove", &acls).trim_end(), &warnings, args.options.yes)?;
     report(context, "Removed", acls::remove(&client, acls).await?)
 }
 

@@ -1,0 +1,236 @@
+//! Warnings before a change of entries: entries that match nothing, and effects on other users.
+//!
+//! These are no errors, because Kafka accepts all such entries, and scripts rely on that.
+
+use std::collections::BTreeSet;
+
+use chronik_client::Client;
+use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
+
+use super::{Entry, Resource, broker_settings, decision::OPEN_ACCESS, operation_name, read};
+use crate::{
+    explanation::explain,
+    settings::{Setting, value},
+};
+
+const FIRST_ENTRY: &str = "With allow.everyone.if.no.acl.found=true, the first entry takes all access \
+                           there from the users that no entry allows.";
+
+/// The warnings for the addition of entries.
+pub async fn of_grant(client: &Client, added: &[Acl]) -> Vec<String> {
+    let settings = broker_settings(client).await.unwrap_or_default();
+    let mut warnings = of_spelling(added);
+    warnings.extend(denied_super_users(added, &settings));
+
+    match read(client).await {
+        Ok(existing) if can_be_open(&settings) => {
+            let for_everyone = added.iter().filter(|acl| allows_everything(acl));
+            let covering: Vec<&Acl> = existing.iter().chain(for_everyone).collect();
+            let first = uncovered_resources(added, &covering);
+            warnings.extend(
+                first.map(|first| format!("this is the first entry for {first}. {FIRST_ENTRY}")),
+            );
+        }
+        Ok(_) => {}
+        Err(error) => {
+            let cause = explain(error).message;
+            warnings.extend(uncovered_resources(added, &[]).map(|all| {
+                format!("could not check whether this is the first entry for {all} ({cause}). {FIRST_ENTRY}")
+            }));
+        }
+    }
+    warnings
+}
+
+/// The warning for a removal that opens resources to all users. `remaining` are the entries after the change.
+pub async fn of_removal(client: &Client, removed: &[Acl], remaining: &[Acl]) -> Option<String> {
+    let settings = broker_settings(client).await.unwrap_or_default();
+    if !can_be_open(&settings) {
+        return None;
+    }
+
+    let opened = uncovered_resources(removed, &Vec::from_iter(remaining))?;
+    Some(format!(
+        "this removes the last entry for {opened}. With {OPEN_ACCESS}=true, every user then has all access there."
+    ))
+}
+
+/// The warnings that need no cluster: one for each slip, however many entries have it.
+#[must_use]
+pub fn of_spelling(acls: &[Acl]) -> Vec<String> {
+    let mut reported = BTreeSet::new();
+    let mut warnings = Vec::new();
+    for acl in acls {
+        let slips = [slip_in_user(acl), slip_in_resource(acl), slip_in_operation(acl)];
+        for slip in slips.into_iter().flatten() {
+            if reported.insert(slip.clone()) {
+                warnings.push(format!("`{}` {slip}.", Entry::from(acl).text()));
+            }
+        }
+    }
+    warnings
+}
+
+fn slip_in_user(acl: &Acl) -> Option<String> {
+    let name = acl.principal.strip_prefix("User:").filter(|name| *name != WILDCARD)?;
+    let typed = name.split_once(':').map(|(kind, rest)| (kind.trim().to_lowercase(), rest.trim()));
+    // The name in a certificate can have an asterisk and commas.
+    let is_certificate = name.contains('=');
+
+    let advice = match typed {
+        Some((kind, rest)) if kind == "user" => format!("write `{rest}` or `User:{rest}`"),
+        Some((kind, _)) if kind == "group" || kind == "role" => "name each user".to_owned(),
+        _ if name != name.trim() => "remove the spaces".to_owned(),
+        _ if name.contains(WILDCARD) && !is_certificate => {
+            "names of users have no patterns".to_owned()
+        }
+        _ if name.contains([',', ';']) && !is_certificate => {
+            "write one entry for each user".to_owned()
+        }
+        _ => return None,
+    };
+    Some(format!("matches only a user with the exact name `{name}`; {advice}"))
+}
+
+fn slip_in_resource(acl: &Acl) -> Option<String> {
+    let name = &*acl.resource;
+    if name == WILDCARD && acl.pattern_type == PatternType::Literal {
+        return None;
+    }
+
+    let is_topic = acl.resource_type == ResourceType::Topic;
+    let is_legal_in_topic = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
+    let advice = if name.contains(WILDCARD) {
+        "`*` is a pattern only at the end of a name"
+    } else if name != name.trim() {
+        "remove the spaces"
+    } else if name.contains(',') {
+        "write one entry for each name"
+    } else if is_topic && !name.chars().all(is_legal_in_topic) {
+        "names of topics have only ASCII letters, digits, `.`, `_` and `-`"
+    } else {
+        return None;
+    };
+
+    Some(match is_topic {
+        true => format!("cannot match, because no topic can have the name `{name}`; {advice}"),
+        false => format!("matches only the exact text `{name}`; {advice}"),
+    })
+}
+
+fn slip_in_operation(acl: &Acl) -> Option<String> {
+    use Operation::{
+        Alter, AlterConfigs, ClusterAction, Create, Delete, DescribeConfigs, IdempotentWrite, Read,
+        Write,
+    };
+
+    let unchecked: &[Operation] = match acl.resource_type {
+        ResourceType::Topic => &[ClusterAction, IdempotentWrite],
+        ResourceType::Group => &[Write, Create, Alter, ClusterAction, IdempotentWrite],
+        ResourceType::TransactionalId => {
+            &[Read, Create, Delete, Alter, DescribeConfigs, AlterConfigs]
+        }
+        ResourceType::Cluster => &[Read, Write],
+        _ => &[],
+    };
+    // Allowing such an operation is harmless, and can imply `describe`.
+    let is_void = acl.permission == Permission::Deny && unchecked.contains(&acl.operation);
+    let operation = operation_name(acl.operation);
+    is_void.then(|| {
+        format!("cannot match, because no request needs `{operation}` on {}", Resource::of(acl))
+    })
+}
+
+fn denied_super_users(acls: &[Acl], settings: &[Setting]) -> Vec<String> {
+    let super_users = value(settings, "super.users").unwrap_or_default().split(';').map(str::trim);
+    let is_denied = |user: &&str| {
+        acls.iter().any(|acl| acl.permission == Permission::Deny && *acl.principal == **user)
+    };
+    let warning =
+        |user| format!("no entry can deny {user} anything, because super.users has this user.");
+    super_users.filter(is_denied).map(warning).collect()
+}
+
+/// Whether resources without entries are open to all users, or this is unknown.
+fn can_be_open(settings: &[Setting]) -> bool {
+    // Kafka lists the key only if it is set, and hides its value like a secret.
+    match settings.iter().find(|setting| setting.key == OPEN_ACCESS) {
+        Some(setting) => {
+            setting.value.as_ref().is_none_or(|value| value.eq_ignore_ascii_case("true"))
+        }
+        None => settings.is_empty(),
+    }
+}
+
+fn allows_everything(acl: &Acl) -> bool {
+    acl.permission == Permission::Allow
+        && &*acl.principal == "User:*"
+        && &*acl.host == WILDCARD
+        && acl.operation == Operation::All
+}
+
+/// The resources of `acls` to which none of `others` applies, as a list; `None` if there are none.
+fn uncovered_resources(acls: &[Acl], others: &[&Acl]) -> Option<String> {
+    let uncovered: BTreeSet<String> = acls
+        .iter()
+        .map(Resource::of)
+        .filter(|resource| !others.iter().any(|other| covers(other, resource)))
+        .map(|resource| resource.to_string())
+        .collect();
+    (!uncovered.is_empty()).then(|| Vec::from_iter(uncovered).join(", "))
+}
+
+/// Whether an entry applies to all resources of a pattern.
+fn covers(acl: &Acl, resource: &Resource) -> bool {
+    let has_names = match acl.pattern_type {
+        PatternType::Literal => &*acl.resource == WILDCARD || resource.is_of(acl),
+        PatternType::Prefixed => resource.name.starts_with(&*acl.resource),
+    };
+    acl.resource_type == resource.resource_type && has_names
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::acls::{Grant, parse_principal};
+
+    fn warnings(user: &str, resource: &str) -> Vec<String> {
+        let grant = Grant {
+            principal: parse_principal(user).unwrap(),
+            operations: vec![Operation::Read, Operation::Describe],
+            resource: resource.parse().unwrap(),
+            host: WILDCARD.to_owned(),
+            permission: Permission::Deny,
+        };
+        of_spelling(&grant.entries())
+    }
+
+    #[test]
+    fn each_slip_has_one_warning() {
+        for (user, resource, advice) in [
+            ("bob", "topic: hr.pay", "remove the spaces"),
+            ("bob", "topic:*.pay", "only at the end"),
+            ("bob", "topic:**", "only at the end"),
+            ("bob", "topic:hr/pay", "only ASCII letters"),
+            ("bob", "topic:a,b", "for each name"),
+            ("bob", "group: hr", "remove the spaces"),
+            ("bob", "cluster", "no request needs `read`"),
+            ("user:bob", "topic:a", "write `bob`"),
+            ("User: bob", "topic:a", "remove the spaces"),
+            ("app-*", "topic:a", "no patterns"),
+            ("ann,bob", "topic:a", "for each user"),
+        ] {
+            let found = warnings(user, resource);
+            assert!(found.len() == 1 && found[0].contains(advice), "{user} {resource}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn usual_entries_have_none() {
+        for user in ["*", "User:bob", "CN=*.example.com,O=a", "system:serviceaccount:a:b"] {
+            for resource in ["topic:*", "topic:hr.*", "topic:a_b-c", "group:my app"] {
+                assert_eq!(warnings(user, resource), [""; 0]);
+            }
+        }
+    }
+}
