@@ -42,7 +42,13 @@ pub enum MirrorCommand {
     /// Make the topics writable when nothing can be lost; waits for the producers and consumers of the source to stop
     Promote(cutover::PromoteArgs),
     /// Make the topics writable without the source, and report what is lost
-    Failover(cutover::FailoverArgs),
+    Failover {
+        #[command(flatten)]
+        args: cutover::FailoverArgs,
+        /// Only show what would be lost
+        #[arg(long)]
+        dry_run: bool,
+    },
     /// Let a group follow the source again after a rehearsal; replaces the offsets that it has committed here
     Follow(follow::FollowArgs),
     /// Change the source, the selected topics or the rate
@@ -77,7 +83,9 @@ pub(crate) async fn run(context: &Context, command: &MirrorCommand) -> Result<()
         MirrorCommand::Status(args) => status::run(context, args).await,
         MirrorCommand::Verify(args) => verify::run(context, args).await,
         MirrorCommand::Promote(args) => cutover::promote(context, args).await,
-        MirrorCommand::Failover(args) => cutover::failover(context, args).await,
+        MirrorCommand::Failover { args, dry_run } => {
+            cutover::failover(context, args, *dry_run).await
+        }
         MirrorCommand::Follow(args) => follow::run(context, args).await,
         MirrorCommand::Alter(args) => change::alter(context, args).await,
         MirrorCommand::Pause(target) => change::pause(context, target).await,

@@ -17,6 +17,7 @@ use clap_complete::ArgValueCandidates;
 
 use crate::{
     completion,
+    config::ChangeArgs,
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
@@ -67,11 +68,7 @@ pub enum TierCommand {
         yes: bool,
     },
     /// Make this cluster the owner of all objects under its ID; it then deletes those that it does not know
-    Claim {
-        /// Do not ask for confirmation
-        #[arg(short, long)]
-        yes: bool,
-    },
+    Claim(ChangeArgs),
 }
 
 /// The topics of a command.
@@ -117,7 +114,7 @@ pub(crate) async fn run(context: &Context, command: &TierCommand) -> Result<()> 
         TierCommand::GiveUp { topic, dry_run, yes } => {
             give_up(context, client, topic, *dry_run, *yes).await
         }
-        TierCommand::Claim { yes } => claim(context, client, *yes).await,
+        TierCommand::Claim(options) => claim(context, client, options).await,
     };
     result.map_err(|failure| Failure { message: plain(&failure.message), ..failure })
 }
@@ -230,7 +227,7 @@ async fn give_up(
     }
 }
 
-async fn claim(context: &Context, client: &Client, is_confirmed: bool) -> Result<()> {
+async fn claim(context: &Context, client: &Client, options: &ChangeArgs) -> Result<()> {
     let status = tier::status(client, Some(&[])).await?;
     let (url, id) = (line(require_store(&status)?), own_id(client).await?);
     let effect = format!(
@@ -241,7 +238,11 @@ async fn claim(context: &Context, client: &Client, is_confirmed: bool) -> Result
          If this is a new cluster with the ID of a lost one, this deletes the backup: give it another cluster.id,\n\
          and use `chronik tier restore` instead."
     );
-    context.confirm_loss(&effect, "claim", is_confirmed)?;
+    if options.dry_run {
+        return context.show_dry_run(&effect);
+    }
+
+    context.confirm_loss(&effect, "claim", options.yes)?;
     tier::claim(client).await?;
     context.output.message(&format!(
         "This cluster owns the objects under {id} in {url}, and will delete those that it does not know.\n\

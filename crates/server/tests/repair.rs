@@ -75,6 +75,8 @@ fn damage_is_repaired_from_replicas_and_skipped_only_by_the_operator() {
     cluster.wait_for_log(1, "found damage");
     cluster.wait_for_output("partition repair orders:0", "3 replicas are still damaged");
     assert_eq!(cluster.command("partition verify").output().unwrap().status.code(), Some(10));
+    let planned = cluster.try_run("partition repair orders:0 --skip --yes --dry-run").unwrap_err();
+    assert!(planned.contains("Nothing was skipped."), "{planned}");
     cluster.try_run("partition repair orders:0 --skip").unwrap_err();
     cluster.run("partition repair orders:0 --skip --yes");
     let rest = cluster.run("consume orders --all");

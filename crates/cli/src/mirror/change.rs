@@ -48,6 +48,9 @@ pub struct ResyncArgs {
     /// The topics
     #[arg(required = true, value_name = "TOPIC", add = ArgValueCandidates::new(completion::topics))]
     topics: Vec<String>,
+    /// Only show what would be deleted
+    #[arg(long)]
+    dry_run: bool,
 }
 
 /// Arguments of `mirror delete`.
@@ -58,6 +61,9 @@ pub struct DeleteArgs {
     /// Also delete its topics that are not promoted, with all their records
     #[arg(long)]
     delete_topics: bool,
+    /// Only show what would be deleted
+    #[arg(long)]
+    dry_run: bool,
 }
 
 pub(super) async fn alter(context: &Context, args: &AlterArgs) -> Result<()> {
@@ -111,6 +117,10 @@ pub(super) async fn resync(context: &Context, args: &ResyncArgs) -> Result<()> {
         "{tables}Delete the local records of {topics}. Those that the source no longer has are lost.\n\
          So are the offsets that groups have committed for them here, and the copied ACLs that stay only for these groups."
     );
+    if args.dry_run {
+        return context.show_dry_run(&effect);
+    }
+
     context.confirm_loss(&effect, name, *yes)?;
     mirrors::alter(&client, name, action).await?;
     context.output.message(&format!("Deleted {topics}. The copy starts again.\n{tables}"))
@@ -123,26 +133,24 @@ pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
     let open = mirror.topics.iter().filter(|topic| topic.state != State::Promoted);
     let open: Vec<_> = open.map(|topic| &topic.topic).collect();
     let (count, names) = (plural(open.len(), "topic"), listed(&open));
-    match (open.is_empty(), args.delete_topics) {
-        (true, false) => {
-            context.confirm_change(&format!("Delete mirror {name}. Its topics stay."), *yes)?
-        }
-        (true, true) => context.confirm_loss(
-            &format!("Delete mirror {name}. Its promoted topics stay."),
-            name,
-            *yes,
-        )?,
-        (false, true) => {
-            context.confirm_loss(
-                &format!("Delete mirror {name}, and {count} with all records: {names}."),
-                name,
-                *yes,
-            )?;
-        }
+    let effect = match (open.is_empty(), args.delete_topics) {
+        (true, false) => format!("Delete mirror {name}. Its topics stay."),
+        (true, true) => format!("Delete mirror {name}. Its promoted topics stay."),
+        (false, true) => format!("Delete mirror {name}, and {count} with all records: {names}."),
         (false, false) => {
-            return Err(Failure::new(Exit::ConditionNotMet, format!("mirror {name} has not promoted {count}: {names}"))
-                .help("Keep them with `mirror promote` or `mirror failover`, or delete them with --delete-topics."));
+            let message = format!("mirror {name} has not promoted {count}: {names}");
+            let help = "Keep them with `mirror promote` or `mirror failover`, or delete them with \
+                        --delete-topics.";
+            return Err(Failure::new(Exit::ConditionNotMet, message).help(help));
         }
+    };
+    if args.dry_run {
+        return context.show_dry_run(&effect);
+    }
+
+    match args.delete_topics {
+        true => context.confirm_loss(&effect, name, *yes)?,
+        false => context.confirm_change(&effect, *yes)?,
     }
     let deleted = mirrors::alter(&client, name, Action::Delete { with_topics: args.delete_topics })
         .await?

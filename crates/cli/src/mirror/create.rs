@@ -36,6 +36,9 @@ pub struct CreateArgs {
     /// Create the mirror without `mirror check`; topics with an error are then not copied
     #[arg(long)]
     no_check: bool,
+    /// Only show what would be created and deleted
+    #[arg(long)]
+    dry_run: bool,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -72,18 +75,24 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
     }
     let action = Action::Create(copy.definition(&options));
     validate_everywhere(&client, name, action).await?;
-    if conflicts.is_empty() {
-        context.confirm_change(
-            &format!("Create mirror {name}, which copies {}.", copy.from),
-            args.yes,
-        )?;
+
+    let effect = if conflicts.is_empty() {
+        format!("Create mirror {name}, which copies {}.", copy.from)
     } else {
-        let (count, names) = (plural(conflicts.len(), "local topic"), listed(&conflicts));
-        let effect = format!(
+        let count = plural(conflicts.len(), "local topic");
+        let names = listed(&conflicts);
+        format!(
             "{tables}Delete {count} with all records, also those that the source lacks: {names}."
-        );
-        context.confirm_loss(&effect, name, args.yes)?;
+        )
+    };
+    if args.dry_run {
+        return context.show_dry_run(&effect);
     }
+    match conflicts.is_empty() {
+        true => context.confirm_change(&effect, args.yes)?,
+        false => context.confirm_loss(&effect, name, args.yes)?,
+    }
+
     // First, so that nothing is deleted if the cluster refuses the mirror.
     warn(context, &mirrors::alter(&client, name, action).await?.warnings);
     if !conflicts.is_empty() {

@@ -152,7 +152,11 @@ pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()>
     })
 }
 
-pub(super) async fn failover(context: &Context, args: &FailoverArgs) -> Result<()> {
+pub(super) async fn failover(
+    context: &Context,
+    args: &FailoverArgs,
+    is_dry_run: bool,
+) -> Result<()> {
     let Target { name, yes } = &args.target;
     let client = context.client().await?;
     let mut mirror = args.describe(&client).await?;
@@ -164,6 +168,10 @@ pub(super) async fn failover(context: &Context, args: &FailoverArgs) -> Result<(
             "End the copy of {topics} without the source, and abort open transactions. This cannot be undone.\n\
              Records that are not copied are lost; {lag}. If the source runs, `mirror promote` loses nothing."
         );
+        if is_dry_run {
+            return context.show_dry_run(&effect);
+        }
+
         context.confirm_loss(&effect, name, *yes)?;
         mirror =
             complete(context, &client, args, Action::Failover(&args.topics), STOPPING_TIME).await?;

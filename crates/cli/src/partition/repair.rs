@@ -35,6 +35,9 @@ pub struct RepairArgs {
     /// Give up the records that no replica has, so that consumers continue after them
     #[arg(long)]
     skip: bool,
+    /// Only show what --skip would give up; damage for which a copy exists is still repaired
+    #[arg(long, requires = "skip")]
+    dry_run: bool,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -95,11 +98,12 @@ pub(super) async fn verify(context: &Context, args: &VerifyArgs) -> Result<()> {
         checks,
         &format!("Checked {replicas} with {bytes} in segments and journals.{result}"),
     )?;
-    damaged_journal.map_or(Ok(()), |(node, place)| {
-let message = format!("the journal of node {node} is still damaged: {place}");
-let help = "do not stop that node; it repeats the repair when the problems of `chronik cluster health` are resolved";
-Err(Failure::new(Exit::ConditionNotMet, message).help(help))
-})
+
+    let Some((node, place)) = damaged_journal else { return Ok(()) };
+    let message = format!("the journal of node {node} is still damaged: {place}");
+    let help = "do not stop that node; it repeats the repair when the problems of \
+                `chronik cluster health` are resolved";
+    Err(Failure::new(Exit::ConditionNotMet, message).help(help))
 }
 
 pub(super) async fn repair(context: &Context, args: &RepairArgs) -> Result<()> {
@@ -107,7 +111,7 @@ pub(super) async fn repair(context: &Context, args: &RepairArgs) -> Result<()> {
     let mut checks = Checks::of(&find(&client, std::slice::from_ref(&args.topic)).await?);
     checks.run(&client, DescribeLogDirsRequest::REPAIR).await?;
     if args.skip {
-        skip(context, &client, &mut checks, args.yes).await?;
+        skip(context, &client, &mut checks, args).await?;
     }
     let summary = match checks.replicas().any(Replica::is_noteworthy) {
         true => "",
@@ -117,7 +121,12 @@ pub(super) async fn repair(context: &Context, args: &RepairArgs) -> Result<()> {
 }
 
 /// Skips on one replica after the other, so that the later ones copy its placeholders.
-async fn skip(context: &Context, client: &Client, checks: &mut Checks, yes: bool) -> Result<()> {
+async fn skip(
+    context: &Context,
+    client: &Client,
+    checks: &mut Checks,
+    args: &RepairArgs,
+) -> Result<()> {
     let mut lost = Vec::new();
     let mut effect = "No replica has these records. They will be lost permanently:".to_owned();
     for replica in checks.replicas() {
@@ -137,7 +146,12 @@ async fn skip(context: &Context, client: &Client, checks: &mut Checks, yes: bool
     if lost.is_empty() {
         return Ok(());
     }
-    context.confirm_loss(&effect, "lose records", yes)?;
+    if args.dry_run {
+        write_error(&format!("{effect}\nNothing was skipped.\n"));
+        return Ok(());
+    }
+
+    context.confirm_loss(&effect, "lose records", args.yes)?;
     for (node, name, offsets) in lost {
         checks.skip(client, node, &name, offsets).await?;
     }

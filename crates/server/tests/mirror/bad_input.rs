@@ -39,6 +39,7 @@ fn wrong_addresses_and_names_change_nothing() {
         10,
         "this cluster has topics with the same names: orders",
     );
+    local.expect("mirror create old --from source --replace -y --dry-run", 0, "Delete 1 local");
     local.expect("mirror create old --from source --replace", 2, "Delete 1 local topic");
     local.expect(&format!("-b {closed} mirror check --from source"), 0, "are not compared");
     local.expect("mirror pause old", 8, "mirror old does not exist");
@@ -54,6 +55,7 @@ fn wrong_addresses_and_names_change_nothing() {
         "but the source of the mirror is",
     );
     local.expect("mirror promote old --dry-run", 10, "--exclude");
+    local.expect("mirror delete old --delete-topics --yes --dry-run", 0, "Nothing was changed.");
     local.run("mirror delete old --delete-topics --yes");
     local.expect("consume orders --all", 0, "own");
     local.run("mirror create old --from source --replace --yes");
