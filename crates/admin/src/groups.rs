@@ -138,6 +138,19 @@ pub async fn positions_of_listed(client: &Client, groups: &[GroupListing]) -> Re
     Ok(positions)
 }
 
+/// The committed offsets of a topic, by group.
+///
+/// # Errors
+/// See [`Error`].
+pub async fn positions_in_topic(client: &Client, topic: &str) -> Result<Positions> {
+    let mut committed = positions_of_listed(client, &client.list_groups().await?).await?;
+    committed.groups.retain(|_, offsets| {
+        offsets.retain(|partition, _| *partition.topic == *topic);
+        !offsets.is_empty()
+    });
+    Ok(committed)
+}
+
 /// The name of the offsets of a group in messages.
 #[must_use]
 pub fn offsets_name(kind: GroupType) -> &'static str {

@@ -5,6 +5,7 @@ use chronik_client::Client;
 use crate::{
     Result,
     settings::{self, Target, value},
+    units::plural,
 };
 
 /// Limit of the topics in one request.
@@ -53,4 +54,14 @@ pub async fn read(client: &Client, topics: &[&str]) -> Result<Vec<Retention>> {
         }
     }
     Ok(found)
+}
+
+/// The records in a number of offsets, such as `5 records`. Compaction leaves offsets without a record.
+pub async fn count_records(client: &Client, topic: &str, offsets: i64) -> String {
+    let records = plural(usize::try_from(offsets).unwrap_or(0), "record");
+    let retention = read(client, &[topic]).await.unwrap_or_default();
+    match offsets > 1 && retention.iter().any(Retention::is_compacted) {
+        true => format!("up to {records}"),
+        false => records,
+    }
 }

@@ -4,6 +4,7 @@ pub(crate) mod damage;
 
 use std::time::Duration;
 
+use chronik_admin::losses::behind_transactions;
 use chronik_admin::tables::{self, Reader, ReaderLogin, TableColumn, TableStatus};
 use chronik_client::{Client, Isolation, Topics};
 use chronik_types::ErrorCode;
@@ -19,13 +20,13 @@ use crate::{
     config::ChangeArgs,
     context::Context,
     exit::Exit,
-    extent::{self, Extent},
+    extent,
     failure::{Failure, Result},
     schema::plain,
     units::{bytes, parse_duration, plural},
 };
 
-/// The time limit of the search for open transactions.
+/// The time limit of the search for deleted offsets.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A command for tables.
@@ -243,31 +244,6 @@ async fn deleted_offsets(client: &Client, name: &str) -> Option<i64> {
     let partitions = extent::partitions(metadata.topic(name)?);
     let extents = extent::read(client, &partitions, Isolation::ReadUncommitted).await.ok()?;
     partitions.iter().map(|partition| extents.get(partition)?.start).sum()
-}
-
-/// A sentence about the offsets from the last stable ones on. They can have committed records, but are no lag of a table.
-pub(crate) async fn behind_transactions(client: &Client, name: &str) -> String {
-    match tokio::time::timeout(LOOKUP_TIMEOUT, unstable_offsets(client, name)).await {
-        Ok(Some(0)) => String::new(),
-        Ok(Some(count)) => format!(
-            " It lacks {} in or behind open transactions; `chronik transaction list` shows these.",
-            plural(count as usize, "offset")
-        ),
-        Ok(None) | Err(_) => {
-            " It is unknown whether it lacks records behind open transactions.".to_owned()
-        }
-    }
-}
-
-/// `None` if a partition does not respond.
-async fn unstable_offsets(client: &Client, name: &str) -> Option<i64> {
-    let metadata = client.metadata(Topics::Named(&[name])).await.ok()?;
-    let partitions = extent::partitions(metadata.topic(name)?);
-    // In this order, new records are not counted.
-    let all = extent::read(client, &partitions, Isolation::ReadUncommitted).await.ok()?;
-    let stable = extent::read(client, &partitions, Isolation::ReadCommitted).await.ok()?;
-    let behind = |(all, stable): (&Extent, &Extent)| Some((all.end? - stable.end?).max(0));
-    all.values().zip(stable.values()).map(behind).sum()
 }
 
 /// A line for each table that ends because a mirror deletes its topic, and creates one with the same name.

@@ -1,8 +1,6 @@
 //! `chronik group delete` and `chronik group forget`.
 
-use std::collections::BTreeMap;
-
-use chronik_admin::groups;
+use chronik_admin::{groups, losses};
 use chronik_client::GroupType;
 use clap::Args;
 
@@ -11,7 +9,6 @@ use crate::{
     exit::Exit,
     failure::{Failure, Result},
     topic::find_one,
-    units::plural,
 };
 
 /// Arguments of `group delete`.
@@ -48,20 +45,23 @@ pub struct ForgetArgs {
 pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
     let client = context.client().await?;
     let mut effects = Vec::new();
-    let described = client.describe_groups(&args.groups).await?.into_iter();
-    let types =
-        described.map(|(group, found)| (group, found.map(|one| one.kind).unwrap_or_default()));
-    let types: BTreeMap<String, GroupType> = types.collect();
-    for (group, offsets) in client.group_positions(types.clone().into_iter().collect()).await? {
-        let offsets = offsets.map_err(|rejection| rejection.about(format!("group {group}")))?;
-        let name = groups::offsets_name(types.get(&group).copied().unwrap_or_default());
-        effects
-            .push(format!("Group {group} has {name} for {}.", plural(offsets.len(), "partition")));
+    let mut refusals = Vec::new();
+    // The deletion itself reports each refusal, and continues with the other groups.
+    for group in args.groups.iter().filter(|_| args.dry_run || !args.yes) {
+        match losses::of_group(&client, group).await.map_err(Failure::from) {
+            Ok(effect) => effects.push(effect),
+            Err(failure) if args.dry_run => refusals.push(failure),
+            Err(failure) => effects.push(format!("{}.", failure.message)),
+        }
     }
-    let effects = effects.join("\n");
     if args.dry_run {
-        return context.output.message(&format!("{effects}\nNothing was deleted.\n"));
+        effects.push("Nothing was deleted.\n".to_owned());
+        context.output.message(&effects.join("\n"))?;
+        let total = refusals.len();
+        return Failure::summary(refusals, total);
     }
+
+    let effects = effects.join("\n");
     let word = match args.groups.as_slice() {
         [group] => group.clone(),
         groups => groups.len().to_string(),

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt::Write as _};
 
 use chronik_admin::{
     groups,
-    retention::{self, Retention},
+    retention::count_records,
     schemas::Part,
     tier::{self, Usage},
 };
@@ -139,7 +139,7 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
     });
     let partitions = partition_rows(&client, &topic).await?;
     let records: Sum = partitions.iter().map(|row| Some(row.end? - row.start?)).collect();
-    let positions = group_offsets(&client, &topic.name).await?;
+    let positions = groups::positions_in_topic(&client, &topic.name).await?;
     let described = Described {
         topic: topic.name.to_string(),
         id: topic.id.to_string(),
@@ -168,16 +168,6 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
     };
     context.output.object(&described, || text(context, &described, &count, args.partitions))?;
     Failure::if_incomplete(records.unknown, positions.lacks_groups)
-}
-
-/// The records in a number of offsets, such as `5 records`. Compaction leaves offsets without a record.
-pub(super) async fn count_records(client: &Client, topic: &str, offsets: i64) -> String {
-    let records = units::plural(usize::try_from(offsets).unwrap_or(0), "record");
-    let retention = retention::read(client, &[topic]).await.unwrap_or_default();
-    match offsets > 1 && retention.iter().any(Retention::is_compacted) {
-        true => format!("up to {records}"),
-        false => records,
-    }
 }
 
 async fn partition_rows(client: &Client, topic: &Topic) -> Result<Vec<PartitionRow>> {
@@ -230,16 +220,6 @@ async fn group_rows(
         GroupRow { group, lag, unknown_partitions, behind_ms }
     };
     Ok(lags.into_iter().map(row).collect())
-}
-
-/// The committed offsets of a topic, by group.
-pub(super) async fn group_offsets(client: &Client, topic: &str) -> Result<groups::Positions> {
-    let mut committed = groups::positions_of_listed(client, &client.list_groups().await?).await?;
-    committed.groups.retain(|_, offsets| {
-        offsets.retain(|partition, _| *partition.topic == *topic);
-        !offsets.is_empty()
-    });
-    Ok(committed)
 }
 
 fn text(context: &Context, described: &Described, records: &str, with_partitions: bool) -> String {

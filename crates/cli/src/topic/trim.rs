@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use chronik_admin::topics;
+use chronik_admin::trim::Trim;
 use chronik_client::{Isolation, PartitionName, Position, Rejection};
 use chronik_types::ErrorCode;
 use clap::Args;
 
-use super::{describe::count_records, select::find_one};
+use super::select::find_one;
 use crate::{
     context::Context,
     extent::{self, OutOfRange},
@@ -83,30 +83,32 @@ pub(super) async fn run(context: &Context, args: &TrimArgs) -> Result<()> {
             }
         }
     }
-    let start = |partition: &PartitionName| {
-        extents.get(partition).and_then(|extent| extent.start).unwrap_or(0)
-    };
-    ends.retain(|partition, end| *end > start(partition));
-    let records: i64 = ends.iter().map(|(partition, end)| end - start(partition)).sum();
-    let records = count_records(&client, &args.name, records).await;
-    if ends.is_empty() {
+
+    let trim = Trim::plan(&args.name, ends, &extents)?;
+    if trim.partitions() == 0 {
         Failure::summary(failures, partitions.len())?;
         return context
             .output
             .message(&format!("{} has no records before that position.\n", args.name));
     }
-    let parts = plural(ends.len(), "partition");
+
+    let records = trim.records(&client).await;
+    let parts = plural(trim.partitions(), "partition");
+    let is_shown = args.dry_run || !args.yes;
+    let details = if is_shown { trim.details(&client).await? } else { String::new() };
     if args.dry_run {
         context.output.message(&format!("Would delete {records} from {parts}.\n"))?;
+        context.output.note(&details);
         return Failure::summary(failures, partitions.len());
     }
+
     let effect = format!(
-        "Topic {} will lose {records} in {parts}, the oldest ones. This cannot be undone.",
+        "Topic {} will lose {records} in {parts}, the oldest ones. This cannot be undone.\n{details}",
         args.name
     );
     context.confirm_loss(&effect, &args.name, args.yes)?;
-    let total = ends.len() + failures.len();
-    let results = topics::trim(&client, ends.into_iter().collect()).await?;
+    let total = trim.partitions() + failures.len();
+    let results = trim.execute(&client).await?;
     let rejected = reassignment::failures(results);
     if rejected.is_empty() {
         context.output.message(&format!("Deleted {records} from {parts}.\n"))?;

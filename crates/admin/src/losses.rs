@@ -1,0 +1,174 @@
+//! What the deletion of a topic or of offsets costs, for confirmations and dry runs.
+//!
+//! A deletion is the remedy for a full disk, so it must not depend on leaders and coordinators. Each lookup for a topic has a
+//! time limit, and what it does not find is named as unknown.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use chronik_client::{Client, GroupType, Isolation, Rejection, Topic, Topics};
+use chronik_types::ErrorCode;
+
+use crate::{
+    Result,
+    extent::{self, Extent},
+    groups::{self, Positions},
+    retention::count_records,
+    sizes,
+    tables::{self, TableStatus},
+    tier,
+    units::{bytes, plural},
+};
+
+/// The time limit of each lookup.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// One line for each topic, about its records, its readers and its table.
+pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
+    let sizes = in_time(sizes::read(client)).await.unwrap_or_default();
+    let tiered = tokio::time::timeout(LOOKUP_TIMEOUT, tier::tiered_bytes(client)).await.ok();
+    let catalog = in_time(tables::status(client, None)).await;
+    let tables = catalog.map(|catalog| catalog.tables).unwrap_or_default();
+    let read_positions =
+        async { groups::positions_of_listed(client, &client.list_groups().await?).await };
+    let positions = in_time(read_positions).await;
+
+    let mut lines = Vec::new();
+    for topic in topics {
+        let name = &*topic.name;
+        let mut line = format!("Topic {name} contains {}", records_of(client, topic).await);
+
+        let local: Option<i64> =
+            extent::partitions(topic).iter().map(|partition| sizes.get(partition)).sum();
+        if let Some(size) = tiered.as_ref().and_then(|tiered| *tiered.get(name).unwrap_or(&local)) {
+            line += &format!(" ({})", bytes(size));
+        }
+        line += ".";
+        line += &readers_of(name, positions.as_ref());
+
+        if let Some(fate) = tables.iter().find(|table| table.name == name).and_then(fate_of) {
+            line += &fate;
+            line += &behind_transactions(client, name).await;
+        }
+        lines.push(line);
+    }
+    lines.join("\n")
+}
+
+/// The offsets that the deletion of a group removes.
+///
+/// # Errors
+/// The cluster would refuse the deletion, because the group has members or does not exist.
+pub async fn of_group(client: &Client, group: &str) -> Result<String> {
+    let refused = |code: ErrorCode| Rejection::from(code).about(format!("group {group}"));
+    let state = groups::describe(client, group).await?;
+    if !state.ok_or_else(|| refused(ErrorCode::GroupIdNotFound))?.members.is_empty() {
+        return Err(refused(ErrorCode::NonEmptyGroup));
+    }
+
+    let (kind, positions) = groups::find(client, group, GroupType::Classic).await?;
+    let partitions = plural(positions.len(), "partition");
+    Ok(format!("Group {group} has {} for {partitions}.", groups::offsets_name(kind)))
+}
+
+async fn records_of(client: &Client, topic: &Topic) -> String {
+    let partitions = extent::partitions(topic);
+    let extents = extent::read(client, &partitions, Isolation::ReadUncommitted);
+    let extents = in_time(extents).await.unwrap_or_default();
+    let offsets = extent::records(extents.values());
+
+    match partitions.len() - extents.len() + offsets.unknown {
+        0 => count_records(client, &topic.name, offsets.value.unwrap_or(0)).await,
+        unknown => format!(
+            "an unknown number of records, because {} did not respond",
+            plural(unknown, "partition")
+        ),
+    }
+}
+
+fn readers_of(topic: &str, positions: Option<&Positions>) -> String {
+    let Some(positions) = positions.filter(|positions| !positions.lacks_groups) else {
+        return " It is unknown which groups are reading it.".to_owned();
+    };
+
+    let readers: BTreeSet<String> = positions
+        .groups
+        .iter()
+        .filter(|(_, offsets)| offsets.keys().any(|partition| *partition.topic == *topic))
+        .map(|(group, _)| group.clone())
+        .collect();
+    match readers.len() {
+        0 => String::new(),
+        1 => format!(" Group {} is reading it.", list(&readers)),
+        _ => format!(" Groups {} are reading it.", list(&readers)),
+    }
+}
+
+/// A sentence about the offsets from the last stable ones on. They can have committed records, but are no lag of a table.
+pub async fn behind_transactions(client: &Client, name: &str) -> String {
+    match tokio::time::timeout(LOOKUP_TIMEOUT, unstable_offsets(client, name)).await {
+        Ok(Some(0)) => String::new(),
+        Ok(Some(count)) => format!(
+            " It lacks {} in or behind open transactions; `chronik transaction list` shows these.",
+            plural(count as usize, "offset")
+        ),
+        Ok(None) | Err(_) => {
+            " It is unknown whether it lacks records behind open transactions.".to_owned()
+        }
+    }
+}
+
+/// `None` if a partition does not respond.
+async fn unstable_offsets(client: &Client, name: &str) -> Option<i64> {
+    let metadata = client.metadata(Topics::Named(&[name])).await.ok()?;
+    let partitions = extent::partitions(metadata.topic(name)?);
+    // In this order, new records are not counted.
+    let all = extent::read(client, &partitions, Isolation::ReadUncommitted).await.ok()?;
+    let stable = extent::read(client, &partitions, Isolation::ReadCommitted).await.ok()?;
+    let behind = |(all, stable): (&Extent, &Extent)| Some((all.end? - stable.end?).max(0));
+    all.values().zip(stable.values()).map(behind).sum()
+}
+
+/// What becomes of a table without its topic; nothing if it belongs to an earlier topic with that name.
+fn fate_of(table: &TableStatus) -> Option<String> {
+    let name = &table.name;
+    let lacking = " Its table stays, but without the newest records";
+    match (&*table.state, table.lag) {
+        ("no-topic", _) => None,
+        (_, Some(0)) => Some(format!(" Its table stays until `chronik table drop {name}`.")),
+        ("paused", _) => Some(format!("{lacking}, because it is paused.")),
+        _ => Some(format!("{lacking}; `chronik table sync {name}` adds them.")),
+    }
+}
+
+/// The result of a lookup; `None` if it fails or takes too long.
+pub(crate) async fn in_time<T, E>(lookup: impl Future<Output = Result<T, E>>) -> Option<T> {
+    tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await.ok()?.ok()
+}
+
+/// `a`, `a and b`, or `a, b and 5 others`.
+pub(crate) fn list(names: &BTreeSet<String>) -> String {
+    const SHOWN: usize = 3;
+    let mut shown: Vec<String> = names.iter().take(SHOWN).cloned().collect();
+    if names.len() > SHOWN {
+        shown.truncate(SHOWN - 1);
+        shown.push(format!("{} others", names.len() + 1 - SHOWN));
+    }
+    match shown.pop() {
+        Some(last) if shown.is_empty() => last,
+        Some(last) => format!("{} and {last}", shown.join(", ")),
+        None => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_lists_are_shortened() {
+        let shown = |names: &str| list(&names.split(' ').map(str::to_owned).collect());
+        assert_eq!(shown("a"), "a");
+        assert_eq!(shown("a b c"), "a, b and c");
+        assert_eq!(shown("a b c d"), "a, b and 2 others");
+    }
+}

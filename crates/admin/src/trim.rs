@@ -1,0 +1,128 @@
+//! The plan of a trim: the offsets that it deletes, and the groups that still need them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
+
+use chronik_client::{Client, PartitionName, Rejection, Results};
+use chronik_types::ErrorCode;
+
+use crate::{
+    Result,
+    extent::Extent,
+    groups,
+    losses::{in_time, list},
+    retention::{self, count_records},
+    topics,
+    units::plural,
+};
+
+/// The number of partitions whose offsets a description names.
+const PARTITIONS_SHOWN: usize = 20;
+
+/// The oldest offsets of some partitions of a topic.
+#[derive(Debug)]
+pub struct Trim {
+    topic: String,
+    deleted: BTreeMap<PartitionName, Range<i64>>,
+}
+
+impl Trim {
+    /// Plans the deletion of the records before `ends`. All partitions are checked first, so a slip in one deletes nothing.
+    ///
+    /// # Errors
+    /// A partition has no leader, or ends before its offset.
+    pub fn plan(
+        topic: &str,
+        ends: BTreeMap<PartitionName, i64>,
+        extents: &BTreeMap<PartitionName, Extent>,
+    ) -> Result<Self> {
+        let mut deleted = BTreeMap::new();
+        for (partition, before) in ends {
+            let Some(&Extent { start: Some(start), end: Some(end) }) = extents.get(&partition)
+            else {
+                return Err(
+                    Rejection::from(ErrorCode::LeaderNotAvailable).about(partition.to_string())
+                );
+            };
+            if before > end {
+                let message = Some(format!("it has no offset {before}, because it ends at {end}"));
+                let rejection = Rejection { code: ErrorCode::OffsetOutOfRange, message };
+                return Err(rejection.about(partition.to_string()));
+            }
+            if before > start {
+                deleted.insert(partition, start..before);
+            }
+        }
+        Ok(Self { topic: topic.to_owned(), deleted })
+    }
+
+    /// The number of partitions that lose records.
+    #[must_use]
+    pub fn partitions(&self) -> usize {
+        self.deleted.len()
+    }
+
+    /// Such as `5 records`.
+    pub async fn records(&self, client: &Client) -> String {
+        let offsets = self.deleted.values().map(|range| range.end - range.start).sum();
+        count_records(client, &self.topic, offsets).await
+    }
+
+    /// Lines with the offsets of each partition, and with the groups that have not read them.
+    ///
+    /// # Errors
+    /// The cluster would refuse the trim, because the topic is only compacted.
+    pub async fn details(&self, client: &Client) -> Result<String> {
+        self.check_policy(client).await?;
+
+        let mut lines = Vec::new();
+        for (partition, range) in self.deleted.iter().take(PARTITIONS_SHOWN) {
+            lines.push(format!("{partition}: offsets {} to {}", range.start, range.end - 1));
+        }
+        if let others @ 1.. = self.deleted.len().saturating_sub(PARTITIONS_SHOWN) {
+            lines.push(format!("and {}", plural(others, "other partition")));
+        }
+
+        match self.groups_behind(client).await {
+            None => lines.push("It is unknown which groups have not read them.".to_owned()),
+            Some(groups) if groups.is_empty() => {}
+            Some(groups) => {
+                lines.push(format!("Groups that have not read all of them: {}.", list(&groups)))
+            }
+        }
+        Ok(lines.join("\n"))
+    }
+
+    /// Deletes the planned records, and none that were written since.
+    ///
+    /// # Errors
+    /// See [`crate::Error`]. The results can contain further errors.
+    pub async fn execute(self, client: &Client) -> Result<Results<PartitionName, ()>> {
+        let ends = self.deleted.into_iter().map(|(partition, range)| (partition, range.end));
+        topics::trim(client, ends.collect()).await
+    }
+
+    async fn check_policy(&self, client: &Client) -> Result<()> {
+        let retention = retention::read(client, &[&self.topic]).await.unwrap_or_default();
+        if !retention.iter().any(|one| one.cleanup_policy.as_deref() == Some("compact")) {
+            return Ok(());
+        }
+
+        let message = Some("a topic with cleanup.policy=compact cannot be trimmed".to_owned());
+        Err(Rejection { code: ErrorCode::PolicyViolation, message }
+            .about(format!("topic {}", self.topic)))
+    }
+
+    /// `None` if a coordinator does not respond.
+    async fn groups_behind(&self, client: &Client) -> Option<BTreeSet<String>> {
+        let mut positions = in_time(groups::positions_in_topic(client, &self.topic)).await?;
+        positions.groups.retain(|_, offsets| {
+            offsets.iter().any(|(partition, position)| {
+                self.deleted.get(partition).is_some_and(|range| position.offset < range.end)
+            })
+        });
+        (!positions.lacks_groups).then(|| positions.groups.into_keys().collect())
+    }
+}
