@@ -21,6 +21,7 @@ use crate::authentication::token_keys::ProviderKeys;
 use crate::fetch_sessions::FetchSessions;
 use crate::first_batches::RejectedFirstBatches;
 use crate::librdkafka::{CoordinatorSearches, LostBrokers};
+use crate::node::reserved_topics::ReservedTopics;
 use crate::producer_ids::ProducerIds;
 use crate::request::context::RequestContext;
 use crate::request::quotas::ClientQuotas;
@@ -39,6 +40,7 @@ pub(crate) struct Broker {
     pub fetch_sessions: FetchSessions,
     pub producer_ids: ProducerIds,
     pub rejected_first_batches: RejectedFirstBatches,
+    pub reserved_topics: ReservedTopics,
     pub lost_brokers: LostBrokers,
     pub coordinator_searches: CoordinatorSearches,
     pub scram_sessions: ScramSessions,
@@ -89,6 +91,7 @@ impl Broker {
             fetch_sessions: FetchSessions::new(options.fetch_session_slots),
             producer_ids: ProducerIds::default(),
             rejected_first_batches: RejectedFirstBatches::default(),
+            reserved_topics: ReservedTopics::default(),
             lost_brokers: LostBrokers::new(options.node_id, core.now()),
             coordinator_searches: CoordinatorSearches::new(has_records.then(|| core.now())),
             scram_sessions: ScramSessions::default(),

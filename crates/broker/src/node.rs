@@ -24,6 +24,7 @@ pub(crate) mod metadata_log;
 mod mount_watch;
 pub(crate) mod primary_directory;
 mod reserve;
+pub(crate) mod reserved_topics;
 pub(crate) mod start;
 pub(crate) mod stopped;
 mod unusable_volumes;

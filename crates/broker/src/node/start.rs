@@ -44,6 +44,7 @@ use crate::node::broker_lifecycle::{Lifecycle, RegistrationError};
 use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{self, DataDirectories, Identity, IdentityError};
 use crate::node::incarnations::Incarnations;
+use crate::node::reserved_topics;
 use crate::node::volumes::Volumes;
 use crate::node::{Node, background, cordon, journal_starts, reserve};
 use crate::request::connection_dispatcher::ConnectionDispatcher;
@@ -120,6 +121,7 @@ pub struct Starting {
     bootstrap_options: BootstrapOptions,
     probe_responder: ProbeResponder,
     dispatcher: ConnectionDispatcher,
+    reserved_topics: Vec<String>,
 }
 
 impl Starting {
@@ -192,7 +194,13 @@ impl Starting {
             bootstrap_options,
             probe_responder,
             dispatcher,
+            reserved_topics: Vec::new(),
         })
+    }
+
+    /// Keeps the node from creating these topics automatically, until they exist or [`Node::release_topics`] is called.
+    pub fn reserve_topics(&mut self, names: Vec<String>) {
+        self.reserved_topics = names;
     }
 
     /// The service for the listeners. Requests of clients wait until the start is complete.
@@ -312,6 +320,7 @@ impl Starting {
                 &mut registry,
             );
             let (broker, registry) = (Arc::new(broker), Arc::new(Mutex::new(registry)));
+            reserved_topics::reserve(&broker, self.reserved_topics);
             broker.monitoring.add_start_event(&report);
             for text in &self.data_directories.given_up {
                 broker.add_node_event(Severity::Warn, text.clone());

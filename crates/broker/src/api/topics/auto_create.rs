@@ -21,8 +21,10 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Creates topics that a client requested by name, and waits briefly until they have leaders.
 pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) {
     let view = TopicView::of(&ctx.broker);
-    let (mut accepted, absent): (Vec<String>, Vec<String>) =
-        names.into_iter().partition(|name| view.topics().topic_named(name).is_some());
+    let is_coming = |name: &String| {
+        view.topics().topic_named(name).is_some() || ctx.broker.reserved_topics.contains(name)
+    };
+    let (mut accepted, absent): (Vec<String>, Vec<String>) = names.into_iter().partition(is_coming);
     if !absent.is_empty() {
         accepted.extend(create(ctx, absent).await);
     }
