@@ -16,7 +16,8 @@ use crate::{
 pub const REBALANCE_RATE: u64 = 100_000_000;
 const RATE_KEYS: [&str; 2] =
     ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
-const REPLICA_KEYS: [&str; 2] =
+/// The settings that a move gives its topics.
+pub const REPLICA_KEYS: [&str; 2] =
     ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
 
 /// Parses `50MB` or `50MB/s`.

@@ -12,14 +12,15 @@ mod file;
 mod limits;
 mod schemas;
 mod topics;
+mod values;
 
 use std::{
     fmt,
     path::{Path, PathBuf},
 };
 
-use chronik_admin::schemas::Registry;
-use chronik_client::{Client, ConnectionOptions};
+use chronik_admin::{losses, schemas::Registry};
+use chronik_client::{Client, ConnectionOptions, Topic};
 use chronik_env::Env;
 use chronik_security::acl::Acl;
 use clap::Args;
@@ -33,6 +34,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::warn,
     settings::Target,
     units::plural,
 };
@@ -134,16 +136,21 @@ impl Change {
         })
     }
 
-    /// Asks the cluster whether it would accept the change, as far as the user has the right to.
-    async fn validate(&self, client: &Client) -> Result<()> {
-        let result = match self {
-            Self::Topic(change) => topics::validate(client, change).await,
-            Self::Other(change) => change.validate(client).await,
-        };
-        match result.map_err(Failure::from) {
-            Err(failure) if failure.exit == Exit::NotAuthorized => Ok(()),
-            result => result,
-        }
+    /// The line of the change, without colors.
+    fn plain(&self) -> String {
+        anstream::adapter::strip_str(&self.to_string()).to_string()
+    }
+}
+
+impl From<topics::Change> for Change {
+    fn from(change: topics::Change) -> Self {
+        Self::Topic(change)
+    }
+}
+
+impl From<change::Change> for Change {
+    fn from(change: change::Change) -> Self {
+        Self::Other(change)
     }
 }
 
@@ -172,6 +179,9 @@ struct Plan {
     changes: Vec<Change>,
     /// Passwords that cannot be compared. They are set again, but are no differences.
     passwords: Vec<change::Change>,
+    /// The topics that `changes` delete.
+    deleted_topics: Vec<Topic>,
+    warnings: Vec<String>,
 }
 
 /// Compares the sections of a file with a cluster.
@@ -183,9 +193,29 @@ struct Planner<'a> {
 }
 
 impl Planner<'_> {
-    fn add(&mut self, change: change::Change) {
-        self.plan.changes.push(Change::Other(change));
+    fn add(&mut self, change: impl Into<Change>) {
+        self.plan.changes.push(change.into());
     }
+
+    /// Adds a change of something that an operator can have chosen. A start only reports it.
+    fn overwrite(&mut self, change: impl Into<Change>) {
+        if self.mode != Mode::Start {
+            return self.add(change);
+        }
+
+        let line = change.into().plain();
+        self.plan
+            .warnings
+            .push(format!("a difference remains until you run `chronik apply`: {line}"));
+    }
+}
+
+/// The result of a setup at the start of a cluster.
+pub struct StartReport {
+    /// A line for each change.
+    pub changes: Vec<String>,
+    /// The differences that remain, and the entries that do not have the expected effect.
+    pub warnings: Vec<String>,
 }
 
 /// A checked file, with its passwords.
@@ -207,7 +237,7 @@ impl Setup {
         Ok(Self { users, acls, quotas: limits::read_quotas(&file)?, file })
     }
 
-    /// Applies the file to a cluster that has just started. Returns a line for each change.
+    /// Applies the file to a cluster that has just started.
     ///
     /// # Errors
     /// A change has failed. The others remain.
@@ -216,11 +246,14 @@ impl Setup {
         client: &Client,
         connection: &ConnectionOptions,
         registry: Option<&Registry>,
-    ) -> Result<Vec<String>> {
+    ) -> Result<StartReport> {
         let plan = self.plan(client, connection, registry, Mode::Start).await?;
-        let line = |change: &Change| anstream::adapter::strip_str(&change.to_string()).to_string();
-        let lines = plan.changes.iter().map(line).collect();
-        self.execute(None, client, plan).await.map(|()| lines)
+        let report = StartReport {
+            changes: plan.changes.iter().map(Change::plain).collect(),
+            warnings: plan.warnings.clone(),
+        };
+        self.execute(None, client, plan).await?;
+        Ok(report)
     }
 
     /// The file, and those of its schemas.
@@ -230,7 +263,8 @@ impl Setup {
             .chain(schemas.map(|schema| self.file.resolve(&schema.file)))
     }
 
-    pub(crate) fn topics(&self) -> impl Iterator<Item = &str> {
+    /// The names of its topics.
+    pub fn topics(&self) -> impl Iterator<Item = &str> {
         self.file.topics.iter().flatten().map(|topic| topic.name.as_str())
     }
 
@@ -245,8 +279,7 @@ impl Setup {
         let Self { file, users, acls, quotas } = self;
         let mut planner = Planner { client, connection, mode, plan: Plan::default() };
         if let Some(wanted) = &file.topics {
-            let changes = topics::plan(client, wanted, mode).await?;
-            planner.plan.changes.extend(changes.into_iter().map(Change::Topic));
+            planner.topics(wanted).await?;
         }
         if file.schemas.is_some() {
             let registry = registry
@@ -265,6 +298,29 @@ impl Setup {
         }
         planner.plan.changes.sort_by_key(|change| (change.is_removal(), change.is_deletion()));
         Ok(planner.plan)
+    }
+
+    /// Asks the cluster whether it would accept the changes.
+    async fn validate(&self, context: &Context, client: &Client, plan: Plan) -> Result<()> {
+        let wanted = self.file.topics.as_deref().unwrap_or_default();
+        let mut failures = Vec::new();
+        for change in requests(plan.changes) {
+            let result = match change {
+                Change::Topic(change) => topics::validate(context, client, wanted, change).await,
+                Change::Other(change) => change.validate(client).await,
+            };
+            match result {
+                Ok(()) => {}
+                // A pipeline often shows the differences with a user who may only read.
+                Err(failure) if failure.exit == Exit::NotAuthorized => {
+                    warn(&[format!("not checked: {}", failure.message)])
+                }
+                Err(failure) => failures.push(failure),
+            }
+        }
+
+        let total = failures.len();
+        Failure::summary(failures, total)
     }
 
     async fn execute(&self, context: Option<&Context>, client: &Client, plan: Plan) -> Result<()> {
@@ -326,13 +382,13 @@ async fn run_with(
             "{count} cannot be compared without a login with SCRAM, and will be set again."
         ));
     }
+    warn(&plan.warnings);
+    if !plan.deleted_topics.is_empty() && (args.dry_run || !args.yes) {
+        output.note(&losses::of_topics(&client, &plan.deleted_topics).await);
+    }
+
     if args.dry_run {
-        let mut failures = Vec::new();
-        for change in requests(plan.changes) {
-            failures.extend(change.validate(&client).await.err());
-        }
-        let total = failures.len();
-        return Failure::summary(failures, total);
+        return setup.validate(context, &client, plan).await;
     }
     if !has_changes && plan.passwords.is_empty() {
         return Ok(());

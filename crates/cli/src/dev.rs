@@ -1,6 +1,7 @@
 //! `chronik dev`: a temporary cluster on this machine, for trials, development and tests.
 
 mod cleanup;
+pub(crate) mod initial_topics;
 mod node;
 mod plan;
 mod ports;
@@ -33,7 +34,7 @@ use crate::{
     columns::{Align, Cell, Column},
     failure::{Failure, Result},
     lines::lines,
-    output::Output,
+    output::{Output, warn},
     properties::Properties,
     registry, style,
     units::plural,
@@ -165,7 +166,16 @@ async fn serve(
 ) -> Result<()> {
     let setup = args.apply.as_deref().map(|path| Setup::read(env, path)).transpose()?;
     let mut ports = Ports::default();
-    let plans = plan::plan(env, args, directory, &mut ports)?;
+    let mut plans = plan::plan(env, args, directory, &mut ports)?;
+
+    let mut names: Vec<&str> = args.topics.iter().map(|topic| topic.name.as_str()).collect();
+    names.extend(setup.iter().flat_map(Setup::topics));
+    if !names.is_empty() {
+        let path = initial_topics::write(env, directory, &names)
+            .map_err(|error| Failure::other(format!("{}: {error}", directory.display())))?;
+        plans.iter_mut().for_each(|plan| plan.initial_topics = Some(path.clone()));
+    }
+
     let starting = plans.into_iter().map(|plan| Node::start(env, output, cleanup, plan));
     let nodes = futures_util::future::try_join_all(starting.collect::<Vec<_>>()).await?;
     let mut nodes: BTreeMap<u16, Node> =
@@ -182,7 +192,8 @@ async fn serve(
     if let Some(setup) = setup {
         let client = connect().await?;
         let registry = find_registry(env, &nodes)?;
-        setup.apply_at_start(&client, &options.connection, registry.as_ref()).await?;
+        let report = setup.apply_at_start(&client, &options.connection, registry.as_ref()).await?;
+        warn(&report.warnings);
         topics::await_leaders(&client, &options, &setup.topics().collect::<Vec<_>>()).await?;
     }
     show(output, &mut nodes)?;

@@ -71,11 +71,12 @@ mod why;
 use chronik_admin::{extent, lag, sizes, sum, units};
 use clap::{CommandFactory, FromArgMatches, error::ErrorKind, parser::ValueSource};
 
-pub use apply::Setup;
+pub use apply::{Setup, StartReport};
 pub use args::{Cli, Command, ConsoleArgs, Global, JournalCommand, NodeArgs, QuorumCommand};
 pub use browser::open_browser;
 pub use columns::{Align, Cell, Column};
 pub use dev::DevNode;
+pub use dev::initial_topics::initial_dev_topics;
 pub use exit::Exit;
 pub use failure::Failure;
 pub use import::client_options;

@@ -61,7 +61,7 @@ pub struct Running {
 impl Running {
     /// Starts a node. `open_files` is the limit of open files for connections and segments together. The admin
     /// listener changes `level`; without a level there is no admin listener, and the schema registry listens only at a
-    /// configured address.
+    /// configured address. The node does not create `reserved_topics` automatically, because a setup will create them.
     ///
     /// # Errors
     /// See [`StartError`].
@@ -70,11 +70,12 @@ impl Running {
         config: &NodeConfig,
         open_files: usize,
         level: Option<LogLevel>,
+        reserved_topics: Vec<String>,
     ) -> Result<Self, StartError> {
         let open = |location| store::open(location, options::store_tls(&env, &config.tier)?);
         let store = config.tier.location.as_ref().map(open).transpose();
-        Self::start_with_store(env, config, open_files, level, store.map_err(StartError::Store)?)
-            .await
+        let store = store.map_err(StartError::Store)?;
+        Self::start_with_store(env, config, open_files, level, reserved_topics, store).await
     }
 
     /// Like [`Self::start`], with `store` instead of the object store that the configuration names.
@@ -86,6 +87,7 @@ impl Running {
         config: &NodeConfig,
         open_files: usize,
         level: Option<LogLevel>,
+        reserved_topics: Vec<String>,
         store: Option<Arc<dyn ObjectStore>>,
     ) -> Result<Self, StartError> {
         let server = Server::bind(options::net(config, open_files), &env).await?;
@@ -131,11 +133,12 @@ impl Running {
             quorum.bootstrap_servers.clear();
         }
         let process = ProcessMetrics::new(&env);
-        let starting = Starting::prepare(
+        let mut starting = Starting::prepare(
             env.clone(),
             options,
             options::features(&env, config, store, admin_port),
         )?;
+        starting.reserve_topics(reserved_topics);
         let counters = NetMetrics { metrics: server.metrics(), memory: server.memory() };
         let (stop_serving, stop_requested) = oneshot::channel();
         // Starting requires communication with the other nodes. Requests of clients wait meanwhile.

@@ -1,5 +1,5 @@
 //! `setup.file`: the node applies it before it reports to be ready. It serves clients meanwhile, and so does not block the
-//! start of the other nodes.
+//! start of the other nodes. It does not create the topics of the file automatically.
 //!
 //! **Invariant:** a cluster applies each content once, so a restart or a new node does not bring back a revoked right, and
 //! needs no password that has changed. This includes earlier contents, which nodes still have during a rollout.
@@ -12,7 +12,7 @@ use chronik_admin::{
     settings::{self, Target},
 };
 use chronik_broker::{MetaProperties, SchemaRegistry};
-use chronik_cli::{Failure, Setup};
+use chronik_cli::{Failure, Setup, StartReport};
 use chronik_client::Client;
 use chronik_config::{NodeConfig, SetupFile};
 use chronik_env::Env;
@@ -45,32 +45,50 @@ impl<'c> PendingSetup<'c> {
         let Some(file) = &config.setup_file else { return Ok(None) };
         let is_restart =
             config.log_dirs.iter().any(|dir| env.disk.exists(&MetaProperties::path(dir)));
-        let (setup, mut digest) = (Setup::read(env, &file.path)?, Context::new(&SHA256));
-        // The setup reports a schema that cannot be read.
-        setup.paths().for_each(|path| {
-            digest.update(&env.disk.read(&path, FILE_BYTES_MAX).unwrap_or_default())
-        });
+        let setup = Setup::read(env, &file.path)?;
+
+        let mut digest = Context::new(&SHA256);
+        for path in setup.paths() {
+            // The setup reports a schema that cannot be read.
+            digest.update(&env.disk.read(&path, FILE_BYTES_MAX).unwrap_or_default());
+        }
         let digest = digest.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
         Ok(Some(Self { config, file, setup, digest, is_restart }))
     }
 
+    /// The topics that the file names.
+    pub fn topics(&self) -> impl Iterator<Item = String> {
+        self.setup.topics().map(str::to_owned)
+    }
+
     /// Repeats after a failure: other nodes can be missing, or apply the same file at the same time.
     pub async fn apply(&self, env: &Env, running: &Running) {
-        let (path, begin, mut reported) =
-            (self.file.path.display(), env.clock.monotonic(), String::new());
+        let path = self.file.path.display();
+        let begin = env.clock.monotonic();
+        let mut reported = String::new();
+
         loop {
             let applied =
                 running.node.read().await.as_ref().and_then(|node| node.cluster_config(DIGEST_KEY));
             let earlier: Vec<&str> = applied.iter().flat_map(|list| list.split(',')).collect();
             if earlier.contains(&&*self.digest) {
+                // A topic of the file that is missing now has been deleted on purpose.
+                if let Some(node) = &*running.node.read().await {
+                    node.release_topics();
+                }
                 return tracing::info!("{path} has been applied before");
             }
+
             let failure = match self.try_once(env, running, &earlier).await {
-                Ok(changes) => {
-                    return changes.iter().for_each(|change| tracing::info!("{path}: {change}"));
+                Ok(report) => {
+                    report.changes.iter().for_each(|change| tracing::info!("{path}: {change}"));
+                    report.warnings.iter().for_each(|warning| tracing::warn!("{path}: {warning}"));
+                    return;
                 }
                 Err(failure) => failure.to_string(),
             };
+
+            // The missing topics stay reserved: with the defaults, they could delete records that the file keeps.
             if (self.is_restart || applied.is_some())
                 && env.clock.monotonic().since(begin) >= RESTART_TIMEOUT
             {
@@ -93,7 +111,7 @@ impl<'c> PendingSetup<'c> {
         env: &Env,
         running: &Running,
         earlier: &[&str],
-    ) -> Result<Vec<String>, Failure> {
+    ) -> Result<StartReport, Failure> {
         let SetupFile { listener, login, principal, .. } = self.file;
         let found = self.config.listeners.iter().zip(running.listeners()).nth(*listener);
         let (listener, bound) = found.ok_or_else(|| Failure::other("the listener is not bound"))?;
@@ -104,15 +122,17 @@ impl<'c> PendingSetup<'c> {
         let registry = running.schema_registry().await.map(|registry| {
             Registry::new("the schema registry", Arc::new(InProcess(registry, principal.clone())))
         });
-        let changes =
+
+        let report =
             self.setup.apply_at_start(&client, &options.connection, registry.as_ref()).await?;
+
         let digests: Vec<_> =
             [&*self.digest].iter().chain(earlier).take(DIGESTS_MAX).copied().collect();
         let digest = [(DIGEST_KEY.to_owned(), Some(digests.join(",")))];
         if let Err(error) = settings::alter(&client, &Target::Cluster, &digest, false).await {
             tracing::warn!(%error, "{DIGEST_KEY} cannot be set; the next start applies the file again");
         }
-        Ok(changes)
+        Ok(report)
     }
 }
 

@@ -107,7 +107,9 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
         }
     };
     let open_files = machine::raise_open_files();
-    let starting = Running::start(env.clone(), config, open_files, Some(level));
+    let mut reserved_topics = chronik_cli::initial_dev_topics(&env);
+    reserved_topics.extend(setup.iter().flat_map(PendingSetup::topics));
+    let starting = Running::start(env.clone(), config, open_files, Some(level), reserved_topics);
     let running = tokio::select! {
         started = starting => match started {
             Ok(running) => running,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use chronik_admin::{
-    acls::{self, Entry, Grant, parse_host, parse_operation, parse_principal},
+    acls::{self, Entry, Grant, parse_host, parse_operation, parse_principal, warnings},
     users::{self, DEFAULT_MECHANISM},
 };
 use chronik_client::{ConnectFailure, Connection};
@@ -18,6 +18,7 @@ use super::{
     Mode, Planner,
     change::{Action, Change, Kind},
     file::{WantedAcl, WantedFile, WantedUser},
+    values::Difference,
 };
 use crate::{failure::Result, files};
 
@@ -107,7 +108,11 @@ impl Planner<'_> {
             let is_current = if has_all { self.has_password(user).await } else { Some(false) };
             let change = match old.is_empty() {
                 true => Change::new(Kind::Create, object.clone(), set),
-                false => Change::of_key(object.clone(), ("password".to_owned(), None, None), set),
+                false => {
+                    let difference =
+                        Difference { key: "password".to_owned(), old: None, new: None };
+                    Change::of_key(object.clone(), difference, set)
+                }
             };
             match is_current {
                 Some(true) => {}
@@ -175,7 +180,12 @@ impl Planner<'_> {
                 changes.push(Change::new(Kind::Create, object(&acl), Action::Grant(acl)));
             }
         }
-        for acl in existing.into_values().filter(|_| self.mode == Mode::Prune) {
+
+        let removed = Vec::from_iter(existing.into_values().filter(|_| self.mode == Mode::Prune));
+        self.plan.warnings.extend(warnings::of_grant(self.client, wanted).await);
+        self.plan.warnings.extend(warnings::of_removal(self.client, &removed, wanted).await);
+
+        for acl in removed {
             changes.push(Change::new(Kind::Delete, object(&acl), Action::Revoke(acl)));
         }
         changes.sort_by_key(Change::widens_rights);

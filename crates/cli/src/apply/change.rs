@@ -1,6 +1,6 @@
 //! Changes of users, rights, quotas, groups and schemas.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 use chronik_admin::{
     acls::{self, Entry},
@@ -9,8 +9,8 @@ use chronik_admin::{
     settings::{self, Target},
     users,
 };
-use chronik_client::{Client, Error, Results};
-use chronik_registry::api::{Config, Level};
+use chronik_client::{Client, Results};
+use chronik_registry::api::{Config, Level, Mode};
 use chronik_security::{
     acl::{Acl, Permission},
     sasl::ScramMechanism,
@@ -18,9 +18,9 @@ use chronik_security::{
 use chronik_types::Secret;
 use serde::Serialize;
 
-use super::file::Difference;
+use super::values::Difference;
 use crate::{
-    failure::Result,
+    failure::{Failure, Result},
     schema::{file::SchemaFile, plain, register::register},
     style,
 };
@@ -58,7 +58,7 @@ pub(super) enum Action {
     Revoke(Acl),
     SetQuota(Entity, String, Option<f64>),
     SetKeys(Target, Keys),
-    Register(Registry, Box<SchemaFile>),
+    Register(Registry, Arc<SchemaFile>),
     SetLevel(Registry, String, Level),
     DeleteSubject(Registry, String),
 }
@@ -68,7 +68,11 @@ impl Change {
         Self { kind, object, key: None, old: None, new: None, action }
     }
 
-    pub fn of_key(object: String, (key, old, new): Difference, action: Action) -> Self {
+    pub fn of_key(
+        object: String,
+        Difference { key, old, new }: Difference,
+        action: Action,
+    ) -> Self {
         Self { kind: Kind::Set, object, key: Some(key), old, new, action }
     }
 
@@ -93,14 +97,26 @@ impl Change {
         }
     }
 
-    pub async fn validate(&self, client: &Client) -> Result<(), Error> {
+    pub async fn validate(&self, client: &Client) -> Result<()> {
         match &self.action {
             Action::SetQuota(entity, key, value) => {
-                quotas::alter(client, entity, &[(key, *value)], true).await
+                quotas::alter(client, entity, &[(key, *value)], true).await?
             }
-            Action::SetKeys(target, keys) => settings::alter(client, target, keys, true).await,
-            _ => Ok(()),
+            Action::SetKeys(target, keys) => settings::alter(client, target, keys, true).await?,
+            Action::Register(registry, file) => {
+                // Some registries have no modes.
+                let mode = registry.mode(&file.main.subject).await.unwrap_or(Mode::ReadWrite);
+                if mode != Mode::ReadWrite {
+                    return Err(Failure::other(format!(
+                        "{}: the mode is {}",
+                        self.object,
+                        mode.name()
+                    )));
+                }
+            }
+            _ => {}
         }
+        Ok(())
     }
 
     pub async fn apply(self, client: &Client) -> Result<()> {

@@ -7,22 +7,20 @@ use std::{
 };
 
 use chronik_env::Env;
-use serde::Deserialize;
-use serde_json::Value;
+use serde::{Deserialize, de::IgnoredAny};
 
-use super::Mode;
+use super::values::{Config, count, or_empty};
 use crate::{
     exit::Exit,
     failure::{Failure, Result},
     files,
-    settings::Setting,
-    units::plain_setting,
 };
 
 const FILE_BYTES_MAX: u64 = 16 << 20;
+/// Limit of the keys and values, with each use of an anchor expanded. 100,000 topics with ten settings have 3 million.
+const NODES_MAX: usize = 4_000_000;
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Debug, Default, Deserialize)]
 pub(super) struct WantedFile {
     pub topics: Option<Vec<WantedTopic>>,
     pub users: Option<Vec<WantedUser>>,
@@ -30,6 +28,9 @@ pub(super) struct WantedFile {
     pub quotas: Option<Vec<WantedQuota>>,
     pub groups: Option<Vec<WantedGroup>>,
     pub schemas: Option<Vec<WantedSchema>>,
+    /// Sections that begin with `x-` hold anchors, as in Compose files. Others are errors.
+    #[serde(flatten)]
+    other_sections: BTreeMap<String, IgnoredAny>,
     #[serde(skip)]
     pub path: PathBuf,
 }
@@ -38,9 +39,11 @@ pub(super) struct WantedFile {
 #[serde(deny_unknown_fields)]
 pub(super) struct WantedTopic {
     pub name: String,
+    #[serde(default, deserialize_with = "count")]
     pub partitions: Option<i32>,
+    #[serde(default, deserialize_with = "count")]
     pub replicas: Option<i16>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_empty")]
     pub config: Config,
 }
 
@@ -50,7 +53,7 @@ pub(super) struct WantedUser {
     pub name: String,
     pub password_env: Option<String>,
     pub password_file: Option<PathBuf>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_empty")]
     pub mechanisms: Vec<String>,
 }
 
@@ -69,6 +72,7 @@ pub(super) struct WantedAcl {
 #[serde(deny_unknown_fields)]
 pub(super) struct WantedQuota {
     pub entity: String,
+    #[serde(deserialize_with = "or_empty")]
     pub limits: Config,
 }
 
@@ -76,7 +80,7 @@ pub(super) struct WantedQuota {
 #[serde(deny_unknown_fields)]
 pub(super) struct WantedGroup {
     pub name: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_empty")]
     pub config: Config,
 }
 
@@ -88,84 +92,74 @@ pub(super) struct WantedSchema {
     pub compatibility: Option<String>,
 }
 
-/// Keys with their values. Numbers and booleans need no quotation marks.
-#[derive(Debug, Default, Deserialize)]
-pub(super) struct Config(BTreeMap<String, Value>);
-
-/// A key with its old and its new value; `None` is the default.
-pub(super) type Difference = (String, Option<String>, Option<String>);
-
-impl Config {
-    pub fn pairs(&self) -> Vec<(String, String)> {
-        self.0.iter().map(|(key, value)| (key.clone(), text(value))).collect()
-    }
-
-    /// Converts values such as `7d` to the numbers that the cluster reports.
-    fn remove_units(&mut self) -> Result<(), String> {
-        for (key, value) in &mut self.0 {
-            if value.is_null() {
-                return Err(format!("{key} has no value"));
-            }
-            *value = plain_setting(key, &text(value))?.into();
-        }
-        Ok(())
-    }
-
-    pub fn differences(&self, current: &[Setting], mode: Mode) -> Vec<Difference> {
-        let mut differences = Vec::new();
-        for (key, new) in self.pairs() {
-            let old = chronik_admin::settings::value(current, &key);
-            let is_kept =
-                mode == Mode::Start && current.iter().any(|one| one.key == key && one.is_own());
-            if old != Some(new.as_str()) && !is_kept {
-                differences.push((key, old.map(str::to_owned), Some(new)));
-            }
-        }
-        let is_superfluous =
-            |one: &&Setting| mode == Mode::Prune && one.is_own() && !self.0.contains_key(&one.key);
-        let superfluous = current.iter().filter(is_superfluous);
-        differences.extend(superfluous.map(|one| (one.key.clone(), one.value.clone(), None)));
-        differences
-    }
-}
-
-fn text(value: &Value) -> String {
-    match value {
-        Value::String(text) => text.clone(),
-        Value::Array(values) => values.iter().map(text).collect::<Vec<_>>().join(","),
-        value => value.to_string(),
-    }
-}
-
 fn invalid(path: &Path, reason: impl Display) -> Failure {
     Failure::new(Exit::Configuration, format!("{}: {reason}", path.display()))
+}
+
+/// The defaults of the parser refuse a file in which 100 topics share one anchor. The size after the expansion is limit enough.
+fn yaml_options() -> serde_saphyr::Options {
+    // A map or list has one event at its start and one at its end.
+    let events_max = 2 * NODES_MAX;
+    serde_saphyr::options! {
+        budget: serde_saphyr::budget! {
+            enforce_alias_anchor_ratio: false,
+            max_nodes: NODES_MAX,
+            max_events: events_max,
+            max_aliases: NODES_MAX,
+            max_merge_keys: NODES_MAX,
+        },
+        alias_limits: serde_saphyr::alias_limits! { max_total_replayed_events: events_max },
+    }
 }
 
 impl WantedFile {
     pub fn read(env: &Env, path: &Path) -> Result<Self> {
         let text =
             files::read_text(env, path, FILE_BYTES_MAX).map_err(|error| invalid(path, error))?;
-        let mut file: Self = serde_saphyr::from_str(&text).map_err(|error| invalid(path, error))?;
+
+        // Empty documents, such as the one after a final `---`, are skipped.
+        let mut documents: Vec<Self> =
+            serde_saphyr::from_multiple_with_options(&text, yaml_options())
+                .map_err(|error| invalid(path, error))?;
+        if documents.len() > 1 {
+            return Err(invalid(path, "it has several YAML documents; join their sections in one"));
+        }
+
+        let mut file = documents.pop().unwrap_or_default();
         file.check().map_err(|reason| invalid(path, reason))?;
         Ok(Self { path: path.to_owned(), ..file })
     }
 
     fn check(&mut self) -> Result<(), String> {
+        if let Some(name) = self.other_sections.keys().find(|name| !name.starts_with("x-")) {
+            return Err(format!(
+                "unknown field `{name}`, expected one of topics, users, acls, quotas, groups, schemas"
+            ));
+        }
         if self.topics.is_none() && self.has_only_topics() {
             return Err("it has no topics, users, acls, quotas, groups or schemas".to_owned());
         }
+
         let mut names = BTreeSet::new();
         let mut check_once = |name: String| match names.replace(name) {
             Some(name) => Err(format!("{name} occurs twice")),
             None => Ok(()),
         };
+
+        let mut by_metric_name = BTreeMap::new();
         for WantedTopic { name, replicas, config, .. } in self.topics.iter_mut().flatten() {
             config.remove_units().map_err(|reason| format!("topic {name}: {reason}"))?;
             if *replicas == Some(0) {
                 return Err(format!("topic {name} needs at least one replica"));
             }
             check_once(format!("topic {name}"))?;
+            if let Some(other) = by_metric_name.insert(name.replace('.', "_"), name.clone()) {
+                return Err(format!(
+                    "topics {other} and {name} collide, because `.` counts as `_`"
+                ));
+            }
         }
+
         for WantedGroup { name, config } in self.groups.iter_mut().flatten() {
             config.remove_units().map_err(|reason| format!("group {name}: {reason}"))?;
             check_once(format!("group {name}"))?;

@@ -11,6 +11,7 @@ use super::{
     Mode, Planner,
     change::{Action, Change},
     file::{WantedFile, WantedGroup, WantedQuota},
+    values::Difference,
 };
 use crate::failure::Result;
 
@@ -40,15 +41,20 @@ impl Planner<'_> {
             existing.keys().filter(|name| self.mode == Mode::Prune && !wanted.contains_key(*name));
         for name @ (entity, key) in wanted.keys().chain(superfluous).collect::<Vec<_>>() {
             let [old, new] = [&existing, wanted].map(|quotas| quotas.get(name).copied());
-            if old != new && (old.is_none() || self.mode != Mode::Start) {
-                let [old_text, new_text] =
-                    [old, new].map(|value| value.map(|value| value.to_string()));
-                let action = Action::SetQuota(entity.clone(), key.clone(), new);
-                self.add(Change::of_key(
-                    format!("quota {entity}"),
-                    (key.clone(), old_text, new_text),
-                    action,
-                ));
+            if old == new {
+                continue;
+            }
+
+            let difference = Difference {
+                key: key.clone(),
+                old: old.map(|value| value.to_string()),
+                new: new.map(|value| value.to_string()),
+            };
+            let action = Action::SetQuota(entity.clone(), key.clone(), new);
+            let change = Change::of_key(format!("quota {entity}"), difference, action);
+            match old {
+                Some(_) => self.overwrite(change),
+                None => self.add(change),
             }
         }
         Ok(())
@@ -58,9 +64,18 @@ impl Planner<'_> {
         for WantedGroup { name, config } in wanted {
             let target = Target::Group(name.clone());
             let current = settings::describe_one(self.client, &target).await?;
-            for (key, old, new) in config.differences(&current, self.mode) {
-                let action = Action::SetKeys(target.clone(), vec![(key.clone(), new.clone())]);
-                self.add(Change::of_key(target.to_string(), (key, old, new), action));
+            for difference in config.differences(&current, self.mode) {
+                let is_set = current.iter().any(|one| one.key == difference.key && one.is_own());
+                let keys = vec![(difference.key.clone(), difference.new.clone())];
+                let change = Change::of_key(
+                    target.to_string(),
+                    difference,
+                    Action::SetKeys(target.clone(), keys),
+                );
+                match is_set {
+                    true => self.overwrite(change),
+                    false => self.add(change),
+                }
             }
         }
         Ok(())

@@ -1,13 +1,18 @@
 //! The schemas of a file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use chronik_admin::schemas::{Registry, Version};
+use chronik_registry::api::Level;
 
 use super::{
     Mode, Planner,
     change::{Action, Change, Kind},
     file::{WantedFile, WantedSchema},
+    values::Difference,
 };
 use crate::{
     exit::Exit,
@@ -15,50 +20,51 @@ use crate::{
     schema::{
         file::{FileOptions, SchemaFile},
         parse_level,
-        register::{examine, examine_at},
+        register::examine_after,
     },
 };
 
+/// What earlier entries of the file will have changed in a subject when the next one is registered.
+#[derive(Default)]
+struct Pending {
+    level: Option<Level>,
+    versions: Vec<Arc<SchemaFile>>,
+}
+
 impl Planner<'_> {
     pub(super) async fn schemas(&mut self, registry: &Registry, file: &WantedFile) -> Result<()> {
-        let (mut named, mut with_new_level) = (BTreeSet::new(), BTreeMap::new());
+        let mut named = BTreeSet::new();
+        let mut pending_by_subject: BTreeMap<&str, Pending> = BTreeMap::new();
         for WantedSchema { subject, file: path, compatibility } in file.schemas.iter().flatten() {
             let object = format!("schema {subject}");
+            let pending = pending_by_subject.entry(subject).or_default();
+
             let level = compatibility.as_deref().map(parse_level).transpose();
-            if let Some(new) = level.map_err(|reason| file.invalid(&object, reason))? {
-                let old = registry
-                    .own_config(subject)
-                    .await?
-                    .and_then(|config| config.compatibility_level);
-                let is_kept = old == Some(new) || old.is_some() && self.mode == Mode::Start;
-                if !is_kept && with_new_level.insert(subject, new).is_none() {
-                    let [old_name, new_name] =
-                        [old, Some(new)].map(|level| level.map(|level| level.name().to_owned()));
-                    let action = Action::SetLevel(registry.clone(), subject.clone(), new);
-                    self.add(Change::of_key(
-                        object.clone(),
-                        ("compatibility".to_owned(), old_name, new_name),
-                        action,
-                    ));
-                }
+            let level = level.map_err(|reason| file.invalid(&object, reason))?;
+            if let Some(level) = level.filter(|_| pending.level.is_none()) {
+                pending.level = self.level(registry, subject, level).await?;
             }
-            let (env, resolved, options) =
-                (self.client.env(), file.resolve(path), FileOptions::default());
+
+            let env = self.client.env();
+            let options = FileOptions::default();
             let schema =
-                SchemaFile::read(env, Some(registry), &resolved, subject, &options).await?;
+                SchemaFile::read(env, Some(registry), &file.resolve(path), subject, &options)
+                    .await?;
             named.extend(schema.subjects().map(str::to_owned));
-            let outcome = match with_new_level.get(subject) {
-                Some(level) => examine_at(registry, &schema, *level).await?,
-                None => examine(registry, &schema, false).await?,
-            };
+
+            let outcome =
+                examine_after(registry, &schema, pending.level, &pending.versions).await?;
             if !outcome.is_compatible() {
                 return Err(Failure::new(Exit::ConditionNotMet, outcome.text().trim_end()));
             }
             if outcome.id.is_none() {
-                let action = Action::Register(registry.clone(), Box::new(schema));
+                let schema = Arc::new(schema);
+                pending.versions.push(Arc::clone(&schema));
+                let action = Action::Register(registry.clone(), schema);
                 self.add(Change::new(Kind::Create, format!("{object} {}", path.display()), action));
             }
         }
+
         if self.mode == Mode::Prune {
             for subject in unused_subjects(registry, &named).await? {
                 let action = Action::DeleteSubject(registry.clone(), subject.clone());
@@ -66,6 +72,32 @@ impl Planner<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Plans the compatibility level of a subject. Returns it if it will change.
+    async fn level(
+        &mut self,
+        registry: &Registry,
+        subject: &str,
+        new: Level,
+    ) -> Result<Option<Level>> {
+        let old = registry.own_config(subject).await?.and_then(|config| config.compatibility_level);
+        if old == Some(new) {
+            return Ok(None);
+        }
+
+        let difference = Difference {
+            key: "compatibility".to_owned(),
+            old: old.map(|level| level.name().to_owned()),
+            new: Some(new.name().to_owned()),
+        };
+        let action = Action::SetLevel(registry.clone(), subject.to_owned(), new);
+        let change = Change::of_key(format!("schema {subject}"), difference, action);
+        match old {
+            Some(_) => self.overwrite(change),
+            None => self.add(change),
+        }
+        Ok(Some(new).filter(|_| old.is_none() || self.mode != Mode::Start))
     }
 }
 

@@ -2,16 +2,18 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use chronik_admin::reassignments;
 use chronik_admin::topics::{NewTopic, add_partitions, create_topic, create_topics, delete_topics};
-use chronik_client::{Client, Error, Topic, Topics};
-use chronik_types::internal_topics::SCHEMAS;
+use chronik_client::{Client, Error, Metadata, PartitionName, Topic, Topics};
+use chronik_types::{ErrorCode, internal_topics::SCHEMAS};
 use serde::Serialize;
 
-use super::{Mode, file::WantedTopic};
+use super::{Mode, Planner, file::WantedTopic, values::Difference};
 use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    reassignment::Moves,
     settings::{self, Setting, Target},
     style,
     topic::replicas,
@@ -74,111 +76,178 @@ impl fmt::Display for Change {
     }
 }
 
-pub(super) async fn plan(
+impl Planner<'_> {
+    pub(super) async fn topics(&mut self, wanted: &[WantedTopic]) -> Result<()> {
+        let metadata = metadata_after_moves(self.client, wanted).await?;
+        let settings = settings_of_existing(self.client, wanted, &metadata).await?;
+
+        for want in wanted {
+            let Some((topic, settings)) = metadata.topic(&want.name).zip(settings.get(&want.name))
+            else {
+                self.add(Change::Create {
+                    topic: want.name.clone(),
+                    partitions: want.partitions,
+                    replicas: want.replicas,
+                    config: want.config.pairs(),
+                });
+                continue;
+            };
+
+            if let Some(reason) = fewer_partitions(want, topic) {
+                match self.mode {
+                    Mode::Start => self.plan.warnings.push(reason),
+                    Mode::Add | Mode::Prune => {
+                        return Err(Failure::new(Exit::Configuration, reason));
+                    }
+                }
+            }
+            for change in compare(want, topic, settings, self.mode) {
+                self.overwrite(change);
+            }
+        }
+
+        if self.mode == Mode::Prune {
+            for topic in &metadata.topics {
+                let is_named = settings.contains_key(&*topic.name);
+                if !is_named && !topic.is_internal && *topic.name != *SCHEMAS {
+                    self.add(Change::Delete { topic: topic.name.to_string() });
+                    self.plan.deleted_topics.push(topic.clone());
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// All topics, with the replicas that their partitions will have. During a move, a partition lists the old and the new ones.
+async fn metadata_after_moves(client: &Client, wanted: &[WantedTopic]) -> Result<Metadata> {
+    let metadata = client.metadata(Topics::All).await?;
+    let differs = |want: &WantedTopic| {
+        metadata.topic(&want.name).and_then(|topic| new_replicas(want, topic)).is_some()
+    };
+    if !wanted.iter().any(differs) {
+        return Ok(metadata);
+    }
+
+    // A move can end or begin between two requests, so the moves are read before and after the topics.
+    let mut moves = match reassignments::ongoing(client).await {
+        // This user cannot move replicas either.
+        Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
+            return Ok(metadata);
+        }
+        moves => moves?,
+    };
+    let mut metadata = client.metadata(Topics::All).await?;
+    moves.extend(reassignments::ongoing(client).await?);
+
+    for topic in &mut metadata.topics {
+        for partition in &mut topic.partitions {
+            if let Some(found) =
+                moves.remove(&PartitionName::new(topic.name.clone(), partition.index))
+            {
+                partition.replicas = found.to;
+            }
+        }
+    }
+    Ok(metadata)
+}
+
+/// The settings of each topic of the file that exists.
+async fn settings_of_existing(
     client: &Client,
     wanted: &[WantedTopic],
-    mode: Mode,
-) -> Result<Vec<Change>> {
-    let metadata = client.metadata(Topics::All).await?;
-    let existing: Vec<&Topic> = metadata.topics.iter().collect();
-    let named = |topic: &&&Topic| wanted.iter().any(|wanted| *wanted.name == *topic.name);
-    let targets: Vec<Target> =
-        existing.iter().filter(named).map(|topic| Target::Topic(topic.name.to_string())).collect();
-    let described = settings::describe(client, &targets, None).await?;
-    let names = existing.iter().filter(named).map(|topic| topic.name.to_string());
+    metadata: &Metadata,
+) -> Result<BTreeMap<String, Vec<Setting>>> {
+    let names: Vec<String> = wanted
+        .iter()
+        .map(|want| want.name.clone())
+        .filter(|name| metadata.topic(name).is_some())
+        .collect();
+    let targets: Vec<Target> = names.iter().cloned().map(Target::Topic).collect();
+    let mut described = settings::describe(client, &targets, None).await?.into_iter();
+
     let mut settings = BTreeMap::new();
-    for (name, described) in names.zip(described) {
-        let found = described.map_err(|rejection| rejection.about(format!("topic {name}")))?;
+    for name in names {
+        let found = described.next().unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()));
+        let found = found.map_err(|rejection| rejection.about(format!("topic {name}")))?;
         settings.insert(name, found);
     }
-    compare(wanted, &existing, &settings, mode)
+    Ok(settings)
 }
 
-/// The changes that make the topics match the file. `settings` contains those of the existing topics.
-fn compare(
-    wanted: &[WantedTopic],
-    existing: &[&Topic],
-    settings: &BTreeMap<String, Vec<Setting>>,
-    mode: Mode,
-) -> Result<Vec<Change>> {
+/// The number of replicas in the file, if a partition has another one.
+fn new_replicas(want: &WantedTopic, topic: &Topic) -> Option<usize> {
+    let new = usize::try_from(want.replicas?).ok()?;
+    topic.partitions.iter().any(|partition| partition.replicas.len() != new).then_some(new)
+}
+
+/// The error for a file that has fewer partitions than the topic.
+fn fewer_partitions(want: &WantedTopic, topic: &Topic) -> Option<String> {
+    let old = topic.partitions.len();
+    let new = usize::try_from(want.partitions?).ok().filter(|new| *new < old)?;
+    Some(format!("topic {} has {old} partitions, which cannot be reduced to {new}", want.name))
+}
+
+/// The changes that make an existing topic match the file.
+fn compare(want: &WantedTopic, topic: &Topic, settings: &[Setting], mode: Mode) -> Vec<Change> {
+    let name = &want.name;
     let mut changes = Vec::new();
-    for want in wanted {
-        let name = &want.name;
-        let Some(topic) = existing.iter().find(|topic| *topic.name == **name) else {
-            let WantedTopic { partitions, replicas, .. } = *want;
-            let config = want.config.pairs();
-            changes.push(Change::Create { topic: name.clone(), partitions, replicas, config });
-            continue;
-        };
-        if mode == Mode::Start {
-            continue;
-        }
-        if let Some(new) = want.replicas.and_then(|new| usize::try_from(new).ok())
-            && topic.partitions.iter().any(|partition| partition.replicas.len() != new)
-        {
-            changes.push(Change::SetReplicas {
-                topic: name.clone(),
-                old: replicas::count(topic),
-                new,
-            });
-        }
-        let old = topic.partitions.len();
-        match want.partitions {
-            Some(new) if usize::try_from(new).unwrap_or(0) < old => {
-                let message =
-                    format!("topic {name} has {old} partitions, which cannot be reduced to {new}");
-                return Err(Failure::new(Exit::Configuration, message));
-            }
-            Some(new) if usize::try_from(new).unwrap_or(0) > old => {
-                changes.push(Change::AddPartitions { topic: name.clone(), old, new });
-            }
-            _ => {}
-        }
-        let current = settings.get(name).map(Vec::as_slice).unwrap_or_default();
-        let differences = want.config.differences(current, mode).into_iter();
-        changes.extend(differences.map(|(key, old, new)| Change::Set {
-            topic: name.clone(),
-            key,
-            old,
-            new,
-        }));
+
+    if let Some(new) = new_replicas(want, topic) {
+        let counts = topic.partitions.iter().map(|partition| partition.replicas.len());
+        let old = counts.filter(|count| *count != new).min().unwrap_or(new);
+        changes.push(Change::SetReplicas { topic: name.clone(), old, new });
     }
-    let is_wanted = |topic: &&&Topic| wanted.iter().any(|want| *want.name == *topic.name);
-    if mode == Mode::Prune {
-        let superfluous = existing
-            .iter()
-            .filter(|topic| !is_wanted(topic) && !topic.is_internal && *topic.name != *SCHEMAS);
-        changes.extend(superfluous.map(|topic| Change::Delete { topic: topic.name.to_string() }));
+
+    let old = topic.partitions.len();
+    if let Some(new) = want.partitions.filter(|new| usize::try_from(*new).unwrap_or(0) > old) {
+        changes.push(Change::AddPartitions { topic: name.clone(), old, new });
     }
-    Ok(changes)
+
+    for Difference { key, old, new } in want.config.differences(settings, mode) {
+        changes.push(Change::Set { topic: name.clone(), key, old, new });
+    }
+    changes
 }
 
-pub(super) async fn validate(client: &Client, change: &Change) -> Result<(), Error> {
+pub(super) async fn validate(
+    context: &Context,
+    client: &Client,
+    wanted: &[WantedTopic],
+    change: Change,
+) -> Result<()> {
     match change {
         Change::Create { topic, partitions, replicas, config } => {
-            let new = NewTopic {
-                name: topic.clone(),
-                partitions: *partitions,
-                replicas: *replicas,
-                configs: config.clone(),
-            };
-            let mut results = create_topics(client, &[new], true).await?.into_iter();
-            results.try_for_each(|result| {
-                result.map(drop).map_err(|rejection| rejection.about(format!("topic {topic}")))
-            })
+            let new = NewTopic { name: topic.clone(), partitions, replicas, configs: config };
+            for result in create_topics(client, &[new], true).await? {
+                result.map_err(|rejection| rejection.about(format!("topic {topic}")))?;
+            }
         }
-        Change::AddPartitions { topic, new, .. } => add_partitions(client, topic, *new, true).await,
+        Change::AddPartitions { topic, new, .. } => {
+            add_partitions(client, &topic, new, true).await?
+        }
         Change::Set { topic, key, new, .. } => {
-            settings::alter(
-                client,
-                &Target::Topic(topic.clone()),
-                &[(key.clone(), new.clone())],
-                true,
-            )
-            .await
+            settings::alter(client, &Target::Topic(topic), &[(key, new)], true).await?
         }
-        Change::SetReplicas { .. } | Change::Delete { .. } => Ok(()),
+        Change::SetReplicas { topic, new, .. } => {
+            plan_moves(context, client, wanted, &topic, new).await?.result()?
+        }
+        Change::Delete { .. } => {}
     }
+    Ok(())
+}
+
+async fn plan_moves<'a>(
+    context: &'a Context,
+    client: &'a Client,
+    wanted: &[WantedTopic],
+    topic: &str,
+    count: usize,
+) -> Result<Moves<'a>> {
+    let want = wanted.iter().find(|want| want.name == topic);
+    let configs = want.map(|want| want.config.pairs()).unwrap_or_default();
+    let request = replicas::Request { topics: &[topic], count, configs: &configs, throttle: None };
+    replicas::plan(context, client, request).await
 }
 
 /// Only a command, which has a context, moves replicas.
@@ -191,15 +260,8 @@ pub(super) async fn apply(
     let applied: Result<(), Error> = match change {
         Change::SetReplicas { topic, new, .. } => {
             let Some(context) = context else { return Ok(()) };
-            let want = wanted.iter().find(|want| want.name == topic);
-            let configs = want.map(|want| want.config.pairs()).unwrap_or_default();
-            let request = replicas::Request {
-                topics: &[&topic],
-                count: new,
-                configs: &configs,
-                throttle: None,
-            };
-            return replicas::plan(context, client, request).await?.start().await?.complete().await;
+            let moves = plan_moves(context, client, wanted, &topic, new).await?;
+            return moves.start().await?.complete().await;
         }
         Change::Create { topic, partitions, replicas, config } => {
             let topic = NewTopic { name: topic, partitions, replicas, configs: config };
@@ -222,9 +284,9 @@ pub(super) async fn apply(
 #[cfg(test)]
 mod tests {
     use chronik_client::Partition;
-    use chronik_types::{ErrorCode, Uuid};
+    use chronik_types::Uuid;
 
-    use super::{super::file::WantedFile, *};
+    use super::*;
 
     fn topic(name: &str, partitions: i32) -> Topic {
         let partition =
@@ -249,45 +311,28 @@ mod tests {
         }
     }
 
-    fn shown(file: &str, mode: Mode) -> Result<Vec<String>> {
-        let wanted: WantedFile = serde_saphyr::from_str(file).unwrap();
-        let (a, b) = (topic("a", 2), topic("b", 1));
-        let current =
-            vec![setting("retention.ms", "5", "topic"), setting("segment.ms", "7", "default")];
-        let settings = BTreeMap::from([("a".to_owned(), current)]);
-        let changes =
-            compare(&wanted.topics.unwrap(), &[&a, &b, &topic(SCHEMAS, 1)], &settings, mode)?;
+    fn shown(entry: &str, mode: Mode) -> Vec<String> {
+        let want: WantedTopic = serde_saphyr::from_str(&format!("{{name: a, {entry}}}")).unwrap();
+        let current = [
+            setting("retention.ms", "5", "topic"),
+            setting("segment.ms", "7", "default"),
+            setting("leader.replication.throttled.replicas", "0:1", "topic"),
+        ];
         let plain = |change: &Change| anstream::adapter::strip_str(&change.to_string()).to_string();
-        Ok(changes.iter().map(plain).collect())
+        compare(&want, &topic("a", 2), &current, mode).iter().map(plain).collect()
     }
 
     #[test]
     fn only_differences_are_changed() {
-        let file = "topics:\n- name: a\n  partitions: 4\n  config: {segment.ms: 8}\n- name: c\n  replicas: 3\n";
-        let expected = ["~ a partitions 2 -> 4", "~ a segment.ms 7 -> 8", "+ c replicas=3"];
-        assert_eq!(shown(file, Mode::Add).unwrap(), expected);
-        assert!(
-            shown("topics: [{name: a, partitions: 2, config: {retention.ms: 5}}]", Mode::Add)
-                .unwrap()
-                .is_empty()
-        );
-        assert_eq!(
-            shown("topics: [{name: a, replicas: 3}]", Mode::Add).unwrap(),
-            ["~ a replicas 1 -> 3"]
-        );
-        assert!(
-            shown(
-                "topics: [{name: a, partitions: 1, replicas: 3, config: {retention.ms: 1}}]",
-                Mode::Start
-            )
-            .unwrap()
-            .is_empty()
-        );
-        let pruned = ["~ a retention.ms 5 -> default", "- b"];
-        assert_eq!(shown("topics: [{name: a}]", Mode::Prune).unwrap(), pruned);
-        assert_eq!(
-            shown("topics: [{name: a, partitions: 1}]", Mode::Prune).unwrap_err().exit,
-            Exit::Configuration
-        );
+        let expected = ["~ a partitions 2 -> 4", "~ a segment.ms 7 -> 8"];
+        assert_eq!(shown("partitions: 4, config: {segment.ms: 8}", Mode::Add), expected);
+        assert_eq!(shown("partitions: 2, config: {retention.ms: 5}", Mode::Add), [""; 0]);
+        assert_eq!(shown("replicas: 3", Mode::Add), ["~ a replicas 1 -> 3"]);
+        assert_eq!(shown("replicas: 1", Mode::Prune), ["~ a retention.ms 5 -> default"]);
+    }
+
+    #[test]
+    fn a_value_that_equals_the_default_is_stored() {
+        assert_eq!(shown("config: {segment.ms: 7}", Mode::Add), ["~ a segment.ms default -> 7"]);
     }
 }

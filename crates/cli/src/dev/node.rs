@@ -13,6 +13,7 @@ use tokio::{
 
 use super::{
     cleanup::Cleanup,
+    initial_topics,
     plan::{Plan, own_variables},
 };
 use crate::{
@@ -32,7 +33,12 @@ pub(super) struct Node {
 
 impl Node {
     /// Starts the process and waits until clients can connect. The process ends with this value.
-    pub async fn start(env: &Env, output: &Output, cleanup: &Cleanup, plan: Plan) -> Result<Self> {
+    pub async fn start(
+        env: &Env,
+        output: &Output,
+        cleanup: &Cleanup,
+        mut plan: Plan,
+    ) -> Result<Self> {
         env.disk.create_dir_all(&plan.directory).map_err(|error| {
             Failure::other(format!("{}: {error}", plan.directory.display()))
                 .help("`--keep DIR` or the variable TMPDIR selects the directory.")
@@ -40,6 +46,7 @@ impl Node {
         let message = format!("node {} did not start", plan.id);
         let failed = |error| Failure::other(format!("{message}: {error}"));
         let mut process = spawn(cleanup, &plan).map_err(failed)?;
+        plan.initial_topics = None;
         let write = |log| tokio::spawn(write_log(env.clone(), output.clone(), plan.clone(), log));
         let log = process.stderr.take().map(write);
         let mut ready = String::new();
@@ -78,6 +85,9 @@ fn spawn(cleanup: &Cleanup, plan: &Plan) -> io::Result<Child> {
     }
     for variable in own_variables() {
         command.env_remove(variable);
+    }
+    if let Some(path) = &plan.initial_topics {
+        command.env(initial_topics::VARIABLE, path);
     }
     command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
 }

@@ -65,6 +65,8 @@ pub(super) struct Plan {
     nodes: u16,
     /// The keys and values of the user.
     pub overrides: Vec<(String, String)>,
+    /// The file with the names of the initial topics. Only the first start has it.
+    pub initial_topics: Option<PathBuf>,
 }
 
 /// Parses an argument of `--override`.
@@ -118,6 +120,7 @@ pub(super) fn plan(
             voters: String::new(),
             nodes: args.nodes,
             overrides: args.overrides.clone(),
+            initial_topics: None,
         });
     }
     let voters = plans.iter().map(|plan| format!("{}@127.0.0.1:{}", plan.id, plan.controller_port));

@@ -2,6 +2,7 @@
 //!
 //! **Invariant:** nothing is registered before the file and all its imports are checked.
 
+use std::sync::Arc;
 use std::{collections::BTreeMap, fmt, fmt::Write as _, path::PathBuf};
 
 use chronik_admin::{
@@ -152,15 +153,16 @@ pub(crate) async fn examine(
     visit(registry, file, normalize, false).await
 }
 
-/// Like [`examine`], if the subject of the file had this level.
-pub(crate) async fn examine_at(
+/// Like [`examine`], if the subject of the file had this level and these further versions.
+pub(crate) async fn examine_after(
     registry: &Registry,
     file: &SchemaFile,
-    level: Level,
+    level: Option<Level>,
+    pending: &[Arc<SchemaFile>],
 ) -> Result<Outcome> {
     let mut outcome = examine(registry, file, false).await?;
-    if outcome.id.is_none() {
-        outcome.reasons = compare(registry, &file.main, Some(level)).await?;
+    if outcome.id.is_none() && (level.is_some() || !pending.is_empty()) {
+        outcome.reasons = compare(registry, &file.main, level, pending).await?;
         outcome.compatible = outcome.reasons.is_empty();
     }
     Ok(outcome)
@@ -231,12 +233,12 @@ async fn visit_one(
                 Ok(verdict) => reasons_in(verdict.messages.unwrap_or_default()),
                 // Some registries lack the route, or the check for a new subject.
                 Err(error) if matches!(error.status, Some(404 | 405)) => {
-                    compare(registry, source, None).await?
+                    compare(registry, source, None, &[]).await?
                 }
                 Err(error) => return Err(error),
             };
         }
-        (None, None) => outcome.reasons = compare(registry, source, None).await?,
+        (None, None) => outcome.reasons = compare(registry, source, None, &[]).await?,
     }
     (outcome.version, outcome.id) = found.map_or((None, None), |found| (found.version, found.id));
     Ok(Outcome { compatible: outcome.reasons.is_empty(), ..outcome })
@@ -257,14 +259,16 @@ fn reasons_in(messages: Vec<String>) -> Vec<Reason> {
     }
 }
 
-/// Compares a schema with the versions of its subject. The registry cannot do so before the imports are registered.
+/// Compares a schema with the versions of its subject, which `pending` will follow. The registry cannot do so before
+/// these and the imports are registered.
 async fn compare(
     registry: &Registry,
     source: &Source,
     level: Option<Level>,
+    pending: &[Arc<SchemaFile>],
 ) -> schemas::Result<Vec<Reason>> {
     let versions = registry.versions(&source.subject, false).await?;
-    if versions.is_empty() {
+    if versions.is_empty() && pending.is_empty() {
         return Ok(Vec::new());
     }
     let config = match registry.config(&source.subject).await {
@@ -281,21 +285,33 @@ async fn compare(
             Level::ForwardTransitive => (usize::MAX, false, true),
             Level::FullTransitive => (usize::MAX, true, true),
         };
-    let mut found = Vec::new();
-    for number in versions.into_iter().rev().take(count) {
-        let body = registry.version(&source.subject, Version::Number(number)).await?;
-        let (schema, name) = (registry.load(&body).await?, format!("version {number}"));
-        let (old, new) = ((&schema, name.as_str()), (&source.schema, "the new schema"));
-        for (reader, writer, applies) in [(new, old, is_backward), (old, new, is_forward)] {
-            if applies {
-                found.extend(reasons(reader, writer, policy(&config))?);
-            }
+    let reasons_against = |schema: &Schema, name: &str| -> schemas::Result<Vec<Reason>> {
+        let old = (schema, name);
+        let new = (&source.schema, "the new schema");
+        let mut found = Vec::new();
+        if is_backward {
+            found.extend(reasons(new, old, policy(&config))?);
         }
+        if is_forward {
+            found.extend(reasons(old, new, policy(&config))?);
+        }
+        Ok(found)
+    };
+
+    for file in pending.iter().rev().take(count) {
+        let found = reasons_against(&file.main.schema, &file.main.file)?;
         if !found.is_empty() {
-            break;
+            return Ok(found);
         }
     }
-    Ok(found)
+    for number in versions.into_iter().rev().take(count.saturating_sub(pending.len())) {
+        let body = registry.version(&source.subject, Version::Number(number)).await?;
+        let found = reasons_against(&registry.load(&body).await?, &format!("version {number}"))?;
+        if !found.is_empty() {
+            return Ok(found);
+        }
+    }
+    Ok(Vec::new())
 }
 
 pub(super) fn policy(config: &Config) -> Policy {

@@ -168,7 +168,7 @@ impl Drop for Cluster {
 
 impl Node {
     async fn start(id: i32, env: Env, config: &NodeConfig) -> Self {
-        let running = Running::start(env, config, 4_096, None).await;
+        let running = Running::start(env, config, 4_096, None, Vec::new()).await;
         Self { id, running: running.unwrap_or_else(|error| panic!("node {id}: {error}")) }
     }
 

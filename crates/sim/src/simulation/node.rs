@@ -258,7 +258,7 @@ async fn serve(machine: &Rc<Machine>) {
     let started = tokio::select! {
         biased;
         () = machine.stop.notified() => None,
-        started = Running::start_with_store(env, &config, OPEN_FILES, None, store) => Some(started),
+        started = Running::start_with_store(env, &config, OPEN_FILES, None, Vec::new(), store) => Some(started),
     };
     let running = match started {
         Some(Ok(running)) => running,
