@@ -156,7 +156,12 @@ mod tests {
             headers: vec![header],
             ..Record::default()
         };
-        ConsumedRecord { partition: PartitionName::new("t", 0), offset: 7, record }
+        ConsumedRecord {
+            partition: PartitionName::new("t", 0),
+            offset: 7,
+            record,
+            is_transactional: false,
+        }
     }
 
     #[test]

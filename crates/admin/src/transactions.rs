@@ -1,6 +1,7 @@
 //! Transactions as their coordinators know them. `hanging` finds those that only partitions know.
 
 pub mod hanging;
+pub mod outcomes;
 
 use std::borrow::Cow;
 

@@ -59,6 +59,8 @@ pub struct ConsumedRecord {
     pub offset: i64,
     /// The record.
     pub record: Record,
+    /// Whether it was written in a transaction.
+    pub is_transactional: bool,
 }
 
 impl ConsumedRecord {
@@ -165,6 +167,7 @@ fn append(
                 partition,
                 offset: record.offset.0,
                 record: copy(&record, shared.as_ref()),
+                is_transactional: header.attributes.is_transactional(),
             };
             *bytes_left = bytes_left.saturating_sub(consumed.memory_bytes());
             all.push(consumed);

@@ -98,7 +98,7 @@ impl Formatter {
         properties.reject_others("consume").map(|()| formatter)
     }
 
-    fn line(&self, ConsumedRecord { partition, offset, record }: &ConsumedRecord) -> Vec<u8> {
+    fn line(&self, ConsumedRecord { partition, offset, record, .. }: &ConsumedRecord) -> Vec<u8> {
         let nullable =
             |bytes: &Option<Bytes>| bytes.as_deref().unwrap_or(self.null.as_bytes()).to_vec();
         let fields = self.fields.iter().map(|field| match *field {

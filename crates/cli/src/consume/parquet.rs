@@ -100,7 +100,7 @@ impl Consumption<'_> {
                 if !self.sink.selects(&consumed).await? {
                     continue;
                 }
-                let ConsumedRecord { partition, offset, record } = &consumed;
+                let ConsumedRecord { partition, offset, record, .. } = &consumed;
                 let headers: Vec<_> = record
                     .headers
                     .iter()

@@ -85,7 +85,12 @@ mod tests {
 
     fn written(record: &Record) -> String {
         let partition = PartitionName::new("t", 3);
-        let consumed = ConsumedRecord { partition, offset: 1042, record: record.clone() };
+        let consumed = ConsumedRecord {
+            partition,
+            offset: 1042,
+            record: record.clone(),
+            is_transactional: false,
+        };
         let mut line = Vec::new();
         write(&mut line, &consumed, None);
         String::from_utf8(line).unwrap()

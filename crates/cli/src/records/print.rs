@@ -166,7 +166,7 @@ fn line(
     with_topic: bool,
     with_headers: bool,
 ) {
-    let ConsumedRecord { partition, offset, record } = consumed;
+    let ConsumedRecord { partition, offset, record, .. } = consumed;
     let (quiet, name) = (style::QUIET, style::NAME);
     let mut text = format!("{quiet}{}{quiet:#}  ", times.format(record.timestamp));
     if with_topic {

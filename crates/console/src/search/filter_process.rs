@@ -102,7 +102,7 @@ impl FilterProcess {
         decoder: Option<&Decoder>,
     ) -> io::Result<Vec<u8>> {
         self.connection.write_i64(records.len() as i64).await?;
-        for consumed @ ConsumedRecord { partition, offset, record } in records {
+        for consumed @ ConsumedRecord { partition, offset, record, .. } in records {
             let headers = record.headers.len() as i64;
             for number in [partition.partition.into(), *offset, record.timestamp.0, headers] {
                 self.connection.write_i64(number).await?;
@@ -181,7 +181,12 @@ fn read_record(input: &mut impl Read) -> io::Result<ConsumedRecord> {
         Ok(RecordHeader { key: read_bytes(input)?.unwrap_or_default(), value: read_bytes(input)? })
     };
     let headers = (0..header_count).map(header).collect::<io::Result<_>>()?;
-    Ok(ConsumedRecord { partition, offset, record: Record { timestamp, key, value, headers } })
+    Ok(ConsumedRecord {
+        partition,
+        offset,
+        record: Record { timestamp, key, value, headers },
+        is_transactional: false,
+    })
 }
 
 fn read_number(input: &mut impl Read) -> io::Result<i64> {

@@ -102,6 +102,7 @@ mod tests {
         let record = |(offset, time): &(i64, i64)| ConsumedRecord {
             partition: PartitionName::new("t", partition),
             offset: *offset,
+            is_transactional: false,
             record: Record { timestamp: Timestamp(*time), ..Record::default() },
         };
         all.iter().map(record).map(Match::from).collect()

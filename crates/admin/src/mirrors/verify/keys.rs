@@ -158,6 +158,7 @@ mod tests {
                 keys.add(
                     is_source,
                     &ConsumedRecord {
+                        is_transactional: false,
                         partition: PartitionName::new("t", 0),
                         offset: *offset,
                         record,

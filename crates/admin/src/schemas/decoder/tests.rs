@@ -66,8 +66,12 @@ impl Fixture {
         let mut record =
             Record { headers: headers.iter().map(header).collect(), ..Record::default() };
         *part.of_mut(&mut record) = Some(Bytes::copy_from_slice(bytes));
-        let consumed =
-            ConsumedRecord { partition: PartitionName::new(topic, 0), offset: 0, record };
+        let consumed = ConsumedRecord {
+            partition: PartitionName::new(topic, 0),
+            offset: 0,
+            record,
+            is_transactional: false,
+        };
         match self.decoder.decode(&consumed, part).await {
             Some(Ok(decoded)) => decoded.json,
             Some(Err(undecoded)) => undecoded.to_string(),
