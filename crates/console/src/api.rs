@@ -1,6 +1,7 @@
 //! API of the console: `/api/v1`.
 
 pub(crate) mod acls;
+mod change;
 pub(crate) mod clients;
 mod events;
 pub(crate) mod groups;
@@ -25,15 +26,14 @@ mod users;
 use std::sync::Arc;
 
 use axum::{
-    Extension, Json, Router,
+    Extension, Router,
     extract::{Request, State},
     http::{HeaderName, HeaderValue, Method, StatusCode, header},
     middleware::{self, Next},
     response::{IntoResponse, Response},
 };
-use serde::Serialize;
-use utoipa::ToSchema;
 
+pub(crate) use self::change::{Change, Done, Intent};
 use crate::{
     failure::ApiError,
     provider_login,
@@ -56,14 +56,8 @@ const MESSAGE_BYTES_MAX: usize = 4096;
 /// The view of the user who sent the request.
 pub(crate) type Caller = Extension<Arc<View>>;
 
-/// The response to a change.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Done {}
-
-pub(crate) const DONE: Json<Done> = Json(Done {});
-
 pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
-    let resources = openapi::group([
+    let mut resources = openapi::group([
         ("overview", overview::routes()),
         ("topics", topics::routes()),
         ("tables", tables::routes()),
@@ -83,6 +77,7 @@ pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
         ("clients", clients::routes()),
         ("latency", latency::routes()),
     ]);
+    openapi::add_dry_run(resources.get_openapi_mut());
     // Live values are requested again and again with the session of the user, so that they end with it.
     let identify = middleware::from_fn_with_state(Arc::clone(&sessions), session::identify);
     let check_mode = middleware::from_fn_with_state(Arc::clone(&sessions), check_mode);

@@ -6,6 +6,7 @@
 mod cursor;
 mod filter_process;
 mod matches;
+mod text;
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -23,6 +24,7 @@ pub(crate) use self::filter_process::FilterProcess;
 pub use self::filter_process::run_filter_process;
 pub(crate) use self::matches::Match;
 use self::matches::Matches;
+pub(crate) use self::text::Text;
 use crate::failure::{ApiError, Result};
 
 /// The time after which a step ends.
@@ -48,6 +50,7 @@ const RECORD_BYTES: (i64, i64) = (1_000, 1 << 20);
 #[derive(Default)]
 pub(crate) struct Selector<'v> {
     pub key: Option<Bytes>,
+    pub text: Option<Text>,
     pub filter: Option<FilterProcess>,
     pub decoder: Option<&'v Decoder>,
 }
@@ -198,6 +201,10 @@ async fn select(
     if let Some(key) = &selector.key {
         let retained = timeout(left(), retain_key(&mut records, key, selector.decoder));
         retained.await.map_err(|_| exceeded("decoding the keys takes too long"))?;
+    }
+    if let Some(text) = &selector.text {
+        let retained = timeout(left(), text.retain(&mut records, selector.decoder));
+        retained.await.map_err(|_| exceeded("decoding the records takes too long"))?;
     }
     if let Some(filter) = &mut selector.filter {
         let retained = timeout(left(), filter.retain(&mut records, selector.decoder));

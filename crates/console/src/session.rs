@@ -31,7 +31,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
     Options,
-    api::{DONE, Done},
+    api::Done,
     failure::{ApiError, Result},
     prefix,
     provider::{SharedTokens, Tokens, subject_of},
@@ -324,7 +324,7 @@ async fn login(
 async fn logout(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Response {
     end(&sessions, &headers);
     let cookie = sessions.set_cookie("", &headers, Duration::ZERO);
-    ([(SET_COOKIE, cookie)], DONE).into_response()
+    ([(SET_COOKIE, cookie)], Json(Done::default())).into_response()
 }
 
 fn end(sessions: &Sessions, headers: &HeaderMap) {

@@ -429,7 +429,11 @@ headers: Array<Header>,
 /**
  * The bytes of key, value and headers.
  */
-size: number, };
+size: number, 
+/**
+ * `null` for a record without a transaction.
+ */
+transaction: TransactionOutcome | null, };
 
 /**
  * A header of a record.
@@ -452,7 +456,41 @@ size: number, shortened: boolean, };
 /**
  * The position of a new record.
  */
-export type Produced = { partition: number, offset: number | null, };
+export type Produced = { partition: number, offset: number | null, 
+/**
+ * Whether the request was only checked.
+ */
+dry_run: boolean, 
+/**
+ * In the dry run of a deletion or move: what it would affect.
+ */
+effect: string | null, 
+/**
+ * Ignored fields, and effects that the sender probably does not expect.
+ */
+warnings: Array<string>, };
+
+/**
+ * The response to a change.
+ */
+export type Done = { 
+/**
+ * Whether the request was only checked.
+ */
+dry_run: boolean, 
+/**
+ * In the dry run of a deletion or move: what it would affect.
+ */
+effect: string | null, 
+/**
+ * Ignored fields, and effects that the sender probably does not expect.
+ */
+warnings: Array<string>, };
+
+/**
+ * What became of the transaction of a record.
+ */
+export type TransactionOutcome = "committed" | "aborted" | "pending" | "unknown";
 
 /**
  * A key or value that seems to have a schema ID: its JSON, or the reason why it is not decoded.
@@ -497,7 +535,23 @@ export type SchemaCheck = { is_compatible: boolean, version: number | null, reas
 /**
  * The ID of a registered schema.
  */
-export type RegisteredSchema = { id: number, };
+export type RegisteredSchema = { 
+/**
+ * -1 in a dry run.
+ */
+id: number, 
+/**
+ * Whether the request was only checked.
+ */
+dry_run: boolean, 
+/**
+ * In the dry run of a deletion or move: what it would affect.
+ */
+effect: string | null, 
+/**
+ * Ignored fields, and effects that the sender probably does not expect.
+ */
+warnings: Array<string>, };
 
 /**
  * A group in the list.
@@ -966,7 +1020,19 @@ behind_ms: number | null, };
 /**
  * The effect of a change of offsets.
  */
-export type Moves = { moves: Array<Move>, };
+export type Moves = { moves: Array<Move>, 
+/**
+ * Whether the request was only checked.
+ */
+dry_run: boolean, 
+/**
+ * In the dry run of a deletion or move: what it would affect.
+ */
+effect: string | null, 
+/**
+ * Ignored fields, and effects that the sender probably does not expect.
+ */
+warnings: Array<string>, };
 
 /**
  * A change of a committed offset.

@@ -36,12 +36,12 @@ pub struct Browser {
 
 pub struct Response {
     pub status: u16,
-    head: String,
+    pub head: String,
     pub body: Vec<u8>,
 }
 
 impl Response {
-    fn json(&self) -> Value {
+    pub fn json(&self) -> Value {
         let text = String::from_utf8_lossy(&self.body);
         serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}"))
     }
@@ -305,7 +305,7 @@ fn topics_and_groups_are_listed_and_changed() {
     let produced = json!({"partition": 1, "key": "a", "value": "b", "headers": []});
     for offset in 0..3 {
         let result = browser.change("POST", "/topics/orders/records", &produced);
-        assert_eq!(result, json!({"partition": 1, "offset": offset}));
+        assert_eq!([&result["partition"], &result["offset"]], [1, offset]);
     }
     let listed = browser.wait("/topics?search=ORD&sort=size_bytes&descending=true", |page| {
         page["matched"] == json!(1) && page["rows"][0]["size_bytes"].as_i64() > Some(0)

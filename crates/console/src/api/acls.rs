@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use axum::{Extension, Json, extract::Query, http::StatusCode};
 use chronik_admin::acls::{
     self, Decision, Entry, Grant, Question, Resource, parse_host, parse_operation, parse_principal,
+    warnings,
 };
 use chronik_client::{Client, Results};
 use chronik_security::acl::{Acl, Permission, WILDCARD};
@@ -14,7 +15,7 @@ use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
-    Caller, DONE, Done,
+    Caller, Change, Done, Intent,
     list::{ListQuery, Order, Page},
 };
 use crate::failure::{ApiError, Result, check};
@@ -79,8 +80,18 @@ struct Addition {
 }
 
 /// Adds access control entries.
-#[utoipa::path(post, path = "/acls", responses((status = OK, body = Done)))]
-async fn add(Extension(view): Caller, Json(new): Json<Addition>) -> Result<Json<Done>> {
+#[utoipa::path(
+    post, path = "/acls", request_body = Addition,
+    responses((status = OK, body = Done))
+)]
+async fn add(
+    Extension(view): Caller,
+    Change(mut intent, new): Change<Addition>,
+) -> Result<Json<Done>> {
+    intent.refuse_unknown(
+        &["deny", "denied", "permission", "effect", "host"],
+        "the entry could allow too much",
+    )?;
     let operations = new.operations.iter().map(|name| parse_operation(name));
     let grant = Grant {
         principal: parse_principal(&new.user).map_err(ApiError::invalid)?,
@@ -89,25 +100,47 @@ async fn add(Extension(view): Caller, Json(new): Json<Addition>) -> Result<Json<
         host: parse_host(new.host.as_deref().unwrap_or(WILDCARD)).map_err(ApiError::invalid)?,
         permission: if new.deny { Permission::Deny } else { Permission::Allow },
     };
-    finish(acls::add(view.client().await?, grant.entries()).await?)
+
+    let client = view.client().await?;
+    let added = grant.entries();
+    intent.warnings = warnings::of_grant(client, &added).await;
+    if intent.is_dry_run {
+        return Ok(Json(intent.done()));
+    }
+
+    finish(intent, acls::add(client, added).await?)
 }
 
 /// Removes an entry that the list shows.
-#[utoipa::path(delete, path = "/acls", responses((status = OK, body = Done)))]
-async fn remove(Extension(view): Caller, Json(entry): Json<Entry>) -> Result<Json<Done>> {
+#[utoipa::path(
+    delete, path = "/acls", request_body = Entry,
+    responses((status = OK, body = Done))
+)]
+async fn remove(
+    Extension(view): Caller,
+    Change(mut intent, entry): Change<Entry>,
+) -> Result<Json<Done>> {
     let client = view.client().await?;
-    let mut acls = acls::read(client).await?;
-    acls.retain(|acl| Entry::from(acl) == entry);
+    let existing = acls::read(client).await?;
+    let (acls, remaining): (Vec<_>, Vec<_>) =
+        existing.into_iter().partition(|acl| Entry::from(acl) == entry);
     if acls.is_empty() {
         return Err(ApiError::new(StatusCode::NOT_FOUND, "this entry does not exist any more"));
     }
-    finish(acls::remove(client, acls).await?)
+
+    intent.warnings.extend(warnings::of_removal(client, &acls, &remaining).await);
+    if intent.is_dry_run {
+        let effect = format!("Would remove: {}", entry.text());
+        return Ok(Json(intent.planned(effect)));
+    }
+
+    finish(intent, acls::remove(client, acls).await?)
 }
 
-fn finish(results: Results<Acl, ()>) -> Result<Json<Done>> {
+fn finish(intent: Intent, results: Results<Acl, ()>) -> Result<Json<Done>> {
     let named = results.into_iter().map(|(acl, result)| (Entry::from(&acl).text(), result));
     check(named.collect())?;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }
 
 /// A question about the rights of a user.

@@ -13,7 +13,9 @@ use chronik_admin::{
         findings_of_topics, is_behind,
     },
     groups::{self, Description, Destination, Move, Queue},
+    losses,
     settings::{self, Setting, Target},
+    units::plural,
 };
 use chronik_client::{GroupType, PartitionName, Rejection, Topics};
 use chronik_types::{ErrorCode, Timestamp};
@@ -22,7 +24,7 @@ use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
-    Caller, DONE, Done,
+    Caller, Change, Done,
     list::{ListQuery, Order, Page},
     settings::Changes,
 };
@@ -220,12 +222,23 @@ async fn diagnose_consumers(
 
 /// Deletes a group.
 #[utoipa::path(delete, path = "/groups/{group}", responses((status = OK, body = Done)))]
-async fn delete(Extension(view): Caller, Path(group): Path<String>) -> Result<Json<Done>> {
-    let results = groups::delete(view.client().await?, &[group]).await?;
+async fn delete(
+    Extension(view): Caller,
+    Path(group): Path<String>,
+    Change(intent, _): Change,
+) -> Result<Json<Done>> {
+    intent.refuse_unknown(&["topic", "partition", "member"], "the whole group would be deleted")?;
+    let client = view.client().await?;
+    if intent.is_dry_run {
+        let effect = losses::of_group(client, &group).await?;
+        return Ok(Json(intent.planned(effect)));
+    }
+
+    let results = groups::delete(client, &[group]).await?;
     let named = results.into_iter().map(|(group, result)| (format!("group {group}"), result));
     check(named.collect())?;
     view.changed().await;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }
 
 /// Deletes the offsets of a group in one topic.
@@ -233,16 +246,25 @@ async fn delete(Extension(view): Caller, Path(group): Path<String>) -> Result<Js
 async fn forget(
     Extension(view): Caller,
     Path((group, name)): Path<(String, String)>,
+    Change(intent, _): Change,
 ) -> Result<Json<Done>> {
+    intent.refuse_unknown(&["partition"], "the offsets of all partitions would be deleted")?;
     let client = view.client().await?;
-    let (kind, _) = groups::find(client, &group, GroupType::Classic).await?;
+    let (kind, positions) = groups::find(client, &group, GroupType::Classic).await?;
     let metadata = client.metadata(Topics::Named(&[&name])).await?;
     let topic = metadata.topic(&name).ok_or(ErrorCode::UnknownTopicOrPartition);
     let topic = topic.and_then(|one| if one.error.is_error() { Err(one.error) } else { Ok(one) });
     let topic = topic.map_err(|code| Rejection::from(code).about(format!("topic {name}")))?;
+    if intent.is_dry_run {
+        let count = positions.keys().filter(|partition| partition.topic == topic.name).count();
+        let offsets = groups::offsets_name(kind);
+        let effect = format!("Would delete the {offsets} of {}.", plural(count, "partition"));
+        return Ok(Json(intent.planned(effect)));
+    }
+
     groups::forget(client, &group, kind, topic).await?;
     view.changed().await;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }
 
 /// Lists the settings of a group.
@@ -255,13 +277,16 @@ async fn describe_settings(
 }
 
 /// Changes settings of a group.
-#[utoipa::path(patch, path = "/groups/{group}/settings", responses((status = OK, body = Done)))]
+#[utoipa::path(
+    patch, path = "/groups/{group}/settings", request_body = Changes,
+    responses((status = OK, body = Done))
+)]
 async fn alter_settings(
     Extension(view): Caller,
     Path(group): Path<String>,
-    Json(changes): Json<Changes>,
+    Change(intent, changes): Change<Changes>,
 ) -> Result<Json<Done>> {
-    changes.apply(&view, &Target::Group(group)).await
+    changes.apply(&view, intent, &Target::Group(group)).await
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -270,8 +295,6 @@ struct Seek {
     partition: Option<i32>,
     /// `start`, `end`, an offset, `+N`, `-N` or `@TIME`.
     to: String,
-    #[serde(default)]
-    dry_run: bool,
 }
 
 /// The effect of a change of offsets.
@@ -279,15 +302,24 @@ struct Seek {
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Moves {
     moves: Vec<Move>,
+    #[serde(flatten)]
+    done: Done,
 }
 
 /// Moves the committed offsets of a group, or the start offsets of a share group.
-#[utoipa::path(post, path = "/groups/{group}/seek", responses((status = OK, body = Moves)))]
+#[utoipa::path(
+    post, path = "/groups/{group}/seek", request_body = Seek,
+    responses((status = OK, body = Moves))
+)]
 async fn seek(
     Extension(view): Caller,
     Path(group): Path<String>,
-    Json(seek): Json<Seek>,
+    Change(intent, seek): Change<Seek>,
 ) -> Result<Json<Moves>> {
+    intent.refuse_unknown(
+        &["topic", "partition"],
+        "the offsets of other partitions would move too",
+    )?;
     let to = destination(&seek.to).ok_or_else(|| {
         ApiError::invalid(format!("`{}` is not start, end, an offset, +N, -N or @TIME", seek.to))
     })?;
@@ -313,11 +345,11 @@ async fn seek(
     }
     let moves = groups::plan_seek(client, to, &partitions, &committed).await?;
     let moves = moves.map_err(|refusal| ApiError::invalid(refusal.message).hint(refusal.help))?;
-    if !seek.dry_run {
+    if !intent.is_dry_run {
         check(groups::commit(client, &group, kind, &moves).await?)?;
         view.changed().await;
     }
-    Ok(Json(Moves { moves }))
+    Ok(Json(Moves { moves, done: intent.done() }))
 }
 
 fn destination(text: &str) -> Option<Destination> {

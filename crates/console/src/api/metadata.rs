@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{Caller, DONE, Done};
+use super::{Caller, Change, Done};
 use crate::{
     failure::{ApiError, Result},
     own_node,
@@ -120,26 +120,46 @@ struct NewVoter {
 }
 
 /// Adds a voter to the metadata quorum.
-#[utoipa::path(post, path = "/metadata/voters/{node}", responses((status = OK, body = Done)))]
+#[utoipa::path(
+    post, path = "/metadata/voters/{node}", request_body = NewVoter,
+    responses((status = OK, body = Done))
+)]
 async fn add_voter(
     Extension(view): Caller,
     Path(node): Path<i32>,
-    Json(voter): Json<NewVoter>,
+    Change(intent, voter): Change<NewVoter>,
 ) -> Result<Json<Done>> {
     let endpoint: Endpoint = voter.endpoint.parse().map_err(ApiError::invalid)?;
-    membership::add_voter(view.client().await?, node, &endpoint).await?;
+    let client = view.client().await?;
+    if intent.is_dry_run {
+        return match membership::obstacle(client, node, VoterChange::Add).await? {
+            Some(obstacle) => Err(ApiError::invalid(obstacle)),
+            None => Ok(Json(intent.done())),
+        };
+    }
+
+    membership::add_voter(client, node, &endpoint).await?;
     view.changed().await;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }
 
 /// Removes a voter from the metadata quorum.
 #[utoipa::path(delete, path = "/metadata/voters/{node}", responses((status = OK, body = Done)))]
-async fn remove_voter(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Done>> {
+async fn remove_voter(
+    Extension(view): Caller,
+    Path(node): Path<i32>,
+    Change(intent, _): Change,
+) -> Result<Json<Done>> {
     let client = view.client().await?;
     if let Some(obstacle) = membership::obstacle(client, node, VoterChange::Remove).await? {
         return Err(ApiError::invalid(obstacle));
     }
+    if intent.is_dry_run {
+        let effect = format!("Node {node} would no longer vote.");
+        return Ok(Json(intent.planned(effect)));
+    }
+
     membership::remove_voter(client, node).await?;
     view.changed().await;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }

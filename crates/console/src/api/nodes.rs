@@ -4,12 +4,13 @@ use axum::{Extension, Json, extract::Path};
 use chronik_admin::{
     placement::Placement,
     reassignments::{self, Reassignment},
+    units::plural,
 };
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{Caller, DONE, Done};
+use super::{Caller, Change, Done};
 use crate::{
     failure::{ApiError, Result, check},
     history::Key,
@@ -88,7 +89,11 @@ async fn plan_drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Js
 
 /// Starts to move all replicas of a node to other brokers.
 #[utoipa::path(post, path = "/nodes/{node}/drain", responses((status = OK, body = Done)))]
-async fn drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Done>> {
+async fn drain(
+    Extension(view): Caller,
+    Path(node): Path<i32>,
+    Change(intent, _): Change,
+) -> Result<Json<Done>> {
     let client = view.client().await?;
     let placement = Placement::read(client).await?;
     let moves = placement.drain(node);
@@ -105,7 +110,12 @@ async fn drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Do
             ApiError::invalid(format!("no broker can replace node {node} in all partitions"));
         return Err(error.hint("Start another broker."));
     }
+    if intent.is_dry_run {
+        let effect = format!("Would move {}.", plural(moves.len(), "partition"));
+        return Ok(Json(intent.planned(effect)));
+    }
+
     check(reassignments::start(client, &moves).await?)?;
     view.changed().await;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }

@@ -6,17 +6,19 @@ use axum::{
     routing::get,
 };
 use bytes::Bytes;
+use chronik_admin::acls::Entry;
 use utoipa::{
     PartialSchema as _, ToSchema as _,
     openapi::{
-        Content, Info, ObjectBuilder, OpenApi, Ref, RefOr, Required, ResponseBuilder, Server, Type,
+        Content, Info, ObjectBuilder, OpenApi, Ref, RefOr, Required, ResponseBuilder, Schema,
+        Server, Type,
         path::{Operation, ParameterBuilder, ParameterIn},
         security::{ApiKey, ApiKeyValue, SecurityRequirement, SecurityScheme},
     },
 };
 use utoipa_axum::router::OpenApiRouter;
 
-use super::{HEADER, PREFIX};
+use super::{HEADER, PREFIX, change::DRY_RUN};
 use crate::failure::ApiError;
 
 const CONVENTIONS: &str = "A value that the cluster did not report is null, never 0. \
@@ -56,6 +58,42 @@ pub(super) fn add_authentication(document: &mut OpenApi, cookie: &str) {
     for (operation, _) in operations(document) {
         operation.security = Some(vec![SecurityRequirement::new("session", [""; 0])]);
     }
+}
+
+/// States that each change accepts `dry_run`, in its query and in its body.
+pub(super) fn add_dry_run(document: &mut OpenApi) {
+    let flag = ObjectBuilder::new()
+        .schema_type(Type::Boolean)
+        .description(Some("Only checks the change."))
+        .build();
+    let parameter = ParameterBuilder::new()
+        .name(DRY_RUN)
+        .parameter_in(ParameterIn::Query)
+        .required(Required::False)
+        .schema(Some(flag.clone()))
+        .build();
+
+    let mut bodies = Vec::new();
+    for (operation, _) in operations(document).filter(|(_, is_change)| *is_change) {
+        operation.parameters.get_or_insert_default().push(RefOr::T(parameter.clone()));
+        bodies.extend(body_name(operation));
+    }
+
+    // Responses have the schema of an entry too.
+    bodies.retain(|name| *name != Entry::name());
+    let schemas = &mut document.components.get_or_insert_default().schemas;
+    for name in bodies {
+        if let Some(RefOr::T(Schema::Object(body))) = schemas.get_mut(&name) {
+            body.properties.insert(DRY_RUN.to_owned(), flag.clone().into());
+        }
+    }
+}
+
+/// The name of the schema of the request body.
+fn body_name(operation: &Operation) -> Option<String> {
+    let body = serde_json::to_value(&operation.request_body).ok()?;
+    let reference = body.pointer("/content/application~1json/schema/$ref")?.as_str()?;
+    reference.rsplit('/').next().map(str::to_owned)
 }
 
 /// The routes, with a further one for their description.

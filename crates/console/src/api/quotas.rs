@@ -8,7 +8,7 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{Caller, DONE, Done};
+use super::{Caller, Change, Done};
 use crate::failure::{ApiError, Result};
 
 pub(crate) fn routes() -> OpenApiRouter {
@@ -35,14 +35,20 @@ struct Changes {
 }
 
 /// Changes the quotas of an entity.
-#[utoipa::path(patch, path = "/quotas", responses((status = OK, body = Done)))]
-async fn alter(Extension(view): Caller, Json(changes): Json<Changes>) -> Result<Json<Done>> {
+#[utoipa::path(
+    patch, path = "/quotas", request_body = Changes,
+    responses((status = OK, body = Done))
+)]
+async fn alter(
+    Extension(view): Caller,
+    Change(intent, changes): Change<Changes>,
+) -> Result<Json<Done>> {
     let entity: Entity = changes.entity.parse().map_err(ApiError::invalid)?;
     let set = changes.set.iter().map(|(key, value)| parse_quota(&format!("{key}={value}")));
     let set = set.collect::<Result<Vec<_>, _>>().map_err(ApiError::invalid)?;
     let set = set.iter().map(|(key, value)| (key.as_str(), Some(*value)));
     let unset = changes.unset.iter().map(|key| (key.as_str(), None));
     let quotas: Vec<_> = set.chain(unset).collect();
-    quotas::alter(view.client().await?, &entity, &quotas, false).await?;
-    Ok(DONE)
+    quotas::alter(view.client().await?, &entity, &quotas, intent.is_dry_run).await?;
+    Ok(Json(intent.done()))
 }

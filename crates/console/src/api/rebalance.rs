@@ -8,13 +8,14 @@ use chronik_admin::{
     placement::{Placement, RebalancePlan},
     reassignments::{self, Transfer},
     throttle,
+    units::plural,
 };
 use chronik_client::{Client, Error};
 use serde::Deserialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{Caller, DONE, Done};
+use super::{Caller, Change, Done};
 use crate::failure::{ApiError, Result, check};
 
 /// Pause between two checks whether the moves have ended.
@@ -50,8 +51,14 @@ struct NewRebalance {
 }
 
 /// Starts a rebalance.
-#[utoipa::path(post, path = "/rebalance", responses((status = OK, body = Done)))]
-async fn start(Extension(view): Caller, Json(request): Json<NewRebalance>) -> Result<Json<Done>> {
+#[utoipa::path(
+    post, path = "/rebalance", request_body = NewRebalance,
+    responses((status = OK, body = Done))
+)]
+async fn start(
+    Extension(view): Caller,
+    Change(intent, request): Change<NewRebalance>,
+) -> Result<Json<Done>> {
     let rate = request.throttle.as_deref().map_or(Ok(throttle::REBALANCE_RATE), throttle::parse);
     let rate = rate.map_err(|reason| ApiError::invalid(format!("throttle: {reason}")))?;
     let client = view.client().await?;
@@ -59,6 +66,11 @@ async fn start(Extension(view): Caller, Json(request): Json<NewRebalance>) -> Re
     if let Some(obstacle) = plan.obstacle {
         return Err(ApiError::invalid(obstacle));
     }
+    if intent.is_dry_run {
+        let effect = format!("Would move {}.", plural(plan.moves.len(), "partition"));
+        return Ok(Json(intent.planned(effect)));
+    }
+
     let started = async {
         throttle::set(client, &plan.moves, rate).await?;
         reassignments::start(client, &plan.moves).await
@@ -68,7 +80,7 @@ async fn start(Extension(view): Caller, Json(request): Json<NewRebalance>) -> Re
     tokio::spawn(complete(client.clone()));
     check(started?)?;
     view.changed().await;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }
 
 /// Removes the throttle and elects the new leaders when the moves have ended, also if the page is closed.
@@ -101,11 +113,17 @@ async fn progress(Extension(view): Caller) -> Result<Json<Transfer>> {
 
 /// Cancels all moves of replicas.
 #[utoipa::path(delete, path = "/moves", responses((status = OK, body = Done)))]
-async fn cancel(Extension(view): Caller) -> Result<Json<Done>> {
+async fn cancel(Extension(view): Caller, Change(intent, _): Change) -> Result<Json<Done>> {
     let client = view.client().await?;
-    let results = reassignments::cancel(client, &reassignments::list(client).await?).await?;
+    let moves = reassignments::list(client).await?;
+    if intent.is_dry_run {
+        let effect = format!("Would cancel {}.", plural(moves.len(), "move"));
+        return Ok(Json(intent.planned(effect)));
+    }
+
+    let results = reassignments::cancel(client, &moves).await?;
     throttle::clear(client).await?;
     view.changed().await;
     check(results)?;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }

@@ -1,6 +1,9 @@
 //! Records of a topic: search, whole records, and new ones.
 
 pub(crate) mod coding;
+pub(crate) mod produce;
+
+use std::time::Duration;
 
 use axum::{
     Extension, Json,
@@ -13,23 +16,24 @@ use axum::{
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use chronik_admin::{extent, schemas};
-use chronik_client::{
-    Client, ConsumedRecord, Fetched, Isolation, PartitionName, Partitioner, Position, Producer,
-    ProducerOptions, Range, ReadOptions, Reader, Record, RecordHeader, Rejection, Topics,
+use chronik_admin::{
+    extent, schemas,
+    transactions::outcomes::{Outcomes, TransactionOutcome},
 };
-use chronik_protocol::compression::CompressionType;
+use chronik_client::{
+    Client, ConsumedRecord, Fetched, Isolation, PartitionName, Position, Range, ReadOptions, Reader,
+};
 use chronik_schema::msgpack;
-use chronik_types::{ErrorCode, Timestamp};
+use chronik_types::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use self::coding::Decoding;
-use super::Caller;
+use super::{Caller, topics};
 use crate::{
     failure::{ApiError, Result},
-    search::{self, Cursor, FilterProcess, Match, Part, Selector},
+    search::{self, Cursor, FilterProcess, Match, Part, Selector, Text},
     view::View,
 };
 
@@ -44,6 +48,8 @@ const CONTENT_BYTES_MAX: usize = search::CONTENT_BYTES_MAX;
 const WHOLE_BYTES_MAX: usize = 1 << 20;
 /// Limit of the headers of a record.
 const HEADERS_MAX: usize = 100;
+/// The time limit of the lookup of aborted transactions.
+const OUTCOMES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The result of a search.
 #[derive(Debug, Serialize, ToSchema)]
@@ -73,6 +79,8 @@ pub(crate) struct RecordRow {
     headers: Vec<Header>,
     /// The bytes of key, value and headers.
     size: usize,
+    /// `null` for a record without a transaction.
+    transaction: Option<TransactionOutcome>,
 }
 
 /// A header of a record.
@@ -117,7 +125,12 @@ impl Content {
     }
 }
 
-fn row(consumed: &ConsumedRecord, max: usize, headers_max: usize) -> RecordRow {
+fn row(
+    consumed: &ConsumedRecord,
+    outcomes: &Outcomes,
+    max: usize,
+    headers_max: usize,
+) -> RecordRow {
     let record = &consumed.record;
     let content = |bytes: &Option<Bytes>| bytes.as_ref().map(|bytes| Content::new(bytes, max));
     let headers = record.headers.iter().take(headers_max);
@@ -134,6 +147,7 @@ fn row(consumed: &ConsumedRecord, max: usize, headers_max: usize) -> RecordRow {
             })
             .collect(),
         size: search::size(consumed),
+        transaction: outcomes.of(consumed),
     }
 }
 
@@ -151,8 +165,15 @@ impl RecordRow {
     }
 }
 
-fn listed_row(found: &Match) -> RecordRow {
-    let mut row = row(&found.consumed, CONTENT_BYTES_MAX, HEADERS_MAX);
+/// Records whose lookup fails or takes too long have the outcome `unknown`, and are still shown.
+async fn outcomes_of(reader: &Client, records: &[&ConsumedRecord]) -> Outcomes {
+    let mut outcomes = Outcomes::default();
+    let _ = tokio::time::timeout(OUTCOMES_TIMEOUT, outcomes.look_up(reader, records)).await;
+    outcomes
+}
+
+fn listed_row(found: &Match, outcomes: &Outcomes) -> RecordRow {
+    let mut row = row(&found.consumed, outcomes, CONTENT_BYTES_MAX, HEADERS_MAX);
     let contents = [&mut row.key, &mut row.value];
     for (content, removed) in contents.into_iter().zip(found.removed_bytes) {
         content.iter_mut().for_each(|content| content.size += removed);
@@ -162,7 +183,7 @@ fn listed_row(found: &Match) -> RecordRow {
 }
 
 pub(crate) fn routes() -> OpenApiRouter {
-    OpenApiRouter::new().routes(routes!(list, produce)).routes(routes!(describe))
+    OpenApiRouter::new().routes(routes!(list)).routes(routes!(describe)).merge(produce::routes())
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, ToSchema)]
@@ -183,6 +204,8 @@ struct Search {
     #[param(inline)]
     order: Order,
     key: Option<String>,
+    /// Plain text that the key, the value or a header contains, in upper or lower case.
+    text: Option<String>,
     /// A jq filter.
     filter: Option<String>,
     /// 50 by default, at most 500.
@@ -201,16 +224,12 @@ async fn list(
     Query(query): Query<Search>,
 ) -> Result<Json<Records>> {
     let client = view.client().await?;
-    let metadata = client.metadata(Topics::Named(&[&topic])).await?;
-    let known = metadata.topic(&topic).map_or(Err(ErrorCode::UnknownTopicOrPartition), |found| {
-        if found.error.is_error() { Err(found.error) } else { Ok(found) }
-    });
-    let known = known.map_err(|code| Rejection::from(code).about(format!("topic {topic}")))?;
+    let known = topics::find(client, &topic).await?;
     let (cursor, unknown_partitions) = match query.cursor.as_deref().filter(|text| !text.is_empty())
     {
         Some(text) => (Cursor::parse(text).ok_or_else(|| ApiError::invalid("invalid cursor"))?, 0),
         None => {
-            let mut partitions = extent::partitions(known);
+            let mut partitions = extent::partitions(&known);
             partitions.retain(|name| query.partition.is_none_or(|one| name.partition == one));
             begin(client, &topic, partitions, &query).await?
         }
@@ -221,15 +240,18 @@ async fn list(
         None => None,
     };
     let key = query.key.as_ref().filter(|key| !key.is_empty());
+    let text = query.text.as_deref().filter(|text| !text.is_empty()).map(Text::new).transpose()?;
     let selector =
-        Selector { key: key.map(|key| key.clone().into()), filter, decoder: view.decoder() };
+        Selector { key: key.map(|key| key.clone().into()), text, filter, decoder: view.decoder() };
     let limit = query.limit.unwrap_or(ROWS).clamp(1, ROWS_MAX);
     let bytes = view.size_bytes(&topic);
     let partitions = known.partitions.len();
     let reader = view.reading_client().await?;
     let found = search::search(reader, &topic, cursor, selector, limit, bytes, partitions).await?;
     let left = found.rest.left();
-    let mut rows: Vec<_> = found.records.iter().map(listed_row).collect();
+    let consumed: Vec<_> = found.records.iter().map(|found| &found.consumed).collect();
+    let outcomes = outcomes_of(reader, &consumed).await;
+    let mut rows: Vec<_> = found.records.iter().map(|found| listed_row(found, &outcomes)).collect();
     let decoding = async {
         for (row, found) in rows.iter_mut().zip(&found.records) {
             row.decode(&view, &found.consumed, CONTENT_BYTES_MAX).await;
@@ -343,12 +365,13 @@ async fn describe(
     if query.download.is_some() || query.whole == Some(true) {
         check_copy_size(&found)?;
     }
+    let outcomes = outcomes_of(view.reading_client().await?, &[&found]).await;
     let (name, bytes) = match query.download {
         None if query.whole == Some(true) => {
-            return Ok(Json(row(&found, usize::MAX, usize::MAX)).into_response());
+            return Ok(Json(row(&found, &outcomes, usize::MAX, usize::MAX)).into_response());
         }
         None => {
-            let mut row = row(&found, WHOLE_BYTES_MAX, HEADERS_MAX);
+            let mut row = row(&found, &outcomes, WHOLE_BYTES_MAX, HEADERS_MAX);
             row.decode(&view, &found, WHOLE_BYTES_MAX).await;
             return Ok(Json(row).into_response());
         }
@@ -416,114 +439,6 @@ async fn read_one(view: &View, partition: &PartitionName, offset: i64) -> Result
         ApiError::new(StatusCode::NOT_FOUND, text)
             .hint("It was deleted by retention or compaction, or does not exist yet.")
     })
-}
-
-#[derive(Debug, Deserialize, ToSchema)]
-struct NewRecord {
-    partition: Option<i32>,
-    key: Option<String>,
-    value: Option<String>,
-    #[serde(default)]
-    headers: Vec<NewHeader>,
-    copy_of: Option<Original>,
-    /// Encodes the JSON in `key` with a schema: `latest`, or an ID.
-    key_schema: Option<String>,
-    /// The same for `value`.
-    value_schema: Option<String>,
-    /// The Protobuf message of the value; by default the first one.
-    message: Option<String>,
-}
-
-/// A record of the same topic. Its headers replace those of the request.
-#[derive(Debug, Deserialize, ToSchema)]
-struct Original {
-    partition: i32,
-    offset: i64,
-    /// Whether its key replaces that of the request.
-    key: bool,
-    /// Whether its value replaces that of the request.
-    value: bool,
-}
-
-#[derive(Debug, Deserialize, ToSchema)]
-struct NewHeader {
-    key: String,
-    value: Option<String>,
-}
-
-/// The position of a new record.
-#[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
-pub(crate) struct Produced {
-    partition: i32,
-    offset: Option<i64>,
-}
-
-/// Produces a record.
-#[utoipa::path(post, path = "/topics/{topic}/records", responses((status = OK, body = Produced)))]
-async fn produce(
-    Extension(view): Caller,
-    Path(topic): Path<String>,
-    Json(new): Json<NewRecord>,
-) -> Result<Json<Produced>> {
-    let client = view.client().await?;
-    let metadata = client.metadata(Topics::Named(&[&topic])).await?;
-    let partitions = metadata.topic(&topic).map_or(0, |topic| topic.partitions.len());
-    if partitions == 0 {
-        let missing = Rejection::from(ErrorCode::UnknownTopicOrPartition);
-        return Err(missing.about(format!("topic {topic}")).into());
-    }
-    let header = |header: NewHeader| RecordHeader {
-        key: header.key.into(),
-        value: header.value.map(Into::into),
-    };
-    let mut record = Record {
-        timestamp: view.env().clock.wall(),
-        key: new.key.map(Into::into),
-        value: new.value.map(Into::into),
-        headers: new.headers.into_iter().map(header).collect(),
-    };
-    let mut options =
-        ProducerOptions { delivery_timeout: client.timeout(), ..ProducerOptions::default() };
-    let copied = new.copy_of.as_ref().map_or([false; 2], |original| [original.key, original.value]);
-    if let Some(original) = new.copy_of {
-        let partition = PartitionName::new(topic.clone(), original.partition);
-        let found = read_one(&view, &partition, original.offset).await?;
-        check_copy_size(&found)?;
-        // A large record can exceed the limit of the topic without compression.
-        if search::size(&found) > options.batch_bytes {
-            options.compression = CompressionType::Zstd;
-        }
-        record.headers = found.record.headers;
-        if original.key {
-            record.key = found.record.key;
-        }
-        if original.value {
-            record.value = found.record.value;
-        }
-    }
-    let encoded = [
-        (schemas::Part::Key, new.key_schema, None),
-        (schemas::Part::Value, new.value_schema, new.message),
-    ];
-    for ((part, schema, message), is_copied) in encoded.into_iter().zip(copied) {
-        if let Some(schema) = schema.filter(|_| !is_copied) {
-            coding::encode(&view, &topic, (&mut record, part), &schema, message.as_deref()).await?;
-        }
-    }
-    let random = view.env().rng.u64();
-    let partition = new.partition.unwrap_or_else(|| {
-        Partitioner::new(partitions, random).choose(record.key.as_ref(), record.value.as_ref())
-    });
-    let partition = PartitionName::new(topic, partition);
-    let mut producer = Producer::new(client, options).await?;
-    producer
-        .append(&partition, &record, ())
-        .map_err(|error| ApiError::invalid(error.to_string()))?;
-    let sent = producer.next().await;
-    let Some(sent) = sent else { return Err(ApiError::invalid("the record was not sent")) };
-    let acknowledged = sent.result.map_err(|rejection| rejection.about(partition.to_string()))?;
-    Ok(Json(Produced { partition: partition.partition, offset: acknowledged }))
 }
 
 #[cfg(test)]

@@ -11,11 +11,15 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{Caller, DONE, Done};
+use super::{Caller, Change, Done, Intent};
 use crate::{
     failure::{ApiError, Result},
     view::View,
 };
+
+/// Parts of the names under which senders put settings by mistake. Without these settings, the default retention deletes records.
+pub(super) const SETTING_WORDS: [&str; 7] =
+    ["config", "setting", "properties", "retention", "cleanup", "compact", "policy"];
 
 /// Changes of settings.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -27,8 +31,6 @@ pub(crate) struct Changes {
     /// Keys that get their defaults.
     #[serde(default)]
     unset: Vec<String>,
-    #[serde(default)]
-    dry_run: bool,
 }
 
 /// Converts values such as `7d` to the numbers that a cluster expects.
@@ -41,12 +43,19 @@ pub(super) fn without_units(settings: BTreeMap<String, String>) -> Result<Vec<(S
 }
 
 impl Changes {
-    pub async fn apply(self, view: &Arc<View>, target: &Target) -> Result<Json<Done>> {
+    pub async fn apply(
+        self,
+        view: &Arc<View>,
+        intent: Intent,
+        target: &Target,
+    ) -> Result<Json<Done>> {
+        intent.refuse_unknown(&SETTING_WORDS, "its settings would not apply; put them in `set`")?;
+
         let set = without_units(self.set)?.into_iter().map(|(key, value)| (key, Some(value)));
         let changes: Vec<_> = set.chain(self.unset.into_iter().map(|key| (key, None))).collect();
-        settings::alter(view.client().await?, target, &changes, self.dry_run).await?;
+        settings::alter(view.client().await?, target, &changes, intent.is_dry_run).await?;
         view.changed().await;
-        Ok(DONE)
+        Ok(Json(intent.done()))
     }
 }
 
@@ -63,12 +72,15 @@ async fn of_cluster(Extension(view): Caller) -> Result<Json<Vec<Setting>>> {
 }
 
 /// Changes settings of the cluster.
-#[utoipa::path(patch, path = "/settings", responses((status = OK, body = Done)))]
+#[utoipa::path(
+    patch, path = "/settings", request_body = Changes,
+    responses((status = OK, body = Done))
+)]
 async fn alter_cluster(
     Extension(view): Caller,
-    Json(changes): Json<Changes>,
+    Change(intent, changes): Change<Changes>,
 ) -> Result<Json<Done>> {
-    changes.apply(&view, &Target::Cluster).await
+    changes.apply(&view, intent, &Target::Cluster).await
 }
 
 /// Lists the settings of a node.
@@ -78,11 +90,14 @@ async fn of_node(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<
 }
 
 /// Changes settings of a node.
-#[utoipa::path(patch, path = "/nodes/{node}/settings", responses((status = OK, body = Done)))]
+#[utoipa::path(
+    patch, path = "/nodes/{node}/settings", request_body = Changes,
+    responses((status = OK, body = Done))
+)]
 async fn alter_node(
     Extension(view): Caller,
     Path(node): Path<i32>,
-    Json(changes): Json<Changes>,
+    Change(intent, changes): Change<Changes>,
 ) -> Result<Json<Done>> {
-    changes.apply(&view, &Target::Broker(node)).await
+    changes.apply(&view, intent, &Target::Broker(node)).await
 }

@@ -9,20 +9,23 @@ use axum::{
 use chronik_admin::{
     extent,
     findings::{Finding, findings_of_partitions},
+    losses,
     settings::{self, Setting, Target},
     tier::{self, Usage},
-    topics::{NewTopic, add_partitions, create_topics, delete_topics, trim},
+    topics::{NewTopic, add_partitions, create_topics, delete_topics},
+    trim,
+    units::plural,
 };
-use chronik_client::{Client, Isolation, PartitionName, Rejection, Topics};
+use chronik_client::{Client, Isolation, PartitionName, Rejection, Topic, Topics};
 use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
-    Caller, DONE, Done,
+    Caller, Change, Done,
     list::{ListQuery, Order, Page},
-    settings::Changes,
+    settings::{Changes, SETTING_WORDS},
 };
 use crate::{
     failure::{ApiError, Result, check},
@@ -224,6 +227,27 @@ fn missing(topic: &str) -> chronik_client::Error {
     Rejection::from(ErrorCode::UnknownTopicOrPartition).about(format!("topic {topic}"))
 }
 
+/// Requests a topic, which must exist.
+pub(super) async fn find(client: &Client, name: &str) -> Result<Topic> {
+    let metadata = client.metadata(Topics::Named(&[name])).await?;
+    let topic = metadata.topic(name).ok_or_else(|| missing(name))?;
+    if topic.error.is_error() {
+        return Err(Rejection::from(topic.error).about(format!("topic {name}")).into());
+    }
+    Ok(topic.clone())
+}
+
+/// The name of a partition, which must exist.
+pub(super) fn find_partition(topic: &Topic, index: i32) -> Result<PartitionName> {
+    let name = PartitionName::new(topic.name.clone(), index);
+    match topic.partitions.iter().any(|partition| partition.index == index) {
+        true => Ok(name),
+        false => {
+            Err(Rejection::from(ErrorCode::UnknownTopicOrPartition).about(name.to_string()).into())
+        }
+    }
+}
+
 async fn exists(client: &Client, topic: &str) -> Result<bool> {
     let metadata = client.metadata(Topics::Named(&[topic])).await?;
     Ok(metadata.topic(topic).is_some_and(|topic| !topic.error.is_error()))
@@ -322,13 +346,22 @@ struct Creation {
     replicas: Option<i16>,
     #[serde(default)]
     config: BTreeMap<String, String>,
-    #[serde(default)]
-    dry_run: bool,
 }
 
 /// Creates a topic.
-#[utoipa::path(post, path = "/topics", responses((status = OK, body = Done)))]
-async fn create(Extension(view): Caller, Json(creation): Json<Creation>) -> Result<Json<Done>> {
+#[utoipa::path(
+    post, path = "/topics", request_body = Creation,
+    responses((status = OK, body = Done))
+)]
+async fn create(
+    Extension(view): Caller,
+    Change(intent, creation): Change<Creation>,
+) -> Result<Json<Done>> {
+    intent.refuse_unknown(
+        &SETTING_WORDS,
+        "the topic would lack its settings; put them in `config`",
+    )?;
+
     let about = format!("topic {}", creation.topic);
     let configs = super::settings::without_units(creation.config)?;
     let topic = NewTopic {
@@ -337,41 +370,54 @@ async fn create(Extension(view): Caller, Json(creation): Json<Creation>) -> Resu
         replicas: creation.replicas,
         configs,
     };
-    let results = create_topics(view.client().await?, &[topic], creation.dry_run).await?;
+    let results = create_topics(view.client().await?, &[topic], intent.is_dry_run).await?;
     for result in results {
         result.map_err(|rejection| rejection.about(about.as_str()))?;
     }
     view.changed().await;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }
 
 /// Deletes a topic.
 #[utoipa::path(delete, path = "/topics/{topic}", responses((status = OK, body = Done)))]
-async fn delete(Extension(view): Caller, Path(topic): Path<String>) -> Result<Json<Done>> {
-    for (_, result) in delete_topics(view.client().await?, &[topic]).await? {
+async fn delete(
+    Extension(view): Caller,
+    Path(topic): Path<String>,
+    Change(intent, _): Change,
+) -> Result<Json<Done>> {
+    intent
+        .refuse_unknown(&["partition", "offset", "before"], "the whole topic would be deleted")?;
+    let client = view.client().await?;
+    if intent.is_dry_run {
+        let effect = losses::of_topics(client, &[find(client, &topic).await?]).await;
+        return Ok(Json(intent.planned(effect)));
+    }
+
+    for (_, result) in delete_topics(client, &[topic]).await? {
         result?;
     }
     view.changed().await;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
 struct PartitionCount {
     partitions: i32,
-    #[serde(default)]
-    dry_run: bool,
 }
 
 /// Increases the number of partitions of a topic.
-#[utoipa::path(post, path = "/topics/{topic}/partitions", responses((status = OK, body = Done)))]
+#[utoipa::path(
+    post, path = "/topics/{topic}/partitions", request_body = PartitionCount,
+    responses((status = OK, body = Done))
+)]
 async fn alter_partitions(
     Extension(view): Caller,
     Path(topic): Path<String>,
-    Json(count): Json<PartitionCount>,
+    Change(intent, count): Change<PartitionCount>,
 ) -> Result<Json<Done>> {
-    add_partitions(view.client().await?, &topic, count.partitions, count.dry_run).await?;
+    add_partitions(view.client().await?, &topic, count.partitions, intent.is_dry_run).await?;
     view.changed().await;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -382,29 +428,52 @@ struct Trim {
 }
 
 /// Deletes the oldest records of partitions.
-#[utoipa::path(post, path = "/topics/{topic}/trim", responses((status = OK, body = Done)))]
+#[utoipa::path(
+    post, path = "/topics/{topic}/trim", request_body = Trim,
+    responses((status = OK, body = Done))
+)]
 async fn delete_records(
     Extension(view): Caller,
     Path(topic): Path<String>,
-    Json(request): Json<Trim>,
+    Change(intent, request): Change<Trim>,
 ) -> Result<Json<Done>> {
     // In Kafka's protocol, -1 deletes all records.
     if request.before.values().any(|offset| *offset < 0) {
         return Err(ApiError::invalid("an offset must not be negative"));
     }
-    let end = |(partition, offset)| (PartitionName::new(topic.as_str(), partition), offset);
-    let ends = request.before.into_iter().map(end).collect();
-    check(trim(view.client().await?, ends).await?)?;
+
+    let client = view.client().await?;
+    let found = find(client, &topic).await?;
+    let mut ends = BTreeMap::new();
+    for (index, offset) in request.before {
+        ends.insert(find_partition(&found, index)?, offset);
+    }
+    let partitions: Vec<PartitionName> = ends.keys().cloned().collect();
+    let extents = extent::read(client, &partitions, Isolation::ReadUncommitted).await?;
+    let trim = trim::Trim::plan(&topic, ends, &extents)?;
+
+    if intent.is_dry_run {
+        let records = trim.records(client).await;
+        let partitions = plural(trim.partitions(), "partition");
+        let details = trim.details(client).await?;
+        let effect = format!("This deletes {records} in {partitions}.\n{details}");
+        return Ok(Json(intent.planned(effect)));
+    }
+
+    check(trim.execute(client).await?)?;
     view.changed().await;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }
 
 /// Changes settings of a topic.
-#[utoipa::path(patch, path = "/topics/{topic}/settings", responses((status = OK, body = Done)))]
+#[utoipa::path(
+    patch, path = "/topics/{topic}/settings", request_body = Changes,
+    responses((status = OK, body = Done))
+)]
 async fn alter_settings(
     Extension(view): Caller,
     Path(topic): Path<String>,
-    Json(changes): Json<Changes>,
+    Change(intent, changes): Change<Changes>,
 ) -> Result<Json<Done>> {
-    changes.apply(&view, &Target::Topic(topic)).await
+    changes.apply(&view, intent, &Target::Topic(topic)).await
 }

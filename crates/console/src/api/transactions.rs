@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{Caller, DONE, Done};
+use super::{Caller, Change, Done};
 use crate::failure::{ApiError, Result};
 
 /// Limit of the rows of each list.
@@ -77,14 +77,27 @@ async fn list(Extension(view): Caller) -> Result<Json<Transactions>> {
 }
 
 /// Aborts a hanging transaction in one partition.
-#[utoipa::path(post, path = "/transactions/abort", responses((status = OK, body = Done)))]
-async fn abort(Extension(view): Caller, Json(start): Json<TransactionStart>) -> Result<Json<Done>> {
+#[utoipa::path(
+    post, path = "/transactions/abort", request_body = TransactionStart,
+    responses((status = OK, body = Done))
+)]
+async fn abort(
+    Extension(view): Caller,
+    Change(intent, start): Change<TransactionStart>,
+) -> Result<Json<Done>> {
     let client = view.client().await?;
     let partition = PartitionName::new(start.topic, start.partition);
     let idle = hanging::timeout_max(client).await;
     let checked = hanging::check(client, &partition, start.start_offset, idle).await?;
     let refused =
         |Refusal { message, help }| ApiError::new(StatusCode::CONFLICT, message).hint(help);
-    hanging::abort(client, &checked.map_err(refused)?).await?;
-    Ok(DONE)
+    let transaction = checked.map_err(refused)?;
+    if intent.is_dry_run {
+        let effect =
+            format!("Would abort the transaction at {partition} offset {}.", start.start_offset);
+        return Ok(Json(intent.planned(effect)));
+    }
+
+    hanging::abort(client, &transaction).await?;
+    Ok(Json(intent.done()))
 }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{Caller, DONE, Done};
+use super::{Caller, Change, Done};
 use crate::failure::{ApiError, Result};
 
 pub(crate) fn routes() -> OpenApiRouter {
@@ -28,13 +28,23 @@ struct Creation {
 }
 
 /// Creates a user.
-#[utoipa::path(post, path = "/users", responses((status = OK, body = Done)))]
-async fn create(Extension(view): Caller, Json(new): Json<Creation>) -> Result<Json<Done>> {
+#[utoipa::path(
+    post, path = "/users", request_body = Creation,
+    responses((status = OK, body = Done))
+)]
+async fn create(
+    Extension(view): Caller,
+    Change(intent, new): Change<Creation>,
+) -> Result<Json<Done>> {
     let client = view.client().await?;
     users::check_new(client, &new.user).await?;
     let password = password(new.password)?;
+    if intent.is_dry_run {
+        return Ok(Json(intent.done()));
+    }
+
     users::set_password(client, &new.user, &password, &[DEFAULT_MECHANISM]).await?;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -43,25 +53,42 @@ struct Password {
 }
 
 /// Changes the password of a user.
-#[utoipa::path(patch, path = "/users/{user}", responses((status = OK, body = Done)))]
+#[utoipa::path(
+    patch, path = "/users/{user}", request_body = Password,
+    responses((status = OK, body = Done))
+)]
 async fn change_password(
     Extension(view): Caller,
     Path(user): Path<String>,
-    Json(new): Json<Password>,
+    Change(intent, new): Change<Password>,
 ) -> Result<Json<Done>> {
     let client = view.client().await?;
     let mechanisms = users::mechanisms(client, &user).await?;
-    users::set_password(client, &user, &password(new.password)?, &mechanisms).await?;
-    Ok(DONE)
+    let password = password(new.password)?;
+    if intent.is_dry_run {
+        return Ok(Json(intent.done()));
+    }
+
+    users::set_password(client, &user, &password, &mechanisms).await?;
+    Ok(Json(intent.done()))
 }
 
 /// Deletes a user.
 #[utoipa::path(delete, path = "/users/{user}", responses((status = OK, body = Done)))]
-async fn delete(Extension(view): Caller, Path(user): Path<String>) -> Result<Json<Done>> {
+async fn delete(
+    Extension(view): Caller,
+    Path(user): Path<String>,
+    Change(intent, _): Change,
+) -> Result<Json<Done>> {
     let client = view.client().await?;
     let mechanisms = users::mechanisms(client, &user).await?;
+    if intent.is_dry_run {
+        let effect = format!("Would delete user {user}. Its rights and quotas stay.");
+        return Ok(Json(intent.planned(effect)));
+    }
+
     users::delete(client, &user, &mechanisms).await?;
-    Ok(DONE)
+    Ok(Json(intent.done()))
 }
 
 fn password(text: String) -> Result<Secret> {

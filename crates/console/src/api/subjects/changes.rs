@@ -3,7 +3,9 @@
 use axum::{
     Extension, Json,
     extract::{Path, Query},
+    http::StatusCode,
 };
+use chronik_admin::schemas::Registry;
 use chronik_registry::api::{self, Config, Level, SchemaBody};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -11,7 +13,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{Incompatibility, SchemaReference};
 use crate::{
-    api::{Caller, DONE, Done},
+    api::{Caller, Change, Done},
     failure::{ApiError, Result},
 };
 
@@ -28,7 +30,10 @@ pub(crate) struct SchemaCheck {
 #[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct RegisteredSchema {
+    /// -1 in a dry run.
     id: i32,
+    #[serde(flatten)]
+    done: Done,
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -75,14 +80,18 @@ async fn check(
     Path(subject): Path<String>,
     Json(new): Json<NewSchema>,
 ) -> Result<Json<SchemaCheck>> {
-    let (registry, schema) = (&view.schemas().await?.registry, SchemaBody::from(new));
-    let result = registry.check(&subject, &schema, false).await?;
-    let version = registry.find(&subject, &schema, false).await.ok().flatten();
+    let registry = &view.schemas().await?.registry;
+    Ok(Json(examine(registry, &subject, &new.into()).await?))
+}
+
+async fn examine(registry: &Registry, subject: &str, schema: &SchemaBody) -> Result<SchemaCheck> {
+    let result = registry.check(subject, schema, false).await?;
+    let version = registry.find(subject, schema, false).await.ok().flatten();
     let version = version.and_then(|found| found.version);
     let is_compatible = result.is_compatible || version.is_some();
     let message = result.messages.unwrap_or_default().join(", ");
     let reasons = if is_compatible { Vec::new() } else { reasons(&message) };
-    Ok(Json(SchemaCheck { is_compatible, version, reasons }))
+    Ok(SchemaCheck { is_compatible, version, reasons })
 }
 
 /// The reasons in a message of a registry, or the message itself.
@@ -102,17 +111,27 @@ fn reasons(message: &str) -> Vec<Incompatibility> {
 
 /// Adds a version, unless the subject has the schema.
 #[utoipa::path(
-    post, path = "/subjects/{subject}/versions", responses((status = OK, body = RegisteredSchema))
+    post, path = "/subjects/{subject}/versions", request_body = NewSchema,
+    responses((status = OK, body = RegisteredSchema))
 )]
 async fn register(
     Extension(view): Caller,
     Path(subject): Path<String>,
-    Json(new): Json<NewSchema>,
+    Change(intent, new): Change<NewSchema>,
 ) -> Result<Json<RegisteredSchema>> {
     let schemas = view.schemas().await?;
+    if intent.is_dry_run {
+        let checked = examine(&schemas.registry, &subject, &new.into()).await?;
+        if let Some(first) = checked.reasons.first() {
+            let error = format!("the schema is incompatible with {subject}: {}", first.reason);
+            return Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, error));
+        }
+        return Ok(Json(RegisteredSchema { id: -1, done: intent.done() }));
+    }
+
     let id = schemas.registry.register(&subject, &new.into(), false).await?;
     schemas.changed().await;
-    Ok(Json(RegisteredSchema { id }))
+    Ok(Json(RegisteredSchema { id, done: intent.done() }))
 }
 
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -133,11 +152,43 @@ async fn delete(
     Extension(view): Caller,
     Path(subject): Path<String>,
     Query(deletion): Query<Deletion>,
+    Change(mut intent, _): Change,
 ) -> Result<Json<Done>> {
+    intent.accept_parameters(&["version", "permanent"]);
+    if deletion.version.is_none() {
+        intent.refuse_unknown(&["version"], "all versions would be deleted; write `?version=`")?;
+    }
+
     let schemas = view.schemas().await?;
-    schemas.registry.delete(&subject, deletion.version, deletion.permanent == Some(true)).await?;
+    let is_permanent = deletion.permanent == Some(true);
+    if intent.is_dry_run {
+        let effect = plan_deletion(&schemas.registry, &subject, &deletion).await?;
+        return Ok(Json(intent.planned(effect)));
+    }
+
+    schemas.registry.delete(&subject, deletion.version, is_permanent).await?;
     schemas.changed().await;
-    Ok(DONE)
+    Ok(Json(intent.done()))
+}
+
+async fn plan_deletion(registry: &Registry, subject: &str, deletion: &Deletion) -> Result<String> {
+    let is_permanent = deletion.permanent == Some(true);
+    let mut versions = registry.versions(subject, is_permanent).await?;
+    versions.retain(|one| deletion.version.is_none_or(|version| *one == version));
+    if versions.is_empty() {
+        return Err(ApiError::new(
+            StatusCode::NOT_FOUND,
+            format!("subject {subject} has no such version"),
+        ));
+    }
+    if is_permanent && !registry.versions(subject, false).await?.is_disjoint(&versions) {
+        let error = "only soft-deleted versions can be deleted permanently";
+        return Err(ApiError::new(StatusCode::NOT_FOUND, error));
+    }
+
+    let numbers: Vec<String> = versions.iter().map(i32::to_string).collect();
+    let verb = if is_permanent { "permanently delete" } else { "soft-delete" };
+    Ok(format!("Would {verb} these versions of {subject}: {}.", numbers.join(", ")))
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -147,26 +198,35 @@ struct NewLevel {
 }
 
 /// Sets the compatibility level of a subject.
-#[utoipa::path(patch, path = "/subjects/{subject}/level", responses((status = OK, body = Done)))]
+#[utoipa::path(
+    patch, path = "/subjects/{subject}/level", request_body = NewLevel,
+    responses((status = OK, body = Done))
+)]
 async fn set_level(
     Extension(view): Caller,
     Path(subject): Path<String>,
-    Json(new): Json<NewLevel>,
+    Change(intent, new): Change<NewLevel>,
 ) -> Result<Json<Done>> {
+    intent.refuse_unknown_without("level", "the level of the subject would be removed")?;
+
     let registry = &view.schemas().await?.registry;
     if let Some(level) = new.level {
         let level: Level = level
             .parse()
             .map_err(|error: chronik_registry::Error| ApiError::invalid(error.message))?;
         let config = Config { compatibility_level: Some(level), ..Config::default() };
-        registry.set_config(&subject, &config).await?;
-        return Ok(DONE);
+        if !intent.is_dry_run {
+            registry.set_config(&subject, &config).await?;
+        }
+        return Ok(Json(intent.done()));
     }
     let own = registry.own_config(&subject).await?.unwrap_or_default();
     if (Config { compatibility_level: None, ..own }) != Config::default() {
         let error = "the registry can remove the level only together with the other settings of the subject";
         return Err(ApiError::invalid(error).hint("Select a level instead."));
     }
-    registry.unset_config(&subject).await?;
-    Ok(DONE)
+    if !intent.is_dry_run {
+        registry.unset_config(&subject).await?;
+    }
+    Ok(Json(intent.done()))
 }
