@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { accessibilityFindings, launch, openPage } from "./browser.js";
 import { Cluster, startWithLogin, USER } from "./cluster.js";
+import { checkForms, complete, screenshots } from "./forms.js";
 import { startIdentityProvider } from "./identity-provider.js";
 import { startProxy } from "./proxy.js";
 
@@ -13,7 +13,6 @@ const WAIT_MS = 60_000;
 const FIRST_VIEW_BYTES_MAX = 120_000;
 const ALL_BYTES_MAX = 400_000;
 const ROWS_MAX = 200;
-const screenshots = fileURLToPath(new URL("../../target/console/", import.meta.url));
 
 /** @type {[name: string, path: string, text: RegExp][]} A text that appears when the data of the page is there. */
 const PAGES = [
@@ -36,13 +35,6 @@ const PAGES = [
   ["events", "/events", /ABOUT|No event was recorded/],
   ["access-open", "/access", /does not check rights/],
   ["missing", "/nonsense", /Page not found/],
-];
-
-/** The forms of each page, and what is checked in them. @type {[form: string, part: "all" | "contrast" | "structure"][]} */
-const FORMS = [
-  ["narrow", "structure"],
-  ["dark", "contrast"],
-  ["light", "all"],
 ];
 
 /** The fields of a group that the tests with prepared responses do not set. */
@@ -226,18 +218,6 @@ test("a mirror shows its progress, what the cutover waits for, and what a failov
   await cluster.run(["topic", "delete", "invoices", "--yes"]);
   assert.deepEqual(errors, []);
 });
-
-/** Checks and photographs a page in all forms. @param {import("playwright-core").Page} page @param {string} name */
-async function checkForms(page, name) {
-  for (const [form, part] of FORMS) {
-    await page.emulateMedia({ colorScheme: form === "dark" ? "dark" : "light" });
-    await page.setViewportSize(form === "narrow" ? { width: 390, height: 844 } : { width: 1440, height: 900 });
-    await page.screenshot({ path: `${screenshots}${name}-${form}.png` });
-    assert.deepEqual(await accessibilityFindings(page, part), [], `${name}, ${form}`);
-    const overflow = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
-    assert.ok(overflow <= 0, `${name}, ${form}: ${overflow} pixels beyond the window`);
-  }
-}
 
 test("each node reports its slowest requests", async () => {
   const deadline = Date.now() + WAIT_MS;
@@ -654,19 +634,6 @@ test("users log in, manage access, and log out", async () => {
 
 /** Text that the pages must not interpret. */
 const HOSTILE = "<b>eve</b>";
-
-/** Fills the open dialog, compares its command, and runs it. @param {import("playwright-core").Page} page @param {{ fields: Record<string, string>, command: RegExp, action: string, name?: string }} dialog */
-async function complete(page, { fields, command, action, name }) {
-  const dialog = page.getByRole("dialog");
-  for (const [label, value] of Object.entries(fields)) {
-    const field = dialog.getByLabel(new RegExp(`^${label}`));
-    if ((await field.evaluate((node) => node.tagName)) === "SELECT") await field.selectOption(value);
-    else await field.fill(value);
-  }
-  assert.match(await dialog.locator(".command code").innerText(), command);
-  if (name) await checkForms(page, name);
-  await dialog.getByRole("button", { name: action, exact: true }).click();
-}
 
 /** @param {import("playwright-core").Page} page */
 async function manageRights(page) {

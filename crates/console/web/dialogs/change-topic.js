@@ -6,17 +6,17 @@ import { command } from "../lib/command.js";
 import { el, use } from "../lib/element.js";
 import { navigate } from "../lib/location.js";
 import { path } from "../lib/route.js";
-import { bytes, count, plural } from "../lib/units.js";
+import { plural } from "../lib/units.js";
 import { Dialog } from "../parts/dialog.js";
+import { Consequences, useDryRun } from "../parts/dry-run.js";
 import { Field } from "../parts/field.js";
 
 /** @typedef {{ detail: import("../api").TopicDetail }} Properties */
 
 /** @param {Properties} properties */
-export function DeleteTopic({ detail: { topic, records, total_bytes: size, groups, has_all_groups: hasAllGroups } }) {
+export function DeleteTopic({ detail: { topic } }) {
   const [name, setName] = useState("");
-  const content = (records === null ? "an unknown number of records" : plural(records, "record")) + (size === null ? "" : ` (${bytes(size)})`);
-  const readers = hasAllGroups || groups.length > 0 ? readersOf(groups.map((row) => row.group)) : "It is unknown which groups read it.";
+  const dryRun = useDryRun("DELETE", path("topics", topic), {});
   const run = async () => {
     await send("DELETE", path("topics", topic));
     navigate("/topics");
@@ -30,20 +30,11 @@ export function DeleteTopic({ detail: { topic, records, total_bytes: size, group
     command: command("topic", "delete", topic),
     run,
     children: [
-      el("p", null, `The topic contains ${content}. ${readers} Deletion cannot be undone.`),
+      use(Consequences, dryRun),
+      el("p", null, "All records of the topic will be deleted. Deletion cannot be undone."),
       use(Field, { label: "Type the name of the topic to delete it", value: name, change: setName }),
     ],
   });
-}
-
-/** @param {string[]} groups */
-function readersOf(groups) {
-  if (groups.length === 0) return "No group reads it.";
-  const [first, second] = groups;
-  if (groups.length === 1) return `Group ${first} reads it.`;
-  return groups.length === 2
-    ? `Groups ${first} and ${second} read it.`
-    : `Groups ${first}, ${second} and ${count(groups.length - 2)} others read it.`;
 }
 
 /** @param {Properties} properties */
@@ -72,41 +63,35 @@ export function AddPartitions({ detail: { topic, partition_count: present } }) {
 }
 
 /** @param {Properties} properties */
-export function TrimTopic({ detail: { topic, partitions } }) {
+export function TrimTopic({ detail: { topic, partitions, partition_count: partitionCount } }) {
   const [partition, setPartition] = useState("");
-  const [before, setBefore] = useState("end");
-  const selected = partitions.filter((row) => row.end !== null && (partition === "" || String(row.partition) === partition));
-  const limit = before.trim() === "end" ? Infinity : /^\d+$/.test(before.trim()) ? Number(before) : null;
-  // A larger number, such as a time, would delete all records.
-  const short = selected.find((row) => limit !== Infinity && (limit ?? 0) > (row.end ?? 0) && row.end !== row.start);
-  const hint = short ? `Partition ${short.partition} ends at offset ${short.end}` : "A number, or end for all records";
-  const offsets = (short ? [] : selected)
-    .map((row) => ({ ...row, start: row.start ?? 0, to: Math.min(limit ?? 0, row.end ?? 0) }))
-    .filter((row) => row.to > row.start);
-  const deleted = offsets.reduce((sum, row) => sum + row.to - row.start, 0);
+  const [before, setBefore] = useState("");
+  const [name, setName] = useState("");
+
+  const selected = partitions.filter((row) => partition === "" || String(row.partition) === partition);
+  const isListed = partition === "" ? partitions.length === partitionCount : selected.length > 0;
+  const ends = endsOf(selected, before.trim());
+  const body = isListed && ends ? { before: ends } : null;
+  const address = `${path("topics", topic)}/trim`;
+  const dryRun = useDryRun("POST", address, body);
+
   const run = async () => {
-    await send("POST", `${path("topics", topic)}/trim`, {
-      before: Object.fromEntries(offsets.map((row) => [row.partition, row.to])),
-    });
-    return `Deleted ${plural(deleted, "record")} of ${topic}.`;
+    await send("POST", address, { before: ends });
+    return `Trimmed ${topic}.`;
   };
   return use(Dialog, {
     title: `Trim ${topic}`,
     action: "Delete records",
     danger: true,
-    ready: deleted > 0,
-    command: command("topic", "trim", topic, "--before", before || "end", ...(partition === "" ? [] : ["-p", partition])),
+    ready: dryRun.value !== null && name === topic,
+    command: command("topic", "trim", topic, "--before", before || "OFFSET", ...(partition === "" ? [] : ["-p", partition])),
     run,
     children: [
-      el(
-        "p",
-        null,
-        `This deletes the oldest ${plural(deleted, "record")} in ${plural(offsets.length, "partition")}. Deletion cannot be undone.`,
-      ),
+      el("p", null, "A trim deletes the oldest records. Deletion cannot be undone."),
       el(
         "div",
         { class: "pair" },
-        use(Field, { label: "Before offset", value: before, change: setBefore, hint }),
+        use(Field, { label: "Before offset", value: before, change: setBefore, hint: "A number, or end for all records" }),
         use(Field, {
           label: "Partition",
           value: partition,
@@ -114,6 +99,21 @@ export function TrimTopic({ detail: { topic, partitions } }) {
           input: { placeholder: "All", inputMode: "numeric" },
         }),
       ),
+      !isListed && el("p", { class: "warn" }, `Select a partition from 0 to ${partitions.length - 1}, or use the command.`),
+      use(Consequences, dryRun),
+      use(Field, { label: "Type the name of the topic to delete these records", value: name, change: setName }),
     ],
   });
+}
+
+/**
+ * The first offset that remains in each partition; null if the text is no position. `end` means the end when the dialog was
+ * opened. The node refuses a partition without a leader, and an offset after the end.
+ * @param {Properties["detail"]["partitions"]} partitions @param {string} position
+ */
+function endsOf(partitions, position) {
+  if (!/^(end|\d+)$/.test(position)) return null;
+  // An empty partition has nothing to lose, so it need not have the offset.
+  const affected = partitions.filter((row) => row.end === null || row.end !== row.start);
+  return Object.fromEntries(affected.map((row) => [row.partition, position === "end" ? (row.end ?? 0) : Number(position)]));
 }

@@ -5,6 +5,7 @@ import { send } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { el, use } from "../lib/element.js";
 import { Dialog } from "../parts/dialog.js";
+import { Consequences, useDryRun } from "../parts/dry-run.js";
 import { Check, Field, Select } from "../parts/field.js";
 import { OPERATIONS, resourceOf, ResourceFields } from "../parts/resource.js";
 
@@ -19,8 +20,11 @@ export function GrantRight({ saved }) {
   const possible = OPERATIONS[type] ?? [];
   const operations = possible.filter((operation) => chosen.includes(operation));
   const resource = resourceOf(type, name);
+  const body = { user, operations, resource, host: host || null, deny };
+  const isComplete = user !== "" && resource !== null && operations.length > 0;
+  const dryRun = useDryRun("POST", "/acls", isComplete ? body : null);
   const run = async () => {
-    await send("POST", "/acls", { user, operations, resource, host: host || null, deny });
+    await send("POST", "/acls", body);
     saved();
     return `${deny ? "Denied" : "Allowed"} ${user} ${operations.join(", ")} on ${resource}.`;
   };
@@ -30,7 +34,7 @@ export function GrantRight({ saved }) {
   return use(Dialog, {
     title: "Grant access",
     action: deny ? "Deny" : "Allow",
-    ready: user !== "" && resource !== null && operations.length > 0,
+    ready: dryRun.value !== null,
     command: command("acl", "grant", user || "USER", operations.join(",") || "OPERATION", resource ?? "RESOURCE", ...options),
     run,
     children: [
@@ -69,6 +73,7 @@ export function GrantRight({ saved }) {
         ],
         change: (value) => setDeny(value === "deny"),
       }),
+      use(Consequences, dryRun),
     ],
   });
 }

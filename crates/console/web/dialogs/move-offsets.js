@@ -1,6 +1,6 @@
 // Moves the offsets of a group, with a preview.
 
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { send } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { el, use } from "../lib/element.js";
@@ -9,13 +9,12 @@ import { path } from "../lib/route.js";
 import { parseTime } from "../lib/time.js";
 import { count, plural } from "../lib/units.js";
 import { Dialog } from "../parts/dialog.js";
+import { useDryRun } from "../parts/dry-run.js";
 import { Field, Select } from "../parts/field.js";
 import { FailureMessage } from "../parts/states.js";
 
 /** @typedef {import("../api").Moves} Moves */
-/** @typedef {import("../lib/api.js").Failure} Failure */
 
-const PREVIEW_DELAY_MS = 300;
 const ROWS_MAX = 100;
 
 /** The position in the form of the API; null if it is not valid. @param {string} text */
@@ -28,23 +27,17 @@ export function seekPosition(text) {
 /** @param {{ detail: import("../api").GroupDetail }} properties */
 export function MoveOffsets({ detail }) {
   const { group, topics, members, partitions } = detail;
-  const [to, setTo] = useState("end");
+  const [to, setTo] = useState("");
   const [topic, setTopic] = useState("");
   const [partition, setPartition] = useState("");
   const position = seekPosition(to.trim());
-  const request = (/** @type {boolean} */ dry_run) =>
-    /** @type {Promise<Moves>} */ (
-      send("POST", `${path("groups", group)}/seek`, {
-        topic: topic || null,
-        partition: partition === "" ? null : Number(partition),
-        to: position,
-        dry_run,
-      })
-    );
-  const { moves, failure } = usePreview(() => request(true), [position, topic, partition]);
+  const address = `${path("groups", group)}/seek`;
+  const body = { topic: topic || null, partition: partition === "" ? null : Number(partition), to: position };
+  const { value, failure } = useDryRun("POST", address, position === null ? null : body);
+  const moves = /** @type {Moves | null} */ (value)?.moves ?? [];
   const changed = moves.filter((move) => move.difference !== 0).length;
   const run = async () => {
-    await request(false);
+    await send("POST", address, body);
     return `Moved group ${group} in ${plural(changed, "partition")}.`;
   };
   return use(Dialog, {
@@ -57,7 +50,7 @@ export function MoveOffsets({ detail }) {
       "seek",
       group,
       "--to",
-      to,
+      to || "POSITION",
       ...(topic === "" ? [] : ["--topic", partition === "" ? topic : `${topic}:${partition}`]),
     ),
     run,
@@ -102,33 +95,6 @@ export function MoveOffsets({ detail }) {
 /** @param {string} label @param {string} value @param {string[]} values @param {(value: string) => void} change */
 function choice(label, value, values, change) {
   return use(Select, { label, value, options: [["", "All"], ...values.map((one) => [one, one])], change });
-}
-
-/**
- * The result that a move would have.
- * @param {() => Promise<Moves>} request
- * @param {[position: string | null, topic: string, partition: string]} selection
- */
-function usePreview(request, selection) {
-  const [result, setResult] = useState({
-    moves: /** @type {Moves["moves"]} */ ([]),
-    failure: /** @type {Failure | null} */ (null),
-  });
-  useEffect(() => {
-    if (selection[0] === null) return setResult({ moves: [], failure: null });
-    let ended = false;
-    const timer = setTimeout(() => {
-      request().then(
-        ({ moves }) => ended || setResult({ moves, failure: null }),
-        (failure) => ended || setResult({ moves: [], failure }),
-      );
-    }, PREVIEW_DELAY_MS);
-    return () => {
-      ended = true;
-      clearTimeout(timer);
-    };
-  }, selection);
-  return result;
 }
 
 /** @param {Moves["moves"]} moves */

@@ -1,5 +1,6 @@
 // Produces one record, or a copy of one.
 
+import { signal } from "@preact/signals";
 import { useState } from "preact/hooks";
 import { send } from "../lib/api.js";
 import { command, quote } from "../lib/command.js";
@@ -13,6 +14,9 @@ import { Field, Select, TextArea } from "../parts/field.js";
 
 /** @typedef {import("../api").RecordRow} RecordRow */
 /** @typedef {import("../api").SubjectRow} SubjectRow */
+
+/** The last record that this tab has produced. */
+export const lastProduced = signal(/** @type {{ topic: string, partition: number, offset: number | null } | null} */ (null));
 
 /** @param {{ topic: string, record: RecordRow | null }} properties `record`: the record to copy */
 export function Produce({ topic, record }) {
@@ -31,6 +35,7 @@ export function Produce({ topic, record }) {
     const { partition, offset } = /** @type {import("../api").Produced} */ (
       await send("POST", `${path("topics", topic)}/records`, body)
     );
+    lastProduced.value = { topic, partition, offset };
     return `Produced 1 record: ${topic}-${partition} offset ${offset}`;
   };
   const changes = { ...(key.copied ? {} : { key: key.text || null }), ...(value.copied ? {} : { value: value.text }) };
@@ -98,6 +103,6 @@ function copyCommand(topic, { partition, offset }, changes, encoding) {
   return [
     command("consume", topic, "-p", partition, "--from", offset, "-n", 1, "-f", "json"),
     `jq -c ${quote(`. + ${JSON.stringify({ timestamp: null, ...changes })}`)}`,
-    command("produce", topic, "--json", ...encoding),
+    command("produce", topic, "--json", "key" in changes ? null : "--keep-partition", ...encoding),
   ].join(" | ");
 }

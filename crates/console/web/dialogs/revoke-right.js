@@ -4,17 +4,18 @@ import { send } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { el, use } from "../lib/element.js";
 import { Dialog } from "../parts/dialog.js";
+import { Consequences, useDryRun } from "../parts/dry-run.js";
 
 /** @param {{ entry: import("../api").AclEntry, saved: () => void }} properties */
 export function RevokeRight({ entry, saved }) {
   const { principal, permission, operation, resource, host } = entry;
   const denies = permission === "deny";
+  const dryRun = useDryRun("DELETE", "/acls", entry);
   const run = async () => {
     await send("DELETE", "/acls", entry);
     saved();
     return `Removed an entry of ${principal}.`;
   };
-  const from = host === "*" ? "" : ` from ${host}`;
   const effect = denies
     ? "Afterwards, other entries decide about this operation."
     : "The user loses this right at once, unless another entry allows it.";
@@ -22,10 +23,11 @@ export function RevokeRight({ entry, saved }) {
     title: "Remove entry",
     action: "Remove",
     danger: true,
+    ready: dryRun.value !== null,
     command: command("acl", "revoke", principal, operation, "--on", resource, "--host", host, denies ? "--deny" : null),
     run,
     children: [
-      el("p", { class: "code" }, `${permission} ${principal} ${operation} ${resource}${from}`),
+      use(Consequences, dryRun),
       el("p", null, effect),
     ],
   });

@@ -11,6 +11,7 @@ import { jsonLines } from "../../lib/records.js";
 import { path, withQuery } from "../../lib/route.js";
 import { dateTime, recent, zone } from "../../lib/time.js";
 import { count, plural, short } from "../../lib/units.js";
+import { lastProduced } from "../../dialogs/produce.js";
 import { Preview } from "../../parts/content.js";
 import { CopyButton } from "../../parts/command.js";
 import { AppliedField } from "../../parts/field.js";
@@ -23,10 +24,16 @@ import { Record } from "./record.js";
 /** @typedef {import("../../lib/data.js").Data<Records>} Data */
 
 const PART = 50;
+/** The marks of records that consumers with `read_committed` do not receive, or not yet. */
+const TRANSACTION_MARKS = {
+  aborted: { text: "Aborted", title: "Its transaction was aborted. Consumers with read_committed skip it." },
+  pending: { text: "Pending", title: "Its transaction or an earlier one of the partition is open." },
+  unknown: { text: "Outcome unknown", title: "It could not be checked whether its transaction was aborted." },
+};
 
 /**
  * The state of the page, which its URL contains.
- * @typedef {{ partition: number | null, at: string, filter: string, oldest: boolean, follow: boolean, open: string | null }} View
+ * @typedef {{ partition: number | null, at: string, text: string, filter: string, oldest: boolean, follow: boolean, open: string | null }} View
  */
 
 /** @param {{ detail: import("../../api").TopicDetail, partition: number | null, offset: number | null }} properties */
@@ -35,7 +42,7 @@ export function Messages({ detail: { topic, partition_count: partitions }, parti
   const change = (/** @type {Partial<View>} */ changes) => navigate(urlOf(topic, { ...view, ...changes }), { replace: true });
   const { from, key } = useMemo(() => parsePosition(view.at), [view.at]);
   const request = withQuery(`${path("topics", topic)}/records`, {
-    ...{ partition, from, key, filter: view.filter },
+    ...{ partition, from, key, text: view.text, filter: view.filter },
     order: view.oldest ? "oldest" : "newest",
     limit: PART,
   });
@@ -44,12 +51,14 @@ export function Messages({ detail: { topic, partition_count: partitions }, parti
   const data = view.follow ? live : once;
   const more = useContinuation(request, data.value, view.follow);
   const rows = [...(data.value?.rows ?? []), ...more.rows];
-  const filtered = view.filter !== "" || key !== null;
+  const filtered = view.text !== "" || view.filter !== "" || key !== null;
   const record = rows.find((row) => idOf(row) === view.open);
   const toggle = (/** @type {RecordRow} */ row) => change({ open: view.open === idOf(row) ? null : idOf(row) });
+  const produced = useProduced(topic, data.reload);
 
   return [
     use(Toolbar, { view, change, partitions, equivalent: equivalentOf(topic, view, from, key) }),
+    produced,
     whenLoaded(data, (first) => [
       first.unknown_partitions > 0 &&
         use(Incomplete, { text: `The records of ${plural(first.unknown_partitions, "partition")} without a leader are missing.` }),
@@ -58,7 +67,7 @@ export function Messages({ detail: { topic, partition_count: partitions }, parti
         ? use(Empty, {
             text: view.follow ? "Waiting for the next record." : "No record matches.",
             action: "Show the newest records",
-            run: () => change({ at: "", filter: "", oldest: false }),
+            run: () => change({ at: "", text: "", filter: "", oldest: false }),
           })
         : table({
             label: "Records",
@@ -72,11 +81,36 @@ export function Messages({ detail: { topic, partition_count: partitions }, parti
   ];
 }
 
+/**
+ * Reloads the list after a record is produced from this page. Returns a link to the record, because a search or newer records can hide it.
+ * @param {string} topic @param {() => void} reload
+ */
+function useProduced(topic, reload) {
+  const [earlier] = useState(lastProduced.peek());
+  const last = lastProduced.value;
+  const produced = last !== earlier && last?.topic === topic ? last : null;
+  useEffect(() => {
+    if (produced) reload();
+  }, [produced]);
+
+  if (!produced || produced.offset === null) return null;
+  const href = path("topics", topic, produced.partition, produced.offset);
+  return el("div", { class: "toolbar" }, el("a", { href }, `Show the new record ${produced.partition}:${produced.offset}`));
+}
+
+/** @param {RecordRow} row */
+function transactionMark({ transaction }) {
+  if (!transaction || transaction === "committed") return null;
+  const { text, title } = TRANSACTION_MARKS[transaction];
+  return el("strong", { class: "warn", title }, `${text} `);
+}
+
 /** @param {URLSearchParams} query @param {number | null} partition @param {number | null} offset @returns {View} */
 function viewOf(query, partition, offset) {
   return {
     partition,
     at: query.get("at") ?? (offset === null ? "" : String(offset)),
+    text: query.get("text") ?? "",
     filter: query.get("filter") ?? "",
     oldest: query.get("order") === "oldest",
     follow: query.has("follow"),
@@ -85,15 +119,16 @@ function viewOf(query, partition, offset) {
 }
 
 /** @param {string} topic @param {View} view */
-function urlOf(topic, { partition, at, filter, oldest, follow, open }) {
-  const parameters = { at, filter, order: oldest && "oldest", follow: follow && 1, open };
+function urlOf(topic, { partition, at, text, filter, oldest, follow, open }) {
+  const parameters = { at, text, filter, order: oldest && "oldest", follow: follow && 1, open };
   return withQuery(path("topics", topic, partition ?? "messages"), parameters);
 }
 
 /** The same selection with the command line. @param {string} topic @param {View} view @param {string | null} from @param {string | null} key */
-function equivalentOf(topic, { partition, filter }, from, key) {
+function equivalentOf(topic, { partition, text, filter }, from, key) {
   const start = from?.startsWith("@") ? new Date(Number(from.slice(1))).toISOString() : from;
-  const options = { "-p": partition, "--from": start, "--key": key, "--filter": filter || null };
+  const pattern = text === "" ? null : `(?i)${text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}`;
+  const options = { "-p": partition, "--from": start, "--key": key, "--grep": pattern, "--filter": filter || null };
   return command("consume", topic, ...Object.entries(options).flatMap(([name, value]) => (value === null ? [] : [name, value])));
 }
 
@@ -123,7 +158,7 @@ function columnsOf(opened, toggle) {
     },
     { title: "PARTITION:OFFSET", width: 148, number: true, code: true, from: 720, cell: idOf },
     { title: "KEY", width: "18%", code: true, cell: (row) => use(Preview, { content: row.key }) },
-    { title: "VALUE", code: true, cell: (row) => use(Preview, { content: row.value }) },
+    { title: "VALUE", code: true, cell: (row) => [transactionMark(row), use(Preview, { content: row.value })] },
   ];
 }
 
@@ -237,6 +272,12 @@ function Toolbar({ view, change, partitions, equivalent }) {
       style: "position",
       value: at,
       change: (text) => change({ at: text, open: null }),
+    }),
+    use(AppliedField, {
+      label: "Contains text",
+      style: "position",
+      value: view.text,
+      change: (text) => change({ text, open: null }),
     }),
     use(AppliedField, {
       label: "jq filter, such as .value.amount > 900",
