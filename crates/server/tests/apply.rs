@@ -27,7 +27,7 @@ fn with_files(name: &str) -> Directory {
 }
 
 #[track_caller]
-fn expect(node: &Node, directory: &Directory, command: &str, code: i32, text: &str) -> String {
+pub fn expect(node: &Node, directory: &Directory, command: &str, code: i32, text: &str) -> String {
     let output = node.shell(command, &directory.0);
     assert!(
         output.code == code && output.text.contains(text),
