@@ -3,7 +3,11 @@
 //! The command knows neither the arguments of the node nor the variables that a start script has set, and the admin
 //! listener can be disabled or require TLS. So the node reports on an abstract socket, whose name only this container has.
 
-use std::{io, time::Duration};
+use std::{
+    io,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use chronik_cli::{Exit, Failure};
 use tokio::{
@@ -14,8 +18,13 @@ use tokio::{
 use crate::readiness::Readiness;
 
 const READY: &str = "ready";
+const STARTING: &str = "the node is starting: it reads its data, or waits for its quorum; \
+                        the log of the node has the reason";
 const TIMEOUT: Duration = Duration::from_secs(5);
 const REPORT_BYTES_MAX: u64 = 4096;
+
+/// Empty during the start of the node, which lasts until there is a quorum.
+pub(crate) type StartedNode = Arc<OnceLock<Readiness>>;
 
 /// Containers can share their network and their processes, but not their mounts.
 fn socket_name() -> io::Result<String> {
@@ -23,7 +32,7 @@ fn socket_name() -> io::Result<String> {
 }
 
 /// Sends each connection the state of the node.
-pub(crate) async fn serve(readiness: Readiness) {
+pub(crate) async fn serve(node: StartedNode) {
     let listener = match socket_name().and_then(UnixListener::bind) {
         Ok(listener) => listener,
         Err(error) => return tracing::warn!(%error, "`chronik healthcheck` cannot reach this node"),
@@ -31,7 +40,10 @@ pub(crate) async fn serve(readiness: Readiness) {
     loop {
         match listener.accept().await {
             Ok((mut stream, _)) => {
-                let state = readiness.check(false).await.err();
+                let state = match node.get() {
+                    Some(readiness) => readiness.check(false).await.err(),
+                    None => Some(STARTING.to_owned()),
+                };
                 // The command can have ended.
                 let _ = stream.write_all(state.as_deref().unwrap_or(READY).as_bytes()).await;
             }

@@ -98,6 +98,12 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
         Ok(signals) => signals,
         Err(error) => return not_started(&error),
     };
+
+    let readiness = healthcheck::StartedNode::default();
+    if config.in_image {
+        tokio::spawn(healthcheck::serve(readiness.clone()));
+    }
+
     let env = Env::real();
     let setup = match PendingSetup::read(&env, config) {
         Ok(setup) => setup,
@@ -126,9 +132,8 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
             return Exit::Done;
         }
     };
-    if config.in_image {
-        tokio::spawn(healthcheck::serve(running.readiness.clone()));
-    }
+    readiness.get_or_init(|| running.readiness.clone());
+
     let serve = async {
         if let Some(setup) = setup {
             setup.apply(&env, &running).await;

@@ -49,6 +49,26 @@ def test_a_setup_job_waits_for_the_broker_and_health_checks_pass(start):
     assert "chronik topic --help" in node.run("kafka-topics --zookeeper localhost:2181 --list", 1)
 
 
+def test_a_node_that_waits_for_its_quorum_says_so(start):
+    def voter(node):
+        variables = {
+            "CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw",
+            "KAFKA_NODE_ID": f"{node}",
+            "KAFKA_PROCESS_ROLES": "broker,controller",
+            "KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{node}9092,CONTROLLER://127.0.0.1:{node}9093",
+            "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+            "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@127.0.0.1:19093,2@127.0.0.1:29093",
+            "KAFKA_ADMIN_LISTENER": f"127.0.0.1:{node}9644",
+        }
+        return start(variables=variables)
+
+    first = voter(1)
+    until(first.log, lambda: "node 2 has not responded" in first.log())
+    assert "waits for its quorum" in first.run("chronik healthcheck", 1)
+    voter(2).healthy()
+    first.healthy()
+
+
 def test_an_entry_point_for_bitnami_writes_its_files(start):
     script = """echo num.partitions=7 >/opt/bitnami/kafka/config/server.properties
         echo 'KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="a"; };' >/opt/bitnami/kafka/config/kafka_jaas.conf
