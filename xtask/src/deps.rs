@@ -42,7 +42,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "registry", "table",
         ],
     ),
-    ("kafka-tools", &["types", "protocol", "env", "security", "client", "admin", "cli"]),
+    ("kafka-tools", &["types", "protocol", "env", "config", "security", "client", "admin", "cli"]),
     ("console", &["types", "protocol", "env", "security", "client", "admin", "schema", "registry"]),
     // The core and monitoring know no feature: neither `features` nor their pure crates.
     (

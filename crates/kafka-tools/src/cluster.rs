@@ -1,24 +1,22 @@
-//! `kafka-broker-api-versions`, `kafka-cluster cluster-id`, and `cub kafka-ready` of Confluent's images.
+//! `kafka-broker-api-versions` and `kafka-cluster`.
 
 use std::{path::PathBuf, time::Duration};
 
-use chronik_cli::Failure;
-use chronik_client::{Broker, Client, Topics};
+use chronik_client::{Broker, Client, Rejection, Topics};
 use chronik_protocol::{
     api::ApiKey,
-    messages::{ApiVersion, ApiVersionsRequest},
+    messages::{ApiVersion, ApiVersionsRequest, DescribeClusterRequest},
 };
-use clap::Parser;
+use clap::{Args, Parser};
 
 use crate::{
     Result,
     connection::{ClusterArgs, connect},
-    join, print,
+    output::{join, print},
 };
 
 /// Health checks use this tool, so it does not wait long for a broker.
 const VERSIONS_TIMEOUT: Duration = Duration::from_secs(5);
-const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Show the versions of the APIs of each broker.
 #[derive(Parser)]
@@ -27,8 +25,55 @@ pub(crate) struct VersionsArgs {
     cluster: ClusterArgs,
 }
 
+#[derive(Parser)]
+pub(crate) enum Command {
+    /// Show the ID of the cluster
+    ClusterId(ShortArgs),
+    /// Show the versions of the APIs of each broker
+    ApiVersions(ShortArgs),
+    /// Show the address of each broker
+    ListEndpoints {
+        #[command(flatten)]
+        cluster: ShortArgs,
+        #[arg(long)]
+        include_fenced_brokers: bool,
+    },
+}
+
+// Only `kafka-cluster` has short names for these flags.
+#[derive(Args)]
+pub(crate) struct ShortArgs {
+    #[arg(long, short)]
+    bootstrap_server: String,
+    #[arg(long, short, alias = "config", value_name = "FILE")]
+    command_config: Option<PathBuf>,
+}
+
+impl From<ShortArgs> for ClusterArgs {
+    fn from(ShortArgs { bootstrap_server, command_config }: ShortArgs) -> Self {
+        Self { bootstrap_server, command_config }
+    }
+}
+
+pub(crate) async fn run(command: Command) -> Result {
+    match command {
+        Command::ClusterId(cluster) => {
+            let client = ClusterArgs::from(cluster).connect().await?;
+            let id = client.metadata(Topics::None).await?.cluster_id.unwrap_or_default();
+            print(&format!("Cluster ID: {id}"))
+        }
+        Command::ApiVersions(cluster) => {
+            api_versions(VersionsArgs { cluster: cluster.into() }).await
+        }
+        Command::ListEndpoints { cluster, include_fenced_brokers } => {
+            let client = ClusterArgs::from(cluster).connect().await?;
+            list_endpoints(&client, include_fenced_brokers).await
+        }
+    }
+}
+
 pub(crate) async fn api_versions(args: VersionsArgs) -> Result {
-    let client = connect(args.cluster.options(&[])?.0, VERSIONS_TIMEOUT).await?;
+    let client = connect(args.cluster.settings(&[])?.options, VERSIONS_TIMEOUT).await?;
     for Broker { id, address, rack } in client.metadata(Topics::None).await?.brokers {
         let name = format!(
             "{address} (id: {id} rack: {} isFenced: false)",
@@ -50,8 +95,10 @@ async fn versions(client: &Client, broker: i32) -> Result<String> {
         ..Default::default()
     };
     let reply = client.broker(broker).await?.call(&request).await?;
+
     let mut apis = reply.decode()?.api_keys;
     apis.sort_by_key(|api| api.api_key);
+
     let lines = apis.iter().map(|&ApiVersion { api_key, min_version: min, max_version: max }| {
         let range = if min == max { min.to_string() } else { format!("{min} to {max}") };
         match ApiKey::from_i16(api_key) {
@@ -64,67 +111,21 @@ async fn versions(client: &Client, broker: i32) -> Result<String> {
     Ok(join(lines, ",\n"))
 }
 
-#[derive(Parser)]
-pub(crate) enum ClusterCommand {
-    /// Show the ID of the cluster
-    ClusterId {
-        #[arg(long, short)]
-        bootstrap_server: String,
-        #[arg(long, short, alias = "config", value_name = "FILE")]
-        command_config: Option<PathBuf>,
-    },
-}
+async fn list_endpoints(client: &Client, include_fenced_brokers: bool) -> Result {
+    let request = DescribeClusterRequest { include_fenced_brokers, ..Default::default() };
+    let reply = client.call(&request).await?;
+    let response = reply.decode()?;
+    Rejection::check(response.error_code, response.error_message.as_deref())
+        .map_err(|rejection| rejection.about("list of brokers"))?;
 
-pub(crate) async fn cluster_id(
-    ClusterCommand::ClusterId { bootstrap_server, command_config }: ClusterCommand,
-) -> Result {
-    let client = ClusterArgs { bootstrap_server, command_config }.connect().await?;
-    print(&format!(
-        "Cluster ID: {}",
-        client.metadata(Topics::None).await?.cluster_id.unwrap_or_default()
-    ))
-}
-
-#[derive(Parser)]
-pub(crate) enum UtilityCommand {
-    /// Wait until the cluster has this number of brokers
-    KafkaReady {
-        brokers: usize,
-        seconds: u32,
-        #[arg(long = "bootstrap_broker_list", short, aliases = ["bootstrap-servers", "bootstrap-broker-list"])]
-        bootstrap_server: String,
-        #[arg(long = "config", short, value_name = "FILE")]
-        command_config: Option<PathBuf>,
-        #[arg(long = "security", short, alias = "security-protocol")]
-        security_protocol: Option<String>,
-    },
-}
-
-pub(crate) async fn await_brokers(command: UtilityCommand) -> Result {
-    let UtilityCommand::KafkaReady {
-        brokers,
-        seconds,
-        bootstrap_server,
-        command_config,
-        security_protocol,
-    } = command;
-    let protocol = security_protocol.map(|protocol| ("security.protocol".to_owned(), protocol));
-    let (options, _) =
-        ClusterArgs { bootstrap_server, command_config }.options(protocol.as_slice())?;
-    let (timeout, mut found) = (Duration::from_secs(seconds.into()), 0);
-    let wait = async {
-        let client = connect(options, timeout).await?;
-        loop {
-            found =
-                client.metadata(Topics::None).await.map_or(0, |metadata| metadata.brokers.len());
-            if found >= brokers {
-                return Ok(());
-            }
-            tokio::time::sleep(CHECK_INTERVAL).await;
-        }
-    };
-    let result = tokio::time::timeout(timeout, wait).await;
-    result.map_err(|_| {
-        Failure::other(format!("found {found} of {brokers} brokers within {seconds} s"))
-    })?
+    let print_line =
+        |cells: [&str; 6]| print(join(cells.map(|cell| format!("{cell:10}")), " ").trim_end());
+    print_line(["ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE"])?;
+    for broker in &response.brokers {
+        let id = broker.broker_id.to_string();
+        let rack = broker.rack.as_deref().unwrap_or("null");
+        let state = if broker.is_fenced { "fenced" } else { "unfenced" };
+        print_line([&id, &broker.host, &broker.port.to_string(), rack, state, "broker"])?;
+    }
+    Ok(())
 }

@@ -1,32 +1,29 @@
 //! `kafka-configs`.
 
 mod clients;
+mod resources;
 
-use chronik_admin::settings::{self, Target};
+use std::path::PathBuf;
+
+use chronik_admin::settings::Changes;
 use chronik_cli::Failure;
-use chronik_client::{Client, Rejection, Topics};
-use chronik_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResource};
-use chronik_types::ErrorCode;
 use clap::{ArgGroup, Parser};
 
-use crate::{Result, connection::ClusterArgs, join, print, properties::parse_pair};
+use self::resources::Resource;
+pub(crate) use self::resources::warn_without_effect;
+use crate::{
+    Result,
+    connection::ClusterArgs,
+    properties::{Properties, parse_pair},
+};
 
-/// The names of Kafka's `ConfigSource`, by number.
-const SOURCES: [&str; 9] = [
-    "UNKNOWN",
-    "DYNAMIC_TOPIC_CONFIG",
-    "DYNAMIC_BROKER_CONFIG",
-    "DYNAMIC_DEFAULT_BROKER_CONFIG",
-    "STATIC_BROKER_CONFIG",
-    "DEFAULT_CONFIG",
-    "DYNAMIC_BROKER_LOGGER_CONFIG",
-    "DYNAMIC_CLIENT_METRICS_CONFIG",
-    "DYNAMIC_GROUP_CONFIG",
-];
+const ENTITY_TYPES: [&str; 8] =
+    ["topics", "brokers", "broker-loggers", "groups", "client-metrics", "users", "clients", "ips"];
 
 /// Show and change the settings of topics, brokers and groups, and quotas and passwords.
 ///
-/// Also --entity-default, and the short forms --topic, --broker, --group, --user, --client, --ip and --broker-defaults.
+/// Also --entity-default, and the short forms --topic, --broker, --broker-logger, --group, --client-metrics, --user, --client,
+/// --ip, --broker-defaults, --user-defaults, --client-defaults and --ip-defaults.
 #[derive(Parser)]
 #[command(group(ArgGroup::new("action").required(true)), group(ArgGroup::new("change").multiple(true)))]
 pub(crate) struct Args {
@@ -39,13 +36,16 @@ pub(crate) struct Args {
     /// Also show the keys that are not changed
     #[arg(long, conflicts_with = "alter")]
     all: bool,
-    #[arg(long, required = true, value_parser = ["topics", "brokers", "groups", "users", "clients", "ips"])]
+    #[arg(long, required = true, value_parser = ENTITY_TYPES)]
     entity_type: Vec<String>,
     #[arg(long)]
     entity_name: Vec<String>,
     /// KEY=VALUE,KEY=[VALUE,VALUE]
     #[arg(long, group = "change")]
     add_config: Option<String>,
+    /// File with the properties to add
+    #[arg(long, group = "change", value_name = "FILE", conflicts_with = "add_config")]
+    add_config_file: Option<PathBuf>,
     #[arg(long, group = "change", value_delimiter = ',')]
     delete_config: Vec<String>,
 }
@@ -56,11 +56,14 @@ pub(crate) fn expand_entities(words: Vec<String>) -> Vec<String> {
         let (flag, value) = word.split_at(word.find('=').unwrap_or(word.len()));
         let name = flag.strip_prefix("--").unwrap_or_default();
         let kind = name.trim_end_matches("-defaults");
+
         match kind {
             "entity-default" => vec!["--entity-name=".to_owned()],
-            "topic" | "broker" | "group" | "user" | "client" | "ip" => {
+            "topic" | "broker" | "broker-logger" | "group" | "client-metrics" | "user"
+            | "client" | "ip" => {
                 let value = if kind == name { value } else { "=" };
-                vec![format!("--entity-type={kind}s"), format!("--entity-name{value}")]
+                let singular = kind.trim_end_matches('s');
+                vec![format!("--entity-type={singular}s"), format!("--entity-name{value}")]
             }
             _ => vec![word],
         }
@@ -70,14 +73,18 @@ pub(crate) fn expand_entities(words: Vec<String>) -> Vec<String> {
 
 impl Args {
     /// The keys with their new values; `None` for a deleted one.
-    fn changes(&self) -> Result<settings::Changes> {
+    fn changes(&self) -> Result<Changes> {
+        let mut changes =
+            Vec::from_iter(self.delete_config.iter().map(|key| (key.trim().to_owned(), None)));
+
+        let of_file = Properties::read(self.add_config_file.as_deref(), &[])?;
+        changes.extend(of_file.into_pairs().map(|(key, value)| (key, Some(value))));
+
         let mut is_in_list = false;
         let is_separator = |c| {
             is_in_list = c == '[' || (is_in_list && c != ']');
             c == ',' && !is_in_list
         };
-        let mut changes =
-            Vec::from_iter(self.delete_config.iter().map(|key| (key.trim().to_owned(), None)));
         for text in self.add_config.as_deref().unwrap_or_default().split_terminator(is_separator) {
             let (key, value) = parse_pair(text)
                 .map_err(|reason| Failure::other(format!("--add-config: {reason}")))?;
@@ -89,105 +96,39 @@ impl Args {
 }
 
 pub(crate) async fn run(args: Args) -> Result {
-    let (changes, client) = (args.changes()?, args.cluster.connect().await?);
-    let types: Vec<&str> = args.entity_type.iter().map(String::as_str).collect();
-    let targets = match (&types[..], &args.entity_name[..]) {
-        (["topics"], [name]) if !name.is_empty() => vec![Target::Topic(name.clone())],
-        (["groups"], [name]) if !name.is_empty() => vec![Target::Group(name.clone())],
-        (["brokers"], [name]) if name.is_empty() => vec![Target::Cluster],
-        (["brokers"], [id]) => vec![Target::Broker(
-            id.parse().map_err(|_| Failure::other("the name of a broker is its ID"))?,
-        )],
-        (["topics"], []) => {
-            let topics = client.metadata(Topics::All).await?.topics;
-            topics.iter().map(|topic| Target::Topic(topic.name.to_string())).collect()
-        }
-        (["brokers"], []) => {
-            let brokers = client.metadata(Topics::None).await?.brokers;
-            brokers
-                .iter()
-                .map(|broker| Target::Broker(broker.id))
-                .chain([Target::Cluster])
-                .collect()
-        }
-        (["users" | "clients" | "ips"] | ["users", "clients"] | ["clients", "users"], names) => {
-            return clients::run(&client, &types, names, args.alter.then_some(changes)).await;
-        }
-        _ => {
-            return Err(Failure::other(
-                "name one entity, or a user with a client; see `chronik config --help`",
-            ));
-        }
-    };
-    for target in &targets {
-        if args.describe {
-            describe(&client, target, args.all).await?;
-            continue;
-        }
-        settings::alter(&client, target, &changes, false).await?;
-        match target {
-            Target::Cluster => {
-                print("Completed updating default config for brokers in the cluster.")?
-            }
-            _ => print(&format!("Completed updating config for {target}."))?,
-        }
+    let changes = args.changes()?;
+    let types = Vec::from_iter(args.entity_type.iter().map(String::as_str));
+    let names = &args.entity_name;
+    if names.len() > types.len() {
+        return Err(Failure::other("each --entity-type takes one name; run one command for each"));
     }
-    Ok(())
-}
 
-async fn describe(client: &Client, target: &Target, all: bool) -> Result {
-    let (resource_type, name) = target.resource();
-    let resource = DescribeConfigsResource {
-        resource_type,
-        resource_name: name.as_str().into(),
-        configuration_keys: None,
-    };
-    let request = DescribeConfigsRequest {
-        resources: vec![resource],
-        include_synonyms: true,
-        include_documentation: false,
-    };
-    let (connection, own_source) = match target {
-        Target::Topic(_) => (client.any().await?, 1),
-        Target::Broker(id) => (client.broker(*id).await?, 2),
-        Target::Cluster => (client.any().await?, 3),
-        Target::Group(_) => (client.any().await?, 8),
-    };
-    let reply = connection.call(&request).await?;
-    for mut result in reply.decode()?.results {
-        match Rejection::check(result.error_code, result.error_message.as_deref()) {
-            Err(rejection) if rejection.code == ErrorCode::UnknownTopicOrPartition => {
-                return print(&format!(
-                    "The topic '{name}' doesn't exist and doesn't have dynamic config."
-                ));
-            }
-            checked => checked.map_err(|rejection| rejection.about(target.to_string()))?,
+    let client = args.cluster.connect().await?;
+    let entity_type = match types[..] {
+        ["users" | "clients" | "ips"] | ["users", "clients"] | ["clients", "users"] => {
+            return match args.alter {
+                true => clients::alter(&client, &types, names, &changes).await,
+                false => clients::describe(&client, &types, names).await,
+            };
         }
-        match target {
-            Target::Cluster => print("Default configs for brokers in the cluster are:")?,
-            _ => print(&format!(
-                "{} configs for {target} are:",
-                if all { "All" } else { "Dynamic" }
-            ))?,
+        [entity_type] => entity_type,
+        _ => return Err(Failure::other("name one entity, or a user with a client")),
+    };
+
+    // Only --describe can be without a name.
+    let Some(name) = names.first() else {
+        for name in resources::names(&client, entity_type).await? {
+            Resource::new(entity_type, name)?.describe(&client, args.all).await?;
         }
-        result.configs.sort_by(|a, b| a.name.cmp(&b.name));
-        for one in result.configs.iter().filter(|one| all || one.config_source == own_source) {
-            let synonyms = one.synonyms.iter().map(|synonym| {
-                let source =
-                    usize::try_from(synonym.source).ok().and_then(|number| SOURCES.get(number));
-                format!(
-                    "{}:{}={}",
-                    source.unwrap_or(&"UNKNOWN"),
-                    synonym.name,
-                    synonym.value.as_deref().unwrap_or("null")
-                )
-            });
-            let (value, synonyms) = (one.value.as_deref().unwrap_or("null"), join(synonyms, ", "));
-            print(&format!(
-                "  {}={value} sensitive={} synonyms={{{synonyms}}}",
-                one.name, one.is_sensitive
-            ))?;
-        }
+        return Ok(());
+    };
+
+    let resource = Resource::new(entity_type, name.clone())?;
+    if args.alter {
+        resource.alter(&client, &changes).await
+    } else if !args.all && resource.is_unlisted(&client).await {
+        resource.print_missing()
+    } else {
+        resource.describe(&client, args.all).await
     }
-    Ok(())
 }

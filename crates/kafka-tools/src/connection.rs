@@ -6,11 +6,18 @@ use chronik_client::{Client, Error, Options};
 use chronik_env::Env;
 use clap::Args;
 
-use crate::{Result, note, properties::Properties};
+use crate::{
+    Result,
+    output::{join, note},
+    properties::{Properties, Property},
+};
+
+pub(crate) const API_TIMEOUT: &str = "default.api.timeout.ms";
+pub(crate) const REQUEST_TIMEOUT: &str = "request.timeout.ms";
 
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// The default of `default.api.timeout.ms`. Setup jobs rely on it to wait for the start of a broker.
-const CONNECT_TIMEOUT_MS: u64 = 60_000;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Args)]
 pub(crate) struct ClusterArgs {
@@ -22,34 +29,54 @@ pub(crate) struct ClusterArgs {
     pub command_config: Option<PathBuf>,
 }
 
+pub(crate) struct ClientSettings {
+    pub options: Options,
+    /// The properties that the options do not cover.
+    pub others: Properties,
+}
+
 impl ClusterArgs {
-    /// The options, and the properties that they do not cover.
-    pub fn options(&self, changes: &[(String, String)]) -> Result<(Options, Properties)> {
-        let names = (self.bootstrap_server.as_str(), "chronik-kafka-tools");
-        let (options, others) = chronik_cli::client_options(
-            &Env::real(),
-            names,
-            self.command_config.as_deref(),
-            changes,
-        )?;
-        Ok((options, Properties::new(others)))
+    /// `changes` override the file.
+    pub fn settings(&self, changes: &[Property]) -> Result<ClientSettings> {
+        let bootstrap = join(self.bootstrap_server.split(',').map(with_host), ",");
+        let names = (bootstrap.as_str(), "chronik-kafka-tools");
+        let file = self.command_config.as_deref();
+
+        let (options, others) = chronik_cli::client_options(&Env::real(), names, file, changes)?;
+        Ok(ClientSettings { options, others: Properties::new(others) })
     }
 
     /// A client for administration. As in Kafka, its file can also have the properties of producers and consumers.
     pub async fn connect(&self) -> Result<Client> {
-        let (options, mut others) = self.options(&[])?;
+        self.connect_with(&[]).await
+    }
+
+    pub async fn connect_with(&self, changes: &[Property]) -> Result<Client> {
+        let ClientSettings { options, mut others } = self.settings(changes)?;
         connect(options, timeout(&mut others)?).await
+    }
+}
+
+/// Java takes the empty host of `:9092` and `PLAINTEXT://:9092` for this machine.
+fn with_host(address: &str) -> String {
+    match address.trim().rsplit_once(':') {
+        Some((prefix, port)) if prefix.is_empty() || prefix.ends_with("://") => {
+            format!("{prefix}localhost:{port}")
+        }
+        _ => address.to_owned(),
     }
 }
 
 /// The time for which a tool waits for a broker.
 pub(crate) fn timeout(properties: &mut Properties) -> Result<Duration> {
-    properties.take("default.api.timeout.ms", CONNECT_TIMEOUT_MS).map(Duration::from_millis)
+    properties.duration(API_TIMEOUT, CONNECT_TIMEOUT)
 }
 
 pub(crate) async fn connect(options: Options, timeout: Duration) -> Result<Client> {
     let env = Env::real();
-    let (deadline, mut is_reported) = (env.clock.monotonic().after(timeout), false);
+    let deadline = env.clock.monotonic().after(timeout);
+
+    let mut is_reported = false;
     loop {
         match Client::connect(&env, options.clone()).await {
             Err(error @ Error::Unreachable(_)) if env.clock.monotonic() < deadline => {

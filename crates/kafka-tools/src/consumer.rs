@@ -1,5 +1,8 @@
 //! `kafka-console-consumer`.
 
+mod formatter;
+mod options;
+
 use std::{
     collections::BTreeMap,
     io::{self, Write},
@@ -7,303 +10,305 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use chronik_cli::Failure;
 use chronik_client::{
-    Client, Committed, ConsumedRecord, Error, Fetched, GroupOffsets, Isolation, Member,
-    PartitionName, Position, Range, ReadOptions, Reader, Topics,
+    Client, Committed, ConsumedRecord, Error, Fetched, GroupOffsets, Member, PartitionName,
+    Position, Range, ReadOptions, Reader,
 };
 use chronik_types::ErrorCode;
-use clap::Parser;
 use tokio::sync::Notify;
 
+use self::options::{Args, Options, Start};
 use crate::{
     Result,
-    connection::{self, ClusterArgs},
-    note,
-    producer::await_topic,
-    properties::{Properties, parse_pair},
+    connection::{self, ClientSettings},
+    output::{note, print},
+    subscription::{Partitions, Subscription, await_topic},
 };
 
-/// Print the records of a topic.
-#[derive(Parser)]
-pub(crate) struct Args {
-    #[command(flatten)]
-    cluster: ClusterArgs,
-    #[arg(long)]
-    topic: String,
-    #[arg(long, conflicts_with = "offset")]
-    from_beginning: bool,
-    #[arg(long, allow_negative_numbers = true)]
-    max_messages: Option<i64>,
-    /// End if no record arrives for this time
-    #[arg(long)]
-    timeout_ms: Option<u64>,
-    #[arg(long, conflicts_with = "partition")]
-    group: Option<String>,
-    #[arg(long)]
-    partition: Option<i32>,
-    /// earliest, latest or a number
-    #[arg(long, requires = "partition")]
-    offset: Option<String>,
-    #[arg(long, value_parser = ["read_committed", "read_uncommitted"])]
-    isolation_level: Option<String>,
-    /// A property of the client
-    #[arg(long, alias = "consumer-property", value_name = "KEY=VALUE", value_parser = parse_pair)]
-    command_property: Vec<(String, String)>,
-    /// print.timestamp, .partition, .offset, .headers, .key or .value; key.separator, headers.separator, line.separator or null.literal
-    #[arg(long, alias = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
-    formatter_property: Vec<(String, String)>,
-    /// Not supported; it is here so that it is not taken for the start of --formatter-property.
-    #[arg(long, hide = true, value_parser = ["org.apache.kafka.tools.consumer.DefaultMessageFormatter"])]
-    formatter: Option<String>,
-}
-
-/// The interval of the search for added partitions, and the pause after an outage.
-const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
-
-/// The fields that can be printed, in their order.
-const FIELDS: [&str; 6] = ["timestamp", "partition", "offset", "headers", "key", "value"];
-
-struct Formatter {
-    fields: Vec<&'static str>,
-    separator: String,
-    header_separator: String,
-    line_end: String,
-    null: String,
-}
-
-impl Formatter {
-    fn new(mut properties: Properties) -> Result<Self> {
-        let mut fields = Vec::new();
-        for field in FIELDS {
-            fields.extend(
-                properties.take(&format!("print.{field}"), field == "value")?.then_some(field),
-            );
-        }
-        for name in ["key.deserializer", "value.deserializer"] {
-            if properties.text(name).is_some_and(|class| !class.ends_with(".StringDeserializer")) {
-                return Err(Failure::other(format!(
-                    "{name}: only text is supported; see `chronik consume --help`"
-                )));
-            }
-        }
-        let formatter = Self {
-            fields,
-            separator: properties.text_or("key.separator", "\t"),
-            header_separator: properties.text_or("headers.separator", ","),
-            line_end: properties.text_or("line.separator", "\n"),
-            null: properties.text_or("null.literal", "null"),
-        };
-        properties.reject_others("consume").map(|()| formatter)
-    }
-
-    fn line(&self, ConsumedRecord { partition, offset, record, .. }: &ConsumedRecord) -> Vec<u8> {
-        let nullable =
-            |bytes: &Option<Bytes>| bytes.as_deref().unwrap_or(self.null.as_bytes()).to_vec();
-        let fields = self.fields.iter().map(|field| match *field {
-            "timestamp" => format!("CreateTime:{}", record.timestamp.0).into_bytes(),
-            "partition" => format!("Partition:{}", partition.partition).into_bytes(),
-            "offset" => format!("Offset:{offset}").into_bytes(),
-            "headers" if record.headers.is_empty() => b"NO_HEADERS".to_vec(),
-            "headers" => {
-                let headers = record
-                    .headers
-                    .iter()
-                    .map(|one| [&one.key[..], b":", &nullable(&one.value)].concat());
-                headers.collect::<Vec<_>>().join(self.header_separator.as_bytes())
-            }
-            "key" => nullable(&record.key),
-            _ => nullable(&record.value),
-        });
-        [&fields.collect::<Vec<_>>().join(self.separator.as_bytes()), self.line_end.as_bytes()]
-            .concat()
-    }
-}
+const OUTAGE_PAUSE: Duration = Duration::from_secs(2);
 
 struct Consumer<'a> {
     client: &'a Client,
-    formatter: Formatter,
-    options: ReadOptions,
-    /// The position in a partition without a committed offset.
-    default: Position,
-    /// `enable.auto.commit`.
-    commits: bool,
-    count: u64,
-    count_max: u64,
+    options: &'a Options,
+    membership: Option<Membership>,
+    assigned: Partitions,
     /// The offset after the last printed record of each partition.
     next: BTreeMap<PartitionName, i64>,
+    /// The position in a new partition without a committed offset.
+    first_position: Option<Position>,
+    /// Whether a partition has no valid offset, and `auto.offset.reset=none` provides none.
+    lacks_offset: bool,
+    count: u64,
     has_printed: &'a Notify,
 }
 
-impl Consumer<'_> {
-    fn reader(&self) -> Reader {
-        let ranges = self.next.iter().map(|(partition, from)| Range {
-            partition: partition.clone(),
-            from: *from,
-            end: None,
-        });
-        Reader::new(self.client, ranges.collect(), self.options)
-    }
+struct Membership {
+    member: Member,
+    topics: Vec<String>,
+}
 
-    /// Adds partitions, which start at their committed offset or at `default`.
-    async fn assign(
-        &mut self,
-        partitions: Vec<PartitionName>,
-        default: Position,
-        committed: &GroupOffsets,
-    ) -> Result<(), Error> {
-        let request = partitions.into_iter().map(|partition| (partition, default)).collect();
-        for (partition, found) in self.client.list_offsets(request, self.options.isolation).await? {
-            let found = found.map_err(|rejection| rejection.about(partition.to_string()))?;
-            let offset =
-                committed.get(&partition).map(|one| one.offset).or(found.map(|one| one.offset));
-            self.next.insert(partition, offset.unwrap_or(0));
+pub(crate) async fn run(args: Args) -> Result {
+    let ClientSettings { options: of_client, mut others } =
+        args.cluster.settings(&args.command_property)?;
+    let options = args.options(&mut others)?;
+    let timeout = connection::timeout(&mut others)?;
+    others.ignore_others();
+
+    let client = connection::connect(of_client, timeout).await?;
+    let has_printed = Notify::new();
+    let mut consumer = Consumer {
+        client: &client,
+        options: &options,
+        membership: None,
+        assigned: Partitions::new(),
+        next: BTreeMap::new(),
+        first_position: options.reset,
+        lacks_offset: false,
+        count: 0,
+        has_printed: &has_printed,
+    };
+
+    let idle = async {
+        let timeout_ms = args.timeout_ms.and_then(|timeout| timeout.try_into().ok());
+        let timeout = timeout_ms.map_or(Duration::MAX, Duration::from_millis);
+        while tokio::time::timeout(timeout, has_printed.notified()).await.is_ok() {}
+    };
+    let result = tokio::select! {
+        result = consumer.run() => result,
+        () = idle => Ok(()),
+        () = chronik_cli::interrupted() => Ok(()),
+    };
+
+    note(&format!("Processed a total of {} messages", consumer.count));
+    let left = consumer.leave().await;
+    if args.enable_systest_events {
+        print("shutdown_complete")?;
+    }
+    result.and(left.map_err(Failure::from))
+}
+
+impl Consumer<'_> {
+    async fn run(&mut self) -> Result {
+        self.prepare().await?;
+        while !self.is_done() {
+            match self.assign().await {
+                Ok(subscribed) => self.read(&subscribed).await?,
+                Err(error) => await_cluster(error).await?,
+            }
         }
         Ok(())
     }
 
-    /// Prints records up to the limit, a rebalance, or until `topic` has more than `known` partitions. Commits each part
-    /// for a member, so that the process can end at any time.
-    async fn read(&mut self, topic: &str, known: usize, mut member: Option<&mut Member>) -> Result {
+    fn is_done(&self) -> bool {
+        self.lacks_offset || self.count >= self.options.count_max
+    }
+
+    /// Waits for a named topic, and applies `--offset`.
+    async fn prepare(&mut self) -> Result {
+        match &self.options.subscription {
+            Subscription::Topic(topic) => {
+                await_topic(self.client, topic, None).await?;
+            }
+            Subscription::Partition(name) => {
+                if !await_topic(self.client, &name.topic, None).await?.contains(name) {
+                    return Err(Failure::other(format!("the partition {name} does not exist")));
+                }
+                match self.options.start {
+                    Some(Start::Offset(offset)) => self.next = [(name.clone(), offset)].into(),
+                    Some(Start::Position(position)) => self.first_position = Some(position),
+                    None => self.first_position = self.options.reset.or(Some(Position::End)),
+                }
+            }
+            pattern @ Subscription::Pattern { .. } => {
+                if pattern.partitions(self.client).await?.is_empty() {
+                    note("Waiting for a topic whose whole name matches --include.");
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Finds the own partitions and their offsets. Returns all partitions of the subscription.
+    async fn assign(&mut self) -> Result<Partitions, Error> {
+        let subscribed = self.options.subscription.partitions(self.client).await?;
+        match &self.options.group {
+            Some(group) => self.join(group, &subscribed).await?,
+            // Earlier offsets are kept: a topic can be missing only in the response of one broker.
+            None => self.assigned.clone_from(&subscribed),
+        }
+
+        let added = self.assigned.iter().filter(|name| !self.next.contains_key(name));
+        self.seek(added.cloned().collect(), self.first_position).await?;
+
+        // Without a group, a later partition is new, and so are all its records.
+        if self.options.group.is_none() {
+            self.first_position = Some(Position::Start);
+        }
+        Ok(subscribed)
+    }
+
+    async fn join(&mut self, group: &str, subscribed: &Partitions) -> Result<(), Error> {
+        let mut topics = Vec::from_iter(subscribed.iter().map(|name| name.topic.to_string()));
+        topics.dedup();
+
+        // A member cannot change its topics. If it fails to leave, its session expires.
+        if let Some(former) = self.membership.take_if(|current| current.topics != topics) {
+            let _ = former.member.leave().await;
+        }
+        let Membership { member, .. } = self.membership.get_or_insert_with(|| Membership {
+            member: Member::new(self.client, group, topics.clone()),
+            topics,
+        });
+
+        // Nothing is committed until the new offsets are known.
+        self.assigned.clear();
+        let assigned = Partitions::from_iter(member.join().await?);
+        let committed = member.committed_offsets().await?;
+
+        // Without a commit, only the own offset neither skips nor repeats records.
+        self.next.retain(|name, _| assigned.contains(name));
+        for (name, commit) in committed.into_iter().filter(|(name, _)| assigned.contains(name)) {
+            if self.options.commits || !self.next.contains_key(&name) {
+                self.next.insert(name, commit.offset);
+            }
+        }
+        self.assigned = assigned;
+        Ok(())
+    }
+
+    async fn seek(
+        &mut self,
+        partitions: Vec<PartitionName>,
+        position: Option<Position>,
+    ) -> Result<(), Error> {
+        let Some(first) = partitions.first() else { return Ok(()) };
+        let Some(position) = position else {
+            note(&format!(
+                "{first} has no valid offset; set auto.offset.reset to earliest or latest."
+            ));
+            self.lacks_offset = true;
+            return Ok(());
+        };
+
+        // The end applies where no record is as late as a time. It is read first, so that no new record is skipped.
+        let fallback = matches!(position, Position::Time(_)).then_some(Position::End);
+        let mut offsets = BTreeMap::from_iter(partitions.iter().map(|name| (name.clone(), 0)));
+        for position in fallback.into_iter().chain([position]) {
+            let request = partitions.iter().map(|name| (name.clone(), position)).collect();
+            for (name, found) in self.client.list_offsets(request, self.options.isolation).await? {
+                let found = found.map_err(|rejection| rejection.about(name.to_string()))?;
+                offsets.extend(found.map(|found| (name, found.offset)));
+            }
+        }
+
+        self.next.extend(offsets);
+        Ok(())
+    }
+
+    fn assigned_offsets(&self) -> impl Iterator<Item = (PartitionName, i64)> {
+        self.assigned.iter().filter_map(|name| Some((name.clone(), *self.next.get(name)?)))
+    }
+
+    fn reader(&self) -> Reader {
+        let ranges =
+            self.assigned_offsets().map(|(partition, from)| Range { partition, from, end: None });
+        let options = ReadOptions { isolation: self.options.isolation, ..ReadOptions::default() };
+        Reader::new(self.client, ranges.collect(), options)
+    }
+
+    /// Prints records up to the limit, a rebalance, or a change of the subscribed partitions.
+    async fn read(&mut self, subscribed: &Partitions) -> Result {
         let mut reader = self.reader();
-        let mut grown = pin!(await_growth(self.client, topic, known));
-        while self.count < self.count_max {
+        let mut changed = pin!(self.options.subscription.changed(self.client, subscribed));
+        while !self.is_done() {
             let rebalance = async {
-                match &mut member {
-                    Some(member) => member.rebalance().await,
+                match &mut self.membership {
+                    Some(membership) => membership.member.rebalance().await,
                     None => std::future::pending().await,
                 }
             };
             let fetched = tokio::select! {
-                fetched = reader.next(), if !self.next.is_empty() => fetched,
+                fetched = reader.next(), if !self.assigned.is_empty() => fetched,
                 () = rebalance => return Ok(()),
-                () = &mut grown => return Ok(()),
+                () = &mut changed => return Ok(()),
             };
-            let (partition, records) = match fetched {
-                Ok(Some(Fetched::Records { partition, records, .. })) => (partition, records),
+
+            let handled = match fetched {
+                // Each part is committed, so that the process can end at any time.
+                Ok(Some(Fetched::Records { records, .. })) if !records.is_empty() => {
+                    self.print(&records)?;
+                    self.commit().await
+                }
                 // The nearest offset would skip the records of a topic that was created again.
                 Ok(Some(Fetched::Reset { partition, .. })) => {
-                    if let Err(error) =
-                        self.assign(vec![partition], self.default, &GroupOffsets::new()).await
-                    {
-                        await_cluster(error).await?;
-                    }
+                    let moved = self.seek(vec![partition], self.options.reset).await;
                     reader = self.reader();
-                    continue;
+                    moved
                 }
-                Ok(_) => continue,
-                Err(error) => {
-                    await_cluster(error).await?;
-                    continue;
-                }
+                other => other.map(drop),
             };
-            for record in records
-                .iter()
-                .take(usize::try_from(self.count_max - self.count).unwrap_or(usize::MAX))
-            {
-                io::stdout().write_all(&self.formatter.line(record))?;
-                self.next.insert(partition.clone(), record.offset + 1);
-                self.count += 1;
-                self.has_printed.notify_one();
-            }
-            io::stdout().flush()?;
-            if let Some(member) = member.as_deref().filter(|_| !records.is_empty())
-                && let Err(error) = self.commit(member).await
-            {
+            if let Err(error) = handled {
                 await_cluster(error).await?;
             }
         }
         Ok(())
     }
 
-    async fn commit(&self, member: &Member) -> Result<(), Error> {
-        let committed =
-            |offset: i64| Committed { offset, leader_epoch: -1, metadata: String::new() };
+    fn print(&mut self, records: &[ConsumedRecord]) -> Result {
+        for record @ ConsumedRecord { partition, offset, .. } in records {
+            if self.is_done() {
+                break;
+            }
+
+            match self.options.formatter.line(record) {
+                Ok(line) => io::stdout().write_all(&line)?,
+                Err(reason) if self.options.skips_errors => {
+                    note(&format!("Skipped offset {offset} of {partition}: {reason}"));
+                }
+                Err(reason) => {
+                    return Err(Failure::other(format!(
+                        "offset {offset} of {partition}: {reason}; \
+                         choose another deserializer, or add --skip-message-on-error"
+                    )));
+                }
+            }
+
+            self.next.insert(partition.clone(), offset + 1);
+            self.count += 1;
+            self.has_printed.notify_one();
+        }
+        Ok(io::stdout().flush()?)
+    }
+
+    async fn commit(&self) -> Result<(), Error> {
+        let Some(Membership { member, .. }) = &self.membership else { return Ok(()) };
+        let committed = |offset| Committed { offset, leader_epoch: -1, metadata: String::new() };
         let offsets: GroupOffsets =
-            self.next.iter().map(|(name, offset)| (name.clone(), committed(*offset))).collect();
-        if offsets.is_empty() || !self.commits {
+            self.assigned_offsets().map(|(name, offset)| (name, committed(offset))).collect();
+        if offsets.is_empty() || !self.options.commits {
             return Ok(());
         }
+
         for (partition, result) in member.commit(&offsets).await? {
-            match result.map_err(|rejection| (rejection.code, rejection)) {
+            let Err(rejection) = result else { continue };
+            match rejection.code {
                 // Another member reads the records again.
-                Ok(())
-                | Err((
-                    ErrorCode::RebalanceInProgress
-                    | ErrorCode::IllegalGeneration
-                    | ErrorCode::UnknownMemberId,
-                    _,
-                )) => {}
-                Err((_, rejection)) => return Err(rejection.about(partition.to_string())),
+                ErrorCode::RebalanceInProgress
+                | ErrorCode::IllegalGeneration
+                | ErrorCode::UnknownMemberId => {}
+                // The topic was deleted, together with its offsets.
+                ErrorCode::UnknownTopicOrPartition => {}
+                _ => return Err(rejection.about(partition.to_string())),
             }
         }
         Ok(())
     }
 
-    /// Joins the group. Returns the number of partitions that the topic had before.
-    async fn join(&mut self, topic: &str, member: &mut Member) -> Result<usize, Error> {
-        let known = partition_count(self.client, topic).await?;
-        let assigned = member.join().await?;
-        let (committed, own) = (member.committed_offsets().await?, std::mem::take(&mut self.next));
-        self.assign(assigned, self.default, &committed).await?;
-        // Without a commit, the default would skip or repeat the records since the last assignment.
-        for (partition, next) in &mut self.next {
-            if !committed.contains_key(partition) || !self.commits {
-                *next = own.get(partition).copied().unwrap_or(*next);
-            }
-        }
-        Ok(known)
-    }
-
-    async fn run(&mut self, args: &Args, member: Option<&mut Member>) -> Result {
-        let mut partitions = await_topic(self.client, &args.topic, None).await?;
-        if let Some(member) = member {
-            while self.count < self.count_max {
-                match self.join(&args.topic, member).await {
-                    Ok(known) => self.read(&args.topic, known, Some(&mut *member)).await?,
-                    Err(error) => await_cluster(error).await?,
-                }
-            }
-            return Ok(());
-        }
-        partitions.retain(|name| args.partition.is_none_or(|index| index == name.partition));
-        if partitions.is_empty() {
-            return Err(Failure::other(format!("the topic {} has no such partition", args.topic)));
-        }
-        self.assign(partitions, self.default, &GroupOffsets::new()).await?;
-        if let Some(offset) =
-            args.offset.as_deref().filter(|text| !["earliest", "latest"].contains(text))
-        {
-            let offset = offset.parse().ok().filter(|offset| *offset >= 0);
-            let offset: i64 = offset
-                .ok_or_else(|| Failure::other("--offset must be earliest, latest or an offset"))?;
-            self.next.values_mut().for_each(|next| *next = offset);
-        }
-        loop {
-            let known = if args.partition.is_some() { usize::MAX } else { self.next.len() };
-            self.read(&args.topic, known, None).await?;
-            if self.count >= self.count_max {
-                return Ok(());
-            }
-            let mut added = await_topic(self.client, &args.topic, None).await?;
-            added.retain(|partition| !self.next.contains_key(partition));
-            self.assign(added, Position::Start, &GroupOffsets::new()).await?;
-        }
-    }
-}
-
-async fn partition_count(client: &Client, topic: &str) -> Result<usize, Error> {
-    let metadata = client.metadata(Topics::Named(&[topic])).await?;
-    Ok(metadata.topic(topic).map_or(0, |topic| topic.partitions.len()))
-}
-
-async fn await_growth(client: &Client, topic: &str, known: usize) {
-    loop {
-        tokio::time::sleep(REFRESH_INTERVAL).await;
-        if partition_count(client, topic).await.is_ok_and(|count| count > known) {
-            return;
-        }
+    async fn leave(self) -> Result<(), Error> {
+        let committed = self.commit().await;
+        let Some(Membership { member, .. }) = self.membership else { return committed };
+        committed.and(member.leave().await)
     }
 }
 
@@ -312,57 +317,8 @@ async fn await_cluster(error: Error) -> Result {
     if !error.is_retriable() && !matches!(error, Error::Unreachable(_)) {
         return Err(error.into());
     }
-    note(&format!("Retrying: {error}"));
-    tokio::time::sleep(REFRESH_INTERVAL).await;
-    Ok(())
-}
 
-pub(crate) async fn run(args: Args) -> Result {
-    let formatter = Formatter::new(Properties::new(args.formatter_property.clone()))?;
-    let (options, mut others) = args.cluster.options(&args.command_property)?;
-    let group = args.group.clone().or(others.text("group.id")).filter(|_| args.partition.is_none());
-    let is_committed = args
-        .isolation_level
-        .clone()
-        .or(others.text("isolation.level"))
-        .is_some_and(|level| level == "read_committed");
-    let is_from_start = [others.text("auto.offset.reset"), args.offset.clone()]
-        .iter()
-        .flatten()
-        .any(|text| text == "earliest");
-    let timeout = connection::timeout(&mut others)?;
-    let commits = others.take("enable.auto.commit", true)?;
-    others.ignore_others();
-    let (client, has_printed) = (connection::connect(options, timeout).await?, Notify::new());
-    let isolation =
-        if is_committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
-    let mut consumer = Consumer {
-        client: &client,
-        formatter,
-        options: ReadOptions { isolation, ..ReadOptions::default() },
-        default: if args.from_beginning || is_from_start { Position::Start } else { Position::End },
-        commits,
-        count: 0,
-        count_max: args
-            .max_messages
-            .and_then(|count| u64::try_from(count).ok())
-            .unwrap_or(u64::MAX),
-        next: BTreeMap::new(),
-        has_printed: &has_printed,
-    };
-    let mut member = group.map(|group| Member::new(&client, &group, vec![args.topic.clone()]));
-    let idle = async {
-        let timeout = args.timeout_ms.map_or(Duration::MAX, Duration::from_millis);
-        while tokio::time::timeout(timeout, has_printed.notified()).await.is_ok() {}
-    };
-    let result = tokio::select! {
-        result = consumer.run(&args, member.as_mut()) => result,
-        () = idle => Ok(()),
-        () = chronik_cli::interrupted() => Ok(()),
-    };
-    note(&format!("Processed a total of {} messages", consumer.count));
-    let Some(member) = member else { return result };
-    let committed = consumer.commit(&member).await;
-    let left = member.leave().await;
-    result.and(committed.and(left).map_err(Failure::from))
+    note(&format!("Retrying: {error}"));
+    tokio::time::sleep(OUTAGE_PAUSE).await;
+    Ok(())
 }

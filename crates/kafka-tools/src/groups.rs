@@ -1,237 +1,219 @@
 //! `kafka-consumer-groups`.
 
-use std::collections::BTreeSet;
+mod deletion;
+mod description;
+mod offset_file;
+mod reset;
+mod selection;
 
-use chronik_admin::{extent, groups};
+use std::path::PathBuf;
+
 use chronik_cli::Failure;
-use chronik_client::{
-    Client, Group, GroupListing, GroupMember, GroupType, Isolation, PartitionName, Topics,
-};
-use chronik_types::ErrorCode;
+use chronik_client::{Client, GroupListing, GroupType, Topics};
+use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use clap::{ArgGroup, Parser};
+use regex::Regex;
 
-use crate::{Result, connection::ClusterArgs, group_offsets::ResetArgs, join, note, print};
+use self::{description::View, reset::ResetArgs, selection::TopicSelection};
+use crate::{
+    Result,
+    connection::{API_TIMEOUT, ClusterArgs, REQUEST_TIMEOUT},
+    output::{join, note, print},
+};
 
-/// List, show and delete consumer groups, and move their offsets.
+const STATES: &[&str] = &[
+    "PreparingRebalance",
+    "CompletingRebalance",
+    "Stable",
+    "Dead",
+    "Empty",
+    "Assigning",
+    "Reconciling",
+];
+const TYPES: &[&str] = &["Classic", "Consumer"];
+
+/// List, show and delete consumer groups, and move or delete their offsets.
 #[derive(Parser)]
 #[command(group(ArgGroup::new("action").required(true)), group(ArgGroup::new("groups")))]
+#[command(group(ArgGroup::new("view").conflicts_with_all(["delete", "delete_offsets", "reset_offsets"])))]
+#[command(group(ArgGroup::new("scope").args(["topic", "all_topics", "from_file"]).multiple(true)))]
 pub(crate) struct Args {
-    #[command(flatten)]
-    cluster: ClusterArgs,
-    #[arg(long, group = "action", conflicts_with = "groups")]
+    /// Addresses of one or more brokers
+    #[arg(
+        long,
+        alias = "broker-list",
+        value_name = "HOST:PORT,…",
+        required_unless_present = "validate_regex"
+    )]
+    bootstrap_server: Option<String>,
+    /// File with the properties of a client
+    #[arg(long, aliases = ["producer.config", "consumer.config"], value_name = "FILE")]
+    command_config: Option<PathBuf>,
+    /// Time limit of the connection and of each request
+    #[arg(long, value_name = "MILLISECONDS")]
+    timeout: Option<u32>,
+
+    #[arg(long, group = "action", conflicts_with = "group")]
     list: bool,
     #[arg(long, group = "action", requires = "groups")]
     describe: bool,
     #[arg(long, group = "action", requires = "groups")]
     delete: bool,
-    #[arg(long, group = "action", requires_all = ["groups", "destination", "topics"])]
+    #[arg(long, group = "action", requires_all = ["group", "topic"], conflicts_with_all = ["all_groups", "all_topics"])]
+    delete_offsets: bool,
+    #[arg(long, group = "action", requires_all = ["groups", "destination", "scope"])]
     reset_offsets: bool,
+    #[arg(long, group = "action", value_name = "REGEX")]
+    validate_regex: Option<String>,
+
     #[arg(long, group = "groups")]
     group: Vec<String>,
     #[arg(long, group = "groups")]
     all_groups: bool,
-    #[arg(long, group = "view", conflicts_with_all = ["list", "delete", "reset_offsets"])]
+    /// TOPIC, or TOPIC:0,1 for some partitions
+    #[arg(long, conflicts_with_all = ["list", "describe", "delete", "all_topics"])]
+    topic: Vec<TopicSelection>,
+    /// All topics in which the group has offsets
+    #[arg(long)]
+    all_topics: bool,
+
+    #[arg(long, group = "view", conflicts_with = "list")]
     offsets: bool,
-    #[arg(long, group = "view", conflicts_with_all = ["list", "delete", "reset_offsets"])]
+    #[arg(long, group = "view", conflicts_with = "list")]
     members: bool,
     /// Show the state; with --list and a value, only groups in these states
-    #[arg(long, group = "view", num_args = 0..=1, default_missing_value = "", conflicts_with_all = ["delete", "reset_offsets"])]
+    #[arg(long, group = "view", num_args = 0..=1, default_missing_value = "")]
     state: Option<String>,
+    /// With --list, show the type; with a value, only groups of these types
+    #[arg(long = "type", num_args = 0..=1, default_missing_value = "")]
+    #[arg(conflicts_with_all = ["describe", "delete", "delete_offsets", "reset_offsets"])]
+    types: Option<String>,
+    /// With --describe, also show epochs and assignments
+    #[arg(long)]
+    verbose: bool,
+
     #[command(flatten)]
     reset: ResetArgs,
 }
 
+impl Args {
+    async fn connect(&self) -> Result<Client> {
+        let cluster = ClusterArgs {
+            bootstrap_server: self.bootstrap_server.clone().unwrap_or_default(),
+            command_config: self.command_config.clone(),
+        };
+        let Some(timeout) = self.timeout else { return cluster.connect().await };
+
+        let limits =
+            [API_TIMEOUT, REQUEST_TIMEOUT].map(|name| (name.to_owned(), timeout.to_string()));
+        cluster.connect_with(&limits).await
+    }
+
+    fn view(&self) -> View {
+        match self.state.as_deref() {
+            Some("") => View::State,
+            Some(_) => {
+                note("The value of --state has no effect: only --list selects groups by state.");
+                View::State
+            }
+            None if self.members => View::Members,
+            None => View::Offsets,
+        }
+    }
+}
+
 pub(crate) async fn run(args: Args) -> Result {
-    let client = args.cluster.connect().await?;
-    let mut listed = if args.group.is_empty() { client.list_groups().await? } else { Vec::new() };
-    listed.retain(|group| {
+    if let Some(text) = &args.validate_regex {
+        return validate_regex(text);
+    }
+    if args.verbose && !args.describe {
+        note("--verbose has no effect without --describe.");
+    }
+
+    let client = args.connect().await?;
+    if args.list {
+        return list(&client, &args).await;
+    }
+
+    let names = match args.all_groups {
+        true => consumer_groups(&client).await?.into_iter().map(|group| group.id).collect(),
+        false => args.group.clone(),
+    };
+    if args.delete {
+        deletion::delete_groups(&client, &names).await
+    } else if args.delete_offsets {
+        deletion::delete_offsets(&client, &names, &args.topic).await
+    } else if args.reset_offsets {
+        reset::run(&client, &args, &names).await
+    } else {
+        description::print_all(&client, &names, args.view(), args.verbose).await
+    }
+}
+
+fn validate_regex(text: &str) -> Result {
+    match Regex::new(text) {
+        Ok(_) => print(&format!("The regular expression `{text}` is valid.")),
+        Err(error) => {
+            // The lines before the last one repeat the expression.
+            let error = error.to_string();
+            let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
+            print(&format!("The regular expression `{text}` is invalid: {reason}."))
+        }
+    }
+}
+
+async fn consumer_groups(client: &Client) -> Result<Vec<GroupListing>> {
+    let mut groups = client.list_groups().await?;
+    groups.retain(|group| {
         matches!(group.kind, GroupType::Classic | GroupType::Consumer)
             && matches!(&*group.protocol_type, "" | "consumer")
     });
-    if args.list {
-        return list(&listed, args.state.as_deref());
+
+    // No broker lists the groups of a partition without a leader.
+    let topics = client.metadata(Topics::Named(&[CONSUMER_OFFSETS])).await?.topics;
+    if topics.iter().flat_map(|topic| &topic.partitions).any(|one| one.leader.is_none()) {
+        note("Groups can be missing, because a coordinator is down; see `chronik cluster health`.");
     }
-    let names: Vec<String> =
-        listed.into_iter().map(|group| group.id).chain(args.group.iter().cloned()).collect();
-    if args.delete {
-        return delete(&client, &names).await;
-    }
-    if args.reset_offsets {
-        return args.reset.run(&client, &names).await;
-    }
-    for name in &names {
-        let Some(group) = groups::describe(&client, name).await? else {
-            print(&format!("\nError: Consumer group '{name}' does not exist."))?;
-            continue;
-        };
-        match group.state.as_str() {
-            "Stable" => {}
-            "Empty" => note(&format!("\nConsumer group '{name}' has no active members.")),
-            _ => note(&format!("\nWarning: Consumer group '{name}' is rebalancing.")),
-        }
-        match (args.members, &args.state) {
-            (true, _) => members(name, &group)?,
-            (_, Some(_)) => state(&client, name, &group).await?,
-            _ => offsets(&client, name, &group).await?,
-        }
-    }
-    Ok(())
+    Ok(groups)
 }
 
-/// Prints a table after an empty line, unless it has no rows. Each column has a title and a minimum width.
-pub(crate) fn print_table<const N: usize>(
-    columns: [(&str, usize); N],
-    rows: &[[String; N]],
-) -> Result {
-    let mut widths = columns.map(|(_, width)| width);
-    for row in rows {
-        widths
-            .iter_mut()
-            .zip(row)
-            .for_each(|(width, cell)| *width = cell.chars().count().max(*width));
+async fn list(client: &Client, args: &Args) -> Result {
+    let states = parse_filter("--state", args.state.as_deref(), STATES)?;
+    let types = parse_filter("--type", args.types.as_deref(), TYPES)?;
+    let groups = consumer_groups(client).await?;
+    if args.state.is_none() && args.types.is_none() {
+        return groups.iter().try_for_each(|group| print(&group.id));
     }
-    let titles = columns.map(|(title, _)| title.to_owned());
-    let lines = [&titles].into_iter().chain(rows).map(|row| {
-        join(row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")), " ")
-            .trim_end()
-            .to_owned()
-    });
-    if rows.is_empty() { Ok(()) } else { print(&format!("\n{}", join(lines, "\n"))) }
-}
 
-fn list(groups: &[GroupListing], states: Option<&str>) -> Result {
-    let Some(states) = states else { return groups.iter().try_for_each(|group| print(&group.id)) };
-    print(&format!("{:25} STATE", "GROUP"))?;
-    for GroupListing { id, state, .. } in groups {
-        let state = state.as_deref().unwrap_or("Unknown");
-        if states.is_empty() || states.split(',').any(|one| one.trim().eq_ignore_ascii_case(state))
-        {
-            print(&format!("{id:25} {state}"))?;
+    let print_line = |id: &str, kind: &str, state: &str| {
+        let kind = args.types.as_ref().map(|_| format!("{kind:20}"));
+        let state = args.state.as_ref().map(|_| state.to_owned());
+        print(format!("{id:25} {}", join(kind.into_iter().chain(state), " ")).trim_end())
+    };
+    let selects = |filter: &[&str], value: &str| filter.is_empty() || filter.contains(&value);
+
+    print_line("GROUP", "TYPE", "STATE")?;
+    for group in &groups {
+        let kind = format!("{:?}", group.kind);
+        let state = group.state.as_deref().unwrap_or("Unknown");
+        if selects(&types, &kind) && selects(&states, state) {
+            print_line(&group.id, &kind, state)?;
         }
     }
     Ok(())
 }
 
-/// As with Kafka's tool, a group that is missing or not empty is no failure.
-async fn delete(client: &Client, names: &[String]) -> Result {
-    let mut deleted = Vec::new();
-    let mut failed = Vec::new();
-    for (name, result) in groups::delete(client, names).await? {
-        match result.map_err(|rejection| (rejection.code, rejection)) {
-            Ok(()) => deleted.push(format!("'{name}'")),
-            Err((ErrorCode::NonEmptyGroup, _)) => failed.push((name, "The group is not empty.")),
-            Err((ErrorCode::GroupIdNotFound, _)) => {
-                failed.push((name, "The group id does not exist."))
-            }
-            Err((_, rejection)) => {
-                return Err(Failure::from(rejection.about(format!("group {name}"))));
-            }
-        }
-    }
-    if failed.is_empty() {
-        return print(&format!(
-            "Deletion of requested consumer groups ({}) was successful.",
-            deleted.join(", ")
-        ));
-    }
-    print("\nError: Deletion of some consumer groups failed:")?;
-    for (name, reason) in failed {
-        print(&format!("* Group '{name}' could not be deleted due to: {reason}"))?;
-    }
-    match deleted.is_empty() {
-        true => Ok(()),
-        false => print(&format!(
-            "\nThese consumer groups were deleted successfully: {}",
-            deleted.join(", ")
-        )),
-    }
-}
-
-fn known(value: Option<impl ToString>) -> String {
-    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
-}
-
-fn identity(member: Option<&GroupMember>) -> [String; 3] {
-    let host = member.map(|member| format!("/{}", member.host));
-    [
-        known(member.map(|member| &member.id)),
-        known(host),
-        known(member.map(|member| &member.client_id)),
-    ]
-}
-
-async fn offsets(client: &Client, name: &str, group: &Group) -> Result {
-    let (_, committed) = groups::find(client, name, GroupType::Classic).await?;
-    let assigned = group.members.iter().flat_map(|member| &member.partitions);
-    let partitions: BTreeSet<&PartitionName> = committed.keys().chain(assigned).collect();
-    let extents = extent::read(
-        client,
-        &Vec::from_iter(partitions.into_iter().cloned()),
-        Isolation::ReadUncommitted,
-    )
-    .await?;
-    let rows = extents.iter().map(|(partition, extent)| {
-        let offset = committed.get(partition).map(|position| position.offset);
-        let lag = extent.end.zip(offset).map(|(end, offset)| end - offset);
-        let [id, host, client_id] =
-            identity(group.members.iter().find(|member| member.partitions.contains(partition)));
-        let (topic, index) = (partition.topic.to_string(), partition.partition.to_string());
-        [
-            name.to_owned(),
-            topic,
-            index,
-            known(offset),
-            known(extent.end),
-            known(lag),
-            id,
-            host,
-            client_id,
-        ]
-    });
-    let columns = [
-        ("GROUP", 15),
-        ("TOPIC", 15),
-        ("PARTITION", 10),
-        ("CURRENT-OFFSET", 15),
-        ("LOG-END-OFFSET", 15),
-        ("LAG", 15),
-        ("CONSUMER-ID", 15),
-        ("HOST", 15),
-        ("CLIENT-ID", 0),
-    ];
-    print_table(columns, &rows.collect::<Vec<_>>())
-}
-
-fn members(name: &str, group: &Group) -> Result {
-    let rows = group.members.iter().map(|member| {
-        let [id, host, client_id] = identity(Some(member));
-        [name.to_owned(), id, host, client_id, member.partitions.len().to_string()]
-    });
-    let columns =
-        [("GROUP", 15), ("CONSUMER-ID", 15), ("HOST", 15), ("CLIENT-ID", 15), ("#PARTITIONS", 0)];
-    print_table(columns, &rows.collect::<Vec<_>>())
-}
-
-async fn state(client: &Client, name: &str, group: &Group) -> Result {
-    let address = client.coordinator(name).await?.address().clone();
-    let brokers = client.metadata(Topics::None).await?.brokers;
-    let id = known(brokers.iter().find(|broker| broker.address == address).map(|broker| broker.id));
-    let assignor = known(Some(&group.assignor).filter(|name| !name.is_empty()));
-    let row = [
-        name.to_owned(),
-        format!("{address}  ({id})"),
-        assignor,
-        group.state.clone(),
-        group.members.len().to_string(),
-    ];
-    print_table(
-        [
-            ("GROUP", 15),
-            ("COORDINATOR (ID)", 25),
-            ("ASSIGNMENT-STRATEGY", 20),
-            ("STATE", 20),
-            ("#MEMBERS", 0),
-        ],
-        &[row],
-    )
+/// A misspelt name fails, because an empty list would say that there are no such groups.
+fn parse_filter(
+    flag: &str,
+    text: Option<&str>,
+    known: &[&'static str],
+) -> Result<Vec<&'static str>> {
+    let parse = |name: &str| {
+        let found = known.iter().copied().find(|one| one.eq_ignore_ascii_case(name.trim()));
+        found.ok_or_else(|| {
+            Failure::other(format!("{flag}: `{name}` is none of {}", known.join(", ")))
+        })
+    };
+    text.unwrap_or_default().split_terminator(',').map(parse).collect()
 }

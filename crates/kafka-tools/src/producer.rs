@@ -1,25 +1,28 @@
 //! `kafka-console-producer`.
 
-use std::time::Duration;
+mod line_format;
 
-use bytes::Bytes;
-use chronik_admin::extent;
+use std::{path::PathBuf, time::Duration};
+
 use chronik_cli::{Failure, Global, Output};
 use chronik_client::{
-    Acknowledgement, Client, PartitionName, Partitioner, ProducerOptions, Record, RecordHeader,
-    Rejection, Topics,
+    Acknowledgement, Client, PartitionName, Partitioner, Producer, ProducerOptions, Record,
 };
 use chronik_protocol::compression::CompressionType;
-use chronik_types::{Acks, ErrorCode};
+use chronik_types::Acks;
 use clap::Parser;
 
+use self::line_format::LineFormat;
 use crate::{
     Result,
-    connection::{self, ClusterArgs},
-    properties::{Properties, parse_pair},
+    connection::{self, ClientSettings, ClusterArgs, REQUEST_TIMEOUT},
+    output::note,
+    properties::{Properties, Property, parse_pair},
+    subscription::await_topic,
 };
 
-const CREATION_PAUSE: Duration = Duration::from_millis(100);
+/// The default of `metadata.max.age.ms`.
+const METADATA_AGE_MAX: Duration = Duration::from_secs(300);
 
 /// Write each line of the input as a record.
 #[derive(Parser)]
@@ -30,174 +33,227 @@ pub(crate) struct Args {
     topic: String,
     /// A property of the client
     #[arg(long, alias = "producer-property", value_name = "KEY=VALUE", value_parser = parse_pair)]
-    command_property: Vec<(String, String)>,
+    command_property: Vec<Property>,
+
     /// parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, null.marker or ignore.error
     #[arg(long, alias = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
-    reader_property: Vec<(String, String)>,
+    reader_property: Vec<Property>,
+    /// File with properties of the reader
+    #[arg(long, value_name = "FILE")]
+    reader_config: Option<PathBuf>,
+    /// Only Kafka's LineMessageReader
+    #[arg(long, value_name = "CLASS", value_parser = check_reader)]
+    line_reader: Option<()>,
+
+    /// Send each record after the previous one is acknowledged, and none after a failure
+    #[arg(long)]
+    sync: bool,
     #[arg(long, num_args = 0..=1, default_missing_value = "gzip")]
     compression_codec: Option<String>,
     #[arg(long, allow_negative_numbers = true)]
     request_required_acks: Option<String>,
+    #[arg(long, value_name = "BYTES")]
+    batch_size: Option<usize>,
+    /// Overrides --batch-size
+    #[arg(long, value_name = "BYTES")]
+    max_partition_memory_bytes: Option<usize>,
+    /// Limit of the records that are not acknowledged yet
+    #[arg(long, value_name = "BYTES")]
+    max_memory_bytes: Option<usize>,
+    /// Time limit of the wait for a broker, and of that for the topic
+    #[arg(long)]
+    max_block_ms: Option<u64>,
+    #[arg(long)]
+    request_timeout_ms: Option<u32>,
+    /// The time after which added partitions are used
+    #[arg(long)]
+    metadata_expiry_ms: Option<u64>,
+
+    /// No effect: the property delivery.timeout.ms limits the retries. 0 is refused
+    #[arg(long, value_name = "COUNT")]
+    message_send_max_retries: Option<u32>,
+    /// No effect: a record never waits for its batch to fill
+    #[arg(long, value_name = "MILLISECONDS")]
+    timeout: Option<u64>,
+    /// No effect: the client chooses the pauses
+    #[arg(long)]
+    retry_backoff_ms: Option<u64>,
+    /// No effect: the system chooses the size
+    #[arg(long, value_name = "BYTES", allow_negative_numbers = true)]
+    socket_buffer_size: Option<i32>,
 }
 
-/// The form of a line: headers, key and value.
-struct LineFormat {
-    /// The texts after all headers, between two, and between a name and its value.
-    headers: Option<[String; 3]>,
-    key_separator: Option<String>,
-    null_marker: Option<String>,
-    /// Whether a line without a separator is only a value.
-    ignores_errors: bool,
-}
-
-impl LineFormat {
-    fn new(mut properties: Properties) -> Result<Self> {
-        let headers = [
-            ("headers.delimiter", "\t"),
-            ("headers.separator", ","),
-            ("headers.key.separator", ":"),
-        ];
-        let headers = headers.map(|(name, default)| properties.text_or(name, default));
-        let key_separator = properties.text_or("key.separator", "\t");
-        if headers.iter().chain([&key_separator]).any(String::is_empty) {
-            return Err(Failure::other("a separator is empty"));
-        }
-        let format = Self {
-            headers: properties.take("parse.headers", false)?.then_some(headers),
-            key_separator: properties.take("parse.key", false)?.then_some(key_separator),
-            null_marker: properties.text("null.marker"),
-            ignores_errors: properties.take("ignore.error", false)?,
-        };
-        properties.reject_others("produce").map(|()| format)
-    }
-
-    fn nullable(&self, text: &str) -> Option<Bytes> {
-        (self.null_marker.as_deref() != Some(text)).then(|| Bytes::from(text.to_owned()))
-    }
-
-    /// Removes the text before a separator from `rest`.
-    fn take<'l>(
-        &self,
-        rest: &mut &'l str,
-        separator: &str,
-        name: &str,
-    ) -> Result<Option<&'l str>, String> {
-        match rest.split_once(separator) {
-            Some((first, after)) => {
-                *rest = after;
-                Ok(Some(first))
-            }
-            None if self.ignores_errors => Ok(None),
-            None => Err(format!("no {name} was found")),
-        }
-    }
-
-    fn parse(&self, mut line: &str) -> Result<Record, String> {
-        let mut record = Record::default();
-        if let Some([delimiter, separator, name_separator]) = &self.headers
-            && let Some(headers) = self.take(&mut line, delimiter, "headers delimiter")?
-            && self.null_marker.as_deref() != Some(headers)
-        {
-            for mut header in headers.split(separator) {
-                let (key, value) =
-                    match self.take(&mut header, name_separator, "header key separator")? {
-                        Some(name) => (name, self.nullable(header)),
-                        None => (header, None),
-                    };
-                record.headers.push(RecordHeader { key: key.to_owned().into(), value });
-            }
-        }
-        if let Some(separator) = &self.key_separator {
-            record.key = self
-                .take(&mut line, separator, "key separator")?
-                .and_then(|key| self.nullable(key));
-        }
-        Ok(Record { value: self.nullable(line), ..record })
-    }
-}
-
-fn producer_options(args: &Args, properties: &mut Properties) -> Result<ProducerOptions> {
-    let codec = args.compression_codec.clone().or(properties.text("compression.type"));
-    let mut codecs = CompressionType::ALL.into_iter();
-    let compression = codecs.find(|one| one.name() == codec.as_deref().unwrap_or("none"));
-    let acks = match args.request_required_acks.clone().or(properties.text("acks")).as_deref() {
-        None | Some("all" | "-1") => Acks::All,
-        Some("1") => Acks::Leader,
-        Some("0") => Acks::None,
-        Some(_) => return Err(Failure::other("acks must be all, -1, 0 or 1")),
-    };
-    let compression = compression
-        .ok_or_else(|| Failure::other("the codec must be none, gzip, snappy, lz4 or zstd"))?;
-    Ok(ProducerOptions { acks, compression, ..ProducerOptions::default() })
-}
-
-/// The partitions of a topic, which is created if the cluster allows it. Without a time limit, this waits for the topic.
-pub(crate) async fn await_topic(
-    client: &Client,
-    topic: &str,
-    timeout: Option<Duration>,
-) -> Result<Vec<PartitionName>> {
-    let clock = &client.env().clock;
-    let deadline = timeout.map(|timeout| clock.monotonic().after(timeout));
-    loop {
-        let metadata = client.metadata(Topics::Created(topic)).await?;
-        match metadata
-            .topic(topic)
-            .map_or((ErrorCode::UnknownTopicOrPartition, Vec::new()), |one| {
-                (one.error, extent::partitions(one))
-            }) {
-            (_, partitions) if !partitions.is_empty() => return Ok(partitions),
-            (code, _)
-                if code.is_retriable() && deadline.is_none_or(|end| clock.monotonic() < end) =>
-            {
-                tokio::time::sleep(CREATION_PAUSE).await;
-            }
-            (code, _) => return Err(Rejection::from(code).about(format!("topic {topic}")).into()),
-        }
-    }
+struct Writer<'a> {
+    args: &'a Args,
+    client: &'a Client,
+    producer: Producer<()>,
+    format: LineFormat,
+    partitioner: Partitioner,
+    metadata_age_max: Duration,
+    line_number: u64,
 }
 
 pub(crate) async fn run(args: Args) -> Result {
-    let format = LineFormat::new(Properties::new(args.reader_property.clone()))?;
-    let (options, mut others) = args.cluster.options(&args.command_property)?;
-    let (producer_options, timeout) =
-        (producer_options(&args, &mut others)?, connection::timeout(&mut others)?);
+    let format =
+        LineFormat::new(Properties::read(args.reader_config.as_deref(), &args.reader_property)?)?;
+    check_retries(args.message_send_max_retries)?;
+
+    let ClientSettings { options, mut others } = args.settings()?;
+    let producer_options = producer_options(&mut others)?;
+    let api_timeout = connection::timeout(&mut others)?;
+    let timeout = others.duration("max.block.ms", api_timeout)?;
+    let metadata_age_max = others.duration("metadata.max.age.ms", METADATA_AGE_MAX)?;
     others.ignore_others();
+
     let client = connection::connect(options, timeout).await?;
-    let partitions = await_topic(&client, &args.topic, Some(timeout)).await?;
-    let mut partitioner = Partitioner::new(partitions.len(), client.env().rng.u64());
-    let mut producer =
-        chronik_cli::producer(&client, producer_options, &Output::new(&Global::default())).await?;
-    let (mut input, mut number) = (chronik_cli::lines(None, false), 0_u64);
-    let check = |Acknowledgement { partition, result, .. }: Acknowledgement<()>| {
-        result.map(drop).map_err(|rejection| Failure::from(rejection.about(partition.to_string())))
+    let partitioner = partitioner(&client, &args.topic, timeout).await?;
+    let output = Output::new(&Global::default());
+    let producer = chronik_cli::producer(&client, producer_options, &output).await?;
+    let mut writer = Writer {
+        args: &args,
+        client: &client,
+        producer,
+        format,
+        partitioner,
+        metadata_age_max,
+        line_number: 0,
     };
-    let mut read_all = async || -> Result {
+
+    // The records before an invalid line are written.
+    let written = writer.write_input().await;
+    written.and(writer.flush().await)
+}
+
+impl Args {
+    /// The properties of the client, with those that flags stand for.
+    fn settings(&self) -> Result<ClientSettings> {
+        let mut changes = self.command_property.clone();
+        if let Some(timeout) = self.request_timeout_ms {
+            changes.push((REQUEST_TIMEOUT.to_owned(), timeout.to_string()));
+        }
+        let mut settings = self.cluster.settings(&changes)?;
+
+        let others = &mut settings.others;
+        others.apply_flag("acks", self.request_required_acks.as_ref());
+        others.apply_flag("compression.type", self.compression_codec.as_ref());
+        others.apply_flag("batch.size", self.max_partition_memory_bytes.or(self.batch_size));
+        others.apply_flag("buffer.memory", self.max_memory_bytes);
+        others.apply_flag("max.block.ms", self.max_block_ms);
+        others.apply_flag("metadata.max.age.ms", self.metadata_expiry_ms);
+        Ok(settings)
+    }
+}
+
+impl Writer<'_> {
+    async fn write_input(&mut self) -> Result {
+        let clock = &self.client.env().clock;
+        let mut refresh_at = clock.monotonic().after(self.metadata_age_max);
+        let mut input = chronik_cli::lines(None, false);
         loop {
-            let has_room = !producer.is_full();
             let chunk = tokio::select! {
                 biased;
-                Some(acknowledged) = producer.next() => { check(acknowledged)?; continue }
-                chunk = input.recv(), if has_room => chunk,
-                else => continue,
+                Some(acknowledged) = self.producer.next() => {
+                    check(acknowledged)?;
+                    continue;
+                }
+                chunk = input.recv() => chunk,
             };
             let Some(chunk) = chunk else { return Ok(()) };
+
+            // After partitions were added, a key must go where other producers send it. An outage only delays that.
+            if clock.monotonic() >= refresh_at
+                && let Ok(current) =
+                    partitioner(self.client, &self.args.topic, Duration::ZERO).await
+            {
+                self.partitioner = current;
+                refresh_at = clock.monotonic().after(self.metadata_age_max);
+            }
+
             for line in chunk? {
-                number += 1;
-                let invalid = |reason: String| Failure::other(format!("line {number}: {reason}"));
-                let record = format.parse(&String::from_utf8_lossy(&line)).map_err(invalid)?;
-                let record = Record { timestamp: client.env().clock.wall(), ..record };
-                let chosen = partitioner.choose(record.key.as_ref(), record.value.as_ref());
-                let appended =
-                    producer.append(&PartitionName::new(args.topic.as_str(), chosen), &record, ());
-                appended.map_err(|error| invalid(error.to_string()))?;
+                self.write(&line).await?;
             }
         }
-    };
-    // The records before an invalid line are written.
-    let mut result = read_all().await;
-    while let Some(acknowledged) = producer.next().await {
-        result = result.and(check(acknowledged));
     }
-    result
+
+    async fn write(&mut self, line: &[u8]) -> Result {
+        self.line_number += 1;
+        let invalid = |reason| Failure::other(format!("line {}: {reason}", self.line_number));
+        let record = self.format.parse(&String::from_utf8_lossy(line)).map_err(invalid)?;
+        let record = Record { timestamp: self.client.env().clock.wall(), ..record };
+
+        let index = self.partitioner.choose(record.key.as_ref(), record.value.as_ref());
+        let partition = PartitionName::new(self.args.topic.as_str(), index);
+        self.producer
+            .append(&partition, &record, ())
+            .map_err(|error| invalid(error.to_string()))?;
+
+        while self.args.sync || self.producer.is_full() {
+            let Some(acknowledged) = self.producer.next().await else { break };
+            check(acknowledged)?;
+        }
+        Ok(())
+    }
+
+    /// Waits for all acknowledgements, and returns the first failure.
+    async fn flush(&mut self) -> Result {
+        let mut result = Ok(());
+        while let Some(acknowledged) = self.producer.next().await {
+            result = result.and(check(acknowledged));
+        }
+        result
+    }
+}
+
+fn check(Acknowledgement { partition, result, .. }: Acknowledgement<()>) -> Result {
+    result.map(drop).map_err(|rejection| rejection.about(partition.to_string()).into())
+}
+
+async fn partitioner(client: &Client, topic: &str, timeout: Duration) -> Result<Partitioner> {
+    let partitions = await_topic(client, topic, Some(timeout)).await?;
+    Ok(Partitioner::new(partitions.len(), client.env().rng.u64()))
+}
+
+fn producer_options(properties: &mut Properties) -> Result<ProducerOptions> {
+    let acks = match properties.text_or("acks", "all").as_str() {
+        "all" | "-1" => Acks::All,
+        "1" => Acks::Leader,
+        "0" => Acks::None,
+        _ => return Err(Failure::other("acks must be all, -1, 0 or 1")),
+    };
+
+    let codec = properties.text_or("compression.type", "none");
+    let Some(compression) = CompressionType::ALL.into_iter().find(|one| one.name() == codec) else {
+        return Err(Failure::other("the codec must be none, gzip, snappy, lz4 or zstd"));
+    };
+
+    let defaults = ProducerOptions::default();
+    Ok(ProducerOptions {
+        acks,
+        compression,
+        // Brokers refuse larger batches by default, and this producer does not split a batch.
+        batch_bytes: properties.take("batch.size", usize::MAX)?.min(defaults.batch_bytes),
+        buffer_bytes: properties.take("buffer.memory", defaults.buffer_bytes)?,
+        delivery_timeout: properties.duration("delivery.timeout.ms", defaults.delivery_timeout)?,
+    })
+}
+
+fn check_retries(retries: Option<u32>) -> Result {
+    const LIMIT: &str = "retries end after a time; set --command-property delivery.timeout.ms";
+
+    // A user who forbids retries relies on it.
+    if retries == Some(0) {
+        return Err(Failure::other(format!("--message-send-max-retries cannot be 0: {LIMIT}")));
+    }
+    if retries.is_some() {
+        note(&format!("--message-send-max-retries has no effect: {LIMIT}."));
+    }
+    Ok(())
+}
+
+fn check_reader(class: &str) -> Result<(), &'static str> {
+    match class {
+        "org.apache.kafka.tools.LineMessageReader"
+        | "kafka.tools.ConsoleProducer$LineMessageReader" => Ok(()),
+        _ => Err("Java classes cannot be loaded; use --reader-property, or `chronik produce`"),
+    }
 }

@@ -1,26 +1,33 @@
 //! `kafka-topics`.
 
-use std::collections::BTreeMap;
+mod description;
 
-use chronik_admin::{
-    reassignments,
-    settings::{self, Setting, Target},
-    topics::{self, NewTopic},
-};
+use chronik_admin::{losses, settings::Target, topics};
 use chronik_cli::Failure;
-use chronik_client::{Client, Error, Partition, PartitionName, Topic, Topics};
+use chronik_client::{Client, Rejection, Topic, Topics};
 use chronik_protocol::messages::{
-    Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsTopicRequest,
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreatePartitionsAssignment,
+    CreatePartitionsRequest, CreatePartitionsTopic, CreateTopicsRequest,
 };
-use chronik_types::ErrorCode;
+use chronik_types::{ErrorCode, Uuid};
 use clap::{ArgGroup, Parser};
-use regex::Regex;
 
-use crate::{Result, connection::ClusterArgs, fail, join, print, properties::parse_pair};
+use self::description::DescribeArgs;
+use crate::{
+    Result,
+    configs::warn_without_effect,
+    connection::ClusterArgs,
+    output::{fail, fail_if_any, note, print},
+    properties::{Property, parse_pair},
+    subscription::whole_names,
+};
 
+/// Selects the default of the cluster, or the number in the assignment.
+const UNSPECIFIED: i16 = -1;
 const ERROR: &str = "Error while executing topic command :";
-const COLLISION: &str = "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could \
-                         collide. To avoid issues it is best to use either, but not both.";
+const COLLISION: &str = "WARNING: Due to limitations in metric names, topics with a period ('.') \
+                         or underscore ('_') could collide. To avoid issues it is best to use \
+                         either, but not both.";
 
 /// Create, change, delete and show topics.
 #[derive(Parser)]
@@ -28,6 +35,7 @@ const COLLISION: &str = "WARNING: Due to limitations in metric names, topics wit
 pub(crate) struct Args {
     #[command(flatten)]
     cluster: ClusterArgs,
+
     #[arg(long, group = "action", requires = "topic")]
     create: bool,
     #[arg(long, group = "action", requires_all = ["topic", "partitions"])]
@@ -38,182 +46,193 @@ pub(crate) struct Args {
     list: bool,
     #[arg(long, group = "action")]
     describe: bool,
+
     /// A name; except for --create also a regular expression
     #[arg(long)]
     topic: Option<String>,
+    /// With --describe, in place of --topic
+    #[arg(long, allow_hyphen_values = true, conflicts_with_all = ["create", "alter", "delete", "list"])]
+    topic_id: Option<Uuid>,
+
+    /// The brokers of each partition: 1:2,2:3 is two partitions with two replicas
+    #[arg(long, value_parser = parse_assignment, conflicts_with_all = ["replication_factor", "delete", "list", "describe"])]
+    replica_assignment: Option<Assignment>,
     #[arg(long, conflicts_with_all = ["delete", "list", "describe"], allow_negative_numbers = true)]
     partitions: Option<i32>,
     #[arg(long, conflicts_with_all = ["alter", "delete", "list", "describe"], allow_negative_numbers = true)]
     replication_factor: Option<i16>,
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_pair, conflicts_with_all = ["alter", "delete", "list", "describe"])]
-    config: Vec<(String, String)>,
+    config: Vec<Property>,
     #[arg(long, conflicts_with_all = ["alter", "delete", "list", "describe"])]
     if_not_exists: bool,
     #[arg(long, conflicts_with_all = ["create", "list"])]
     if_exists: bool,
     #[arg(long, conflicts_with_all = ["create", "alter", "delete"])]
     exclude_internal: bool,
-    #[arg(long, group = "filter", conflicts_with_all = ["create", "alter", "delete", "list"])]
-    under_replicated_partitions: bool,
-    #[arg(long, group = "filter", conflicts_with_all = ["create", "alter", "delete", "list"])]
-    unavailable_partitions: bool,
-    #[arg(long, group = "filter", conflicts_with_all = ["create", "alter", "delete", "list"])]
-    under_min_isr_partitions: bool,
-    #[arg(long, group = "filter", conflicts_with_all = ["create", "alter", "delete", "list"])]
-    topics_with_overrides: bool,
+
+    #[command(flatten)]
+    description: DescribeArgs,
+}
+
+/// The brokers of each partition, from partition 0 on.
+#[derive(Clone)]
+struct Assignment(Vec<Vec<i32>>);
+
+fn parse_assignment(text: &str) -> Result<Assignment, &'static str> {
+    let brokers = |partition: &str| partition.split(':').map(|id| id.trim().parse().ok()).collect();
+    let partitions: Option<_> = text.split(',').map(brokers).collect();
+    partitions.map(Assignment).ok_or("write the IDs of brokers, such as 1:2,2:3")
 }
 
 pub(crate) async fn run(args: Args) -> Result {
     let client = args.cluster.connect().await?;
-    let name = args.topic.as_deref().unwrap_or_default();
     if args.create {
-        return create(&client, &args, name).await;
+        return create(&client, &args).await;
     }
-    let pattern = pattern(args.topic.as_deref().unwrap_or(".*"))?;
-    let mut found = client.metadata(Topics::All).await?.topics;
-    found.retain(|topic| {
-        pattern.is_match(&topic.name) && !(args.exclude_internal && topic.is_internal)
-    });
-    let names: Vec<String> = found.iter().map(|topic| topic.name.to_string()).collect();
+
+    let found = select(&client, &args).await?;
+    let names = Vec::from_iter(found.iter().map(|topic| topic.name.to_string()));
     if args.list {
         return print(&names.join("\n"));
     }
     if found.is_empty() {
-        let is_expected = args.topic.is_some() && !args.if_exists;
-        return if is_expected {
-            fail(&format!("{ERROR} Topic '{name}' does not exist as expected"))
-        } else {
-            Ok(())
-        };
+        return report_missing(&args);
+    }
+    if args.describe {
+        return args.description.run(&client, &found).await;
+    }
+
+    // Neither change can be undone, and a name such as `a.b` also selects `a-b`.
+    if names != args.topic.as_slice() {
+        note(&format!("--topic is a regular expression, and selects: {}", names.join(", ")));
     }
     if let Some(count) = args.partitions {
-        for name in &names {
-            topics::add_partitions(&client, name, count, false).await?;
+        return add_partitions(&client, &found, count, args.replica_assignment.as_ref()).await;
+    }
+
+    note(&format!("Deleting:\n{}", losses::of_topics(&client, &found).await));
+    let results = topics::delete_topics(&client, &names).await?;
+    fail_if_any(results.into_iter().filter_map(|(_, result)| result.err()))
+}
+
+async fn select(client: &Client, args: &Args) -> Result<Vec<Topic>> {
+    let mut topics = client.metadata(Topics::All).await?.topics;
+    topics.retain(|topic| !(args.exclude_internal && topic.is_internal));
+
+    if let Some(id) = args.topic_id {
+        if args.topic.is_some() {
+            note("--topic has no effect with --topic-id.");
         }
-        return Ok(());
+        topics.retain(|topic| topic.id == id);
+    } else if let Some(text) = &args.topic {
+        // In this tool, a comma also separates alternatives.
+        let text = text.trim().trim_matches(['"', '\'']).replace(',', "|").replace(' ', "");
+        let names =
+            whole_names(&text).map_err(|error| Failure::other(format!("--topic: {error}")))?;
+        topics.retain(|topic| names.is_match(&topic.name));
     }
-    if args.delete {
-        let results = topics::delete_topics(&client, &names).await?;
-        return Ok(results.into_iter().try_for_each(|(_, result)| result)?);
-    }
-    describe(&client, &args, &found).await
+    Ok(topics)
 }
 
-/// A regular expression for whole names, in which a comma also separates alternatives.
-fn pattern(text: &str) -> Result<Regex> {
-    let text = text.trim().trim_matches(['"', '\'']).replace(',', "|").replace(' ', "");
-    Regex::new(&format!("^(?:{text})$"))
-        .map_err(|error| Failure::other(format!("--topic: {error}")))
+fn report_missing(args: &Args) -> Result {
+    let by_id = args.topic_id.map(|id| format!("TopicId '{id}'"));
+    let by_name = args.topic.as_ref().map(|name| format!("Topic '{name}'"));
+    match by_id.or(by_name) {
+        Some(topic) if !args.if_exists => {
+            fail(&format!("{ERROR} {topic} does not exist as expected"))
+        }
+        _ => Ok(()),
+    }
 }
 
-async fn create(client: &Client, args: &Args, name: &str) -> Result {
+async fn create(client: &Client, args: &Args) -> Result {
+    let name = args.topic.as_deref().unwrap_or_default();
+    if args.replica_assignment.is_some() && args.partitions.is_some() {
+        return Err(Failure::other(
+            "--replica-assignment sets the partitions; remove --partitions",
+        ));
+    }
     if name.contains(['.', '_']) {
         print(COLLISION)?;
     }
-    let configs =
-        args.config.iter().map(|(key, value)| (key.clone(), value.trim().to_owned())).collect();
-    let topic = NewTopic {
-        name: name.to_owned(),
-        partitions: args.partitions,
-        replicas: args.replication_factor,
-        configs,
+
+    let brokers = args.replica_assignment.iter().flat_map(|assignment| assignment.0.clone());
+    let assignments = (0..).zip(brokers).map(|(partition_index, broker_ids)| {
+        CreatableReplicaAssignment { partition_index, broker_ids }
+    });
+    let configs = args.config.iter().map(|(key, value)| CreatableTopicConfig {
+        name: key.as_str().into(),
+        value: Some(value.trim().into()),
+    });
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions: args.partitions.unwrap_or(UNSPECIFIED.into()),
+        replication_factor: args.replication_factor.unwrap_or(UNSPECIFIED),
+        assignments: assignments.collect(),
+        configs: configs.collect(),
     };
-    match topics::create_topic(client, topic).await {
-        Ok(()) => print(&format!("Created topic {name}.")),
-        Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error.into()),
+
+    let request = CreateTopicsRequest {
+        topics: vec![topic],
+        timeout_ms: client.timeout_ms(),
+        validate_only: false,
+    };
+    let reply = client.call_controller(&request).await?;
+    let result = match reply.decode()?.topics.first() {
+        Some(result) => Rejection::check(result.error_code, result.error_message.as_deref()),
+        None => Err(ErrorCode::UnknownServerError.into()),
+    };
+
+    match result {
+        Ok(()) => {
+            let keys = args.config.iter().map(|(key, _)| key).collect();
+            warn_without_effect(client, &Target::Topic(name.to_owned()), keys).await;
+            print(&format!("Created topic {name}."))
+        }
+        Err(rejection) if rejection.code != ErrorCode::TopicAlreadyExists => {
+            Err(rejection.about(format!("topic {name}")).into())
+        }
         Err(_) if args.if_not_exists => Ok(()),
         Err(_) => fail(&format!("{ERROR} Topic '{name}' already exists.")),
     }
 }
 
-async fn describe(client: &Client, args: &Args, topics: &[Topic]) -> Result {
-    let mut moves = match reassignments::ongoing(client).await {
-        Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-            Default::default()
-        }
-        moves => moves?,
+/// As in Kafka, a topic that is refused does not keep the others from growing.
+async fn add_partitions(
+    client: &Client,
+    topics: &[Topic],
+    count: i32,
+    assignment: Option<&Assignment>,
+) -> Result {
+    let topics = topics.iter().map(|topic| CreatePartitionsTopic {
+        name: (&*topic.name).into(),
+        count,
+        assignments: assignment.map(|assignment| assignment.of_added_partitions(topic)),
+    });
+    let request = CreatePartitionsRequest {
+        topics: topics.collect(),
+        timeout_ms: client.timeout_ms(),
+        validate_only: false,
     };
-    let only_partitions = args.under_replicated_partitions
-        || args.unavailable_partitions
-        || args.under_min_isr_partitions;
-    for topic in topics {
-        let (name, id) = (&topic.name, topic.id);
-        let settings = settings::describe_one(client, &Target::Topic(name.to_string())).await?;
-        let changed: Vec<&Setting> =
-            settings.iter().filter(|one| one.source != "default").collect();
-        if !only_partitions && (!args.topics_with_overrides || !changed.is_empty()) {
-            let pairs = changed
-                .iter()
-                .map(|one| format!("{}={}", one.key, one.value.as_deref().unwrap_or("null")));
-            let first =
-                moves.get(&PartitionName::new(name.clone(), 0)).map(|moving| moving.to.len());
-            let replicas =
-                first.or(topic.partitions.first().map(|one| one.replicas.len())).unwrap_or(0);
-            let (count, configs) = (topic.partitions.len(), join(pairs, ","));
-            print(&format!(
-                "Topic: {name}\tTopicId: {id}\tPartitionCount: {count}\tReplicationFactor: {replicas}\tConfigs: {configs}"
-            ))?;
-        }
-        if args.topics_with_overrides {
-            continue;
-        }
-        let min_isr =
-            settings::value(&settings, "min.insync.replicas").and_then(|text| text.parse().ok());
-        let eligible = eligible_leaders(client, name).await?;
-        for Partition { index, leader, replicas, in_sync } in &topic.partitions {
-            let moving = moves.remove(&PartitionName::new(name.clone(), *index));
-            let needed = moving.as_ref().map_or(replicas.len(), |moving| moving.from.len());
-            let is_selected = (args.under_replicated_partitions && in_sync.len() < needed)
-                || (args.under_min_isr_partitions && in_sync.len() < min_isr.unwrap_or(1))
-                || ((args.unavailable_partitions || args.under_min_isr_partitions)
-                    && leader.is_none());
-            if only_partitions && !is_selected {
-                continue;
-            }
-            let moving = moving.map(|moving| {
-                let lacking = |all: &[i32], other: &[i32]| {
-                    join(all.iter().filter(|id| !other.contains(id)), ",")
-                };
-                let (added, removed) =
-                    (lacking(&moving.to, &moving.from), lacking(&moving.from, &moving.to));
-                format!("\tAdding Replicas: {added}\tRemoving Replicas: {removed}")
-            });
-            print(&format!(
-                "\tTopic: {name}\tPartition: {index}\tLeader: {}\tReplicas: {}\tIsr: {}{}{}",
-                leader.map_or("none".to_owned(), |id| id.to_string()),
-                join(replicas, ","),
-                join(in_sync, ","),
-                moving.unwrap_or_default(),
-                eligible.get(index).map_or("\tElr: N/A\tLastKnownElr: N/A", String::as_str)
-            ))?;
-        }
-    }
-    Ok(())
+
+    let reply = client.call_controller(&request).await?;
+    fail_if_any(reply.decode()?.results.iter().filter_map(|result| {
+        let rejection =
+            Rejection::check(result.error_code, result.error_message.as_deref()).err()?;
+        Some(rejection.about(format!("topic {}", result.name)))
+    }))
 }
 
-/// The last columns of each partition; none for a cluster without eligible leader replicas.
-async fn eligible_leaders(client: &Client, topic: &str) -> Result<BTreeMap<i32, String>> {
-    let (mut columns, mut next) = (BTreeMap::new(), Some(0));
-    while let Some(partition_index) = next {
-        let request = DescribeTopicPartitionsRequest {
-            topics: vec![DescribeTopicPartitionsTopicRequest { name: topic.into() }],
-            cursor: Some(Cursor { topic_name: topic.into(), partition_index }),
-            ..Default::default()
-        };
-        let reply = match client.call(&request).await {
-            Err(Error::Unsupported { .. }) => break,
-            reply => reply?,
-        };
-        let response = reply.decode()?;
-        for one in response.topics.iter().flat_map(|topic| &topic.partitions) {
-            let [now, last] = [&one.eligible_leader_replicas, &one.last_known_elr]
-                .map(|ids| ids.as_ref().map_or("N/A".to_owned(), |ids| join(ids, ",")));
-            columns.insert(one.partition_index, format!("\tElr: {now}\tLastKnownElr: {last}"));
+impl Assignment {
+    fn of_added_partitions(&self, topic: &Topic) -> Vec<CreatePartitionsAssignment> {
+        if topic.partitions.iter().zip(&self.0).any(|(old, brokers)| old.replicas != *brokers) {
+            note(&format!(
+                "--replica-assignment does not move the existing partitions of {}.",
+                topic.name
+            ));
         }
-        next = response
-            .next_cursor
-            .map(|cursor| cursor.partition_index)
-            .filter(|next| *next > partition_index);
+
+        let added = self.0.iter().skip(topic.partitions.len()).cloned();
+        added.map(|broker_ids| CreatePartitionsAssignment { broker_ids }).collect()
     }
-    Ok(columns)
 }

@@ -1,17 +1,24 @@
-"""Kafka's tools: the commands of kafka_tools.txt have the results that are listed there.
+"""Kafka's tools: the commands of kafka_tools.txt and kafka_options.txt have the results that are listed there.
 
-With TOOLS=kafka, the commands are those of Apache Kafka. With UPDATE=1 in addition, their results are written to the file.
+With TOOLS=kafka, the commands are those of Apache Kafka. With UPDATE=1 in addition, their results are written to the files.
 """
 
 import difflib
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
 
+import pytest
 from conftest import ROOT, TIMEOUT_S
 
-TRANSCRIPT = Path(__file__).with_name("kafka_tools.txt")
+HERE = Path(__file__).parent
+SHORTHANDS = {
+    "B": "--bootstrap-server localhost:9092",
+    "S": "org.apache.kafka.common.serialization",
+    "WITH_MEMBER": f"{sys.executable} {HERE}/with_member.py",
+}
 CLASSES = {
     "topics": "TopicCommand",
     "configs": "ConfigCommand",
@@ -35,17 +42,19 @@ VARIABLES = {
 
 def result(command, folder):
     """The standard output of a success, or the exit code. Kafka's order of lines and widths of columns are not defined."""
-    environment = {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}", "B": "--bootstrap-server localhost:9092"}
+    environment = {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}", **SHORTHANDS}
     done = subprocess.run(["bash", "-c", command], cwd=folder, env=environment, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     if done.returncode:
         print(command, done.stdout, done.stderr)
         return f"exit code {done.returncode}\n"
-    text = re.sub(r"(?<=TopicId: )\S+", "ID", re.sub(" +", " ", done.stdout))
+    text = re.sub(r"(?<=TopicId: )\S+|\S+(?= first /)", "ID", re.sub(" +", " ", done.stdout))
     lines = [line.strip(" ") for line in text.splitlines() if line.strip()]
     return "".join(f"{line}\n" for line in (lines if "console-consumer" in command else sorted(lines)))
 
 
-def test_the_tools_have_the_results_of_kafka(start, tmp_path):
+@pytest.mark.parametrize("file", ["kafka_tools.txt", "kafka_options.txt"])
+def test_the_tools_have_the_results_of_kafka(start, tmp_path, file):
+    transcript = HERE / file
     start(variables=VARIABLES).healthy()
     for name, kind in CLASSES.items():
         tool = tmp_path / f"kafka-{name}"
@@ -54,10 +63,10 @@ def test_the_tools_have_the_results_of_kafka(start, tmp_path):
             tool.chmod(0o755)
         else:
             tool.symlink_to(os.environ["CHRONIK_BIN"])
-    expected = TRANSCRIPT.read_text()
+    expected = transcript.read_text()
     found = "".join(f"$ {command}\n{result(command, tmp_path)}" for command in re.findall(r"^\$ (.*)", expected, re.MULTILINE))
     if os.environ.get("TOOLS") == "kafka" and "UPDATE" in os.environ:
-        TRANSCRIPT.write_text(found)
+        transcript.write_text(found)
     else:
         difference = "".join(difflib.unified_diff(expected.splitlines(True), found.splitlines(True)))
         assert not difference, difference

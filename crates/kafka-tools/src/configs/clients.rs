@@ -1,5 +1,7 @@
 //! Quotas and SCRAM passwords in `kafka-configs`.
 
+use std::num::NonZeroU32;
+
 use chronik_admin::{
     quotas::{self, Entity},
     settings::Changes,
@@ -10,7 +12,15 @@ use chronik_client::Client;
 use chronik_security::sasl::{ITERATIONS_MAX, Mechanism, ScramMechanism};
 use chronik_types::Secret;
 
-use crate::{Result, join, print};
+use crate::{
+    Result,
+    output::{java_number, join, note, print},
+};
+
+struct Credential {
+    iterations: NonZeroU32,
+    password: Secret,
+}
 
 /// The type in the protocol, for the one on the command line.
 fn protocol_type(name: &str) -> &'static str {
@@ -21,38 +31,51 @@ fn protocol_type(name: &str) -> &'static str {
     }
 }
 
-/// `names` belong to the first of `types`; an empty one is the default. Without `changes`, the entities are described.
-pub(super) async fn run(
+/// `names` belong to the first of `types`; an empty name is the default.
+fn entity(types: &[&str], names: &[String]) -> Entity {
+    let parts = types
+        .iter()
+        .zip(names)
+        .map(|(of, name)| (protocol_type(of), Some(name.clone()).filter(|name| !name.is_empty())));
+    Entity(parts.collect())
+}
+
+pub(super) async fn alter(
     client: &Client,
     types: &[&str],
     names: &[String],
-    changes: Option<Changes>,
+    changes: &Changes,
 ) -> Result {
-    let named = types.iter().zip(names);
-    let named: Vec<_> = named
-        .map(|(of, name)| (protocol_type(of), Some(name.clone()).filter(|name| !name.is_empty())))
-        .collect();
-    let Some(changes) = changes else { return describe(client, types, &named).await };
     if names.len() != types.len() {
         return Err(Failure::other("each --entity-type needs --entity-name or --entity-default"));
     }
-    let (mut limits, mut passwords) = (Vec::new(), Vec::new());
-    for (key, value) in &changes {
+
+    // All values are parsed first, so that a mistake in the last one changes nothing.
+    let mut limits = Vec::new();
+    let mut credentials = Vec::new();
+    for (key, value) in changes {
+        let value = value.as_deref();
         if let Some(Mechanism::Scram(mechanism)) = Mechanism::from_name(key) {
-            passwords.push((mechanism, value.as_deref()));
+            let invalid =
+                || Failure::other(format!("write {key}=[iterations=4096,password=PASSWORD]"));
+            let credential = value.map(|text| parse_credential(text).ok_or_else(invalid));
+            credentials.push((mechanism, credential.transpose()?));
         } else {
-            let value = value.as_deref().map(str::parse::<f64>).transpose();
-            limits.push((
-                key.as_str(),
-                value.map_err(|_| Failure::other(format!("{key} needs a number")))?,
-            ));
+            let invalid = |_| Failure::other(format!("{key} needs a number"));
+            let limit = value.map(|text| text.parse::<f64>().map_err(invalid));
+            limits.push((key.as_str(), limit.transpose()?));
         }
     }
-    match (&named[..], passwords.is_empty()) {
-        (_, true) => quotas::alter(client, &Entity(named.clone()), &limits, false).await?,
-        ([("user", Some(user))], false) if limits.is_empty() => {
-            for (mechanism, value) in passwords {
-                change_password(client, user, mechanism, value).await?;
+
+    let entity = entity(types, names);
+    match &entity.0[..] {
+        _ if credentials.is_empty() => {
+            warn_about_missing_quotas(client, &entity, changes).await;
+            quotas::alter(client, &entity, &limits, false).await?;
+        }
+        [("user", Some(user))] if limits.is_empty() => {
+            for (mechanism, credential) in credentials {
+                change_password(client, user, mechanism, credential).await?;
             }
         }
         _ => {
@@ -61,6 +84,7 @@ pub(super) async fn run(
             ));
         }
     }
+
     let of = types.first().copied().unwrap_or_default();
     match names.first().filter(|name| !name.is_empty()) {
         Some(name) => {
@@ -70,41 +94,53 @@ pub(super) async fn run(
     }
 }
 
+async fn warn_about_missing_quotas(client: &Client, entity: &Entity, changes: &Changes) {
+    // The change needs no right to read.
+    let Ok(mut existing) = quotas::read(client).await else { return };
+    let is_same = |Entity(parts)| {
+        parts.len() == entity.0.len() && parts.iter().all(|part| entity.0.contains(part))
+    };
+    existing.retain(|quota| quota.entity.parse().is_ok_and(is_same));
+
+    for (key, _) in changes.iter().filter(|(_, value)| value.is_none()) {
+        if !existing.iter().any(|quota| quota.key == *key) {
+            note(&format!("{key} was not set for this entity, so its deletion has no effect."));
+        }
+    }
+}
+
+fn parse_credential(mut text: &str) -> Option<Credential> {
+    let mut iterations = users::ITERATIONS;
+    if let Some(rest) = text.strip_prefix("iterations=") {
+        let (count, rest) = rest.split_once(',')?;
+        iterations = count.parse().ok()?;
+        text = rest;
+    }
+
+    let password = Secret::new(text.strip_prefix("password=")?);
+    (iterations.get() <= ITERATIONS_MAX.unsigned_abs())
+        .then_some(Credential { iterations, password })
+}
+
 async fn change_password(
     client: &Client,
     user: &str,
     mechanism: ScramMechanism,
-    value: Option<&str>,
+    credential: Option<Credential>,
 ) -> Result {
-    let Some(value) = value else { return Ok(users::delete(client, user, &[mechanism]).await?) };
-    let parse = || {
-        let (iterations, rest) = match value.strip_prefix("iterations=") {
-            Some(rest) => {
-                rest.split_once(',').and_then(|(count, rest)| Some((count.parse().ok()?, rest)))?
-            }
-            None => (users::ITERATIONS, value),
-        };
-        let password = rest
-            .strip_prefix("password=")
-            .filter(|_| iterations.get() <= ITERATIONS_MAX.unsigned_abs())?;
-        Some((iterations, Secret::new(password)))
+    let Some(Credential { iterations, password }) = credential else {
+        return Ok(users::delete(client, user, &[mechanism]).await?);
     };
-    let invalid = || {
-        Failure::other(format!("write {}=[iterations=4096,password=PASSWORD]", mechanism.name()))
-    };
-    let (iterations, password) = parse().ok_or_else(invalid)?;
     Ok(users::set_password_with(client, user, &password, &[mechanism], iterations).await?)
 }
 
-async fn describe(
-    client: &Client,
-    types: &[&str],
-    named: &[(&'static str, Option<String>)],
-) -> Result {
+pub(super) async fn describe(client: &Client, types: &[&str], names: &[String]) -> Result {
+    let Entity(named) = entity(types, names);
     for quotas in quotas::read(client).await?.chunk_by(|a, b| a.entity == b.entity) {
         let Some(Entity(parts)) = quotas.first().and_then(|quota| quota.entity.parse().ok()) else {
             continue;
         };
+
         let has_types = parts.len() == types.len()
             && types.iter().all(|of| parts.iter().any(|(one, _)| *one == protocol_type(of)));
         if has_types && named.iter().all(|part| parts.contains(part)) {
@@ -118,6 +154,7 @@ async fn describe(
             print(&format!("Quota configs for {} are {}", join(names, ", "), join(values, ", ")))?;
         }
     }
+
     if types != ["users"] {
         return Ok(());
     }
@@ -133,10 +170,4 @@ async fn describe(
         }
     }
     Ok(())
-}
-
-/// A positive number as Java prints it: `1024.0` and `1.0E7`.
-fn java_number(value: f64) -> String {
-    let text = if value < 1e7 { format!("{value:?}") } else { format!("{value:E}") };
-    if text.contains('.') { text } else { text.replace('E', ".0E") }
 }
