@@ -151,6 +151,28 @@ pub async fn positions_in_topic(client: &Client, topic: &str) -> Result<Position
     Ok(committed)
 }
 
+/// For a dry run: the warning that the cluster would refuse a change of offsets, because members of the group are running.
+/// With `topic`, only the members that read it count, except in a share group.
+///
+/// # Errors
+/// See [`Error`].
+pub async fn warning_of_members(
+    client: &Client,
+    group: &str,
+    topic: Option<&str>,
+) -> Result<Option<String>> {
+    let Some(Group { kind, mut members, .. }) = describe(client, group).await? else {
+        return Ok(None);
+    };
+    if let Some(topic) = topic.filter(|_| kind != GroupType::Share) {
+        members
+            .retain(|member| member.partitions.iter().any(|partition| *partition.topic == *topic));
+    }
+    Ok((!members.is_empty()).then(|| {
+        format!("the cluster refuses this until the consumers of group {group} have stopped.")
+    }))
+}
+
 /// The name of the offsets of a group in messages.
 #[must_use]
 pub fn offsets_name(kind: GroupType) -> &'static str {

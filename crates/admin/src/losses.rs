@@ -1,17 +1,23 @@
-//! What the deletion of a topic or of offsets costs, for confirmations and dry runs.
+//! The cost of the deletion of a topic or of offsets, for confirmations and dry runs.
 //!
 //! A deletion is the remedy for a full disk, so it must not depend on leaders and coordinators. Each lookup for a topic has a
 //! time limit, and what it does not find is named as unknown.
 
-use std::{collections::BTreeSet, time::Duration};
+mod settings;
 
-use chronik_client::{Client, GroupType, Isolation, Rejection, Topic, Topics};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use chronik_client::{Client, GroupType, Isolation, PartitionName, Rejection, Topic, Topics};
 use chronik_types::ErrorCode;
 
+pub use self::settings::of_settings;
 use crate::{
     Result,
     extent::{self, Extent},
-    groups::{self, Positions},
+    groups,
     retention::count_records,
     sizes,
     tables::{self, TableStatus},
@@ -28,9 +34,7 @@ pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
     let tiered = tokio::time::timeout(LOOKUP_TIMEOUT, tier::tiered_bytes(client)).await.ok();
     let catalog = in_time(tables::status(client, None)).await;
     let tables = catalog.map(|catalog| catalog.tables).unwrap_or_default();
-    let read_positions =
-        async { groups::positions_of_listed(client, &client.list_groups().await?).await };
-    let positions = in_time(read_positions).await;
+    let positions = readers(client).await;
 
     let mut lines = Vec::new();
     for topic in topics {
@@ -70,6 +74,32 @@ pub async fn of_group(client: &Client, group: &str) -> Result<String> {
     Ok(format!("Group {group} has {} for {partitions}.", groups::offsets_name(kind)))
 }
 
+/// The partitions of each group, with their next offsets; `None` where a member reads a partition without a commit.
+pub(crate) type Readers = BTreeMap<String, BTreeMap<PartitionName, Option<i64>>>;
+
+/// `None` if a coordinator does not respond in time.
+pub(crate) async fn readers(client: &Client) -> Option<Readers> {
+    let listed = in_time(client.list_groups()).await?;
+    let positions = in_time(groups::positions_of_listed(client, &listed)).await?;
+    if positions.lacks_groups {
+        return None;
+    }
+
+    let mut readers = Readers::new();
+    let names: Vec<String> = listed.into_iter().map(|group| group.id).collect();
+    for (group, state) in in_time(client.describe_groups(&names)).await? {
+        let members = state.map(|state| state.members).unwrap_or_default();
+        let assigned = members.into_iter().flat_map(|member| member.partitions);
+        readers.insert(group, assigned.map(|partition| (partition, None)).collect());
+    }
+    for (group, offsets) in positions.groups {
+        let committed =
+            offsets.into_iter().map(|(partition, position)| (partition, Some(position.offset)));
+        readers.entry(group).or_default().extend(committed);
+    }
+    Some(readers)
+}
+
 async fn records_of(client: &Client, topic: &Topic) -> String {
     let partitions = extent::partitions(topic);
     let extents = extent::read(client, &partitions, Isolation::ReadUncommitted);
@@ -85,13 +115,12 @@ async fn records_of(client: &Client, topic: &Topic) -> String {
     }
 }
 
-fn readers_of(topic: &str, positions: Option<&Positions>) -> String {
-    let Some(positions) = positions.filter(|positions| !positions.lacks_groups) else {
+fn readers_of(topic: &str, positions: Option<&Readers>) -> String {
+    let Some(positions) = positions else {
         return " It is unknown which groups are reading it.".to_owned();
     };
 
     let readers: BTreeSet<String> = positions
-        .groups
         .iter()
         .filter(|(_, offsets)| offsets.keys().any(|partition| *partition.topic == *topic))
         .map(|(group, _)| group.clone())
@@ -141,7 +170,7 @@ fn fate_of(table: &TableStatus) -> Option<String> {
 }
 
 /// The result of a lookup; `None` if it fails or takes too long.
-pub(crate) async fn in_time<T, E>(lookup: impl Future<Output = Result<T, E>>) -> Option<T> {
+async fn in_time<T, E>(lookup: impl Future<Output = Result<T, E>>) -> Option<T> {
     tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await.ok()?.ok()
 }
 

@@ -23,6 +23,20 @@ pub struct Entity(pub Vec<(&'static str, Option<String>)>);
 /// The names of the types on the command line and in the protocol.
 const TYPES: [(&str, &str); 3] = [("user", "user"), ("client", "client-id"), ("ip", "ip")];
 
+impl Entity {
+    /// The warning for a name that is written like one in an access entry, and so matches no client.
+    #[must_use]
+    pub fn warning(&self) -> Option<String> {
+        let is_slip = |name: &&str| {
+            name.ends_with('*') || name.to_lowercase().starts_with("user:") || name.trim() != *name
+        };
+        let name = self.0.iter().filter_map(|(_, name)| name.as_deref()).find(is_slip)?;
+        Some(format!(
+            "the quota of {self} applies only to the exact name `{name}`; write {ENTITY}."
+        ))
+    }
+}
+
 impl FromStr for Entity {
     type Err = String;
 

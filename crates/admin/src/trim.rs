@@ -11,8 +11,7 @@ use chronik_types::ErrorCode;
 use crate::{
     Result,
     extent::Extent,
-    groups,
-    losses::{in_time, list},
+    losses::{list, readers},
     retention::{self, count_records},
     topics,
     units::plural,
@@ -117,12 +116,14 @@ impl Trim {
 
     /// `None` if a coordinator does not respond.
     async fn groups_behind(&self, client: &Client) -> Option<BTreeSet<String>> {
-        let mut positions = in_time(groups::positions_in_topic(client, &self.topic)).await?;
-        positions.groups.retain(|_, offsets| {
-            offsets.iter().any(|(partition, position)| {
-                self.deleted.get(partition).is_some_and(|range| position.offset < range.end)
+        let mut readers = readers(client).await?;
+        readers.retain(|_, offsets| {
+            offsets.iter().any(|(partition, next)| {
+                self.deleted
+                    .get(partition)
+                    .is_some_and(|range| next.is_none_or(|next| next < range.end))
             })
         });
-        (!positions.lacks_groups).then(|| positions.groups.into_keys().collect())
+        Some(readers.into_keys().collect())
     }
 }

@@ -11,6 +11,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::warn,
     settings::{self, Setting, Target, parse_setting},
 };
 
@@ -184,10 +185,10 @@ async fn change(
         format!("{target}: {key} {} -> {new}\n", old(key))
     });
     let plan: String = lines.collect();
-    let set = changes.iter().filter_map(|(key, new)| Some((key.as_str(), new.as_deref()?)));
-    crate::tier::warn_of_ending_backup(context, client, set).await;
-    if !options.dry_run {
-        context.confirm_change(plan.trim_end(), options.yes)?;
+    let warnings = chronik_admin::losses::of_settings(client, target, changes).await;
+    match options.dry_run {
+        true => warn(&warnings),
+        false => context.confirm_risks(plan.trim_end(), &warnings, options.yes)?,
     }
     settings::alter(client, target, changes, options.dry_run).await?;
     context.output.message(&plan)?;

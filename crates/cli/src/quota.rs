@@ -75,6 +75,7 @@ async fn change(
         format!("{name}: {key} {} -> {}\n", shown(old.map(|quota| quota.value)), shown(*new))
     });
     let plan: String = lines.collect();
+    crate::output::warn(entity.warning().as_slice());
     if !options.dry_run {
         context.confirm_change(plan.trim_end(), options.yes)?;
     }

@@ -259,28 +259,6 @@ fn not_backed_up(status: &Status) -> String {
     format!("Not backed up: {names}.\n  {BACK_UP_AGAIN}\n")
 }
 
-/// Warns if one of these new settings takes a topic out of the backup.
-pub(crate) async fn warn_of_ending_backup<'s>(
-    context: &Context,
-    client: &Client,
-    mut settings: impl Iterator<Item = (&'s str, &'s str)>,
-) {
-    const ENDING: [(&str, &str); 3] = [
-        ("remote.storage.enable", "false"),
-        ("remote.log.copy.disable", "true"),
-        ("remote.log.backup.enable", "false"),
-    ];
-    let found =
-        settings.find(|(key, value)| ENDING.contains(&(*key, &value.trim().to_lowercase())));
-    if let Some((key, value)) = found
-        && tier::status(client, Some(&[])).await.is_ok_and(|status| status.backup)
-    {
-        context.output.note(&format!(
-            "Warning: the backup gets no more records of topics with {key}={value}."
-        ));
-    }
-}
-
 async fn own_id(client: &Client) -> Result<String> {
     Ok(client.metadata(Topics::None).await?.cluster_id.unwrap_or_default())
 }

@@ -80,6 +80,7 @@ fn slip_in_user(acl: &Acl) -> Option<String> {
     let advice = match typed {
         Some((kind, rest)) if kind == "user" => format!("write `{rest}` or `User:{rest}`"),
         Some((kind, _)) if kind == "group" || kind == "role" => "name each user".to_owned(),
+        _ if name == "anonymous" => "clients without a login are `ANONYMOUS`".to_owned(),
         _ if name != name.trim() => "remove the spaces".to_owned(),
         _ if name.contains(WILDCARD) && !is_certificate => {
             "names of users have no patterns".to_owned()
@@ -96,6 +97,12 @@ fn slip_in_resource(acl: &Acl) -> Option<String> {
     let name = &*acl.resource;
     if name == WILDCARD && acl.pattern_type == PatternType::Literal {
         return None;
+    }
+
+    if acl.pattern_type == PatternType::Prefixed && (name == "." || name.ends_with("..")) {
+        return Some(format!(
+            "matches only names that begin with `{name}`; it is no regular expression"
+        ));
     }
 
     let is_topic = acl.resource_type == ResourceType::Topic;
@@ -211,6 +218,8 @@ mod tests {
             ("bob", "topic: hr.pay", "remove the spaces"),
             ("bob", "topic:*.pay", "only at the end"),
             ("bob", "topic:**", "only at the end"),
+            ("bob", "topic:.*", "no regular expression"),
+            ("anonymous", "topic:a", "ANONYMOUS"),
             ("bob", "topic:hr/pay", "only ASCII letters"),
             ("bob", "topic:a,b", "for each name"),
             ("bob", "group: hr", "remove the spaces"),

@@ -8,6 +8,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::warn,
     topic::find_one,
 };
 
@@ -95,6 +96,7 @@ pub(super) async fn forget(context: &Context, args: &ForgetArgs) -> Result<()> {
     }
     let effect = format!("The {offsets} of group {group} for topic {name} will be deleted.");
     if args.dry_run {
+        warn(groups::warning_of_members(&client, group, Some(name)).await?.as_slice());
         return context.output.message(&format!("{effect}\nNothing was deleted.\n"));
     }
     context.confirm_loss(&effect, "yes", args.yes)?;

@@ -13,6 +13,7 @@ use crate::{
     exit::Exit,
     failure::{Failure, Result},
     files,
+    output::warn,
     partition::{TopicPart, find},
     position::Place,
     units::{count, plural},
@@ -121,6 +122,7 @@ pub(super) async fn run(context: &Context, args: &SeekArgs) -> Result<()> {
         return Err(Failure::new(Exit::NotFound, "the file has no offsets of these partitions"));
     }
     if args.dry_run {
+        warn(groups::warning_of_members(&client, &args.group, None).await?.as_slice());
         return context.output.rows(&COLUMNS, &moves);
     }
     let preview = table(&COLUMNS, &moves, context.output.width());

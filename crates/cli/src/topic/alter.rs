@@ -1,6 +1,6 @@
 //! `chronik topic alter`.
 
-use chronik_admin::{throttle, topics::add_partitions};
+use chronik_admin::{losses, throttle, topics::add_partitions};
 use chronik_client::{Client, Topic};
 use clap::Args;
 
@@ -8,6 +8,7 @@ use super::{replicas, select::Selection};
 use crate::{
     context::Context,
     failure::{Failure, Result},
+    output::warn,
     settings::{self, Target, parse_setting},
     units::plural,
 };
@@ -37,6 +38,12 @@ pub struct AlterArgs {
     yes: bool,
 }
 
+impl AlterArgs {
+    fn changes(&self) -> Vec<(String, Option<String>)> {
+        self.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect()
+    }
+}
+
 pub(super) async fn run(context: &Context, args: &AlterArgs) -> Result<()> {
     let client = context.client().await?;
     let topics = args.topics.find(&client).await?;
@@ -57,8 +64,12 @@ pub(super) async fn run(context: &Context, args: &AlterArgs) -> Result<()> {
             args.configs.iter().map(|(key, value)| format!("{}: {key}={value}", topic.name)),
         );
     }
-    let set = args.configs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    crate::tier::warn_of_ending_backup(context, &client, set).await;
+    let mut warnings = Vec::new();
+    for topic in &topics {
+        let target = Target::Topic(topic.name.to_string());
+        warnings.extend(losses::of_settings(&client, &target, &args.changes()).await);
+    }
+    warnings.dedup();
     let mut moves = None;
     if let Some(count) = args.replicas {
         // Copies take long, so the other changes are checked before them. They are made afterwards, because a higher
@@ -73,8 +84,9 @@ pub(super) async fn run(context: &Context, args: &AlterArgs) -> Result<()> {
         };
         moves = Some(replicas::plan(context, &client, request).await?);
     }
-    if !args.dry_run {
-        context.confirm_change(&plan.join("\n"), args.yes)?;
+    match args.dry_run {
+        true => warn(&warnings),
+        false => context.confirm_risks(&plan.join("\n"), &warnings, args.yes)?,
     }
     let has_moved = moves.is_some() && !args.dry_run;
     match moves {
@@ -95,8 +107,7 @@ async fn alter_all(
     args: &AlterArgs,
     dry_run: bool,
 ) -> Result<()> {
-    let changes: Vec<_> =
-        args.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
+    let changes = args.changes();
     let (mut failures, mut has_changes) = (Vec::new(), false);
     for topic in topics {
         let altered = async {
