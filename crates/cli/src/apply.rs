@@ -247,13 +247,30 @@ impl Setup {
         connection: &ConnectionOptions,
         registry: Option<&Registry>,
     ) -> Result<StartReport> {
-        let plan = self.plan(client, connection, registry, Mode::Start).await?;
+        let mut plan = self.plan(client, connection, registry, Mode::Start).await?;
+        // Clients are waiting for the topics, so the rights must exist first.
+        plan.changes.sort_by_key(|change| change.widens_rights().is_none());
+
         let report = StartReport {
             changes: plan.changes.iter().map(Change::plain).collect(),
             warnings: plan.warnings.clone(),
         };
         self.execute(None, client, plan).await?;
         Ok(report)
+    }
+
+    /// The first change that a start would still make.
+    ///
+    /// # Errors
+    /// The file does not fit the cluster, or the cluster does not respond.
+    pub async fn first_missing(
+        &self,
+        client: &Client,
+        connection: &ConnectionOptions,
+        registry: Option<&Registry>,
+    ) -> Result<Option<String>> {
+        let plan = self.plan(client, connection, registry, Mode::Start).await?;
+        Ok(plan.changes.first().map(Change::plain))
     }
 
     /// The file, and those of its schemas.
@@ -383,11 +400,16 @@ async fn run_with(
         ));
     }
     warn(&plan.warnings);
-    if !plan.deleted_topics.is_empty() && (args.dry_run || !args.yes) {
+    if !plan.deleted_topics.is_empty() {
         output.note(&losses::of_topics(&client, &plan.deleted_topics).await);
     }
 
+    let mut risks = Vec::new();
+    for (target, keys) in plan.changes.iter().filter_map(Change::settings) {
+        risks.extend(losses::of_settings(&client, &target, &keys).await);
+    }
     if args.dry_run {
+        warn(&risks);
         return setup.validate(context, &client, plan).await;
     }
     if !has_changes && plan.passwords.is_empty() {
@@ -403,8 +425,11 @@ async fn run_with(
         effects.push(format!("{} will be reset.", plural(losses - deleted, "setting")));
     }
     match losses {
-        0 => context.confirm_change("Apply these changes.", args.yes)?,
-        _ => context.confirm_loss(&effects.join(" "), &losses.to_string(), args.yes)?,
+        0 => context.confirm_risks("Apply these changes.", &risks, args.yes)?,
+        _ => {
+            warn(&risks);
+            context.confirm_loss(&effects.join(" "), &losses.to_string(), args.yes)?;
+        }
     }
     setup.execute(Some(context), &client, plan).await?;
     if has_changes {

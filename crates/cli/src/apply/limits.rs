@@ -33,6 +33,9 @@ pub(super) fn read_quotas(file: &WantedFile) -> Result<Quotas> {
 
 impl Planner<'_> {
     pub(super) async fn quotas(&mut self, wanted: &Quotas) -> Result<()> {
+        self.plan.warnings.extend(wanted.keys().filter_map(|(entity, _)| entity.warning()));
+        self.plan.warnings.dedup();
+
         let existing = quotas::read(self.client).await?.into_iter();
         let existing =
             existing.filter_map(|one| Some(((one.entity.parse().ok()?, one.key), one.value)));
@@ -62,6 +65,10 @@ impl Planner<'_> {
 
     pub(super) async fn groups(&mut self, wanted: &[WantedGroup]) -> Result<()> {
         for WantedGroup { name, config } in wanted {
+            if name.contains('*') {
+                self.plan.warnings.push(format!("group {name} is an exact name, and no pattern."));
+            }
+
             let target = Target::Group(name.clone());
             let current = settings::describe_one(self.client, &target).await?;
             for difference in config.differences(&current, self.mode) {

@@ -12,6 +12,7 @@ use super::{
     Mode, Planner,
     change::{Action, Change, Kind},
     file::{WantedFile, WantedSchema},
+    topics::is_application_state,
     values::Difference,
 };
 use crate::{
@@ -27,6 +28,9 @@ use crate::{
 /// What earlier entries of the file will have changed in a subject when the next one is registered.
 #[derive(Default)]
 struct Pending {
+    /// The first level that the file names.
+    named_level: Option<Level>,
+    /// That level, if the subject has another one now.
     level: Option<Level>,
     versions: Vec<Arc<SchemaFile>>,
 }
@@ -41,8 +45,17 @@ impl Planner<'_> {
 
             let level = compatibility.as_deref().map(parse_level).transpose();
             let level = level.map_err(|reason| file.invalid(&object, reason))?;
-            if let Some(level) = level.filter(|_| pending.level.is_none()) {
-                pending.level = self.level(registry, subject, level).await?;
+            match (pending.named_level, level) {
+                (None, Some(level)) => {
+                    pending.named_level = Some(level);
+                    pending.level = self.level(registry, subject, level).await?;
+                }
+                (Some(first), Some(level)) if first != level => {
+                    self.plan
+                        .warnings
+                        .push(format!("{object} has two levels; the first one applies."));
+                }
+                _ => {}
             }
 
             let env = self.client.env();
@@ -66,6 +79,14 @@ impl Planner<'_> {
         }
 
         if self.mode == Mode::Prune {
+            // The serializers of an application register the schemas of its own topics.
+            for subject in registry.subjects(false).await? {
+                let topic = subject.strip_suffix("-value").or_else(|| subject.strip_suffix("-key"));
+                if topic.is_some_and(is_application_state) {
+                    named.insert(subject);
+                }
+            }
+
             for subject in unused_subjects(registry, &named).await? {
                 let action = Action::DeleteSubject(registry.clone(), subject.clone());
                 self.add(Change::new(Kind::Delete, format!("schema {subject}"), action));

@@ -102,21 +102,73 @@ impl Planner<'_> {
                 }
             }
             for change in compare(want, topic, settings, self.mode) {
-                self.overwrite(change);
+                // Storing the value that already applies reverts nothing, so a start does it too.
+                let stores_default = match &change {
+                    Change::Set { key, old: None, .. } => {
+                        settings.iter().any(|one| one.key == *key)
+                    }
+                    _ => false,
+                };
+                match stores_default {
+                    true => self.add(change),
+                    false => self.overwrite(change),
+                }
             }
         }
 
         if self.mode == Mode::Prune {
-            for topic in &metadata.topics {
-                let is_named = settings.contains_key(&*topic.name);
-                if !is_named && !topic.is_internal && *topic.name != *SCHEMAS {
-                    self.add(Change::Delete { topic: topic.name.to_string() });
-                    self.plan.deleted_topics.push(topic.clone());
-                }
-            }
+            let unnamed =
+                metadata.topics.into_iter().filter(|topic| !settings.contains_key(&*topic.name));
+            self.prune_topics(unnamed);
         }
         Ok(())
     }
+
+    fn prune_topics(&mut self, unnamed: impl Iterator<Item = Topic>) {
+        let mut kept = Vec::new();
+        for topic in unnamed.filter(|topic| !topic.is_internal && *topic.name != *SCHEMAS) {
+            if is_application_state(&topic.name) {
+                kept.push(topic.name.to_string());
+            } else {
+                self.add(Change::Delete { topic: topic.name.to_string() });
+                self.plan.deleted_topics.push(topic);
+            }
+        }
+
+        if !kept.is_empty() {
+            self.plan.warnings.push(format!(
+                "these topics stay, because applications keep their state in such topics: {}. \
+                 `chronik topic delete` removes them.",
+                kept.join(", ")
+            ));
+        }
+    }
+}
+
+/// Whether a topic has a name that Kafka Streams, Connect, MirrorMaker, Debezium or a similar tool uses for its own state. No
+/// file lists these topics, and without one, a running application continues with wrong results.
+pub(super) fn is_application_state(topic: &str) -> bool {
+    const ENDINGS: [&str; 5] = [
+        "-changelog",
+        "-repartition",
+        ".internal",
+        "-subscription-registration-topic",
+        "-subscription-response-topic",
+    ];
+
+    let name = topic.to_lowercase();
+    let words: Vec<&str> = name.split(['-', '_', '.']).collect();
+    let has_any = |wanted: &[&str]| wanted.iter().any(|word| words.contains(word));
+
+    let is_of_connect = has_any(&["connect", "debezium", "mirrormaker2"])
+        && has_any(&["offset", "offsets", "config", "configs", "status", "statuses"]);
+    let is_schema_history = has_any(&["dbhistory", "schemahistory"])
+        || has_any(&["schema"]) && has_any(&["history", "changes"]);
+    name.starts_with('_')
+        || ENDINGS.iter().any(|ending| name.ends_with(ending))
+        || name.contains("-ktable-fk-join-")
+        || is_of_connect
+        || is_schema_history
 }
 
 /// All topics, with the replicas that their partitions will have. During a move, a partition lists the old and the new ones.

@@ -32,11 +32,7 @@ impl Config {
                 return Err(format!("{key} has no value"));
             }
 
-            // The version 3.0 is not the number 3.
-            *value = match value.is_f64() && key.ends_with(".version") {
-                true => value.to_string().into(),
-                false => plain_setting(key, &text(value))?.into(),
-            };
+            *value = plain_setting(key, &text(value))?.into();
         }
         Ok(())
     }
@@ -101,8 +97,9 @@ fn text(value: &Value) -> String {
 }
 
 /// Helm writes 604800000 as `6.048e+08`. It rounds the largest long up by one, which the cast takes back.
+/// It does so from a million on. Below that, `500.000` is more likely to have a separator of thousands.
 fn whole_number(number: f64) -> Option<String> {
-    let is_long = number.fract() == 0.0 && number.abs() <= i64::MAX as f64;
+    let is_long = number.fract() == 0.0 && (1e6..=i64::MAX as f64).contains(&number);
     is_long.then(|| (number as i64).to_string())
 }
 
