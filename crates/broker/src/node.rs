@@ -34,6 +34,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_core::node::{directory_contents, volume_generations};
+use chronik_core::tasks::Backoff;
 use chronik_features::registry::SchemaRegistry;
 use chronik_monitoring::{event_log, metrics};
 use chronik_types::BrokerId;
@@ -63,6 +64,26 @@ pub struct Node {
 }
 
 impl Node {
+    /// Repeats `check` until it succeeds. While it keeps failing, the node has the problem that it cannot do `work`.
+    pub fn report_until<Check, Checked>(
+        &self,
+        work: &'static str,
+        interval: Duration,
+        check: Check,
+    ) -> impl Future<Output = ()> + use<Check, Checked>
+    where
+        Check: Fn() -> Checked,
+        Checked: Future<Output = Result<(), String>>,
+    {
+        let core = Arc::clone(&self.broker.core);
+        async move {
+            let mut retry = core.retry(work, Backoff::new(interval, interval));
+            while let Err(reason) = check().await {
+                retry.failed(reason).await;
+            }
+        }
+    }
+
     /// The metrics of this node.
     #[must_use]
     pub fn registry(&self) -> Arc<Mutex<Registry>> {

@@ -13,7 +13,7 @@ use chronik_admin::{
 };
 use chronik_broker::{MetaProperties, SchemaRegistry};
 use chronik_cli::{Failure, Setup, StartReport};
-use chronik_client::Client;
+use chronik_client::{Client, ConnectionOptions};
 use chronik_config::{NodeConfig, SetupFile};
 use chronik_env::Env;
 use chronik_security::Principal;
@@ -25,6 +25,9 @@ const CLIENT_ID: &str = "chronik-setup";
 const DIGEST_KEY: &str = "setup.file.digest";
 const DIGESTS_MAX: usize = 100;
 const FILE_BYTES_MAX: u64 = 16 << 20;
+const REMEDY: &str = "correct it, and run `chronik apply`";
+/// Pause between two checks whether an operator has completed a failed setup.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// A node with data, or of a cluster that had a setup, is ready after this time in any case. Otherwise a file that no longer fits the cluster would keep
 /// all nodes out of service after a power failure.
@@ -62,7 +65,8 @@ impl<'c> PendingSetup<'c> {
     }
 
     /// Repeats after a failure: other nodes can be missing, or apply the same file at the same time.
-    pub async fn apply(&self, env: &Env, running: &Running) {
+    /// Returns whether the file is applied.
+    pub async fn apply(&self, env: &Env, running: &Running) -> bool {
         let path = self.file.path.display();
         let begin = env.clock.monotonic();
         let mut reported = String::new();
@@ -73,17 +77,16 @@ impl<'c> PendingSetup<'c> {
             let earlier: Vec<&str> = applied.iter().flat_map(|list| list.split(',')).collect();
             if earlier.contains(&&*self.digest) {
                 // A topic of the file that is missing now has been deleted on purpose.
-                if let Some(node) = &*running.node.read().await {
-                    node.release_topics();
-                }
-                return tracing::info!("{path} has been applied before");
+                release_topics(running).await;
+                tracing::info!("{path} has been applied before");
+                return true;
             }
 
             let failure = match self.try_once(env, running, &earlier).await {
                 Ok(report) => {
                     report.changes.iter().for_each(|change| tracing::info!("{path}: {change}"));
                     report.warnings.iter().for_each(|warning| tracing::warn!("{path}: {warning}"));
-                    return;
+                    return true;
                 }
                 Err(failure) => failure.to_string(),
             };
@@ -92,9 +95,8 @@ impl<'c> PendingSetup<'c> {
             if (self.is_restart || applied.is_some())
                 && env.clock.monotonic().since(begin) >= RESTART_TIMEOUT
             {
-                return tracing::error!(
-                    "{path} is not applied; correct it, and run `chronik apply`: {failure}"
-                );
+                tracing::error!("{path} is not applied; {REMEDY}: {failure}");
+                return false;
             }
             if failure != reported {
                 tracing::warn!(
@@ -106,12 +108,32 @@ impl<'c> PendingSetup<'c> {
         }
     }
 
-    async fn try_once(
-        &self,
-        env: &Env,
-        running: &Running,
-        earlier: &[&str],
-    ) -> Result<StartReport, Failure> {
+    /// Keeps a problem open until the cluster has all that the file names. It changes nothing: by now, an operator can have
+    /// deleted objects on purpose.
+    pub async fn report_failure(&self, env: &Env, running: &Running) {
+        let check = || async {
+            let checked = self.check_complete(env, running).await;
+            checked.map_err(|failure| format!("{REMEDY} ({failure})"))
+        };
+        let reporting = match &*running.node.read().await {
+            Some(node) => node.report_until("apply setup.file", CHECK_INTERVAL, check),
+            None => return,
+        };
+        reporting.await;
+        release_topics(running).await;
+    }
+
+    /// Reads the file again, because the remedy is to correct it.
+    async fn check_complete(&self, env: &Env, running: &Running) -> Result<(), Failure> {
+        let setup = Setup::read(env, &self.file.path)?;
+        let Access { client, connection, registry } = self.connect(env, running).await?;
+        match setup.first_missing(&client, &connection, registry.as_ref()).await? {
+            Some(change) => Err(Failure::other(format!("this change is missing: {change}"))),
+            None => Ok(()),
+        }
+    }
+
+    async fn connect(&self, env: &Env, running: &Running) -> Result<Access, Failure> {
         let SetupFile { listener, login, principal, .. } = self.file;
         let found = self.config.listeners.iter().zip(running.listeners()).nth(*listener);
         let (listener, bound) = found.ok_or_else(|| Failure::other("the listener is not bound"))?;
@@ -123,8 +145,17 @@ impl<'c> PendingSetup<'c> {
             Registry::new("the schema registry", Arc::new(InProcess(registry, principal.clone())))
         });
 
-        let report =
-            self.setup.apply_at_start(&client, &options.connection, registry.as_ref()).await?;
+        Ok(Access { client, connection: options.connection, registry })
+    }
+
+    async fn try_once(
+        &self,
+        env: &Env,
+        running: &Running,
+        earlier: &[&str],
+    ) -> Result<StartReport, Failure> {
+        let Access { client, connection, registry } = self.connect(env, running).await?;
+        let report = self.setup.apply_at_start(&client, &connection, registry.as_ref()).await?;
 
         let digests: Vec<_> =
             [&*self.digest].iter().chain(earlier).take(DIGESTS_MAX).copied().collect();
@@ -134,6 +165,19 @@ impl<'c> PendingSetup<'c> {
         }
         Ok(report)
     }
+}
+
+async fn release_topics(running: &Running) {
+    if let Some(node) = &*running.node.read().await {
+        node.release_topics();
+    }
+}
+
+/// The node's own cluster, with the rights of a super user.
+struct Access {
+    client: Client,
+    connection: ConnectionOptions,
+    registry: Option<Registry>,
 }
 
 /// The registry of this node, which needs no listener.

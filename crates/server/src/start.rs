@@ -135,11 +135,16 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
     readiness.get_or_init(|| running.readiness.clone());
 
     let serve = async {
-        if let Some(setup) = setup {
-            setup.apply(&env, &running).await;
-            running.readiness.awaits_setup.store(false, Relaxed);
-        }
+        let failed_setup = match &setup {
+            Some(setup) if !setup.apply(&env, &running).await => Some(setup),
+            _ => None,
+        };
+        running.readiness.awaits_setup.store(false, Relaxed);
         print_ready_line(&running, config);
+
+        if let Some(setup) = failed_setup {
+            setup.report_failure(&env, &running).await;
+        }
         std::future::pending().await
     };
     let signal = tokio::select! {

@@ -36,6 +36,7 @@ topics:
     run("chronik topic create existing", "");
     run("chronik apply setup.yaml", "~ existing retention.ms default -> 604800000");
     run("chronik config set cluster log.retention.ms=1000", "");
+    run("chronik topic create app-sums-changelog app-by-key-repartition connect-offsets", "");
     run("chronik apply setup.yaml --prune", "No differences.");
 }
 
@@ -70,6 +71,8 @@ fn a_dry_run_names_slips_and_what_the_run_would_refuse() {
         ("topic: []", 3, "unknown field `topic`"),
         ("topics: []\n---\nacls: []", 3, "several YAML documents"),
         ("topics: []", 0, "Topic t contains 1 record"),
+        ("topics: [{name: t, config: {retention.ms: 1h}}]", 0, "topic t can lose the records"),
+        ("quotas: [{entity: user/*, limits: {producer_byte_rate: 1}}]", 0, "the exact name `*`"),
         ("acls: []", 0, "removes the last entry for topic:t"),
         (&denial("bob", "topic: hr.pay"), 0, "cannot match"),
         (&denial("user:bob", "topic:t"), 0, "write `bob`"),
@@ -78,6 +81,35 @@ fn a_dry_run_names_slips_and_what_the_run_would_refuse() {
         fs::write(directory.0.join("setup.yaml"), file).unwrap();
         expect(&node, &directory, "chronik apply setup.yaml --dry-run --prune", code, text);
     }
+}
+
+#[test]
+fn a_start_stores_an_equal_default_and_a_failed_setup_is_a_problem_until_its_remedy() {
+    let directory = Directory::new("setup-failed");
+    let data = directory.0.join("data");
+    expect(&Node::start(&data), &directory, "chronik topic create old", 0, "");
+
+    let path = directory.0.join("setup.yaml");
+    let file = "topics: [{name: old, config: {retention.ms: 7d}}, {name: new, replicas: 3}]";
+    fs::write(&path, file).unwrap();
+    let setting = format!("setup.file={}", path.display());
+    let node = Node::start_with(
+        &data,
+        &[
+            "listeners=PLAINTEXT://127.0.0.1:0",
+            "admin.listener=",
+            "schema.registry.listener=",
+            &setting,
+        ],
+    );
+    let run = |command: &str, text: &str| expect(&node, &directory, command, 0, text);
+
+    let await_problem = "until chronik cluster health | grep setup.file; do sleep 2; done";
+    run(&format!("timeout 240 bash -c '{await_problem}'"), "run `chronik apply`");
+
+    fs::write(&path, file.replace("replicas: 3", "replicas: 1")).unwrap();
+    assert!(!run("chronik apply setup.yaml", "+ new").contains("retention.ms"));
+    run("chronik cluster health --wait 60s", "Healthy");
 }
 
 /// Sends the request with which a producer has topics created.
