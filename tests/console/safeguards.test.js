@@ -62,6 +62,7 @@ test("Messages shows a new record, finds plain text, and marks an aborted record
   await page.keyboard.press("Enter");
   await page.getByText("1 match in 2 of 2 records").waitFor();
   await page.getByRole("cell", { name: /Aborted Bob/ }).waitFor();
+  await page.getByText("without 1 marked record").waitFor();
   await checkForms(page, "messages-aborted");
 
   await page.getByRole("link", { name: "Show the new record 0:1" }).click();

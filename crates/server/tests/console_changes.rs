@@ -126,10 +126,15 @@ fn a_slip_that_would_cost_data_is_refused_and_other_unknown_fields_are_named() {
     let browser = start("console-slips");
     let before = state(&browser);
 
+    let denial =
+        json!({"user": "b", "operations": ["read"], "resource": "topic:t", "type": "DENY"});
     for (method, path, body, named) in [
         ("POST", "/topics/t/records", json!({"key": "a", "payload": "x"}), "payload"),
         ("POST", "/topics", json!({"topic": "new", "configs": {"retention.ms": "-1"}}), "configs"),
         ("PATCH", "/topics/t/settings", json!({"retention.ms": "-1"}), "retention.ms"),
+        ("POST", "/topics", json!({"topic": "new", "set": {"retention.ms": "-1"}}), "set"),
+        ("POST", "/acls", denial, "type"),
+        ("DELETE", "/moves", json!({"topic": "t"}), "topic"),
         ("DELETE", "/topics/t", json!({"dryRun": true}), "dryRun"),
         ("DELETE", "/topics/t", json!({"dry_run": "true"}), "true or false"),
         ("DELETE", "/topics/t?partition=1", Value::Null, "partition"),
@@ -148,6 +153,10 @@ fn a_slip_that_would_cost_data_is_refused_and_other_unknown_fields_are_named() {
     let warnings = ["`reason` is unknown, and was ignored."];
     let expected = json!({"dry_run": true, "effect": effect, "warnings": warnings});
     assert_eq!(browser.change("POST", "/topics/t/trim", &trim), expected);
+
+    let shorter = json!({"set": {"retention.ms": "7"}, "dry_run": true, "laundry_id": 1});
+    let response = browser.change("PATCH", "/topics/t/settings", &shorter);
+    assert!(response["warnings"][0].to_string().contains("older than 7 ms"), "{response}");
 
     let tombstone = json!({"key": "a", "value": null, "reason": "old"});
     assert_eq!(

@@ -1,4 +1,4 @@
-//! What all requests for a change have in common: `dry_run`, and the treatment of unknown fields.
+//! The common parts of all requests for a change: `dry_run`, and the treatment of unknown fields.
 //!
 //! Programs may send fields that a route does not know, so these are only named in a warning. A route refuses those that look
 //! like a slip which would cost data.
@@ -16,8 +16,8 @@ use crate::failure::{ApiError, Result};
 
 /// The name of the field and of the parameter in the query.
 pub(super) const DRY_RUN: &str = "dry_run";
-/// Parts of the names that other programs have for a dry run.
-const DRY_RUN_WORDS: [&str; 4] = ["dry", "validateonly", "preview", "simulate"];
+/// The words in the names that other programs have for a dry run.
+const DRY_RUN_WORDS: [&str; 5] = ["dry", "dryrun", "validate", "preview", "simulate"];
 /// Limit of the unknown fields that a response names.
 const WARNINGS_MAX: usize = 20;
 
@@ -33,8 +33,7 @@ pub(crate) struct Intent {
     pub is_dry_run: bool,
     /// For the response.
     pub warnings: Vec<String>,
-    /// The fields at the top of the body.
-    present: Vec<String>,
+    body: Map<String, Value>,
     /// The paths of unknown fields, and the unknown parameters of the query with `?` before them.
     unknown: Vec<String>,
 }
@@ -58,11 +57,19 @@ impl Intent {
             .retain(|name| !name.strip_prefix('?').is_some_and(|name| names.contains(&name)));
     }
 
-    /// Refuses an unknown field whose name contains one of these words, in any spelling. `danger` says what would happen.
+    /// Refuses an unknown field that has one of these words, or its plural, in its name or content. `danger` says what would happen.
     pub fn refuse_unknown(&self, words: &[&str], danger: &str) -> Result<()> {
         let is_slip = |name: &&String| {
-            let letters = name.to_lowercase().replace(['_', '-'], "");
-            words.iter().any(|word| letters.contains(word))
+            let mut found = words_of(name);
+            match self.body.get(*name) {
+                // Free text, such as a reason, can have any word.
+                Some(Value::String(text)) => found.push(text.to_lowercase()),
+                Some(content) => found.extend(words_of(&content.to_string())),
+                None => {}
+            }
+            found.iter().any(|word| {
+                words.iter().any(|known| word == known || word.strip_suffix('s') == Some(known))
+            })
         };
         self.unknown.iter().find(is_slip).map_or(Ok(()), |name| Err(refusal(name, danger)))
     }
@@ -70,9 +77,7 @@ impl Intent {
     /// Refuses all unknown fields if the body lacks `field`, because one of them can be meant as that field.
     pub fn refuse_unknown_without(&self, field: &str, danger: &str) -> Result<()> {
         match self.unknown.first() {
-            Some(name) if !self.present.iter().any(|one| one == field) => {
-                Err(refusal(name, danger))
-            }
+            Some(name) if !self.body.contains_key(field) => Err(refusal(name, danger)),
             _ => Ok(()),
         }
     }
@@ -89,6 +94,20 @@ impl Intent {
     pub fn planned(self, effect: String) -> Done {
         Done { effect: Some(effect), ..self.done() }
     }
+}
+
+/// The words of `dry_run`, `dryRun` or `{"retention.ms": 1}`, in lower case.
+fn words_of(text: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    let mut follows_lower_case = false;
+    for letter in text.chars() {
+        if letter.is_uppercase() && follows_lower_case {
+            spaced.push(' ');
+        }
+        spaced.push(if letter.is_alphabetic() { letter.to_ascii_lowercase() } else { ' ' });
+        follows_lower_case = letter.is_lowercase();
+    }
+    spaced.split_whitespace().map(str::to_owned).collect()
 }
 
 fn refusal(name: &str, danger: &str) -> ApiError {
@@ -129,8 +148,7 @@ impl<Fields: DeserializeOwned, State: Send + Sync> FromRequest<State> for Change
             }
         }
 
-        let present = all.keys().cloned().collect();
-        let intent = Intent { is_dry_run, warnings: Vec::new(), present, unknown };
+        let intent = Intent { is_dry_run, warnings: Vec::new(), body: all, unknown };
         intent
             .refuse_unknown(&DRY_RUN_WORDS, "the change would be carried out; write `dry_run`")?;
         Ok(Self(intent, fields))

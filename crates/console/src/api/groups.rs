@@ -246,7 +246,7 @@ async fn delete(
 async fn forget(
     Extension(view): Caller,
     Path((group, name)): Path<(String, String)>,
-    Change(intent, _): Change,
+    Change(mut intent, _): Change,
 ) -> Result<Json<Done>> {
     intent.refuse_unknown(&["partition"], "the offsets of all partitions would be deleted")?;
     let client = view.client().await?;
@@ -256,6 +256,7 @@ async fn forget(
     let topic = topic.and_then(|one| if one.error.is_error() { Err(one.error) } else { Ok(one) });
     let topic = topic.map_err(|code| Rejection::from(code).about(format!("topic {name}")))?;
     if intent.is_dry_run {
+        intent.warnings.extend(groups::warning_of_members(client, &group, Some(&name)).await?);
         let count = positions.keys().filter(|partition| partition.topic == topic.name).count();
         let offsets = groups::offsets_name(kind);
         let effect = format!("Would delete the {offsets} of {}.", plural(count, "partition"));
@@ -314,7 +315,7 @@ pub(crate) struct Moves {
 async fn seek(
     Extension(view): Caller,
     Path(group): Path<String>,
-    Change(intent, seek): Change<Seek>,
+    Change(mut intent, seek): Change<Seek>,
 ) -> Result<Json<Moves>> {
     intent.refuse_unknown(
         &["topic", "partition"],
@@ -345,7 +346,9 @@ async fn seek(
     }
     let moves = groups::plan_seek(client, to, &partitions, &committed).await?;
     let moves = moves.map_err(|refusal| ApiError::invalid(refusal.message).hint(refusal.help))?;
-    if !intent.is_dry_run {
+    if intent.is_dry_run {
+        intent.warnings.extend(groups::warning_of_members(client, &group, None).await?);
+    } else {
         check(groups::commit(client, &group, kind, &moves).await?)?;
         view.changed().await;
     }

@@ -41,9 +41,10 @@ struct Changes {
 )]
 async fn alter(
     Extension(view): Caller,
-    Change(intent, changes): Change<Changes>,
+    Change(mut intent, changes): Change<Changes>,
 ) -> Result<Json<Done>> {
     let entity: Entity = changes.entity.parse().map_err(ApiError::invalid)?;
+    intent.warnings.extend(entity.warning());
     let set = changes.set.iter().map(|(key, value)| parse_quota(&format!("{key}={value}")));
     let set = set.collect::<Result<Vec<_>, _>>().map_err(ApiError::invalid)?;
     let set = set.iter().map(|(key, value)| (key.as_str(), Some(*value)));

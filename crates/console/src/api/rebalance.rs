@@ -114,6 +114,7 @@ async fn progress(Extension(view): Caller) -> Result<Json<Transfer>> {
 /// Cancels all moves of replicas.
 #[utoipa::path(delete, path = "/moves", responses((status = OK, body = Done)))]
 async fn cancel(Extension(view): Caller, Change(intent, _): Change) -> Result<Json<Done>> {
+    intent.refuse_unknown(&["topic", "partition", "node"], "all moves would be cancelled")?;
     let client = view.client().await?;
     let moves = reassignments::list(client).await?;
     if intent.is_dry_run {

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{Extension, Json, extract::Path};
 use chronik_admin::{
+    losses,
     settings::{self, Setting, Target},
     units::plain_setting,
 };
@@ -17,7 +18,7 @@ use crate::{
     view::View,
 };
 
-/// Parts of the names under which senders put settings by mistake. Without these settings, the default retention deletes records.
+/// The words that show settings in a wrong field. Without these settings, the default retention deletes records.
 pub(super) const SETTING_WORDS: [&str; 7] =
     ["config", "setting", "properties", "retention", "cleanup", "compact", "policy"];
 
@@ -46,14 +47,16 @@ impl Changes {
     pub async fn apply(
         self,
         view: &Arc<View>,
-        intent: Intent,
+        mut intent: Intent,
         target: &Target,
     ) -> Result<Json<Done>> {
         intent.refuse_unknown(&SETTING_WORDS, "its settings would not apply; put them in `set`")?;
 
         let set = without_units(self.set)?.into_iter().map(|(key, value)| (key, Some(value)));
         let changes: Vec<_> = set.chain(self.unset.into_iter().map(|key| (key, None))).collect();
-        settings::alter(view.client().await?, target, &changes, intent.is_dry_run).await?;
+        let client = view.client().await?;
+        intent.warnings = losses::of_settings(client, target, &changes).await;
+        settings::alter(client, target, &changes, intent.is_dry_run).await?;
         view.changed().await;
         Ok(Json(intent.done()))
     }

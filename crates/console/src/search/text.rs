@@ -19,7 +19,10 @@ impl Text {
             return Err(ApiError::invalid(error).hint("Search for a part of it."));
         }
 
-        let pattern: String = text.chars().map(spellings).collect();
+        // The page shows JSON with a space after each colon, whatever the record has.
+        let parts = text.replace("\": ", "\":");
+        let parts = parts.split("\":").map(|part| String::from_iter(part.chars().map(spellings)));
+        let pattern = Vec::from_iter(parts).join(r#"\\?"\s*:\s*"#);
         let regex = Regex::new(&format!("(?i){pattern}"));
         regex.map(Self).map_err(|error| ApiError::invalid(error.to_string()))
     }
@@ -75,6 +78,7 @@ mod tests {
         assert!(finds("MÜLLER", br#"{"name": "M\u00fcller"}"#));
         assert!(finds("a/b 😀", br"a\/b \ud83d\ude00"));
         assert!(finds("(1+", b"\xff(1+"));
+        assert!(finds(r#""a": "b""#, br#"{"a":"b"}"#));
         assert!(!finds("a.c", b"abc"));
         assert!(!finds(&"-".repeat(TEXT_BYTES_MAX), b"-"));
     }

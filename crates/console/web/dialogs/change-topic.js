@@ -39,7 +39,7 @@ export function DeleteTopic({ detail: { topic } }) {
 
 /** @param {Properties} properties */
 export function AddPartitions({ detail: { topic, partition_count: present } }) {
-  const [text, setText] = useState(String(present + 1));
+  const [text, setText] = useState("");
   const partitions = Number(text);
   const run = async () => {
     await send("POST", `${path("topics", topic)}/partitions`, { partitions });
@@ -49,7 +49,7 @@ export function AddPartitions({ detail: { topic, partition_count: present } }) {
     title: `Add partitions to ${topic}`,
     action: "Add partitions",
     ready: partitions > present,
-    command: command("topic", "alter", topic, "-p", text),
+    command: command("topic", "alter", topic, "-p", text || "NUMBER"),
     run,
     children: [
       el(
@@ -57,7 +57,7 @@ export function AddPartitions({ detail: { topic, partition_count: present } }) {
         null,
         "New records with an existing key can belong to another partition, so that their order is not kept. Partitions cannot be removed.",
       ),
-      use(Field, { label: "Number of partitions", value: text, change: setText, input: { type: "number", min: present + 1 } }),
+      use(Field, { label: "Number of partitions", value: text, change: setText, hint: `Now ${present}`, input: { type: "number", min: present + 1 } }),
     ],
   });
 }

@@ -5,6 +5,7 @@ import { send } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { el, use } from "../lib/element.js";
 import { Dialog } from "../parts/dialog.js";
+import { Consequences, useDryRun } from "../parts/dry-run.js";
 import { Check, Field } from "../parts/field.js";
 
 /**
@@ -14,15 +15,17 @@ import { Check, Field } from "../parts/field.js";
 export function EditSetting({ setting: { key, value: present, default: standard, documentation }, target, source, own, proposed, saved }) {
   const [value, setValue] = useState(proposed ?? present ?? "");
   const [unset, setUnset] = useState(false);
+  const body = unset ? { set: {}, unset: [key] } : { set: { [key]: value }, unset: [] };
+  const dryRun = useDryRun("PATCH", source, unset || value !== present ? body : null);
   const run = async () => {
-    await send("PATCH", source, unset ? { set: {}, unset: [key] } : { set: { [key]: value }, unset: [] });
+    await send("PATCH", source, body);
     saved?.();
     return unset ? `${key} has its default.` : `${key} is ${value}.`;
   };
   return use(Dialog, {
     title: key,
     action: "Save",
-    ready: unset || value !== present,
+    ready: dryRun.value !== null,
     command: unset ? command("config", "unset", target, key) : command("config", "set", target, `${key}=${value}`),
     run,
     children: [
@@ -35,6 +38,7 @@ export function EditSetting({ setting: { key, value: present, default: standard,
         input: { class: "code", disabled: unset },
       }),
       own && use(Check, { label: "Use the default", checked: unset, change: setUnset }),
+      use(Consequences, dryRun),
     ],
   });
 }

@@ -51,12 +51,13 @@ export function Produce({ topic, record }) {
       : command("produce", topic, ...encoding, ...(key.text ? ["-k", key.text] : []), value.text),
     run,
     children: [
+      record?.transaction === "aborted" && el("p", { class: "warn" }, "The original was aborted. All consumers will receive the copy."),
       key.sentence ??
         use(Field, {
           label: "Key",
           value: key.text,
           change: key.setText,
-          hint: "Records with the same key are in the same partition and keep their order.",
+          hint: "A new key selects its partition as in Java's producer. By default, librdkafka selects another one.",
           input: { class: "code" },
         }),
       key.select,

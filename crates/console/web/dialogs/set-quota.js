@@ -5,6 +5,7 @@ import { send } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { use } from "../lib/element.js";
 import { Dialog } from "../parts/dialog.js";
+import { Consequences, useDryRun } from "../parts/dry-run.js";
 import { Check, Field, Select } from "../parts/field.js";
 
 /** Key, title and an example. @type {[string, string, string][]} */
@@ -22,8 +23,10 @@ export function SetQuota({ quota, saved }) {
   const [key, setKey] = useState(quota?.key ?? "producer_byte_rate");
   const [value, setValue] = useState(quota ? String(quota.value) : "");
   const [unset, setUnset] = useState(false);
+  const body = unset ? { entity, unset: [key] } : { entity, set: { [key]: value } };
+  const dryRun = useDryRun("PATCH", "/quotas", entity !== "" && (unset || value !== "") ? body : null);
   const run = async () => {
-    await send("PATCH", "/quotas", unset ? { entity, unset: [key] } : { entity, set: { [key]: value } });
+    await send("PATCH", "/quotas", body);
     saved();
     return unset ? `Removed ${key} of ${entity}.` : `Set ${key} of ${entity}.`;
   };
@@ -31,7 +34,7 @@ export function SetQuota({ quota, saved }) {
   return use(Dialog, {
     title: quota ? `Change quota of ${entity}` : "Set quota",
     action: unset ? "Remove" : "Save",
-    ready: entity !== "" && (unset || value !== ""),
+    ready: dryRun.value !== null,
     command: unset ? command("quota", "unset", target, key) : command("quota", "set", target, `${key}=${value || "VALUE"}`),
     run,
     children: [
@@ -50,6 +53,7 @@ export function SetQuota({ quota, saved }) {
         input: { disabled: unset, placeholder: KEYS.find(([name]) => name === key)?.[2] },
       }),
       quota && use(Check, { label: "No limit", checked: unset, change: setUnset }),
+      use(Consequences, dryRun),
     ],
   });
 }

@@ -1,7 +1,10 @@
 //! New records, and copies of existing ones.
 
 use axum::{Extension, Json, extract::Path};
-use chronik_admin::schemas;
+use chronik_admin::{
+    retention::{self, Retention},
+    schemas,
+};
 use chronik_client::{PartitionName, Partitioner, Producer, ProducerOptions, Record, RecordHeader};
 use chronik_protocol::compression::CompressionType;
 use serde::{Deserialize, Serialize};
@@ -133,6 +136,12 @@ async fn produce(
         });
     let partition = topics::find_partition(&target, index)?;
     if intent.is_dry_run {
+        let retention = retention::read(client, &[&topic]).await?;
+        if record.key.is_none() && retention.iter().any(Retention::is_compacted) {
+            return Err(ApiError::invalid(format!(
+                "topic {topic} is compacted, so a record needs a key"
+            )));
+        }
         return Ok(Json(Produced { partition: index, offset: None, done: intent.done() }));
     }
 

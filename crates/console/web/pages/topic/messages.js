@@ -220,11 +220,13 @@ function Summary({ topic, rows, first, more, filtered, pending }) {
 function Download({ topic, rows }) {
   const [failure, setFailure] = useState(/** @type {import("../../lib/api.js").Failure | null} */ (null));
   const [running, setRunning] = useState(false);
+  // In the file, such records would look like committed ones, and a replay would deliver them.
+  const saved = rows.filter((row) => transactionMark(row) === null);
   const save = async () => {
     setRunning(true);
     setFailure(null);
     try {
-      const href = URL.createObjectURL(new Blob(await jsonLines(topic, rows), { type: "application/jsonl" }));
+      const href = URL.createObjectURL(new Blob(await jsonLines(topic, saved), { type: "application/jsonl" }));
       Object.assign(document.createElement("a"), { href, download: `${topic}.jsonl` }).click();
       URL.revokeObjectURL(href);
     } catch (error) {
@@ -234,6 +236,7 @@ function Download({ topic, rows }) {
   };
   return [
     el("button", { onClick: save, disabled: running, title: "The listed records, for chronik produce --json" }, "Download"),
+    saved.length < rows.length && el("span", { class: "quiet" }, `without ${plural(rows.length - saved.length, "marked record")}`),
     failure && use(FailureMessage, { failure }),
   ];
 }
