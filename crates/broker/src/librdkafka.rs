@@ -135,7 +135,9 @@ mod tests {
     fn only_librdkafka_sees_a_lost_broker_and_only_for_a_time() {
         let at = |seconds| Monotonic(Duration::from_secs(seconds));
         let client = |name: &str| ClientSoftware { name: name.to_owned(), version: String::new() };
-        let (lost, other, own) = (BrokerId(1), BrokerId(2), BrokerId(3));
+        let lost = BrokerId(1);
+        let other = BrokerId(2);
+        let own = BrokerId(3);
         let brokers = LostBrokers::new(own, at(50));
         brokers.add(lost, at(100));
         for name in ["librdkafka", "confluent-kafka-python"] {
@@ -154,7 +156,8 @@ mod tests {
     fn after_a_restart_only_transactional_producers_on_librdkafka_wait_and_get_a_stand_in() {
         let at = |seconds| Monotonic(Duration::from_secs(seconds));
         let client = |name: &str| ClientSoftware { name: name.to_owned(), version: String::new() };
-        let (librdkafka, java) = (client("librdkafka"), client("apache-kafka-java"));
+        let librdkafka = client("librdkafka");
+        let java = client("apache-kafka-java");
         let searches = CoordinatorSearches::new(Some(at(50)));
         let is_too_early = |seconds| searches.is_too_early(1, Some(&librdkafka), at(seconds));
         assert_eq!([60, 61, 62].map(is_too_early), [true, true, false]);

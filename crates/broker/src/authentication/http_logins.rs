@@ -102,7 +102,8 @@ impl HttpLogins {
     /// Whether the user has the right to describe the cluster.
     #[must_use]
     pub fn may_describe_cluster(&self, principal: &Principal, peer: SocketAddr) -> bool {
-        let (operation, resource_type) = (Operation::Describe, ResourceType::Cluster);
+        let operation = Operation::Describe;
+        let resource_type = ResourceType::Cluster;
         self.broker.allows(
             principal,
             peer.ip(),
@@ -171,7 +172,8 @@ impl HttpLogins {
                 return true;
             }
             let user = ScramUser::new(&password.user, mechanism);
-            let (credential, password) = (self.credential(&user), Arc::clone(password));
+            let credential = self.credential(&user);
+            let password = Arc::clone(password);
             let hashed = chronik_env::blocking(move || {
                 // The thread continues if the client disconnects.
                 let _permit = permit;

@@ -26,7 +26,8 @@ macro_rules! described_groups {
         denied_at: |$groups:pat_param| $position:expr;)+) => {$(
         impl DescribedGroup for $group<'_> {
             fn failed(id: &str, error_code: i16, message: Option<&'static str>) -> Self {
-                let (group_id, error_message) = (id.to_owned().into(), message.map(Into::into));
+                let group_id = id.to_owned().into();
+                let error_message = message.map(Into::into);
                 Self { group_id, error_code, error_message, ..Default::default() }
             }
 

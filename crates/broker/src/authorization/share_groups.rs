@@ -107,7 +107,8 @@ impl<'a> Authorize<'a> for AlterShareGroupOffsetsRequest<'a> {
         ctx: &RequestContext,
     ) -> Result<Self::Denied, AlterShareGroupOffsetsResponse<'static>> {
         if !ctx.allows_group(Operation::Read, &self.group_id) {
-            let (error_code, error_message) = (GROUP_DENIED, GROUP_MESSAGE);
+            let error_code = GROUP_DENIED;
+            let error_message = GROUP_MESSAGE;
             return Err(AlterShareGroupOffsetsResponse {
                 error_code,
                 error_message,
@@ -152,7 +153,8 @@ impl<'a> Authorize<'a> for DeleteShareGroupOffsetsRequest<'a> {
         ctx: &RequestContext,
     ) -> Result<Self::Denied, DeleteShareGroupOffsetsResponse<'static>> {
         if !ctx.allows_group(Operation::Delete, &self.group_id) {
-            let (error_code, error_message) = (GROUP_DENIED, GROUP_MESSAGE);
+            let error_code = GROUP_DENIED;
+            let error_message = GROUP_MESSAGE;
             return Err(DeleteShareGroupOffsetsResponse {
                 error_code,
                 error_message,

@@ -92,8 +92,8 @@ impl StoppedNode {
         config: &NodeConfig,
         skip: Option<&SkipPlan>,
     ) -> Result<Self, StoppedNodeError> {
-        let (node_id, configured) =
-            (config.node_id, (&*config.log_dirs, config.journal.dir.as_deref()));
+        let node_id = config.node_id;
+        let configured = (&*config.log_dirs, config.journal.dir.as_deref());
         let data = DataDirectories::read(&env, node_id, configured, &config.static_configs)?;
         let primary = data.paths.first().cloned().unwrap_or_default();
         let shared = data.shared();
@@ -162,7 +162,8 @@ impl StoppedNode {
         lost: &[BrokerId],
         abstaining: &[BrokerId],
     ) -> Result<Option<QuorumRecoveryPlan>, StoppedNodeError> {
-        let (members, image) = (self.quorum.members(), self.quorum.image());
+        let members = self.quorum.members();
+        let image = self.quorum.image();
         if members.get(&self.node_id).is_none_or(|member| member.directory != self.directory) {
             return Err(StoppedNodeError::NoMember);
         }

@@ -28,7 +28,8 @@ pub(super) fn unusable_volumes(
         Some((volumes, DirectoryList::read(disk, dir).ok()?))
     };
     let Some((volumes, known)) = log_dirs.iter().find_map(lists) else { return Vec::new() };
-    let (mut found, mut reasons) = (given_up.to_vec(), Vec::new());
+    let mut found = given_up.to_vec();
+    let mut reasons = Vec::new();
     for dir in log_dirs {
         let read = || {
             DirectoryList::read(disk, dir).map_err(IdentityError::List)?;

@@ -64,7 +64,8 @@ impl Volumes {
         let separates = directories.journal_dir.is_none();
         let mut this =
             Self { env, storage, primary, others: all.collect(), separates, list, stopped };
-        let (shared, mut missing) = (this.storage.primary().dirs(), Vec::new());
+        let shared = this.storage.primary().dirs();
+        let mut missing = Vec::new();
         let mut others = this.others.clone();
         // A separation must know the logs that an earlier one has taken.
         others.sort_by_key(|(dir, _)| shared.contains(dir));
@@ -156,7 +157,8 @@ impl Volumes {
         if !self.separates {
             return Ok(false);
         }
-        let (storage, own) = (self.storage.clone(), dir.to_owned());
+        let storage = self.storage.clone();
+        let own = dir.to_owned();
         let separated = blocking(move || storage.separate(&own, id)).await;
         match (&separated, self.storage.primary().failure()) {
             (_, Some(reason)) => {
@@ -178,7 +180,8 @@ impl Volumes {
         id: DirectoryId,
         all: &mut RecoveryReport,
     ) -> Result<(), StartError> {
-        let (disk, journal) = (&*self.env.disk, dir.join(VOLUME_JOURNAL));
+        let disk = &*self.env.disk;
+        let journal = dir.join(VOLUME_JOURNAL);
         let known = self.list.0.get(&id).map_or(0, |known| known.generation);
         let is_current = volume_generations::is_current(disk, dir, known)
             .map_err(|source| IdentityError::Io { path: journal.clone(), source })?;

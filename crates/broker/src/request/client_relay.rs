@@ -51,7 +51,8 @@ pub(super) fn is_local(api: ApiKey) -> bool {
 
 /// The response of another broker to any other request; `None` closes the connection.
 pub(super) async fn relay(ctx: &RequestContext, frame: Bytes) -> Option<ServiceResponse> {
-    let (broker, connection) = (&ctx.broker, &ctx.connection);
+    let broker = &ctx.broker;
+    let connection = &ctx.connection;
     let source = broker.outdated_image.source().filter(|_| is_relayed(ctx.api_key))?;
     let request = ClientRequest {
         listener: connection.listener.name.clone(),

@@ -42,7 +42,8 @@ async fn wait(
     let began = clock.monotonic();
     loop {
         let disconnected_at = {
-            let (suspicions, now) = (suspicions.borrow_and_update(), committed.borrow_and_update());
+            let suspicions = suspicions.borrow_and_update();
+            let now = committed.borrow_and_update();
             let active = suspicions.iter().filter(|(id, _)| now.image.is_active(**id));
             active.filter_map(|(_, suspicion)| suspicion.disconnected_at).max()
         };

@@ -90,8 +90,9 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         sample(kind::TRAFFIC, "", &samples::traffic(&mut g()), version),
     ];
     if version >= 3 {
-        let (topic_id, from, end) =
-            (chronik_types::TopicId(chronik_types::Uuid([7; 16])), Offset(5), Offset(9));
+        let topic_id = chronik_types::TopicId(chronik_types::Uuid([7; 16]));
+        let from = Offset(5);
+        let end = Offset(9);
         let read = ReadIntact { topic_id, partition: 3, from, end, max_bytes: 1 << 20 };
         let state = ReplicaState {
             purged_end: from,
@@ -186,7 +187,8 @@ fn mirror_samples(version: u32) -> Vec<Sample> {
     };
     use chronik_metadata::record::{FinalOffset, Halt, Mirror};
     use chronik_types::{LeaderEpoch, TopicId, TopicPartition, Uuid};
-    let (id, text) = (Uuid([7; 16]), str::to_owned);
+    let id = Uuid([7; 16]);
+    let text = str::to_owned;
     let topic = CopiedTopic {
         name: text("t"),
         topic_id: TopicId(id),
@@ -293,7 +295,9 @@ fn recovery_samples(version: u32) -> [Sample; 15] {
     use chronik_core::controller::unclean_recovery::logs::LogExtents;
     use chronik_core::node::outdated_image::NewerImage;
     let tp = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 1 };
-    let (leader_epoch, broker_id, broker_epoch) = (LeaderEpoch(2), BrokerId(3), BrokerEpoch(4));
+    let leader_epoch = LeaderEpoch(2);
+    let broker_id = BrokerId(3);
+    let broker_epoch = BrokerEpoch(4);
     let log = LogExtent {
         start: Offset(5),
         end: Offset(6),
@@ -543,20 +547,18 @@ fn table_samples(version: u32) -> Vec<Sample> {
     use chronik_metadata::record::{TablePosition, TableTokenKey};
     use chronik_types::{LeaderEpoch, TopicId, Uuid};
 
-    let (topic_id, next) = (
-        TopicId(Uuid([7; 16])),
-        TablePosition {
-            partition: 1,
-            offset: 2,
-            epoch: 3,
-            purged_end: 4,
-            replica: 5,
-            has_own_rows: true,
-            given_up_start: 6,
-            given_up_end: 7,
-            unchecked: 8,
-        },
-    );
+    let topic_id = TopicId(Uuid([7; 16]));
+    let next = TablePosition {
+        partition: 1,
+        offset: 2,
+        epoch: 3,
+        purged_end: 4,
+        replica: 5,
+        has_own_rows: true,
+        given_up_start: 6,
+        given_up_end: 7,
+        unchecked: 8,
+    };
     let partitions = vec![PartitionRequest {
         partition: 1,
         leader_epoch: LeaderEpoch(2),

@@ -72,7 +72,8 @@ async fn commit(broker: &Arc<Broker>, group: &str, (topic, index): (&str, i32), 
 }
 
 fn text(series: impl Collector) -> String {
-    let (mut registry, mut text) = (Registry::default(), String::new());
+    let mut registry = Registry::default();
+    let mut text = String::new();
     registry.register_collector(Box::new(series));
     prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
     text
@@ -92,11 +93,13 @@ fn value(text: &str, series: &str) -> Option<f64> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_coordinator_reports_the_lag_in_partitions_of_other_leaders() {
     let cluster = start().await;
-    let (coordinator, leader) = (cluster.broker(1), cluster.broker(2));
+    let coordinator = cluster.broker(1);
+    let leader = cluster.broker(2);
     for (partition, count, age) in [(0, 4, 9_000), (0, 6, 3_000), (1, 5, 1_000)] {
         produce(leader, ("orders", partition), count, age).await;
     }
-    let (odd, long) = ("a\"b\\c\nd", "x".repeat(256));
+    let odd = "a\"b\\c\nd";
+    let long = "x".repeat(256);
     let commits = [("slow", 0, 4), ("slow", 1, 0), (odd, 0, 7), ("b", 1, 3), ("c", 1, 4)];
     for (group, partition, offset) in commits.into_iter().chain([(&*long, 1, 0), ("d", 1, 99)]) {
         commit(coordinator, group, ("orders", partition), offset).await;
@@ -166,7 +169,8 @@ async fn topics_beyond_the_limit_are_summed_in_a_counter_that_never_decreases() 
 #[tokio::test(flavor = "multi_thread")]
 async fn summaries_contain_busy_topics_and_changes_of_the_lag() {
     let cluster = start().await;
-    let (coordinator, leader) = (cluster.broker(1), cluster.broker(2));
+    let coordinator = cluster.broker(1);
+    let leader = cluster.broker(2);
     produce(leader, ("orders", 0), 10, 0).await;
     commit(coordinator, "billing", ("orders", 0), 4).await;
     let summary = json!(Summarizer::default().take(&leader.monitoring).await);

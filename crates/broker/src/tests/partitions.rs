@@ -65,7 +65,8 @@ async fn no_node_keeps_anything_of_a_deleted_topic() {
         let partition = broker.partitions.replica_by_id(tp).unwrap();
         broker.storage.flush_all().unwrap();
         broker.metrics.traffic.produced(&partition, 1, 1);
-        let (settings, traffic) = (partition.settings(), partition.traffic.get().unwrap());
+        let settings = partition.settings();
+        let traffic = partition.traffic.get().unwrap();
         let of_topic = (Arc::downgrade(&settings), Arc::downgrade(traffic));
         (Arc::downgrade(&partition), Arc::downgrade(&partition.log), of_topic)
     });

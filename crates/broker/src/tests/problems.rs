@@ -26,7 +26,8 @@ const NO_QUORUM: &str =
 /// The report of a node that follows node 1 and does not reach `silent`.
 fn follower(silent: &[i32]) -> NodeReport {
     let reached = (1..=3).filter(|node| !silent.contains(node)).collect();
-    let (version, silent) = ("1.0".to_owned(), silent.to_vec());
+    let version = "1.0".to_owned();
+    let silent = silent.to_vec();
     NodeReport { version, leader: Some(1), reached, silent, ..NodeReport::default() }
 }
 

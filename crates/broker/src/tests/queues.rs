@@ -84,7 +84,8 @@ impl Queue {
 
     /// Initializes or resets the state of the group, as its coordinator does.
     async fn reset(&self, start: Option<i64>) {
-        let (broker, key) = (self.cluster.broker(1), self.key());
+        let broker = self.cluster.broker(1);
+        let key = self.key();
         let expected = share_state::describe(&broker.coordinators, key.clone())
             .await
             .unwrap()

@@ -73,10 +73,8 @@ async fn call_as(broker: &Arc<Broker>, user: &str, line: &str, body: &Value) -> 
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let request = Request::parse(method, path, query, body.as_bytes()).unwrap();
-    let (registry, user) = (
-        SchemaRegistry(Arc::clone(&broker.features.registry)),
-        Principal::authenticated(user).unwrap(),
-    );
+    let registry = SchemaRegistry(Arc::clone(&broker.features.registry));
+    let user = Principal::authenticated(user).unwrap();
     serde_json::from_str(&registry.call(&user, [127, 0, 0, 1].into(), request).await.body).unwrap()
 }
 

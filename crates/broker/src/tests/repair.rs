@@ -84,7 +84,9 @@ impl Test {
 
     /// Reads from the leader as a consumer does. Fails with an error that it would not retry.
     async fn consume(&self) -> Result<Vec<u8>, (i64, ErrorCode)> {
-        let (started, mut all, mut at) = (Instant::now(), Vec::new(), 0);
+        let started = Instant::now();
+        let mut all = Vec::new();
+        let mut at = 0;
         while at < RECORDS {
             assert!(started.elapsed() < Duration::from_secs(30), "no progress at offset {at}");
             match self.fetch(self.cluster.broker(self.cluster.state(self.tp).leader.0), at).await {
@@ -102,8 +104,8 @@ impl Test {
     }
 
     async fn becomes_intact(&self, node: i32) {
-        let (disk, repairs) =
-            (self.cluster.disk(node), &self.cluster.broker(node).features.repairs);
+        let disk = self.cluster.disk(node);
+        let repairs = &self.cluster.broker(node).features.repairs;
         let is_equal = || disk.read(&segment(), 1 << 20).is_ok_and(|bytes| bytes == self.content);
         eventually("an intact segment", || is_equal() && repairs.damaged().is_empty()).await;
     }
@@ -174,7 +176,8 @@ async fn records_are_skipped_only_on_request_and_if_all_replicas_lack_them() {
     test.damage(1, 5);
     test.damage(2, 5);
     test.cluster.close_listener(2).await;
-    let (leader, tp) = (Arc::clone(test.cluster.broker(1)), test.tp);
+    let leader = Arc::clone(test.cluster.broker(1));
+    let tp = test.tp;
     assert_eq!(test.fetch(&leader, 5).await, Err(ErrorCode::KafkaStorageError));
     let unavailable = [(5, 6, Some(Obstacle::Unavailable(BrokerId(2))))];
     eventually("the wait for node 2", || test.damage_on(1) == unavailable).await;
@@ -203,7 +206,8 @@ async fn records_are_not_skipped_while_a_replica_is_on_a_disk_that_is_away() {
         _ => DiskFault::None,
     });
     _ = test.cluster.broker(2).storage.primary().set_health(VolumeHealth::Stalled);
-    let (leader, tp) = (Arc::clone(test.cluster.broker(1)), test.tp);
+    let leader = Arc::clone(test.cluster.broker(1));
+    let tp = test.tp;
     assert_eq!(test.fetch(&leader, 5).await, Err(ErrorCode::KafkaStorageError));
     let unavailable = [(5, 6, Some(Obstacle::Unavailable(BrokerId(2))))];
     eventually("the wait for node 2", || test.damage_on(1) == unavailable).await;
@@ -222,7 +226,8 @@ async fn a_follower_catches_up_after_its_read_has_caused_a_repair() {
     let mut test = Test::start(&[1, 2, 3]).await;
     test.cluster.power_cut(3).await;
     test.cluster.fence(3);
-    let (leader, tp) = (Arc::clone(test.cluster.broker(1)), test.tp);
+    let leader = Arc::clone(test.cluster.broker(1));
+    let tp = test.tp;
     let end = append(&leader, tp, "record").unwrap();
     replicated(&leader, tp, end).await;
     leader.storage.flush_all().unwrap();
@@ -248,7 +253,8 @@ async fn damage_ends_with_its_topic() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_record_that_only_the_leader_has_is_truncated() {
     let mut test = Test::start(&[1, 2]).await;
-    let (former, tp) = (Arc::clone(test.cluster.broker(1)), test.tp);
+    let former = Arc::clone(test.cluster.broker(1));
+    let tp = test.tp;
     test.cluster.close_listener(1).await;
     let end = append(&former, tp, "record").unwrap();
     let log = former.storage.log(tp).unwrap();
@@ -270,7 +276,8 @@ async fn only_the_current_leader_transfers_and_only_to_an_in_sync_replica() {
     cluster.fence(3);
     let leader_epoch = cluster.state(tp).leader_epoch;
     let transfer = |from, to| {
-        let (broker_id, to) = (BrokerId(from), BrokerId(to));
+        let broker_id = BrokerId(from);
+        let to = BrokerId(to);
         let broker_epoch = cluster.controller.image().broker(broker_id).unwrap().epoch;
         let TopicPartition { topic_id, partition } = tp;
         let request =

@@ -64,7 +64,8 @@ impl Client {
         topic: &'static str,
     ) -> ShareGroupHeartbeatResponse<'static> {
         let subscribed_topic_names = Some(vec![topic.into()]);
-        let (group_id, member_id) = (GROUP.into(), "member".into());
+        let group_id = GROUP.into();
+        let member_id = "member".into();
         self.ask(
             1,
             ShareGroupHeartbeatRequest {
@@ -268,7 +269,8 @@ async fn a_dead_letter_topic_needs_the_right_to_write_to_it() {
     let owner = Client { user: "owner", ..Client::of(&cluster, 1) };
     let denied = ErrorCode::TopicAuthorizationFailed;
     for (topic, expected) in [("dlq.other", denied), (" dlq.own ", OK), ("", OK)] {
-        let (resource_type, value) = (32, Some(topic.into()));
+        let resource_type = 32;
+        let value = Some(topic.into());
         let configs = vec![AlterConfigsAlterableConfig { name: KEY.into(), value: value.clone() }];
         let resources =
             vec![AlterConfigsResource { resource_type, resource_name: GROUP.into(), configs }];
@@ -307,7 +309,8 @@ async fn each_request_needs_the_feature_and_its_rights() {
     let [stranger, reader, owner] =
         ["stranger", "reader", "owner"].map(|user| Client { user, ..admin.clone() });
     let all = async |client: &Client| {
-        let (heartbeat, offsets) = (client.heartbeat(0, "open").await, client.offsets(None).await);
+        let heartbeat = client.heartbeat(0, "open").await;
+        let offsets = client.offsets(None).await;
         let changes = [client.alter("open", 0).await, client.delete_offsets("open").await];
         [
             code(heartbeat.error_code),

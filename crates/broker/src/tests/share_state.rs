@@ -43,7 +43,9 @@ async fn initialize(cluster: &Cluster, tp: TopicPartition) -> SharePartitionKey 
 }
 
 fn accepted(first: i64, last: i64) -> StateChange {
-    let (first, last, state) = (Offset(first), Offset(last), StoredDelivery::Acknowledged);
+    let first = Offset(first);
+    let last = Offset(last);
+    let state = StoredDelivery::Acknowledged;
     StateChange { start: None, ranges: vec![StoredRange { first, last, state, delivery_count: 1 }] }
 }
 

@@ -233,7 +233,8 @@ async fn unread_objects_that_are_given_up_are_a_gap() {
     let test =
         Test::start(1, NEVER, &[("remote.storage.enable", "true"), ("local.retention.bytes", "0")])
             .await;
-    let (broker, image) = (test.cluster.broker(1), || test.cluster.controller.image());
+    let broker = test.cluster.broker(1);
+    let image = || test.cluster.controller.image();
     eventually("the position", || image().table("t").unwrap().position(0).is_some()).await;
     test.set("table.enable", "false").unwrap();
     eventually("the pause", || broker.image().topics().eq(image().topics())).await;
@@ -319,7 +320,8 @@ async fn a_table_that_is_built_again_gets_the_records_that_retention_has_kept() 
 #[tokio::test]
 async fn another_broker_continues_and_an_old_commit_changes_nothing() {
     let test = Test::start(2, NEVER, &[]).await;
-    let (old, mut rows) = (test.pointer(), 0);
+    let old = test.pointer();
+    let mut rows = 0;
     for node in [1, 2] {
         test.cluster.fence(node);
         test.append().await;
@@ -332,7 +334,8 @@ async fn another_broker_continues_and_an_old_commit_changes_nothing() {
         pointer: TablePointer { generation: old.generation + 1, ..old },
         positions: Vec::new(),
     };
-    let (broker_id, change) = (BrokerId(1), TableChange::Commit(Box::new(commit)));
+    let broker_id = BrokerId(1);
+    let change = TableChange::Commit(Box::new(commit));
     let broker_epoch = test.cluster.controller.image().broker(broker_id).unwrap().epoch;
     test.cluster.controller.handle(Request::AlterTable(AlterTable {
         broker_id,
@@ -354,8 +357,8 @@ async fn a_table_outlives_its_topic_until_it_is_dropped_and_collected() {
     assert!(test.set("table.mode", "latest").unwrap_err().contains("cannot change"));
     assert_eq!(test.alter(AlterTableRequest::DROP, 0).await.0, ErrorCode::PolicyViolation);
     test.cluster.delete_topic("t");
-    let (files, last) =
-        (test.files(), test.cluster.controller.image().catalogs().next_back().unwrap().number);
+    let files = test.files();
+    let last = test.cluster.controller.image().catalogs().next_back().unwrap().number;
     eventually("the collector", || {
         test.cluster.controller.image().tier_state().first_catalog > last
     })

@@ -276,7 +276,9 @@ pub(crate) async fn a_store_that_fails_loses_no_record_and_resets_no_consumer() 
 #[tokio::test]
 pub(crate) async fn a_transaction_is_uploaded_when_it_is_decided() {
     let test = Test::start(&[1], NEVER, &[NO_LOCAL_RECORDS]).await;
-    let (broker, producer, now) = (test.cluster.broker(1), ProducerId(7), Timestamp(i64::MAX / 2));
+    let broker = test.cluster.broker(1);
+    let producer = ProducerId(7);
+    let now = Timestamp(i64::MAX / 2);
     let partition = broker.partitions.by_id(test.tp).unwrap();
     let append = |batches| append_together(broker, &partition, batches);
     let mut open = BatchBuilder::new().producer(producer, ProducerEpoch(0), 0).transactional();
@@ -321,8 +323,10 @@ async fn a_leader_with_a_new_disk_continues_after_the_tier() {
 async fn a_damaged_segment_of_a_sole_replica_is_repaired_from_the_tier() {
     let test = Test::start(&[1], NEVER, &[]).await;
     test.upload().await;
-    let (broker, segment) = (test.cluster.broker(1), format!("/data/t-0/{:020}.log", 0));
-    let (storage, log) = (broker.storage.clone(), broker.storage.log(test.tp).unwrap());
+    let broker = test.cluster.broker(1);
+    let segment = format!("/data/t-0/{:020}.log", 0);
+    let storage = broker.storage.clone();
+    let log = broker.storage.log(test.tp).unwrap();
     let written = content(&log);
     chronik_env::blocking(move || storage.flush_all()).await.unwrap();
     eventually("the first election", || broker.storage.primary().vote().is_some()).await;
@@ -350,7 +354,8 @@ pub(crate) async fn the_collector_deletes_only_what_the_base_proves_to_be_garbag
     eventually("retention", || test.pointer().bytes < 10_000 + 4_096 && test.local_start(1) == end)
         .await;
     test.collect().await;
-    let (pointer, kept) = (test.pointer(), test.objects());
+    let pointer = test.pointer();
+    let kept = test.objects();
     let sizes = kept.iter().map(|name| test.store.object(name).unwrap().len() as u64);
     assert!(
         pointer.bytes >= 10_000 && sizes.sum::<u64>() < pointer.bytes + 4_096,
@@ -401,8 +406,8 @@ async fn a_successor_stops_deletions_although_the_catalog_of_its_takeover_is_los
 #[tokio::test]
 async fn a_foreign_catalog_stops_uploads_until_a_claim() {
     let test = Test::start(&[1], 5 * OFTEN, &[NO_LOCAL_RECORDS]).await;
-    let (broker, foreign) =
-        (test.cluster.broker(1), TierCatalog { number: 100_000, time_ms: 1, random: 2 });
+    let broker = test.cluster.broker(1);
+    let foreign = TierCatalog { number: 100_000, time_ms: 1, random: 2 };
     test.store.insert(&names::catalog(broker.cluster_id, &foreign), "of a clone".into());
     eventually("the cause", || test.causes() == [CauseKind::ForeignCatalog]).await;
     let end = test.append().await;

@@ -65,7 +65,9 @@ async fn request_move(
     }
     ctx.audit(Kind::Change, &format!("move replica {name}-{partition} to {}", target.display()));
     let tp = TopicPartition { topic_id: topic.id, partition };
-    let (storage, topic, target) = (broker.storage.clone(), topic.name.clone(), target.to_owned());
+    let storage = broker.storage.clone();
+    let topic = topic.name.clone();
+    let target = target.to_owned();
     let requested = chronik_env::blocking(move || storage.request_dir_move(tp, &topic, &target));
     requested.await.map_err(|error| match error {
         DirMoveError::UnknownDir(_) => ErrorCode::LogDirNotFound,

@@ -82,7 +82,8 @@ pub(crate) async fn describe(
     ctx: &RequestContext,
     request: ConsumerGroupDescribeRequest<'_>,
 ) -> ConsumerGroupDescribeResponse<'static> {
-    let (ids, with_operations) = (&request.group_ids, request.include_authorized_operations);
+    let ids = &request.group_ids;
+    let with_operations = request.include_authorized_operations;
     let groups = describe_each(
         ctx,
         GroupFeature::ConsumerGroups,

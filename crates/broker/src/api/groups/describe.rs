@@ -21,7 +21,9 @@ pub(super) async fn describe_each<'r, R: Request<GroupShard, Response: Described
     with_operations: bool,
     query: impl Fn(&'r str) -> R,
 ) -> Vec<R::Response> {
-    let (broker, mut groups, mut seen) = (&ctx.broker, Vec::new(), BTreeSet::new());
+    let broker = &ctx.broker;
+    let mut groups = Vec::new();
+    let mut seen = BTreeSet::new();
     for id in ids {
         if !seen.insert(id) {
             continue;

@@ -38,7 +38,8 @@ pub(crate) async fn describe(
     ctx: &RequestContext,
     request: ShareGroupDescribeRequest<'_>,
 ) -> ShareGroupDescribeResponse<'static> {
-    let (ids, with_operations) = (&request.group_ids, request.include_authorized_operations);
+    let ids = &request.group_ids;
+    let with_operations = request.include_authorized_operations;
     let groups =
         describe_each(ctx, GroupFeature::ShareGroups, ids, with_operations, DescribeShareGroup)
             .await;

@@ -79,7 +79,8 @@ async fn describe_group(
     image: &MetadataImage,
     request: DescribeShareGroupOffsetsRequestGroup<'_>,
 ) -> Result<Vec<DescribeShareGroupOffsetsResponseTopic<'static>>, ErrorCode> {
-    let (broker, group) = (&ctx.broker, Arc::from(&*request.group_id));
+    let broker = &ctx.broker;
+    let group = Arc::from(&*request.group_id);
     let mut added = Vec::new();
     let topics = match request.topics {
         Some(topics) => topics,
@@ -172,7 +173,8 @@ async fn alter_topics(
     request: &AlterShareGroupOffsetsRequest<'_>,
 ) -> Result<Vec<AlterShareGroupOffsetsResponseTopic<'static>>, ErrorCode> {
     let image = enabled_image(ctx).ok_or(ErrorCode::UnsupportedVersion)?;
-    let (mut offsets, mut topics) = (BTreeMap::new(), Vec::new());
+    let mut offsets = BTreeMap::new();
+    let mut topics = Vec::new();
     for topic in &request.topics {
         let topic_id = topic_id(&image, &topic.topic_name);
         let mut partitions = Vec::new();
@@ -195,7 +197,8 @@ async fn alter_topics(
                 error_message,
             });
         }
-        let (topic_name, topic_id) = (topic.topic_name.to_string().into(), topic_id.0);
+        let topic_name = topic.topic_name.to_string().into();
+        let topic_id = topic_id.0;
         topics.push(AlterShareGroupOffsetsResponseTopic { topic_name, topic_id, partitions });
     }
     share_groups::reset(&ctx.broker.coordinators, &Arc::from(&*request.group_id), &offsets).await?;

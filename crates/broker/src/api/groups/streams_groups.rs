@@ -128,7 +128,8 @@ pub(crate) async fn describe(
     ctx: &RequestContext,
     request: StreamsGroupDescribeRequest<'_>,
 ) -> StreamsGroupDescribeResponse<'static> {
-    let (ids, with_operations) = (&request.group_ids, request.include_authorized_operations);
+    let ids = &request.group_ids;
+    let with_operations = request.include_authorized_operations;
     let mut groups =
         describe_each(ctx, GroupFeature::StreamsGroups, ids, with_operations, DescribeStreamsGroup)
             .await;

@@ -57,7 +57,8 @@ fn begin(
     ctx: &RequestContext,
     request: &ShareAcknowledgeRequest<'_>,
 ) -> Result<(AppliedAcknowledgements, ShareConfig), ErrorCode> {
-    let (group, member) = (request.group_id.as_deref(), request.member_id.as_deref());
+    let group = request.group_id.as_deref();
+    let member = request.member_id.as_deref();
     let key = session_request(ctx, group, member, request.share_session_epoch)?;
     let leader = &ctx.broker.features.queues;
     let session = leader.sessions.lock().begin_acknowledge(key)?;

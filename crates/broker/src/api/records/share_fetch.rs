@@ -80,7 +80,8 @@ fn begin(
     ctx: &RequestContext,
     request: &ShareFetchRequest<'_>,
 ) -> Result<(ShareFetch, AppliedAcknowledgements), ErrorCode> {
-    let (group, member) = (request.group_id.as_deref(), request.member_id.as_deref());
+    let group = request.group_id.as_deref();
+    let member = request.member_id.as_deref();
     let key = share_acknowledge::session_request(ctx, group, member, request.share_session_epoch)?;
     let budget = budget(ctx, request)?;
     let tp = |id, partition| TopicPartition { topic_id: TopicId(id), partition };
@@ -190,7 +191,8 @@ impl ShareFetch {
     /// Acquires the records that are available now. Without any, `latch` opens when there can be some.
     async fn attempt(&mut self, ctx: &RequestContext, latch: &Arc<Latch>, is_last: bool) {
         let Self { session, settings, min_bytes, budget, partitions } = self;
-        let (broker, isolation) = (&*ctx.broker, settings.isolation);
+        let broker = &*ctx.broker;
+        let isolation = settings.isolation;
         let mut ready = Vec::new();
         for part in partitions {
             let Some((driver, next)) = part.watch(ctx, session, settings, latch) else { continue };
@@ -243,7 +245,8 @@ impl FetchedPartition {
         settings: &ShareSettings,
         latch: &Arc<Latch>,
     ) -> Option<(Arc<ShareDriver>, Offset)> {
-        let (broker, SessionPartition { tp, is_confirmed }) = (&ctx.broker, self.of_session);
+        let broker = &ctx.broker;
+        let SessionPartition { tp, is_confirmed } = self.of_session;
         let known = self.driver.take();
         let is_new_reader = !is_confirmed && known.is_none();
         let known = known.filter(|driver| {

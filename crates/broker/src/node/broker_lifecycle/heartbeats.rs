@@ -26,7 +26,8 @@ impl Lifecycle {
     }
 
     async fn send_heartbeats(&self, broker: &Broker) {
-        let (cluster, election) = (&self.options.cluster, &self.options.election);
+        let cluster = &self.options.cluster;
+        let election = &self.options.election;
         let mut fenced = false;
         let mut leadership = self.metadata.leadership();
         // The offset that the image must reach; `None` while it is unknown.

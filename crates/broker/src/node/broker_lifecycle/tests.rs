@@ -13,7 +13,8 @@ use crate::testing::Cluster;
 async fn a_broker_whose_epoch_becomes_stale_while_it_joins_registers_again() {
     let cluster = Cluster::start(1, Duration::from_secs(300)).await;
     let broker = cluster.broker(1);
-    let (env, metadata) = (broker.env.clone(), broker.metadata.clone());
+    let env = broker.env.clone();
+    let metadata = broker.metadata.clone();
     let registrations = AtomicI64::new(0);
     let peers = broker.controller.peers().clone();
     let controller = handled_by(env.clone(), metadata.clone(), peers, move |authorized| {

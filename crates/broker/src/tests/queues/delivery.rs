@@ -16,7 +16,8 @@ async fn members_share_the_records_and_receive_only_their_batches() {
     for text in ["a", "b", "c"] {
         queue.produce(text, 2).await;
     }
-    let (mut first, mut second) = (queue.member("first"), queue.member("second"));
+    let mut first = queue.member("first");
+    let mut second = queue.member("second");
     let request = ShareFetchRequest { max_records: 1, ..first.request(&[], LONG_WAIT_MS) };
     let response = first.send(&request).await;
     assert_eq!(
@@ -44,7 +45,8 @@ async fn members_share_the_records_and_receive_only_their_batches() {
 async fn a_waiting_fetch_wakes_for_new_records_a_release_and_room_in_the_window() {
     let queue = Queue::start().await;
     queue.configure(&[("share.partition.max.record.locks", "100")]);
-    let (mut first, mut second) = (queue.member("first"), queue.member("second"));
+    let mut first = queue.member("first");
+    let mut second = queue.member("second");
     assert_eq!(tokio::join!(first.fetch(&[]), queue.produce("a", 100)).0, [(0, 99, 1)]);
     queue.produce("b", 10).await;
     assert_eq!(acquired(&second.fetch_within(&[], 50).await), [], "the window is full");
@@ -61,7 +63,8 @@ async fn a_waiting_fetch_wakes_for_new_records_a_release_and_room_in_the_window(
 async fn a_fetch_locks_nothing_while_it_waits_for_its_minimum_of_bytes() {
     let queue = Queue::start().await;
     queue.produce("a", 1).await;
-    let (mut first, mut second) = (queue.member("first"), queue.member("second"));
+    let mut first = queue.member("first");
+    let mut second = queue.member("second");
     let request = ShareFetchRequest { min_bytes: 1_000, ..first.request(&[], LONG_WAIT_MS) };
     let (response, ()) = tokio::join!(first.send(&request), async {
         assert_eq!(second.fetch(&[]).await, [(0, 0, 1)]);
@@ -81,7 +84,8 @@ async fn a_renewed_lock_expires_and_its_record_returns_after_the_retry_delay() {
     let queue = Queue::on(Cluster::with_group_settings(&lock).await, &[1]).await;
     queue.configure(&[("share.retry.delay.ms", "300"), ("share.record.lock.duration.ms", "60000")]);
     queue.produce("a", 2).await;
-    let (mut first, mut second) = (queue.member("first"), queue.member("second"));
+    let mut first = queue.member("first");
+    let mut second = queue.member("second");
     assert_eq!(first.fetch(&[]).await, [(0, 1, 1)]);
     // The renewal uses the short default of the broker.
     queue.configure(&[("share.record.lock.duration.ms", "")]);
@@ -145,7 +149,8 @@ async fn a_new_share_partition_starts_at_the_configured_position() {
 async fn markers_and_aborted_records_are_archived_and_open_transactions_wait() {
     let queue = Queue::start().await;
     queue.configure(&[("share.isolation.level", "read_committed")]);
-    let (broker, now) = (queue.leader(), queue.leader().env.clock.wall());
+    let broker = queue.leader();
+    let now = queue.leader().env.clock.wall();
     let partition = broker.partitions.by_id(queue.tp).unwrap();
     let produce = |producer, value| {
         let builder =
@@ -243,8 +248,8 @@ async fn a_share_partition_without_sessions_is_unloaded_and_loaded_again() {
     let mut member = queue.member("first");
     assert_eq!(member.fetch(&[]).await, [(0, 1, 1)]);
     assert_eq!(member.acknowledge(&[(0, 0, ACCEPT), (1, 1, RELEASE)]).await, ErrorCode::None);
-    let (broker, config) =
-        (queue.leader(), ShareSettings::of(&queue.leader().features.queues, GROUP).config);
+    let broker = queue.leader();
+    let config = ShareSettings::of(&queue.leader().features.queues, GROUP).config;
     let driver = broker.features.queues.loaded(&GROUP.into(), queue.tp).unwrap();
     assert!(
         driver.on_timer(&broker.features.queues, &config, Duration::ZERO).is_some(),

@@ -37,7 +37,8 @@ async fn a_new_leader_delivers_what_was_not_accepted_and_the_old_one_names_it() 
 async fn records_of_a_failed_write_stay_with_their_member() {
     let mut queue = Queue::on(cluster(2).await, &[2]).await;
     queue.produce("a", 2).await;
-    let (mut first, mut second) = (queue.member("first"), queue.member("second"));
+    let mut first = queue.member("first");
+    let mut second = queue.member("second");
     assert_eq!(first.fetch(&[]).await, [(0, 1, 1)]);
     queue.cluster.close_listener(1).await;
     assert_eq!(first.acknowledge(&[(0, 1, ACCEPT)]).await, ErrorCode::CoordinatorNotAvailable);

@@ -12,7 +12,8 @@ use crate::authorization::tests::acls;
 async fn the_end_of_a_session_or_its_connection_releases_the_records() {
     let queue = Queue::start().await;
     queue.produce("a", 3).await;
-    let (mut first, mut second) = (queue.member("first"), queue.member("second"));
+    let mut first = queue.member("first");
+    let mut second = queue.member("second");
     assert_eq!(first.fetch(&[]).await, [(0, 2, 1)]);
     first.epoch = -1;
     assert_eq!(first.acknowledge(&[(0, 0, ACCEPT)]).await, ErrorCode::None);
@@ -28,7 +29,8 @@ async fn the_end_of_a_session_or_its_connection_releases_the_records() {
 #[tokio::test]
 async fn a_fetch_of_a_replaced_session_acquires_nothing() {
     let queue = Queue::start().await;
-    let (mut old, mut new) = (queue.member("first"), queue.member("first"));
+    let mut old = queue.member("first");
+    let mut new = queue.member("first");
     let (ranges, ()) = tokio::join!(old.fetch(&[]), async {
         queue.wait_for_start(0).await;
         assert_eq!(acquired(&new.fetch_within(&[], 0).await), []);

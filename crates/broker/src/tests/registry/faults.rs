@@ -55,7 +55,8 @@ async fn a_write_whose_leader_fails_takes_effect_once() {
     }
     // The batch reaches the next leader, but is not committed.
     cluster.power_cut(3).await;
-    let (log, node) = (cluster.broker(2).storage.log(tp).unwrap(), Arc::clone(cluster.broker(4)));
+    let log = cluster.broker(2).storage.log(tp).unwrap();
+    let node = Arc::clone(cluster.broker(4));
     let end = log.end();
     let deleted =
         tokio::spawn(async move { call(&node, "DELETE /subjects/s/versions/latest").await });

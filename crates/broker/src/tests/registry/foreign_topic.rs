@@ -57,7 +57,8 @@ async fn end_transaction(cluster: &Cluster, tp: TopicPartition, producer: i64, i
 pub(crate) async fn only_committed_transactions_count() {
     let cluster = start(2).await;
     cluster.create_topic(TRANSACTION_STATE, 1, &[2]);
-    let (tp, node) = (create_schemas(&cluster, &[1], &[COMPACT]), cluster.broker(2));
+    let tp = create_schemas(&cluster, &[1], &[COMPACT]);
+    let node = cluster.broker(2);
     write_in_transaction(&cluster, 7, "aborted", 1).await;
     write_in_transaction(&cluster, 8, "committed", 2).await;
     end_transaction(&cluster, tp, 8, true).await;

@@ -25,7 +25,8 @@ async fn each_record_needs_an_id_of_its_subject_with_every_compression() {
     let broker = cluster.broker(1);
     cluster.create_topic_with("ids", 1, &[1], &[VALUES]);
     cluster.create_topic_with("payloads", 1, &[1], &[VALUES, PAYLOAD, ("compression.type", "lz4")]);
-    let (valid, truncated) = (framed(1, &[84]), framed(1, &[0x80]));
+    let valid = framed(1, &[84]);
+    let truncated = framed(1, &[0x80]);
     let (error, message, _) = produce(broker, "ids", values(BatchBuilder::new(), &[&valid])).await;
     assert_eq!(error, ErrorCode::InvalidRecord);
     assert_eq!(message, "record 0 of the batch: invalid value: the registry has no schema 1");
@@ -59,7 +60,8 @@ async fn the_last_header_has_precedence_and_keys_have_their_own_subject() {
     cluster.create_topic_with("t", 1, &[1], &[keys, VALUES, PAYLOAD]);
     let guid = register(broker, "t-value", 1).await["guid"].as_str().and_then(Guid::parse).unwrap();
     register(broker, "t-key", 2).await;
-    let (guid, other) = ([&[1], &guid.0[..]].concat(), framed(2, &[]));
+    let guid = [&[1], &guid.0[..]].concat();
+    let other = framed(2, &[]);
     let send = async |key: Option<&[u8]>, ids: &[&[u8]]| {
         let headers = ids.iter().map(|id| Header { key: b"__value_schema_id", value: Some(id) });
         let mut builder = BatchBuilder::new();
@@ -88,7 +90,8 @@ async fn the_strategies_use_the_name_of_the_record_or_message() {
     let text = "syntax = \"proto3\"; package p; message First {} message Second {}";
     let body = json!({ "schemaType": "PROTOBUF", "schema": text });
     assert_eq!(call_as(broker, "admin", "POST /subjects/p.Second/versions", &body).await["id"], 3);
-    let (first, second) = (framed(3, &[0]), framed(3, &[2, 2]));
+    let first = framed(3, &[0]);
+    let second = framed(3, &[2, 2]);
     let records = [&framed(1, &[0])[..], &framed(2, &[0]), &second, &first, &second];
     for (topic, rejected) in [("any", vec![1, 3]), ("own", vec![0, 2, 3, 4])] {
         assert_eq!(produce(broker, topic, values(BatchBuilder::new(), &records)).await.2, rejected);

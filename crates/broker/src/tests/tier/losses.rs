@@ -78,7 +78,8 @@ async fn a_claim_of_an_emptied_store_uploads_all_local_records_again() {
     for _ in 0..5 {
         test.upload().await;
     }
-    let (tier, end) = (&test.cluster.broker(1).features.tier, Offset(test.pointer().end));
+    let tier = &test.cluster.broker(1).features.tier;
+    let end = Offset(test.pointer().end);
     test.store.names().iter().for_each(|name| test.store.remove(name));
     catalogs::claim(tier, |change| chronik_features::tier::send(tier, change)).await.unwrap();
     let partition = test.cluster.broker(1).partitions.by_id(test.tp).unwrap();
@@ -99,7 +100,8 @@ async fn a_restart_does_not_end_the_uploads_after_a_claim() {
     for _ in 0..9 {
         test.upload().await;
     }
-    let (tier, end) = (&test.cluster.broker(1).features.tier, test.pointer().end);
+    let tier = &test.cluster.broker(1).features.tier;
+    let end = test.pointer().end;
     test.store.names().iter().for_each(|name| test.store.remove(name));
     catalogs::claim(tier, |change| chronik_features::tier::send(tier, change)).await.unwrap();
     test.restart().await;
@@ -156,7 +158,8 @@ async fn an_operator_gives_up_exactly_the_lost_offsets() {
     let (mut test, end) = Test::without_local_records(NEVER).await;
     let objects = test.by_offset();
     // The fourth object has the first list. The second one loses only its last block.
-    let ((second, partly), (fourth, wholly)) = (&objects[1], &objects[3]);
+    let (second, partly) = &objects[1];
+    let (fourth, wholly) = &objects[3];
     let mut bytes = test.store.object(second).unwrap().to_vec();
     let last: usize = batches(&bytes).map_while(Result::ok).map(|(_, batch)| batch.len()).sum();
     bytes[last - 1] ^= 1;
@@ -181,7 +184,8 @@ async fn an_operator_gives_up_exactly_the_lost_offsets() {
     assert_eq!(repair::give_up(tier, test.tp, lost[1].clone()).await.unwrap(), lost[..1]);
     assert_eq!(repair::give_up(tier, test.tp, 0..end.0).await.unwrap(), []);
     test.restart().await;
-    let (mut next, mut read) = (0, Vec::new());
+    let mut next = 0;
+    let mut read = Vec::new();
     while next < end.0 {
         for (header, _) in batches(&test.fetch(1, next).await.unwrap().0).map(Result::unwrap) {
             next = header.next_offset().0;

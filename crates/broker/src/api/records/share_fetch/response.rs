@@ -47,8 +47,8 @@ pub(super) fn response(
         let empty =
             || ShareFetchPartitionData { partition_index: tp.partition, ..Default::default() };
         let part = data.entry(tp).or_insert_with(empty);
-        (part.acknowledge_error_code, part.acknowledge_error_message) =
-            (result.code.code(), result.message);
+        part.acknowledge_error_code = result.code.code();
+        part.acknowledge_error_message = result.message;
     }
     let mut responses: Vec<ShareFetchableTopicResponse<'static>> = Vec::new();
     for (TopicPartition { topic_id, .. }, part) in data {
@@ -100,7 +100,9 @@ fn partition_data(
 /// Adds a response to the usage of the client and to the traffic of the node.
 fn count(ctx: &RequestContext, partitions: &[FetchedPartition]) {
     let metrics = &ctx.broker.monitoring.metrics;
-    let (mut counts, mut errors, mut segment_bytes) = (Counts::default(), 0, 0);
+    let mut counts = Counts::default();
+    let mut errors = 0;
+    let mut segment_bytes = 0;
     for FetchedPartition { driver, error, acquired, .. } in partitions {
         errors += u64::from(error.is_error());
         segment_bytes += acquired.segment_bytes as u64;
