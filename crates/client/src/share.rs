@@ -313,7 +313,8 @@ impl ShareConsumer {
             self.session_count += 1;
             Session::new(self.session_count)
         });
-        let (member, assigned) = (self.heartbeats.member(), self.assigned.get(&leader));
+        let member = self.heartbeats.member();
+        let assigned = self.assigned.get(&leader);
         let Some(exchange) = Exchange::begin(session, member, purpose, assigned) else { return };
         let client = self.leaders.clone();
         self.tasks.spawn(async move {
@@ -327,7 +328,8 @@ impl ShareConsumer {
             return;
         }
         self.is_locating = true;
-        let (client, member) = (self.control.clone(), self.heartbeats.member());
+        let client = self.control.clone();
+        let member = self.heartbeats.member();
         let attempts = self.retry.take();
         self.tasks.spawn(async move {
             let is_first = attempts.is_none();
@@ -414,7 +416,9 @@ impl ShareConsumer {
         }
         let is_failing = |other: i32| other != leader && self.assigned.contains_key(&other);
         if !(self.needs_leaders || self.is_locating || self.failing.is_some_and(is_failing)) {
-            (self.retry, self.error, self.failing) = (None, None, None);
+            self.retry = None;
+            self.error = None;
+            self.failing = None;
         }
         Ok(())
     }

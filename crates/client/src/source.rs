@@ -47,23 +47,28 @@ impl Options {
             let keys = stores.keys.iter();
             let keys =
                 keys.map(|(key, chain)| MirrorKey { key: key.into(), chain: borrowed(chain) });
-            (source.uses_tls, source.any_host_name) = (true, stores.any_host_name);
-            (source.trusted, source.keys) =
-                (stores.trusted.as_deref().map(borrowed), keys.collect());
+            source.uses_tls = true;
+            source.any_host_name = stores.any_host_name;
+            source.trusted = stores.trusted.as_deref().map(borrowed);
+            source.keys = keys.collect();
         }
         if let Some(login) = &self.connection.security.login {
             source.mechanism = login.mechanism.name().into();
-            (source.user, source.password) = ((&login.user).into(), login.password.expose().into());
+            source.user = (&login.user).into();
+            source.password = login.password.expose().into();
         }
         match self.connection.security.tokens.as_ref().map(|tokens| &tokens.source) {
             Some(TokenSource::Provider { url, client_id, secret, scope, extensions }) => {
-                (source.user, source.password) = (client_id.into(), secret.expose().into());
-                (source.token_url, source.token_scope, source.token_extensions) =
-                    (url.into(), scope.into(), extensions.into());
+                source.user = client_id.into();
+                source.password = secret.expose().into();
+                source.token_url = url.into();
+                source.token_scope = scope.into();
+                source.token_extensions = extensions.into();
             }
             Some(TokenSource::Msk { region, login: AwsLogin::Key(key) }) => {
-                (source.aws_region, source.user, source.password) =
-                    (region.into(), (&key.id).into(), key.secret.expose().into());
+                source.aws_region = region.into();
+                source.user = (&key.id).into();
+                source.password = key.secret.expose().into();
                 source.aws_session_token =
                     key.session_token.as_ref().map_or("", Secret::expose).into();
             }
@@ -96,7 +101,8 @@ impl Options {
 }
 
 fn token_source(source: &MirrorSource<'_>) -> Option<TokenSource> {
-    let (id, secret) = (source.user.to_string(), Secret::new(&*source.password));
+    let id = source.user.to_string();
+    let secret = Secret::new(&*source.password);
     if !source.token_url.is_empty() {
         let [url, scope, extensions] =
             [&source.token_url, &source.token_scope, &source.token_extensions]

@@ -83,7 +83,8 @@ mod tests {
             last_offset,
             delivery_count,
         };
-        let (key, mut result) = ((TopicId::default(), 0), Exchanged::default());
+        let key = (TopicId::default(), 0);
+        let mut result = Exchanged::default();
         let acquired = Acquired {
             key,
             name: &PartitionName::new("t", 0),

@@ -99,7 +99,8 @@ impl Sender {
         epoch: i32,
         assignment: watch::Sender<Assignment>,
     ) -> Self {
-        let (client, member) = (client.clone(), Arc::clone(member));
+        let client = client.clone();
+        let member = Arc::clone(member);
         Self { client, member, epoch, assignment, coordinator: None }
     }
 
@@ -155,7 +156,8 @@ impl Sender {
             }
             rejection.about(format!("group {group}"))
         })?;
-        (self.epoch, self.coordinator) = (response.member_epoch, Some(coordinator));
+        self.epoch = response.member_epoch;
+        self.coordinator = Some(coordinator);
         if let Some(assignment) = &response.assignment {
             let partitions = assignment.topic_partitions.iter().flat_map(|topic| {
                 topic.partitions.iter().map(|index| (TopicId(topic.topic_id), *index))

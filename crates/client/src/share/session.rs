@@ -75,7 +75,8 @@ impl Session {
     }
 
     pub fn acknowledge(&mut self, delivery: &Delivery, kind: i8) {
-        let (name, offset) = (&delivery.consumed.partition, delivery.consumed.offset);
+        let name = &delivery.consumed.partition;
+        let offset = delivery.consumed.offset;
         let key = (delivery.topic_id, name.partition);
         // A partition that was removed returns to the session with its acknowledgement.
         self.partitions.entry(key).or_insert_with(|| name.clone());
@@ -90,7 +91,8 @@ impl Session {
         let Some(connection) = exchanged.connection.take() else {
             return Err(self.acknowledgements.take_all());
         };
-        (self.in_flight, self.connection) = (None, Some(connection));
+        self.in_flight = None;
+        self.connection = Some(connection);
         if !exchanged.is_unsent {
             self.epoch = self.epoch.checked_add(1).unwrap_or(1);
         }
@@ -152,7 +154,8 @@ impl Exchange {
         }
         session.in_flight = Some(purpose);
         let acknowledgements = std::mem::take(&mut session.acknowledgements);
-        let (mut added, mut removed) = (Vec::new(), Vec::new());
+        let mut added = Vec::new();
+        let mut removed = Vec::new();
         if let (Purpose::Fetch(..), Some(assigned)) = (purpose, assigned) {
             let is_kept = |key: &&PartitionKey| {
                 assigned.contains_key(*key) || acknowledgements.contains(**key)

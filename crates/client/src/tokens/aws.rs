@@ -36,8 +36,8 @@ fn sha256(text: &str) -> String {
 fn signed_url(request: &Request<'_>, key: &AwsKey, now: Timestamp) -> String {
     let Request { host, path, query, region, service, payload_hash } = *request;
     let now = jiff::Timestamp::from_millisecond(now.0).unwrap_or_default();
-    let (time, day) =
-        (now.strftime("%Y%m%dT%H%M%SZ").to_string(), now.strftime("%Y%m%d").to_string());
+    let time = now.strftime("%Y%m%dT%H%M%SZ").to_string();
+    let day = now.strftime("%Y%m%d").to_string();
     let scope = [&day, region, service, "aws4_request"];
     let credential = format!("{}/{}", key.id, scope.join("/"));
     let mut query = query.to_vec();
