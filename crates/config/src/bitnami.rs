@@ -27,7 +27,8 @@ impl ClientUsers {
         });
         // Without passwords, other keys can define the users.
         if !passwords.is_empty() && users.len() != passwords.len() {
-            let (users, passwords) = (users.len(), passwords.len());
+            let users = users.len();
+            let passwords = passwords.len();
             let reason = format!(
                 "the number of names, {users}, differs from that in {PASSWORDS}, {passwords}; set one password for \
                  each user, separated by commas"
@@ -47,7 +48,8 @@ impl ClientUsers {
         let quoted =
             |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
         let credentials = self.0.iter().flat_map(|(user, password)| {
-            let (user, password) = (quoted(user), quoted(password.expose()));
+            let user = quoted(user);
+            let password = quoted(password.expose());
             SCRAM.map(|mechanism| format!("{mechanism}=[name={user},password={password}]"))
         });
         [

@@ -126,7 +126,8 @@ mod tests {
 
     #[test]
     fn a_mounted_volume_is_used_unless_the_own_one_has_data() {
-        let (confluent, bitnami) = ("/var/lib/kafka/data", "/bitnami/kafka/data");
+        let confluent = "/var/lib/kafka/data";
+        let bitnami = "/bitnami/kafka/data";
         assert_eq!(found(&["/", "/tmp", "/var/lib/chronik"], &[]), (OWN_DATA, None));
         assert_eq!(found(&["/var/lib/chronik", confluent], &[]), (confluent, None));
         assert_eq!(found(&["/bitnami"], &[]), (bitnami, None));

@@ -55,7 +55,8 @@ fn normalized(key: &str) -> Option<String> {
 /// The security key that differs from `name` in a few letters, in the order of its words, in one missing word, or
 /// only after its stem.
 fn misspelled(name: &str) -> Option<&'static str> {
-    let (letters, words) = (name.replace('.', ""), name.split('.').collect::<BTreeSet<_>>());
+    let letters = name.replace('.', "");
+    let words = name.split('.').collect::<BTreeSet<_>>();
     let stem = STEMS.split(' ').find(|stem| name.starts_with(stem));
     let distance = |known: &'static str| {
         let distance = strsim::osa_distance(&letters, &known.replace('.', ""));

@@ -96,7 +96,8 @@ fn keys_url(values: &mut ListenerValues<'_, '_>, name: &str) -> Option<String> {
 fn rules(values: &mut ListenerValues<'_, '_>, name: &str, clock_skew: Duration) -> TokenRules {
     const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
     const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
-    let (issuer, audiences) = (values.set_text(ISSUER), values.set_list(AUDIENCE));
+    let issuer = values.set_text(ISSUER);
+    let audiences = values.set_list(AUDIENCE);
     // Kafka does not start without the key or the waiver. Configurations that name neither keep working.
     let mut is_waived = |key: &'static str, waiver: &'static str, effect: &str| {
         let setting = values.set_text(waiver).map(|text| text.eq_ignore_ascii_case("true"));

@@ -76,7 +76,8 @@ fn size(bytes: u64) -> usize {
 pub(super) fn memory(values: &mut Values<'_>, machine_bytes: u64) -> Memory {
     const UNFLUSHED: &str = "memory.unflushed.bytes";
     if machine_bytes < MEMORY_BYTES_MIN {
-        let (found, needed) = (machine_bytes / MIB, MEMORY_BYTES_MIN / MIB);
+        let found = machine_bytes / MIB;
+        let needed = MEMORY_BYTES_MIN / MIB;
         let reason = format!(
             "the machine or container has {found} MiB of memory, but a node needs {needed} MiB; raise its limit"
         );

@@ -10,7 +10,8 @@ const PER_LISTENER: [&str; 5] =
 
 /// The warning about those of these broker keys that have no effect; `None` if all have one.
 pub fn warning_of_unused_keys<'k>(keys: impl Iterator<Item = &'k str>) -> Option<String> {
-    let (mut unused, mut prefixed) = (Vec::new(), Vec::new());
+    let mut unused = Vec::new();
+    let mut prefixed = Vec::new();
     for (name, key) in keys.filter_map(|name| Some((name, broker_key(name)?))) {
         if !key.has_effect() {
             unused.push(name);

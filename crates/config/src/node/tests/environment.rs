@@ -158,7 +158,8 @@ fn the_client_users_of_bitnami_have_all_mechanisms() {
     let sasl = config.listeners[0].sasl.as_ref().unwrap();
     assert!(sasl.mechanisms.len() == 3 && !sasl.plain_users.is_empty());
     let users = config.bootstrap_users.iter().map(|user| (&*user.name, user.password.expose()));
-    let (ann, bob) = (("ann", r#"a"]\"#), ("bob", "b"));
+    let ann = ("ann", r#"a"]\"#);
+    let bob = ("bob", "b");
     assert_eq!(users.collect::<Vec<_>>(), [ann, ann, bob, bob]);
     assert!(
         error(file, "KAFKA_CLIENT_USERS=ann,bob KAFKA_CLIENT_PASSWORDS=a")
@@ -211,7 +212,8 @@ fn the_defaults_of_the_image_have_the_lowest_precedence() {
         let mut sources = with_variables(file, &format!("CHRONIK_IMAGE=true {variables}"));
         sources.machine.host_name = Some("box".into());
         let config = parse(&sources).unwrap();
-        let (first, dir) = (&config.listeners[0], config.log_dirs[0].display());
+        let first = &config.listeners[0];
+        let dir = config.log_dirs[0].display();
         let found = format!("{}:{} as {} in {dir}", first.host, first.port, first.advertised());
         assert_eq!(found, expected, "{file} {variables}");
     }
