@@ -118,7 +118,8 @@ impl GroupConfig {
     }
 
     fn membership(&self, [session, heartbeat, assignment, size]: [&str; 4]) -> MembershipConfig {
-        let (session_timeout, heartbeat) = (self.millis(session), self.millis(heartbeat));
+        let session_timeout = self.millis(session);
+        let heartbeat = self.millis(heartbeat);
         MembershipConfig {
             session_timeout,
             heartbeat_interval: if heartbeat < session_timeout {
@@ -306,13 +307,15 @@ pub(crate) mod tests {
     }
 
     fn config(group: &[(&str, &str)], broker: &[(&str, &str)]) -> GroupConfig {
-        let (group, static_broker) = (map(group).into(), map(broker).into());
+        let group = map(group).into();
+        let static_broker = map(broker).into();
         GroupConfig { group, static_broker, ..Default::default() }
     }
 
     #[test]
     fn the_defaults_are_those_of_kafka() {
-        let (config, seconds) = (GroupConfig::default(), Duration::from_secs);
+        let config = GroupConfig::default();
+        let seconds = Duration::from_secs;
         let consumer = MembershipConfig {
             session_timeout: seconds(45),
             heartbeat_interval: seconds(5),
@@ -339,7 +342,8 @@ pub(crate) mod tests {
 
     #[test]
     fn the_group_precedes_the_broker_and_both_are_bounded() {
-        let (own, default) = ("consumer.session.timeout.ms", "group.consumer.session.timeout.ms");
+        let own = "consumer.session.timeout.ms";
+        let default = "group.consumer.session.timeout.ms";
         let broker = [(default, "50000")];
         assert_eq!(config(&[], &broker).consumer().session_timeout.as_secs(), 50);
         let cases = [("55000", 55), ("1", 45), ("99000", 60), ("soon", 50)];

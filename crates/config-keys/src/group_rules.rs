@@ -69,7 +69,9 @@ pub fn group_default_notices(static_broker: &ConfigMap) -> Vec<String> {
         else {
             continue;
         };
-        let (name, set, used) = (default.name, layers.number(key.name), layers.bounded(key.name));
+        let name = default.name;
+        let set = layers.number(key.name);
+        let used = layers.bounded(key.name);
         if set != used {
             let bound = min_key.filter(|_| used < layers.number(max_key)).unwrap_or(max_key);
             notices.push(format!("{name} is {set}, but {bound} limits it to {used}; change both"));

@@ -30,8 +30,9 @@ fn iso_duration(text: &str) -> Option<Duration> {
     let period = text.strip_prefix('P').filter(|rest| !rest.is_empty() && !rest.ends_with('T'))?;
     let (mut date, mut time) = period.split_once('T').unwrap_or((period, ""));
     let days = take(&mut date, 'D');
-    let (hours, minutes, seconds) =
-        (take(&mut time, 'H'), take(&mut time, 'M'), take(&mut time, 'S'));
+    let hours = take(&mut time, 'H');
+    let minutes = take(&mut time, 'M');
+    let seconds = take(&mut time, 'S');
     let (seconds, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
     let is_fraction = fraction.len() <= 9 && fraction.bytes().all(|byte| byte.is_ascii_digit());
     if !(date.is_empty() && time.is_empty() && is_fraction) {
