@@ -245,7 +245,8 @@ fn plan(
         rack: broker.rack.clone(),
         state: state(broker.id),
     });
-    let (mut names, mut partitions) = (Vec::new(), Vec::new());
+    let mut names = Vec::new();
+    let mut partitions = Vec::new();
     for (number, topic) in image.topics_by_name().enumerate() {
         let min_in_sync = TopicRules::of(options, image, topic).min_insync_replicas;
         for (index, partition) in

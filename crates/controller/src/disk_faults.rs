@@ -73,7 +73,8 @@ pub(crate) fn apply(
     update: &mut MetadataUpdate,
     heartbeat: &BrokerHeartbeat,
 ) {
-    let (id, level) = (heartbeat.broker_id, update.image().feature(RECORD_VERSION));
+    let id = heartbeat.broker_id;
+    let level = update.image().feature(RECORD_VERSION);
     let full = heartbeat.disk_full && level >= Some(OPERATIONS_LEVEL);
     let stalled = (heartbeat.disk_stalled || heartbeat.disk_was_stalled)
         && level >= Some(RECOVERY_LEVEL)

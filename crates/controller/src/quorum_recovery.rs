@@ -49,7 +49,8 @@ pub fn recover_image(
     let mut update = MetadataUpdate::new(image.clone());
     let finishes_upgrade = image.feature(RECORD_VERSION) < Some(OPERATIONS_LEVEL);
     if finishes_upgrade {
-        let (name, level) = (RECORD_VERSION.to_owned(), OPERATIONS_LEVEL.into());
+        let name = RECORD_VERSION.to_owned();
+        let level = OPERATIONS_LEVEL.into();
         update.push(Change::FeatureLevel(FeatureLevel { name, level }));
     }
     let earlier = image.quorum_recovery().into_iter().flat_map(|earlier| earlier.lost.clone());
@@ -63,7 +64,8 @@ pub fn recover_image(
         next_producer_id: image.next_producer_id().0.saturating_add(COUNTER_STEP),
     }));
     let survives = |replica: &i32| lost.iter().all(|(id, _)| id.0 != *replica);
-    let (mut incomplete, mut without_replica) = (Vec::new(), Vec::new());
+    let mut incomplete = Vec::new();
+    let mut without_replica = Vec::new();
     for (topic, number, partition) in image.partitions() {
         let mut next = partition.to_record(topic.id.into(), number);
         next.leader_epoch = next.leader_epoch.saturating_add(LEADER_EPOCH_STEP);
@@ -138,7 +140,8 @@ mod tests {
         let gone = cluster.create_on(3, &[2, 3]);
         let unaffected = cluster.create_on(4, &[1]);
         cluster.propose_isr(behind, &[2]).unwrap();
-        let (before, options) = (&cluster.committed, Options::new(BrokerId(1), Arc::default()));
+        let before = &cluster.committed;
+        let options = Options::new(BrokerId(1), Arc::default());
         let lost = [2, 3].map(|id| (BrokerId(id), directory(id)));
         let recovered = recover_image(&options, before, 9, &lost);
         let image = &recovered.image;

@@ -116,8 +116,8 @@ pub(crate) fn change_configs(
     };
     let Some(topic) = image.topic_named(name) else { return Ok(()) };
     check_enabled(image, name, configs)?;
-    let (has_tier, was_enabled) =
-        (image.has_tier(topic.id), is_enabled(&topic.configs) == Some(true));
+    let has_tier = image.has_tier(topic.id);
+    let was_enabled = is_enabled(&topic.configs) == Some(true);
     if !has_tier && !was_enabled {
         return Ok(());
     }

@@ -146,7 +146,8 @@ pub(super) fn handle(
         let is_repeated = matches!(change, MirrorChange::Delete);
         return if is_repeated { Ok(Refusals::new()) } else { Err(not_found(&name)) };
     };
-    let (copies, copies_acls) = (!definition.is_paused, definition.copies_acls);
+    let copies = !definition.is_paused;
+    let copies_acls = definition.copies_acls;
     let copies_new = copies && !definition.has_ended;
     match change {
         MirrorChange::Delete => delete(update, &name)?,
@@ -186,7 +187,8 @@ fn not_found(name: &str) -> ApiError {
 }
 
 fn define(update: &mut MetadataUpdate, new: Box<record::Mirror>) -> Result<(), ApiError> {
-    let (image, name) = (update.image(), &new.name);
+    let image = update.image();
+    let name = &new.name;
     let reject = |code, message: String| Err(ApiError::new(code, message));
     match image.mirror(name).map(|mirror| &*mirror.definition) {
         Some(old) if *old == *new => return Ok(()),

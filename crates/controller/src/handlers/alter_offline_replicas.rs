@@ -73,7 +73,8 @@ mod tests {
     use crate::{RegisterBroker, Request};
 
     fn report(cluster: &mut Cluster, broker: i32, tp: TopicPartition, is_offline: bool) {
-        let (broker_id, broker_epoch) = (BrokerId(broker), cluster.heartbeat(broker).broker_epoch);
+        let broker_id = BrokerId(broker);
+        let broker_epoch = cluster.heartbeat(broker).broker_epoch;
         let replicas = vec![(tp, is_offline)];
         cluster.handle(Request::AlterOfflineReplicas(AlterOfflineReplicas {
             broker_id,
@@ -86,7 +87,8 @@ mod tests {
     #[test]
     fn an_offline_replica_leaves_only_its_partition_until_it_is_online() {
         let mut cluster = Cluster::new_cluster_of(3);
-        let (failed, other) = (cluster.create_on(1, &[1, 2, 3]), cluster.create_on(2, &[1, 2, 3]));
+        let failed = cluster.create_on(1, &[1, 2, 3]);
+        let other = cluster.create_on(2, &[1, 2, 3]);
         report(&mut cluster, 1, failed, true);
         assert_eq!(cluster.leader_state(failed), (2, 1, vec![2, 3]));
         assert_eq!(cluster.leader_state(other), (1, 0, vec![1, 2, 3]));

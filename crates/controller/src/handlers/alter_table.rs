@@ -103,7 +103,8 @@ pub(crate) mod tests {
         let mut cluster = Cluster::new_cluster_of(1);
         cluster.create(topic(1, "t", 1, 1)).unwrap();
         cluster.configure("t", "table.enable", "true");
-        let (broker_id, broker_epoch) = (BrokerId(1), cluster.heartbeat(1).broker_epoch);
+        let broker_id = BrokerId(1);
+        let broker_epoch = cluster.heartbeat(1).broker_epoch;
         let first = TablePointer { name: "t".into(), topic_id: id(1).into(), ..Default::default() };
         for (generation, stored) in
             [(1, None), (0, Some(0)), (2, Some(0)), (1, Some(1)), (0, Some(1))]

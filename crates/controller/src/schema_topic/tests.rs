@@ -72,7 +72,8 @@ fn the_keys_for_schemas_require_their_feature_level() {
     let cluster = &mut Cluster::new_cluster(&[]);
     let validation = ("confluent.value.schema.validation", "true");
     assert_eq!(create(cluster, "t", 1, &[validation]), "Ok(())");
-    let (name, level) = (RECORD_VERSION.to_owned(), SCHEMAS_LEVEL - 1);
+    let name = RECORD_VERSION.to_owned();
+    let level = SCHEMAS_LEVEL - 1;
     let updates = vec![FeatureUpdate { name, level, upgrade_type: 2 }];
     cluster
         .commit_request(Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false }));

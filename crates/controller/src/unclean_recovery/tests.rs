@@ -51,7 +51,8 @@ fn elect(cluster: &mut Cluster, best: BestReplica) -> Result<(), ErrorCode> {
 pub(crate) fn the_last_in_sync_replica_has_no_claim_after_the_loss_of_its_disk() {
     for has_elr in [true, false] {
         let mut cluster = cluster_of_three(has_elr);
-        let (tp, alone) = (cluster.create_on(1, &[3, 1, 2]), cluster.create_on(2, &[3]));
+        let tp = cluster.create_on(1, &[3, 1, 2]);
+        let alone = cluster.create_on(2, &[3]);
         [1, 2].into_iter().for_each(|broker| cluster.fence(broker));
         replace_disk(&mut cluster, 3);
         cluster.pass(302, &[1, 2, 3]);
@@ -166,7 +167,8 @@ fn the_survivors_of_a_lost_quorum_are_compared_without_the_lost_node() {
     cluster.propose_isr(tp, &[3]).unwrap();
     // The survivor can have missed the end of these claims.
     let claimed = [cluster.create_on(2, &[1, 2, 3]), cluster.create_on(3, &[1, 2])];
-    let (options, lost) = (cluster.controller.options(), [(BrokerId(3), directory(3))]);
+    let options = cluster.controller.options();
+    let lost = [(BrokerId(3), directory(3))];
     let image = recover_image(options, &cluster.committed, 9, &lost).image;
     assert_eq!(
         pending(options, &image),
@@ -180,7 +182,9 @@ fn the_survivors_of_a_lost_quorum_are_compared_without_the_lost_node() {
 fn the_best_log_has_the_latest_epoch_and_then_the_most_records() {
     let best_of = |logs: &[(i64, i64, i32)]| {
         let extent = |(id, &(start, end, epoch))| {
-            let (start, end, last_epoch) = (Offset(start), Offset(end), LeaderEpoch(epoch));
+            let start = Offset(start);
+            let end = Offset(end);
+            let last_epoch = LeaderEpoch(epoch);
             (BrokerId(id), LogExtent { start, end, last_epoch, ..LogExtent::EMPTY })
         };
         best((1..).zip(logs).map(extent).collect::<Vec<_>>().iter()).map(|(id, _)| id.0)

@@ -36,7 +36,8 @@ fn reported_change(image: &MetadataImage, mirror: &str, report: PartitionReport)
     let PartitionReport { tp, leader_epoch, fact } = report;
     let (topic, mirrored) = copy_of(image, mirror, tp.topic_id)?;
     topic.partitions.get(tp.partition).filter(|state| state.leader_epoch == leader_epoch)?;
-    let (topic_id, partition) = (tp.topic_id.into(), tp.partition);
+    let topic_id = tp.topic_id.into();
+    let partition = tp.partition;
     let empty = MirroredPartition { topic_id, partition, ..MirroredPartition::default() };
     let old = mirrored.partitions.get(&partition).unwrap_or(&empty);
     let mut new = old.clone();
@@ -67,7 +68,8 @@ pub(super) fn stop(update: &mut MetadataUpdate, mirror: &str, id: TopicId, is_fa
     let new = MirroredTopic { state, is_failover: old.is_failover || is_failover, ..old.clone() };
     let partitions = topic.partitions.iter().filter(|_| old.state() == MirrorState::Copying);
     let next_epochs = partitions.flat_map(|(partition, state)| {
-        let (topic_id, cutover_epoch) = (id.into(), state.leader_epoch.0.saturating_add(1));
+        let topic_id = id.into();
+        let cutover_epoch = state.leader_epoch.0.saturating_add(1);
         let leader_epoch = Some(cutover_epoch);
         let raised = PartitionChange { topic_id, partition, leader_epoch, ..Default::default() };
         let known = mirrored.partitions.get(&partition).cloned().unwrap_or_default();

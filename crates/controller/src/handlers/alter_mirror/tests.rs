@@ -52,7 +52,8 @@ pub(crate) fn the_leader_epoch_stays_above_that_of_the_source() {
 pub(crate) fn a_topic_is_promoted_after_its_final_offsets_and_all_group_shards() {
     let (mut cluster, tp) = with_copy();
     let settle = |cluster: &mut Cluster, shard, epoch| {
-        let (topics, shards) = (vec![(id(1), 0)], vec![(shard, LeaderEpoch(epoch))]);
+        let topics = vec![(id(1), 0)];
+        let shards = vec![(shard, LeaderEpoch(epoch))];
         send(cluster, MirrorChange::Settle { topics, shards }).unwrap();
         cluster.controller.committed().topic(id(1)).unwrap().mirror_state().unwrap()
     };

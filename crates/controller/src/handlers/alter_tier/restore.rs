@@ -126,7 +126,8 @@ fn create_part(
     seed: u64,
     part: RestoredPartitions,
 ) -> Result<(), ApiError> {
-    let (image, topic_id) = (update.image(), part.topic_id.into());
+    let image = update.image();
+    let topic_id = part.topic_id.into();
     let existing = image.topic(part.topic_id).map(|topic| &topic.partitions);
     let first = existing.map_or(0, |partitions| partitions.len());
     if i32::try_from(first) != Ok(part.first) || part.count < 1 {
