@@ -207,10 +207,12 @@ mod tests {
         fn it_behaves_like_a_btree_map_and_never_changes_a_clone(
             steps in prop::collection::vec((0..5u8, 0..60u8, any::<u8>()), 0..200),
         ) {
-            let (mut map, mut model) = (PersistentMap::default(), BTreeMap::new());
+            let mut map = PersistentMap::default();
+            let mut model = BTreeMap::new();
             let removals = (0..60).map(|key| (3, key, 0));
             for (operation, key, value) in steps.into_iter().chain(removals) {
-                let (clone, before) = (map.clone(), model.clone());
+                let clone = map.clone();
+                let before = model.clone();
                 let replace = |stored: &mut u8| std::mem::replace(stored, value);
                 match operation {
                     0..3 => prop_assert_eq!(map.insert(key, value), model.insert(key, value)),

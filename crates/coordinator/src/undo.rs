@@ -107,7 +107,8 @@ mod tests {
         fn a_rollback_restores_the_last_commit(
             steps in prop::collection::vec((0..5u8, 0..4u8, any::<u8>()), 0..40),
         ) {
-            let (mut map, mut committed) = (UndoMap::default(), BTreeMap::new());
+            let mut map = UndoMap::default();
+            let mut committed = BTreeMap::new();
             for (operation, key, value) in steps {
                 match operation {
                     0 => map.insert(key, value),

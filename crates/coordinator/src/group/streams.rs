@@ -173,7 +173,8 @@ impl Protocol for Streams {
         group.own.topics = Some(Arc::new(LaidOutTopics { names, hash, layout }));
         group.own.validated_epoch = group.own.ready_layout().map(|_| topology.epoch());
         if group.member_count() == 0 {
-            (group.own.topics, group.own.shutdown_requester) = (None, None);
+            group.own.topics = None;
+            group.own.shutdown_requester = None;
         }
         hash
     }

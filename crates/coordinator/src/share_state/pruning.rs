@@ -92,7 +92,8 @@ impl ShareStateShard {
         keys: Vec<SharePartitionKey>,
         write: impl Fn(&mut Self, &SharePartitionKey, &mut Effects),
     ) -> Effects {
-        let (mut effects, mut bytes) = (Effects::default(), 0);
+        let mut effects = Effects::default();
+        let mut bytes = 0;
         for key in keys {
             write(self, &key, &mut effects);
             if let Some(record) = effects.records.last() {

@@ -40,8 +40,8 @@ impl Request<ShareStateShard> for LowerStates {
             ctx.image.running_restore().is_some() && (has_later || it.state.start > Some(end(key)))
         });
         let above: Vec<_> = above.map(|(key, _)| key.clone()).collect();
-        let (mut effects, mut bytes) =
-            (Effects { release: Release::WhenReplicated, ..Effects::default() }, 0);
+        let mut effects = Effects { release: Release::WhenReplicated, ..Effects::default() };
+        let mut bytes = 0;
         for key in &above {
             let Some(partition) = shard.partitions.get_mut(key).filter(|_| bytes < BATCH_BYTES)
             else {

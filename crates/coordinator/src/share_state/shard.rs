@@ -43,7 +43,8 @@ pub(super) struct SharePartition {
 
 impl SharePartition {
     pub(super) fn summary(&self) -> StateSummary {
-        let (state, leader_epoch) = (&self.state, self.leader_epoch);
+        let state = &self.state;
+        let leader_epoch = self.leader_epoch;
         let completed = state.completed();
         StateSummary { epoch: state.epoch, leader_epoch, start: state.start, completed }
     }

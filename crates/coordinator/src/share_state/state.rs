@@ -103,7 +103,8 @@ impl StoredState {
             }
             _ => merged.push(StoredRange { first: Offset(first), last: Offset(last), ..*like }),
         };
-        let (first, last) = (new.first.0, new.last.0);
+        let first = new.first.0;
+        let last = new.last.0;
         let mut next = first;
         for old in self.ranges.iter().take(to).skip(from) {
             let greater = if old.progress() > new.progress() { old } else { new };

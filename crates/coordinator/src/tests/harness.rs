@@ -163,7 +163,8 @@ impl<S: Shard<Action: Clone>> Harness<S> {
     fn call<T>(&mut self, call: impl FnOnce(&mut S, CallContext<'_>) -> T) -> T {
         let log_end = Offset::ZERO.after_records(self.log.len());
         let high_watermark = self.high_watermark.unwrap_or(log_end);
-        let (image, requests) = (&self.image, &self.clients);
+        let image = &self.image;
+        let requests = &self.clients;
         let ctx = CallContext { image, log_end, high_watermark, requests, ..at(self.now_ms) };
         call(&mut self.shard, ctx)
     }
@@ -293,7 +294,9 @@ impl<S: Shard<Action: Clone>> Harness<S> {
 
     /// Sets a key in the configuration of a group.
     pub(crate) fn configure_group(&mut self, group: &str, key: &str, value: &str) {
-        let (resource_name, name, value) = (group.into(), key.into(), Some(value.into()));
+        let resource_name = group.into();
+        let name = key.into();
+        let value = Some(value.into());
         let config = Config { resource_type: 32, resource_name, name, value };
         self.change_metadata([Change::Config(config)]);
     }
@@ -349,7 +352,8 @@ pub(crate) fn at(ms: u64) -> CallContext<'static> {
         wall: Timestamp(i64::try_from(ms).unwrap()),
         cleanup: Timestamp(i64::try_from(ms).unwrap()),
     };
-    let (log_end, high_watermark) = (Offset::ZERO, Offset::ZERO);
+    let log_end = Offset::ZERO;
+    let high_watermark = Offset::ZERO;
     CallContext { now, image: &TOPICS, log_end, high_watermark, requests: &() }
 }
 

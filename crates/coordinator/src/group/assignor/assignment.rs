@@ -34,7 +34,8 @@ impl Assignment {
     pub(in crate::group) fn position(&self, partition: TopicPartition) -> Option<usize> {
         let ends = self.topic_ends();
         let topic = ends.binary_search_by_key(&partition.topic_id, |(id, _)| *id).ok()?;
-        let (partitions, (_, end)) = (self.partitions_at(topic)?, ends.get(topic)?);
+        let partitions = self.partitions_at(topic)?;
+        let (_, end) = ends.get(topic)?;
         Some(
             *end as usize - partitions.len()
                 + partitions.binary_search(&partition.partition).ok()?,

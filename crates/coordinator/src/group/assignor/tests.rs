@@ -209,7 +209,8 @@ proptest! {
 
 #[test]
 fn static_members_keep_their_ranges_with_other_member_ids() {
-    let (topics, previous) = ([topic(0)], Assignment::default());
+    let topics = [topic(0)];
+    let previous = Assignment::default();
     let assign = |instances: [Option<&str>; 3]| {
         let members = instances.map(|instance_id| Subscriber {
             instance_id,

@@ -36,7 +36,8 @@ pub(in crate::group) struct StoredGroup {
 pub(in crate::group) fn decode(group: &str, bytes: &Bytes) -> Result<StoredGroup, ReplayError> {
     let value: GroupMetadataValue<'_> = decode_record_value("the group record", bytes)?;
     let inconsistent = |flaw| ReplayError::Inconsistent(format!("group {group} has {flaw}"));
-    let (mut ids, mut instances) = (BTreeSet::new(), BTreeSet::new());
+    let mut ids = BTreeSet::new();
+    let mut instances = BTreeSet::new();
     for member in &value.members {
         if !ids.insert(&member.member_id) {
             return Err(inconsistent("a duplicate member ID"));

@@ -39,8 +39,10 @@ pub(in crate::group) fn join(
     let error = |code| JoinError(code, String::new());
     let inconsistent = || error(ErrorCode::InconsistentGroupProtocol);
     let consumers = group.get_mut::<ConsumerGroup>().ok_or_else(inconsistent)?;
-    let (config, parameters) = (call.group_config(&consumers.id), &join.parameters);
-    let (policy, settings) = (config.migration_policy(), config.consumer());
+    let config = call.group_config(&consumers.id);
+    let parameters = &join.parameters;
+    let policy = config.migration_policy();
+    let settings = config.consumer();
     if !policy.upgrade && !policy.downgrade {
         return Err(inconsistent());
     }
@@ -188,10 +190,12 @@ pub(in crate::group) fn leave(
     group: &mut Group,
     identities: &[MemberIdentity<'_>],
 ) -> Vec<ErrorCode> {
-    let (mut leaving, mut cause): (Vec<MemberId>, _) = (Vec::new(), None);
+    let mut leaving: Vec<MemberId> = Vec::new();
+    let mut cause = None;
     let code = |identity: &MemberIdentity<'_>| {
         let consumers = group.get::<ConsumerGroup>().ok_or(ErrorCode::UnknownMemberId)?;
-        let (member_id, instance) = (&*identity.member_id, identity.group_instance_id.as_deref());
+        let member_id = &*identity.member_id;
+        let instance = identity.group_instance_id.as_deref();
         let member = match instance.filter(|_| member_id.is_empty()) {
             Some(instance) => {
                 consumers.static_member(instance).ok_or(ErrorCode::UnknownMemberId)?
@@ -239,7 +243,8 @@ pub(super) fn classic_subscription(
     sent: &ConsumerProtocolSubscription<'_>,
     classic: ClassicParameters,
 ) -> Subscription {
-    let (topics, classic) = (topic_names(&sent.topics), Some(Arc::new(classic)));
+    let topics = topic_names(&sent.topics);
+    let classic = Some(Arc::new(classic));
     Subscription { topics, pattern: None, assignor: None, classic }
 }
 

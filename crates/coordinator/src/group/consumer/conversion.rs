@@ -116,7 +116,8 @@ fn upgraded_members(
             assigned: AssignedPartitions::since(target.clone(), epoch),
             revoking: AssignedPartitions::since(revoking, epoch),
         };
-        let (session_timeout, protocols) = (member.session_timeout, member.protocols.clone());
+        let session_timeout = member.session_timeout;
+        let protocols = member.protocols.clone();
         let metadata = MemberMetadata {
             instance: member.instance.clone(),
             rack: rack(&sent).map(Into::into),

@@ -19,7 +19,8 @@ describe_request! {
 }
 
 fn describe_member(image: &MetadataImage, member: &Member) -> ConsumerGroupDescribeMember<'static> {
-    let (metadata, subscription) = (&member.metadata, &member.metadata.subscription);
+    let metadata = &member.metadata;
+    let subscription = &member.metadata.subscription;
     ConsumerGroupDescribeMember {
         member_id: owned(&member.id),
         instance_id: metadata.instance.as_deref().map(owned),

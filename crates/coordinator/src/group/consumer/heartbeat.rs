@@ -105,8 +105,10 @@ impl ConsumerGroupHeartbeat<'_> {
         client: &ClientInfo<'_>,
         config: &GroupConfig,
     ) -> Result<HeartbeatOutcome, GroupError> {
-        let (request, settings) = (self.request, config.consumer());
-        let (epoch, reported) = (request.member_epoch, request.topic_partitions.as_deref());
+        let request = self.request;
+        let settings = config.consumer();
+        let epoch = request.member_epoch;
+        let reported = request.topic_partitions.as_deref();
         if epoch == JOIN_EPOCH {
             conversion::upgrade(call, groups, &request.group_id, config)?;
         }
@@ -161,7 +163,8 @@ impl ConsumerGroupHeartbeat<'_> {
         client: &ClientInfo<'_>,
         config: &GroupConfig,
     ) -> (Arc<Member>, Option<RebalanceCause>) {
-        let (request, old) = (self.request, &before.metadata.subscription);
+        let request = self.request;
+        let old = &before.metadata.subscription;
         let pattern = request.subscribed_topic_regex.as_deref();
         let new = Subscription {
             topics: request

@@ -136,7 +136,8 @@ impl Step<'_> {
             let ownership = Ownership { assigned: kept.into_iter().collect(), revoking };
             return current.next(current.epoch, MemberState::Unrevoked, ownership);
         }
-        let (epoch, mut state) = (self.group.target_epoch(), MemberState::Stable);
+        let epoch = self.group.target_epoch();
+        let mut state = MemberState::Stable;
         for partition in
             target.iter().filter(|one| !current.assignment.assigned.partitions.contains(*one))
         {

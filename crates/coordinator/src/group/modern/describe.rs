@@ -26,7 +26,8 @@ macro_rules! describe_request {
                     ..self.error_response(error.code, 0)
                 };
                 shard.try_call(ctx, id, |$call, groups| {
-                    let ($group, $id) = (find::<$kind>(groups, self.0)?, self.0);
+                    let $group = find::<$kind>(groups, self.0)?;
+                    let $id = self.0;
                     Ok($response {
                         group_id: owned(self.0),
                         group_state: $group.state_name().into(),
@@ -38,7 +39,8 @@ macro_rules! describe_request {
             }
 
             fn error_response(&self, code: chronik_types::ErrorCode, _: i16) -> Self::Response {
-                let (group_id, error_code) = ($crate::group::owned(self.0), code.code());
+                let group_id = $crate::group::owned(self.0);
+                let error_code = code.code();
                 $response { group_id, error_code, error_message: None, ..Default::default() }
             }
         }

@@ -191,7 +191,8 @@ impl<P: Protocol> ModernGroup<P> {
             self.insert(member);
         }
         if self.target_epoch < self.epoch {
-            (self.target_epoch, self.reconciled) = (self.epoch, 0);
+            self.target_epoch = self.epoch;
+            self.reconciled = 0;
         }
         self.target_time = (!self.members.is_empty()).then_some(call.now.wall);
         self.store_target_epoch(call);
@@ -341,7 +342,8 @@ impl<P: Protocol> ModernGroup<P> {
         };
         self.reconciled = self.reconciled + count(after) - count(before);
         let instance = |member: Option<&Member<P>>| member?.metadata.instance.clone();
-        let (old, new) = (instance(before), instance(after));
+        let old = instance(before);
+        let new = instance(after);
         if old != new {
             if let Some(old) = old {
                 self.static_members.remove(&old);

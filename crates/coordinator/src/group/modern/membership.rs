@@ -150,7 +150,8 @@ impl<P: Protocol> Membership for ModernGroup<P> {
         assert!(self.is_stored, "a group of this type has a record");
         assert!(self.target_epoch <= self.epoch, "the target is not ahead of the group");
         let is_set = |timer: Timer| timers.get(&timer).is_some();
-        let (mut reconciled, mut static_members) = (0, 0);
+        let mut reconciled = 0;
+        let mut static_members = 0;
         let mut count = usize::from(is_set(self.protocol_timer()));
         for member in self.members() {
             assert!(member.current.epoch <= self.target_epoch, "{member:?} is ahead of the target");
@@ -174,7 +175,8 @@ impl<P: Protocol> Membership for ModernGroup<P> {
     fn stored_text(&self) -> String {
         let group = self.own.encode_group(self.epoch, self.metadata_hash);
         let members: Vec<_> = self.members().collect();
-        let (keys, subscribed) = (self.own.own_keys(), self.own.stored_text());
+        let keys = self.own.own_keys();
+        let subscribed = self.own.stored_text();
         format!(
             "{} {:?} {group:?} {} {members:?} {keys:?} {subscribed}",
             self.id,

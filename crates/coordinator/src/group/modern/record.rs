@@ -69,7 +69,8 @@ pub(in crate::group) fn load<P: Protocol>(
         let name = key_name(key);
         match group.own.decode(*kind, &name, value)? {
             Decoded::Group { epoch, metadata_hash } => {
-                (group.epoch, group.metadata_hash) = (epoch, metadata_hash);
+                group.epoch = epoch;
+                group.metadata_hash = metadata_hash;
             }
             Decoded::Member(metadata) => member(&mut members, &name).metadata = Arc::new(metadata),
             Decoded::Target(target) => member(&mut members, &name).target = target,

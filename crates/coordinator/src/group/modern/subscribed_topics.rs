@@ -76,7 +76,8 @@ impl SubscribedTopics {
     /// again only after a change of topics.
     pub fn hash(&mut self, call: &Call<'_>) -> i64 {
         let toggle = |hash: u64, name: &Arc<str>| hash ^ topic_hash(call.image, name);
-        let (changed_at, toggled) = (call.topics.changed_at(), std::mem::take(&mut self.toggled));
+        let changed_at = call.topics.changed_at();
+        let toggled = std::mem::take(&mut self.toggled);
         let hash = match self.hash {
             Some((at, hash)) if at == changed_at => toggled.iter().fold(hash, toggle),
             _ => self.names().fold(0, toggle),
@@ -110,7 +111,8 @@ impl Subscriptions {
         image: &MetadataImage,
         members: impl Iterator<Item = [Option<&'m TopicNames>; N]>,
     ) -> Self {
-        let (mut distinct, mut by_address) = (Vec::new(), HashMap::new());
+        let mut distinct = Vec::new();
+        let mut by_address = HashMap::new();
         let index = |lists: [Option<&TopicNames>; N]| {
             *by_address.entry(lists.map(|list| list.map(|list| list.as_ptr()))).or_insert_with(
                 || {

@@ -189,7 +189,8 @@ impl<'p> Parser<'p> {
 
     /// Reads flags, and returns the `)` or `:` that ends them.
     fn flags(&mut self) -> Result<char, PatternError> {
-        let (mut is_negated, mut needs_flag) = (false, false);
+        let mut is_negated = false;
+        let mut needs_flag = false;
         loop {
             match self.next() {
                 Some('i') => (self.ignores_case, needs_flag) = (!is_negated, false),

@@ -74,7 +74,8 @@ fn heartbeat(
     let sender = Identity { member_id: &request.member_id, instance: None };
     let before = group.admit(call, sender, request.member_epoch, settings.members_max, |_| true)?;
 
-    let (old, named) = (&before.metadata.subscription, request.subscribed_topic_names.as_ref());
+    let old = &before.metadata.subscription;
+    let named = request.subscribed_topic_names.as_ref();
     let topics = named.map_or_else(|| old.clone(), topic_names);
     let cause: Option<fn(String) -> RebalanceCause> = match group.member(&before.id) {
         _ if topics == *old => None,

@@ -185,7 +185,8 @@ impl Lists {
 
     /// The lists after this work.
     fn after(&self, deleted: &[TopicId], initialized: &[TopicPartition]) -> Self {
-        let (deleted, done) = (BTreeSet::from_iter(deleted), BTreeSet::from_iter(initialized));
+        let deleted = BTreeSet::from_iter(deleted);
+        let done = BTreeSet::from_iter(initialized);
         let deleting: Arc<[_]> =
             self.deleting.iter().copied().filter(|id| !deleted.contains(id)).collect();
         let is_done = |tp: &TopicPartition| {
@@ -219,7 +220,8 @@ pub(super) fn initialize_subscribed(group: &mut ShareGroup, call: &mut Call<'_>)
     if std::mem::replace(&mut group.own.listed_hash, hash) == hash {
         return;
     }
-    let (image, topics) = (call.image, group.own.topics.clone());
+    let image = call.image;
+    let topics = group.own.topics.clone();
     let partitions = topics.names().filter_map(|name| image.topic_named(name)).flat_map(|topic| {
         topic
             .partitions

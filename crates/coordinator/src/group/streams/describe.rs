@@ -19,7 +19,8 @@ describe_request! {
     /// One group of a StreamsGroupDescribe request.
     DescribeStreamsGroup, Streams, StreamsGroupDescribedGroup,
     |group, call, _| {
-        let (own, image) = (&group.own, group.own.validated_epoch.map(|_| call.image));
+        let own = &group.own;
+        let image = group.own.validated_epoch.map(|_| call.image);
         StreamsGroupDescribedGroup {
             topology: own.topology.as_deref().map(|topology| describe_topology(topology, image)),
             members: group.members().map(|member| describe_member(own, member)).collect(),
@@ -60,7 +61,8 @@ fn describe_topology(
 }
 
 fn describe_member(group: &Streams, member: &Member) -> StreamsGroupDescribeMember<'static> {
-    let (metadata, instance) = (&member.metadata, &member.metadata.subscription);
+    let metadata = &member.metadata;
+    let instance = &member.metadata.subscription;
     let tags = instance.tags.iter();
     let offsets = group.offsets.get(&member.id).cloned().unwrap_or_default();
     StreamsGroupDescribeMember {

@@ -114,7 +114,8 @@ fn heartbeat(
     let offered = request.topology.as_ref().map(Topology::from_request);
     let offered = offered.transpose().map_err(invalid_topology)?;
     let config = call.group_config(&request.group_id);
-    let (epoch, settings) = (request.member_epoch, config.streams());
+    let epoch = request.member_epoch;
+    let settings = config.streams();
     let reported = validation::owned_tasks(request);
     let group = modern::open::<Streams>(call, groups, &request.group_id, epoch)?;
     let is_new_group = group.own.topology.is_none();
@@ -200,7 +201,8 @@ fn update_metadata(
     request: &HeartbeatRequest<'_>,
     client: &ClientInfo<'_>,
 ) -> (Arc<Member>, Option<RebalanceCause>) {
-    let (old, is_joining) = (&before.metadata, request.member_epoch == JOIN_EPOCH);
+    let old = &before.metadata;
+    let is_joining = request.member_epoch == JOIN_EPOCH;
     let mut new = old.subscription.clone();
     if let Some(topology) = &request.topology {
         new.topology_epoch = topology.epoch;
@@ -289,7 +291,8 @@ fn store_reports(
 }
 
 fn stale_topology(member: &Member, topology: &Topology) -> Option<StreamsStatus<'static>> {
-    let (own, current) = (member.metadata.subscription.topology_epoch, topology.epoch());
+    let own = member.metadata.subscription.topology_epoch;
+    let current = topology.epoch();
     (own < current).then(|| {
         Status::StaleTopology.with(format!(
             "The member's topology epoch {own} is behind the group's topology epoch {current}."

@@ -118,8 +118,10 @@ struct Plan {
 
 impl Plan {
     fn new(group: &StreamsGroup, member: &Member) -> Self {
-        let (assigned, target) = (&member.current.assignment.assigned, &member.target);
-        let (mut kept, mut revoked) = (Vec::new(), Vec::new());
+        let assigned = &member.current.assignment.assigned;
+        let target = &member.target;
+        let mut kept = Vec::new();
+        let mut revoked = Vec::new();
         for task in assigned.iter() {
             let roles = [task.role, Role::Active];
             let stays = roles.iter().any(|role| target.get(&task.id, *role).is_some());

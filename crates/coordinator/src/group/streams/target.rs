@@ -68,7 +68,8 @@ pub(super) fn update(
 }
 
 fn compute(call: &mut Call<'_>, group: &mut StreamsGroup) {
-    let (own, no_offsets) = (&group.own, TaskOffsets::new());
+    let own = &group.own;
+    let no_offsets = TaskOffsets::new();
     let tasks = own.ready_layout().map(|(topology, layout)| layout.tasks(topology));
     let candidates = group.members().map(|member| {
         let instance = &member.metadata.subscription;

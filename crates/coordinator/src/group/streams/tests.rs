@@ -31,7 +31,8 @@ impl Application {
     }
 
     fn assign(&self, members: &[impl AsRef<str>], previous: &Target) -> Target {
-        let (none, no_offsets) = (Tasks::default(), TaskOffsets::new());
+        let none = Tasks::default();
+        let no_offsets = TaskOffsets::new();
         let names = members.iter().map(AsRef::as_ref);
         let candidates: Vec<_> = (names.clone())
             .map(|name| Candidate {
@@ -88,7 +89,8 @@ proptest! {
                 prop_assert!(!has_zones || used.len() == copies.min(zones.len()));
             }
 
-            let (quota, extras) = (application.tasks.len() / members.len(), application.tasks.len() % members.len());
+            let quota = application.tasks.len() / members.len();
+            let extras = application.tasks.len() % members.len();
             prop_assert!(target.values().all(|tasks| (quota..=quota + 1).contains(&active(tasks).len())));
             let before = |name: &String| previous.get(name).map(active).unwrap_or_default();
             let kept: usize = target.iter().map(|(name, tasks)| (&active(tasks) & &before(name)).len()).sum();

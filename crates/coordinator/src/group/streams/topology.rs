@@ -164,7 +164,8 @@ pub(super) fn select<'t, T>(all: &'t [T], indexes: &[i16]) -> impl Iterator<Item
 }
 
 fn check_size(topology: &StreamsGroupHeartbeatTopology<'_>) -> Result<(), String> {
-    let (mut entries, mut bytes) = (0, 0);
+    let mut entries = 0;
+    let mut bytes = 0;
     let mut add = |length| (entries, bytes) = (entries + 1, bytes + length);
     for each in &topology.subtopologies {
         add(each.subtopology_id.len());

@@ -117,7 +117,8 @@ impl Harness {
         partitions: &[TopicPartition],
         user_data: &[u8],
     ) -> Vec<u8> {
-        let (assigned_partitions, user_data) = (self.by_name(partitions), Some(user_data.into()));
+        let assigned_partitions = self.by_name(partitions);
+        let user_data = Some(user_data.into());
         let assignment = ConsumerProtocolAssignment { assigned_partitions, user_data };
         encode_versioned(&assignment, 3).unwrap().to_vec()
     }

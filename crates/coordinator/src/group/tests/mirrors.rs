@@ -13,7 +13,8 @@ use super::harness::{Harness, commit_request, last_response};
 use crate::group::{CopiedOffset, CopyOffsets, LowerOffsets, OffsetsChanged};
 
 fn set_state(harness: &mut Harness, state: MirrorState) {
-    let (topic_id, mirror) = (harness.topic_id("t").into(), "old".to_owned());
+    let topic_id = harness.topic_id("t").into();
+    let mirror = "old".to_owned();
     let definition = Mirror { name: mirror.clone(), ..Default::default() };
     let topic = MirroredTopic { topic_id, mirror, state: state.into(), ..Default::default() };
     for change in [Change::Mirror(Box::new(definition)), Change::MirroredTopic(topic)] {

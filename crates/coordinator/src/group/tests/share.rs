@@ -46,7 +46,8 @@ fn lists(h: &mut Harness) -> Lists {
 
 /// Reports all work of these lists as complete.
 fn complete(h: &mut Harness, lists: &SharePartitions) -> Vec<Event> {
-    let (deleted, initialized) = (&lists.deleting[..], &lists.initializing[..]);
+    let deleted = &lists.deleting[..];
+    let initialized = &lists.initializing[..];
     change(
         h,
         ShareChange::Done { coordinator_epoch: lists.coordinator_epoch, deleted, initialized },

@@ -34,7 +34,8 @@ fn partition() -> SharePartition {
 
 #[test]
 fn each_record() {
-    let (key, change) = (key(), change(Some(10), &[range(20, 29, Acknowledged, 2)]));
+    let key = key();
+    let change = change(Some(10), &[range(20, 29, Acknowledged, 2)]);
     let update = record::update(&key, &partition(), &change);
     for (name, written, decoded) in [
         (

@@ -107,7 +107,8 @@ fn invalid_operations_write_nothing() {
 #[test]
 fn an_idle_share_partition_does_not_keep_the_log() {
     let mut store = Store::start(10);
-    let (idle, busy) = (store.key("t", 0), store.key("t", 1));
+    let idle = store.key("t", 0);
+    let busy = store.key("t", 1);
     store.reset(&idle, Some(7));
     let epoch = store.reset(&busy, None);
     for start in 0..100 {

@@ -85,8 +85,9 @@ impl Client {
             return Vec::new();
         }
         let group_instance_id = self.instance.as_deref().map(Into::into);
-        let (group_id, generation_id, member_id) =
-            ("g".into(), self.epoch, self.member.as_str().into());
+        let group_id = "g".into();
+        let generation_id = self.epoch;
+        let member_id = self.member.as_str().into();
         match (self.protocol, self.next.clone()) {
             (Protocol::Consumer, _) => self.beat(harness),
             (_, Next::Join) => self.join(harness),
@@ -184,8 +185,8 @@ impl Client {
             }
             if response.error_code == 0 {
                 let members = response.members.iter().filter(|_| !response.skip_assignment);
-                (self.epoch, self.next) =
-                    (response.generation_id, Next::Sync(members.cloned().collect()));
+                self.epoch = response.generation_id;
+                self.next = Next::Sync(members.cloned().collect());
             }
             code(response.error_code)
         } else if let Some(response) = event.response::<SyncGroupResponse<'static>>() {

@@ -89,7 +89,8 @@ impl History {
         let mut harness = Harness::new();
         harness.config.group_members_max = usize::MAX;
         harness.restart();
-        let (clients, conversions) = ((0..CLIENTS).map(client).collect(), BTreeMap::new());
+        let clients = (0..CLIENTS).map(client).collect();
+        let conversions = BTreeMap::new();
         Self { harness, clients, processes: CLIENTS, epoch: 0, running_type: None, conversions }
     }
 
@@ -174,7 +175,8 @@ impl History {
             }
         }
         let Some(membership) = group.map(|group| &group.membership) else {
-            (self.epoch, self.running_type) = (0, None);
+            self.epoch = 0;
+            self.running_type = None;
             return;
         };
         assert!(membership.epoch() >= self.epoch, "the epoch has decreased");

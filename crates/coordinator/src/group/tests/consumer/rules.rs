@@ -100,7 +100,8 @@ fn invalid_heartbeats_are_rejected_and_create_no_group() {
 
 #[test]
 fn the_longest_strings_of_a_request_fit_into_records() {
-    let (mut harness, longest) = (Harness::new(), "x".repeat(32_767));
+    let mut harness = Harness::new();
+    let longest = "x".repeat(32_767);
     let mut request = join_heartbeat(&longest, &[&longest]);
     request.group_id = longest.as_str().into();
     request.instance_id = Some(longest.as_str().into());

@@ -36,7 +36,8 @@ impl Scenario {
             "members" => self.harness.send("admin", 1, &DescribeConsumerGroup("g")),
             "fetch-as" => {
                 let client = self.client(name, &mut arguments);
-                let (member_id, member_epoch) = (Some(client.member.into()), client.generation);
+                let member_id = Some(client.member.into());
+                let member_epoch = client.generation;
                 let group = OffsetFetchRequestGroup {
                     group_id: "g".into(),
                     member_id,
@@ -81,7 +82,8 @@ impl Scenario {
             request.topic_partitions = Some(list(owned));
         }
         let events = self.harness.beat(name, &request);
-        let (response, client) = (super::response(&events), self.clients.get_mut(name).unwrap());
+        let response = super::response(&events);
+        let client = self.clients.get_mut(name).unwrap();
         client.member = response.member_id.as_deref().unwrap_or(member).to_owned();
         if response.error_code == 0 {
             client.generation = response.member_epoch;
@@ -222,14 +224,16 @@ impl Scenario {
             )
         };
         let members = r.members.iter().map(|member| {
-            let (owned, target) = (text(&member.assignment), text(&member.target_assignment));
+            let owned = text(&member.assignment);
+            let target = text(&member.target_assignment);
             let protocol = if member.member_type == 0 { " classic" } else { "" };
             format!(
                 "\n    {}{protocol} epoch {} owns {owned} target {target}",
                 member.member_id, member.member_epoch
             )
         });
-        let (state, members) = (&r.group_state, members.collect::<String>());
+        let state = &r.group_state;
+        let members = members.collect::<String>();
         Some(format!(
             "{state} epoch {} target epoch {} {}{members}",
             r.group_epoch, r.assignment_epoch, r.assignor_name

@@ -81,7 +81,8 @@ fn run(h: &mut Harness, arguments: &mut Arguments<'_>) -> Vec<Event> {
 
 /// Records are shown as the versions of their keys, tombstones with a minus.
 fn trace(h: &Harness, events: &[Event]) -> String {
-    let (mut records, mut lines) = (String::new(), String::new());
+    let mut records = String::new();
+    let mut lines = String::new();
     for event in events {
         let line = match event {
             Event::Record(record) => {
@@ -125,7 +126,8 @@ fn response(h: &Harness, event: &Event) -> String {
         };
         let Ok(lists) = lists else { return lists.as_ref().unwrap_err().name().to_owned() };
         let deleting = lists.deleting.iter().map(|id| name(*id)).collect::<Vec<_>>().join(" ");
-        let (initializing, initialized) = (text(&lists.initializing), text(&lists.initialized));
+        let initializing = text(&lists.initializing);
+        let initialized = text(&lists.initialized);
         format!("deleting [{deleting}], initializing [{initializing}], initialized [{initialized}]")
     } else if let Some(group) = event.response::<ShareGroupDescribedGroup<'static>>() {
         if group.error_code != 0 {
@@ -135,7 +137,8 @@ fn response(h: &Harness, event: &Event) -> String {
             .members
             .iter()
             .map(|member| format!(", {} at {}", member.member_id, member.member_epoch));
-        let (state, members) = (&group.group_state, members.collect::<String>());
+        let state = &group.group_state;
+        let members = members.collect::<String>();
         format!("{state}, epoch {}, target {}{members}", group.group_epoch, group.assignment_epoch)
     } else if let Some(response) = event.response::<ListGroupsResponse<'static>>() {
         format!(

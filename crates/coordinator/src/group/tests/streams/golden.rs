@@ -19,7 +19,8 @@ fn records() {
         let mut request = join(member, "t,>r/u,<r:3,+c,&");
         let changelog =
             &mut request.topology.as_mut().unwrap().subtopologies[1].state_changelog_topics[0];
-        (changelog.replication_factor, changelog.topic_configs) = (2, pair("key"));
+        changelog.replication_factor = 2;
+        changelog.topic_configs = pair("key");
         request
     };
     let first = Heartbeat {

@@ -134,7 +134,8 @@ impl Application {
     /// The view of the clients that the group has not removed.
     fn check_owners(&mut self) {
         let members = describe(&mut self.h).members;
-        let (mut active, mut in_processes) = (BTreeSet::new(), BTreeSet::new());
+        let mut active = BTreeSet::new();
+        let mut in_processes = BTreeSet::new();
         for client in &self.clients {
             if members.iter().any(|member| member.member_id == client.id) {
                 for task in &client.active {

@@ -132,11 +132,12 @@ impl Scenario {
         let outcome: &StreamsHeartbeatOutcome = events.last().and_then(Event::response).unwrap();
         let response = &outcome.response;
         if arguments.take("response").is_none() && response.error_code == 0 {
-            (known.epoch, known.endpoints_epoch) =
-                (response.member_epoch, response.endpoint_information_epoch);
+            known.epoch = response.member_epoch;
+            known.endpoints_epoch = response.endpoint_information_epoch;
             if let (Some(active), Some(standby)) = (&response.active_tasks, &response.standby_tasks)
             {
-                (known.active, known.standby) = (task_set(active), task_set(standby));
+                known.active = task_set(active);
+                known.standby = task_set(standby);
             }
         }
         events
@@ -189,7 +190,8 @@ fn tasks(active: &[TaskIds<'_>], standby: &[TaskIds<'_>]) -> String {
 
 /// The kinds of the records in one line, with `-` for a tombstone, and then the other events.
 fn trace(events: &[Event]) -> String {
-    let (mut records, mut others) = (String::new(), String::new());
+    let mut records = String::new();
+    let mut others = String::new();
     for event in events {
         let result = |code| ErrorCode::from_code(code).unwrap();
         if let Event::Record(record) = event {
