@@ -54,7 +54,8 @@ pub struct Coordinators {
 
 impl Coordinators {
     pub fn new(core: &Arc<Core>) -> Self {
-        let (options, clock) = (&core.options, RunningClock::start(Arc::clone(&core.env.clock)));
+        let options = &core.options;
+        let clock = RunningClock::start(Arc::clone(&core.env.clock));
         let updates_per_snapshot = options.groups.settings.of_node().updates_per_snapshot();
         Self {
             core: Arc::clone(core),

@@ -37,7 +37,8 @@ const OPERATIONS_AT_ONCE: usize = 5_000;
 
 /// Completes the initializations and deletions of a group, in the background, while this broker is its coordinator.
 pub(crate) fn resume(runtime: &Arc<Coordinators>, group: Arc<str>) {
-    let (core, runtime) = (&runtime.core, Arc::clone(runtime));
+    let core = &runtime.core;
+    let runtime = Arc::clone(runtime);
     core.spawn(async move { let mut retry = runtime.core.retry("initialize or delete share partitions", Backoff::new(RETRY_DELAY, RETRY_DELAY));
 loop {
             let locked = runtime.share_group_locks.lock(&group).await;
@@ -180,7 +181,8 @@ async fn settle(
             remaining.insert(tp.topic_id);
         }
     }
-    let (mut deleted, mut new) = (lists.deleting.clone(), lists.initializing.clone());
+    let mut deleted = lists.deleting.clone();
+    let mut new = lists.initializing.clone();
     deleted.retain(|topic| !remaining.contains(topic));
     new.retain(|tp| !remaining.contains(&tp.topic_id));
 
@@ -191,7 +193,8 @@ async fn settle(
         let new = Some(InitialState { group_epoch, start });
         share_state::replace(runtime, key, Replace { coordinator_epoch, expected: None, new })
     };
-    let (mut initialized, mut incomplete) = (Vec::new(), BTreeSet::new());
+    let mut initialized = Vec::new();
+    let mut incomplete = BTreeSet::new();
     for (tp, result) in new.iter().zip(for_each(keys(group, &new), initialize).await) {
         match result {
             // An earlier attempt has created the state.
@@ -206,7 +209,8 @@ async fn settle(
     initialized.retain(|tp| known.contains(&tp.topic_id) || !incomplete.contains(&tp.topic_id));
 
     if !deleted.is_empty() || !initialized.is_empty() {
-        let (deleted, initialized) = (&deleted[..], &initialized[..]);
+        let deleted = &deleted[..];
+        let initialized = &initialized[..];
         change(runtime, group, ShareChange::Done { coordinator_epoch, deleted, initialized })
             .await?;
     }

@@ -108,7 +108,8 @@ async fn execute(
 ) -> Result<Outcome, ErrorCode> {
     let request = StateRequest { key, operation };
     let attempts = async {
-        let (mut committed, mut backoff) = (runtime.core.committed.clone(), BACKOFF);
+        let mut committed = runtime.core.committed.clone();
+        let mut backoff = BACKOFF;
         loop {
             committed.mark_unchanged();
             match attempt(runtime, &request).await {

@@ -85,7 +85,8 @@ impl GroupCoordinator {
                 Err(code) => Err(code),
             };
             let changed = response.unwrap_or_else(|code| request.error_response(code, 0));
-            (total.error, total.has_more) = (changed.error, changed.has_more);
+            total.error = changed.error;
+            total.has_more = changed.has_more;
             for (topic, count) in changed.lowered {
                 *total.lowered.entry(topic).or_default() += count;
             }

@@ -49,7 +49,8 @@ pub(super) async fn replay_log<S: ExecuteActions>(
     let log = &driver.partition.log;
     // Otherwise a value could be read before compaction removes its tombstone.
     let _hold = log.hold_purges();
-    let (mut at, end) = (log.start(), log.end());
+    let mut at = log.start();
+    let end = log.end();
     driver.state.lock().await.appended_end = end;
     while at < end {
         let limit = ReadLimit { max_bytes: READ_BYTES, end, at_least_one: true };

@@ -66,7 +66,9 @@ impl StateSender {
         let mut queues = self.queues.lock();
         let queue = queues.get_mut(&node)?;
         queue.is_starting = false;
-        let (mut requests, mut senders, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut requests = Vec::new();
+        let mut senders = Vec::new();
+        let mut bytes = 0;
         while requests.len() < OPERATIONS_MAX
             && bytes < BYTES_MAX
             && let Some((request, sender)) = queue.waiting.pop_front()
@@ -100,8 +102,8 @@ async fn deliver(runtime: Arc<Coordinators>, node: BrokerId) {
         let responses = match node == runtime.core.options.node_id {
             true => runtime.share_state.execute(&runtime, &requests).await,
             false => {
-                let (request, deadline) =
-                    ((kind::SHARE_STATE, &requests), runtime.core.after(super::TIMEOUT));
+                let request = (kind::SHARE_STATE, &requests);
+                let deadline = runtime.core.after(super::TIMEOUT);
                 runtime
                     .core
                     .ask(node, request, kind::SHARE_STATE_RESULTS, deadline)
