@@ -50,7 +50,8 @@ pub async fn append(core: &Core, topic: &str, batch: Bytes) -> Result<(), ErrorC
     if !core.exists(topic, 0) {
         auto_create::create_internal_topic(core, topic).await;
     }
-    let (topic, image) = (topic.to_owned(), core.image());
+    let topic = topic.to_owned();
+    let image = core.image();
     let first =
         image.topic_named(&topic).ok_or(ErrorCode::UnknownTopicOrPartition)?.partitions.get(0);
     let own = core.is_registered(&image) && led_partition(core, &topic).is_ok();

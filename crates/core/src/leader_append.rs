@@ -68,7 +68,8 @@ impl<C: Content + Sync> LeaderAppend<C> {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let (partition, origin) = (self.target)(core, content)?;
-        let (settings, batch) = (partition.settings(), BytesMut::from(batch));
+        let settings = partition.settings();
+        let batch = BytesMut::from(batch);
         let valid = if !self.is_acknowledged {
             let header = BatchHeader::of(&batch).map_err(|_| ErrorCode::CorruptMessage)?;
             let max_timestamp = Timestamp(header.max_timestamp);
@@ -83,7 +84,8 @@ impl<C: Content + Sync> LeaderAppend<C> {
             let valid = chronik_env::blocking(move || validate_batch(batch, &rules)).await;
             valid.map_err(|invalid| invalid.error)?
         };
-        let (bytes, records) = (valid.batch.len(), valid.header.record_count.unsigned_abs());
+        let bytes = valid.batch.len();
+        let records = valid.header.record_count.unsigned_abs();
         let deadline = core.after(self.timeout);
         let mut permit = core
             .admit_client(&partition, bytes, deadline)

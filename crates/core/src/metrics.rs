@@ -38,8 +38,8 @@ pub struct CoreMetrics {
 
 impl CoreMetrics {
     pub fn register(root: &mut Registry) -> Self {
-        let (cluster, [throttled, refusals]) =
-            (ClusterMetrics::register(root), <[ByKey; 2]>::default());
+        let cluster = ClusterMetrics::register(root);
+        let [throttled, refusals] = <[ByKey; 2]>::default();
         // The counters exist from the start, so that Prometheus also sees the first event. The quota of new
         // connections delays no request.
         let of_clients =

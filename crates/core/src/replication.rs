@@ -128,7 +128,8 @@ impl Replication {
 /// If no node reaches this one, it must not become the only in-sync replica. So a follower counts as unreachable only
 /// while this node is in contact with the quorum, and after the time in which a controller with that fault hands over.
 async fn check_lag(core: &Core) {
-    let (runtime, options) = (&core.replication.leader, &core.options);
+    let runtime = &core.replication.leader;
+    let options = &core.options;
     let timeout = options.cluster.session_timeout + options.election.election_timeout_max;
     loop {
         let due = runtime.timers.due(&*runtime.clock).await;

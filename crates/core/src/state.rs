@@ -87,9 +87,10 @@ impl Core {
         events: Arc<dyn EventSink>,
     ) -> Self {
         let CoreParts { storage, metadata, committed, controller, metrics, stopped } = parts;
-        let (me, features) = (options.node_id, FeatureList::default());
-        let (lag_time_max, peers) =
-            (options.cluster.replica_lag_time_max, controller.peers().clone());
+        let me = options.node_id;
+        let features = FeatureList::default();
+        let lag_time_max = options.cluster.replica_lag_time_max;
+        let peers = controller.peers().clone();
         let replication =
             Replication::new(me, lag_time_max, Arc::clone(&env.clock), peers, stopped.clone());
         let settings = SettingsSource::new(&options, features.clone());

@@ -115,7 +115,9 @@ impl Retry<'_> {
             self.succeeded();
             return None;
         };
-        let (work, reason, now) = (self.work, reason.to_string(), self.clock.monotonic());
+        let work = self.work;
+        let reason = reason.to_string();
+        let now = self.clock.monotonic();
         tracing::debug!(reason, "cannot {work}; trying again");
         let id =
             *self.id.get_or_insert_with(|| self.failures.next_id.fetch_add(1, Ordering::Relaxed));
@@ -197,11 +199,9 @@ mod tests {
 
     #[test]
     fn only_failures_that_repeat_for_a_minute_are_a_problem() {
-        let (failures, clock, second) = (
-            Failures::default(),
-            ManualClock::new(chronik_types::Timestamp(0)),
-            Duration::from_secs(1),
-        );
+        let failures = Failures::default();
+        let clock = ManualClock::new(chronik_types::Timestamp(0));
+        let second = Duration::from_secs(1);
         let backoff = Backoff::new(second, 3 * second);
         let mut retry =
             Retry { failures: &failures, clock: &clock, work: "do it", backoff, id: None };

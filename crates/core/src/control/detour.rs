@@ -127,7 +127,8 @@ impl Core {
             return;
         }
         tracing::info!(node = %to, "cannot reach a broker; calling it through the controller");
-        let (detours, peers) = (Arc::downgrade(&self.detours.0), self.controller.peers().clone());
+        let detours = Arc::downgrade(&self.detours.0);
+        let peers = self.controller.peers().clone();
         let committed = self.committed.clone();
         tokio::spawn(async move {
             let is_needed = || detours.strong_count() > 0 && committed.borrow().image.is_active(to);

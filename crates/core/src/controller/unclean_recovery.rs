@@ -84,7 +84,8 @@ async fn recover_all(core: &Arc<Core>) {
     let mut responding = BTreeMap::new();
     loop {
         let image = committed.borrow_and_update().image.clone();
-        let (options, scanned) = (core.options.controller(), image.clone());
+        let options = core.options.controller();
+        let scanned = image.clone();
         let pending = chronik_env::blocking(move || rules::pending(&options, &scanned)).await;
         responding = round(core, &image, &pending, &responding).await;
         tokio::time::sleep(ROUND_INTERVAL).await;
@@ -101,11 +102,13 @@ async fn round(
     pending: &[(TopicPartition, Required)],
     responding: &BTreeMap<TopicPartition, Monotonic>,
 ) -> BTreeMap<TopicPartition, Monotonic> {
-    let (mut waiting, mut still_responding) = (Waiting::default(), BTreeMap::new());
+    let mut waiting = Waiting::default();
+    let mut still_responding = BTreeMap::new();
     for pending in pending.chunks(PARTITIONS_MAX) {
         let partitions: Vec<_> = pending.iter().map(|(tp, _)| *tp).collect();
         let comparisons = compare(core, image, &partitions).await;
-        let (now, mut decided) = (core.now(), Vec::new());
+        let now = core.now();
+        let mut decided = Vec::new();
         for (&(tp, required), comparison) in pending.iter().zip(comparisons) {
             if required == Required::Responding && comparison.best.is_some() {
                 still_responding.insert(tp, responding.get(&tp).copied().unwrap_or(now));
@@ -146,7 +149,8 @@ async fn elect(core: &Core, image: &MetadataImage, decided: &[Comparison]) {
         Ok(Response::ElectLeaders(results)) => {
             let elected = named.iter().zip(results).filter(|(_, one)| one.result.is_ok());
             for ((topic, best, Comparison { logs, missing, .. }), _) in elected {
-                let (partition, leader) = (best.tp.partition, best.broker_id);
+                let partition = best.tp.partition;
+                let leader = best.broker_id;
                 let has_claim = image.partition(best.tp).is_some_and(|state| {
                     state.isr.contains(&leader) || state.elr().contains(&leader)
                 });
@@ -238,7 +242,8 @@ fn comparison(
     tp: TopicPartition,
     reported: &BTreeMap<(TopicPartition, BrokerId), LogExtent>,
 ) -> Comparison {
-    let (mut logs, mut missing) = (Vec::new(), Vec::new());
+    let mut logs = Vec::new();
+    let mut missing = Vec::new();
     let state = image.partition(tp);
     for replica in state.into_iter().flat_map(|state| rules::possible_holders(image, state)) {
         match reported.get(&(tp, replica)) {

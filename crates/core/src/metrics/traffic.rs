@@ -102,7 +102,8 @@ impl TrafficCounters {
 
     fn topic<'p>(&self, partition: &'p Partition) -> &'p TopicCounters {
         partition.traffic.get_or_init(|| {
-            let (id, name) = (partition.tp.topic_id, Arc::clone(&partition.topic));
+            let id = partition.tp.topic_id;
+            let name = Arc::clone(&partition.topic);
             let new = || Arc::new(TopicCounters { id, name, ..TopicCounters::default() });
             Arc::clone(self.topics.lock().entry(id).or_insert_with(new))
         })

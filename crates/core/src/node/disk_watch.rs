@@ -80,7 +80,8 @@ impl DiskWatch {
     }
 
     fn oldest_probe(&self, volume: &Volume) -> Option<(PathBuf, PendingProbe)> {
-        let (directories, probes) = (volume.dirs(), self.probes.lock());
+        let directories = volume.dirs();
+        let probes = self.probes.lock();
         let pending =
             directories.into_iter().filter_map(|dir| Some((probes.get(&dir)?.clone(), dir)));
         pending.min_by_key(|(probe, _)| probe.since).map(|(probe, dir)| (dir, probe))
@@ -159,7 +160,8 @@ async fn probe_regularly(core: &Core, directory: &Path) {
     while core.storage.failed_dirs().iter().all(|(failed, _)| failed != directory) {
         let pending = PendingProbe { since: core.now(), error: None };
         probes.lock().entry(directory.to_owned()).or_insert(pending);
-        let (disk, file) = (Arc::clone(&core.env.disk), directory.join(PROBE_FILE));
+        let disk = Arc::clone(&core.env.disk);
+        let file = directory.join(PROBE_FILE);
         let volume = core
             .storage
             .volumes()
@@ -236,7 +238,9 @@ mod tests {
 
     /// The seconds in which the disk is stalled, and those in which it was. `writes` wait in their ranges.
     fn run(seconds: impl Iterator<Item = u64>, writes: &[Range<u64>]) -> (Vec<u64>, Vec<u64>) {
-        let (mut detector, mut stalled, mut held) = (StallDetector::default(), vec![], vec![]);
+        let mut detector = StallDetector::default();
+        let mut stalled = vec![];
+        let mut held = vec![];
         for second in seconds {
             let write = writes.iter().find(|write| write.contains(&second));
             let health = detector.observe(at(second), write.map(|write| at(write.start)));

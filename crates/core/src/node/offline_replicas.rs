@@ -39,7 +39,8 @@ pub struct OfflineReplicas {
 impl OfflineReplicas {
     /// Finds the replicas that are offline in the image. Visits all partitions.
     pub fn find(core: &Core) -> Self {
-        let (image, me) = (core.image(), core.options.node_id);
+        let image = core.image();
+        let me = core.options.node_id;
         let marked =
             image.partitions().filter(|(_, _, state)| state.offline_replicas().contains(&me));
         Self {
@@ -55,7 +56,8 @@ impl OfflineReplicas {
         let mut retry =
             core.retry("report its offline replicas", Backoff::new(CHECK_INTERVAL, TIMEOUT));
         loop {
-            let (own, mut reported) = (Arc::clone(core), std::mem::take(&mut self.reported));
+            let own = Arc::clone(core);
+            let mut reported = std::mem::take(&mut self.reported);
             let hands_over =
                 self.full_since.is_some_and(|at| core.now().since(at) >= FULL_LEADER_DELAY);
             let changes;
@@ -73,7 +75,8 @@ impl OfflineReplicas {
 
 /// Runs until the node stops.
 pub async fn run(core: Arc<Core>) {
-    let (mut replicas, mut checked) = (OfflineReplicas::find(&core), None);
+    let mut replicas = OfflineReplicas::find(&core);
+    let mut checked = None;
     replicas.report(&core).await;
     while core.options.log_dirs.len() > 1 {
         tokio::time::sleep(CHECK_INTERVAL).await;
@@ -103,7 +106,8 @@ fn full_volumes(core: &Core) -> Vec<Volume> {
 
 /// The replicas that the image must show as offline. With `hands_over`, leaders on a full volume are among them.
 fn offline(core: &Core, image: &MetadataImage, hands_over: bool) -> BTreeSet<TopicPartition> {
-    let (storage, me) = (&core.storage, core.options.node_id);
+    let storage = &core.storage;
+    let me = core.options.node_id;
     let missing = storage.missing_volumes().into_iter().filter_map(|missing| missing.partitions);
     let mut offline = BTreeSet::new();
     missing.for_each(|partitions| offline.extend(partitions.iter()));
@@ -139,7 +143,8 @@ fn differences(
     reported: &mut BTreeSet<TopicPartition>,
     hands_over: bool,
 ) -> Vec<(TopicPartition, bool)> {
-    let (image, me) = (core.image(), core.options.node_id);
+    let image = core.image();
+    let me = core.options.node_id;
     let offline = offline(core, &image, hands_over);
     let mut changes = Vec::new();
     reported.extend(&offline);

@@ -80,7 +80,8 @@ impl Core {
 
 /// Compares the image with those of the other nodes whenever it is in doubt, until the node stops.
 pub async fn run(core: Arc<Core>) {
-    let (state, interval) = (&core.outdated_image, core.options.cluster.heartbeat_interval);
+    let state = &core.outdated_image;
+    let interval = core.options.cluster.heartbeat_interval;
     loop {
         let pause = tokio::time::sleep(interval / 2);
         let (at, end) = *state.last_heartbeat.lock();

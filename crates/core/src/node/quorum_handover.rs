@@ -25,7 +25,8 @@ const HEARTBEATS_FIRST: u32 = 3;
 /// Runs for as long as the quorum on this node. With a full disk, the journal still has room for the metadata that
 /// a transfer takes.
 pub async fn after_disk_faults(core: Arc<Core>) {
-    let (metadata, options) = (&core.metadata, &core.options);
+    let metadata = &core.metadata;
+    let options = &core.options;
     let stall_time = STALL_TIME + options.cluster.heartbeat_interval * HEARTBEATS_FIRST;
     loop {
         let leadership = metadata.leadership();

@@ -40,7 +40,8 @@ pub async fn run(core: Arc<Core>, orphaned: Arc<OrphanedLogs>) {
 /// Opens the logs of earlier runs.
 pub(super) async fn open_all_logs(core: &Arc<Core>, volume: &Volume) {
     for logs in volume.unopened_logs().chunks(OPENED_AT_ONCE) {
-        let (core, logs) = (Arc::clone(core), logs.to_vec());
+        let core = Arc::clone(core);
+        let logs = logs.to_vec();
         // The storage reports a log that cannot be opened, as damage or as a failure of retention.
         let open = move || logs.into_iter().for_each(|tp| _ = core.partitions.replica_by_id(tp));
         chronik_env::blocking(open).await;

@@ -131,7 +131,8 @@ mod tests {
         };
         let list = VolumeList((1..).zip(lists).map(volume).collect());
         chronik_golden::check("node/volumes-1", "file", &list.format());
-        let (disk, dir) = (SimDisk::new(1), Path::new("/"));
+        let disk = SimDisk::new(1);
+        let dir = Path::new("/");
         list.write(&disk, dir).unwrap();
         assert_eq!(VolumeList::read(&disk, dir).unwrap(), list);
     }

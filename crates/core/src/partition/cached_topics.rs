@@ -68,7 +68,9 @@ pub async fn run(core: Arc<Core>) {
         let mut all = topics.stored.lock().clone();
         all.retain(|topic| image.topic(*topic).is_some());
         all.extend(&new);
-        let (disk, path, text) = (Arc::clone(&core.env.disk), path.clone(), format(&all));
+        let disk = Arc::clone(&core.env.disk);
+        let path = path.clone();
+        let text = format(&all);
         if let Err(error) = chronik_env::blocking(move || disk.write_atomically(&path, &text)).await
         {
             topics.requested.lock().extend(new);

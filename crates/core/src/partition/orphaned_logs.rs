@@ -39,7 +39,8 @@ impl OrphanedLogs {
         core: &Arc<Core>,
         logs: Vec<TopicPartition>,
     ) -> Result<(), LogError> {
-        let (me, mut result) = (core.options.node_id, Ok(()));
+        let me = core.options.node_id;
+        let mut result = Ok(());
         for tp in logs {
             let has_replica = {
                 let committed = core.committed.borrow();

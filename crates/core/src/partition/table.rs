@@ -151,8 +151,9 @@ impl Partitions {
             self.storage.open_log(tp, &topic.name, Arc::clone(&settings.log), class, listener);
         let first_term = |log: &Arc<Log>, role| {
             self.unseen.lock().push(tp);
-            let (name, log, events) =
-                (Arc::clone(&topic.name), Arc::clone(log), Arc::clone(&events));
+            let name = Arc::clone(&topic.name);
+            let log = Arc::clone(log);
+            let events = Arc::clone(&events);
             let partition = Partition::new(tp, name, log, events, Arc::clone(&settings), role);
             // `reconfigure` may have run before the partition was in the table.
             let image = self.committed.borrow().image.clone();
@@ -261,7 +262,8 @@ impl Partitions {
     /// Closes a partition whose replica was removed from this broker.
     pub fn close(&self, tp: TopicPartition) {
         let mut open = self.open.write();
-        let (closed, needed) = (open.remove(&tp), 2 * open.len());
+        let closed = open.remove(&tp);
+        let needed = 2 * open.len();
         open.shrink_to(needed);
         drop(open);
         if let Some(partition) = closed {

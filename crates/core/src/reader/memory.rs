@@ -132,7 +132,8 @@ mod tests {
         let memory = FetchMemory::new(4 * BATCH, Arc::new(ManualClock::default()));
         let run = |limit: ReadLimit| async move {
             let count = usize::from(limit.at_least_one || limit.max_bytes >= BATCH);
-            let (chunks, bytes) = (vec![Bytes::from_static(b"batch"); count], count * BATCH);
+            let chunks = vec![Bytes::from_static(b"batch"); count];
+            let bytes = count * BATCH;
             Ok(FetchedBatches {
                 chunks,
                 bytes,

@@ -65,14 +65,17 @@ pub async fn run<T: PartitionTask>(
     task: Arc<T>,
     (pause, interval): (Duration, Duration),
 ) {
-    let (mut committed, mut tasks) = (core.committed.clone(), JoinSet::new());
+    let mut committed = core.committed.clone();
+    let mut tasks = JoinSet::new();
     let mut running: BTreeMap<TopicPartition, (Arc<T::State>, AbortHandle)> = BTreeMap::new();
     loop {
         let image = committed.borrow_and_update().image.clone();
-        let (own, selecting) = (Arc::clone(core), Arc::clone(&task));
+        let own = Arc::clone(core);
+        let selecting = Arc::clone(&task);
         let (states, unopened) =
             chronik_env::blocking(move || select(&own, &*selecting, &image)).await;
-        let (mut old, mut has_changed) = (std::mem::take(&mut running), false);
+        let mut old = std::mem::take(&mut running);
+        let mut has_changed = false;
         task.led().0.lock().clone_from(&states);
         for (tp, (_, state)) in states {
             let same = old.get(&tp).is_some_and(|(known, _)| Arc::ptr_eq(known, &state));

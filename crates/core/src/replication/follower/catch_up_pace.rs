@@ -60,7 +60,8 @@ mod tests {
     fn a_full_step_waits_for_its_sync_and_a_bounded_pause() {
         let at = |millis| Monotonic(Duration::from_millis(millis));
         let durable = |end| move |_, appended| appended > Offset(end);
-        let (mut pace, tp) = (CatchUpPace::default(), TopicPartition::METADATA);
+        let mut pace = CatchUpPace::default();
+        let tp = TopicPartition::METADATA;
         pace.on_appended(at(0), tp, Offset(1), STEP_BYTES - 1);
         assert_eq!(pace.paused_until(at(0), durable(0)), None);
         pace.on_appended(at(100), tp, Offset(2), 1);
