@@ -126,7 +126,8 @@ mod tests {
         let budget = DecompressionBudget::new(128 << 20);
         let (started, mut starts) = tokio::sync::mpsc::unbounded_channel();
         let large = || {
-            let (budget, started) = (Arc::clone(&budget), started.clone());
+            let budget = Arc::clone(&budget);
+            let started = started.clone();
             let (release, released) = mpsc::channel::<()>();
             let work = move |limit| {
                 if limit == BYTES_MAX {

@@ -25,7 +25,8 @@ fn chunks() -> Vec<Bytes> {
 }
 
 async fn all_names(store: &dyn ObjectStore, folder: &str) -> Vec<String> {
-    let (mut names, mut token) = (Vec::new(), None);
+    let mut names = Vec::new();
+    let mut token = None;
     loop {
         let page = store.list(folder, token.as_deref()).await.unwrap();
         names.extend(page.names);
@@ -70,7 +71,8 @@ async fn the_simulated_store_and_a_directory_follow_the_contract() {
 
 #[tokio::test(start_paused = true)]
 async fn failed_puts_of_the_simulated_store_can_take_effect() {
-    let (store, none) = (SimStore::new(1), StoreFaults::default);
+    let store = SimStore::new(1);
+    let none = StoreFaults::default;
     for (name, faults) in [
         ("a/failed", StoreFaults { error_rate: 1.0, ..none() }),
         ("a/outage", StoreFaults { outage: Some(Throttled), ..none() }),
@@ -144,7 +146,9 @@ fn key() -> Credentials {
 }
 
 fn bucket(endpoint: &str, credentials: Credentials) -> Arc<dyn ObjectStore> {
-    let (name, folder, region) = ("bucket".into(), "pre/fix".into(), "eu-west-1".into());
+    let name = "bucket".into();
+    let folder = "pre/fix".into();
+    let region = "eu-west-1".into();
     let service = Service::S3(S3 {
         region,
         credentials,

@@ -118,8 +118,8 @@ impl<In: Transport> Connector<In> for TlsConnector {
         let name = ServerName::try_from(host).map_err(|_| Error::Tls("invalid host name"))?;
         let connection = ClientConnection::new(Arc::clone(&self.0), name)?;
         let socket = TransportAdapter::new(transport.boxed(), Arc::clone(&details.current_time));
-        let (input, output) =
-            (details.config.input_buffer_size(), details.config.output_buffer_size());
+        let input = details.config.input_buffer_size();
+        let output = details.config.output_buffer_size();
         // The first write completes the handshake.
         let stream = StreamOwned::new(connection, socket);
         Ok(Some(Either::B(TlsTransport { buffers: LazyBuffers::new(input, output), stream })))

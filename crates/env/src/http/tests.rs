@@ -102,7 +102,8 @@ fn errors_name_the_variable_of_the_proxy() {
 
 #[test]
 fn a_login_on_this_machine_does_not_pass_the_proxy() {
-    let (proxy, console) = (Mock::start(), Mock::start());
+    let proxy = Mock::start();
+    let console = Mock::start();
     for name in ["http_proxy", "https_proxy", "ALL_PROXY"] {
         let client = client(name, &proxy.url);
         let mut session = ConsoleSession { client, ..ConsoleSession::new(&console.url) };
@@ -115,9 +116,11 @@ fn a_login_on_this_machine_does_not_pass_the_proxy() {
 
 #[test]
 fn the_proxy_is_selected_again_after_a_redirect() {
-    let (proxy, local) = (Mock::start(), Mock::start());
+    let proxy = Mock::start();
+    let local = Mock::start();
     let client = client("http_proxy", &proxy.url);
-    let (last, direct) = (format!("{}/keys", local.url), &local.url);
+    let last = format!("{}/keys", local.url);
+    let direct = &local.url;
     client.get(&format!("{direct}/to/http://id.test/to/{last}"), Some("session=1")).unwrap();
     let first = format!("GET /to/http://id.test/to/{last}");
     assert_eq!(local.received(), [&first, "cookie: session=1", "GET /keys"]);

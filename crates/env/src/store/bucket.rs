@@ -124,7 +124,8 @@ impl ObjectStore for BucketStore {
 
     fn folders(&self) -> StoreFuture<'_, Vec<String>> {
         Box::pin(async move {
-            let (mut folders, mut page_token) = (Vec::new(), None);
+            let mut folders = Vec::new();
+            let mut page_token = None;
             loop {
                 let delimiter = Some("/".into());
                 let options = PaginatedListOptions { delimiter, page_token, ..Default::default() };

@@ -83,8 +83,8 @@ pub(super) fn build(
     // Otherwise a machine without certificates could not use HTTP either.
     let options =
         options(is_http, variables)?.with_no_system_certificates(is_http && !exchanges_token);
-    let (connector, retry) =
-        (Connector(tls), RetryConfig { max_retries: 0, ..RetryConfig::default() });
+    let connector = Connector(tls);
+    let retry = RetryConfig { max_retries: 0, ..RetryConfig::default() };
     let built: (object_store::Result<Box<dyn Client>>, _) = match &bucket.service {
         Service::S3(s3) => {
             let builder = AmazonS3Builder::new()

@@ -104,22 +104,26 @@ impl OnThreads {
 
 impl ObjectStore for OnThreads {
     fn put<'s>(&'s self, name: &'s str, chunks: Vec<Bytes>) -> StoreFuture<'s, ()> {
-        let (store, name) = (Arc::clone(&self.store), name.to_owned());
+        let store = Arc::clone(&self.store);
+        let name = name.to_owned();
         self.run(async move { store.put(&name, chunks).await })
     }
 
     fn get<'s>(&'s self, name: &'s str, range: Option<Range<u64>>) -> StoreFuture<'s, Bytes> {
-        let (store, name) = (Arc::clone(&self.store), name.to_owned());
+        let store = Arc::clone(&self.store);
+        let name = name.to_owned();
         self.run(async move { store.get(&name, range).await })
     }
 
     fn size<'s>(&'s self, name: &'s str) -> StoreFuture<'s, u64> {
-        let (store, name) = (Arc::clone(&self.store), name.to_owned());
+        let store = Arc::clone(&self.store);
+        let name = name.to_owned();
         self.run(async move { store.size(&name).await })
     }
 
     fn list<'s>(&'s self, folder: &'s str, token: Option<&'s str>) -> StoreFuture<'s, Page> {
-        let (store, folder) = (Arc::clone(&self.store), folder.to_owned());
+        let store = Arc::clone(&self.store);
+        let folder = folder.to_owned();
         let token = token.map(str::to_owned);
         self.run(async move { store.list(&folder, token.as_deref()).await })
     }
@@ -130,7 +134,8 @@ impl ObjectStore for OnThreads {
     }
 
     fn delete<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ()> {
-        let (store, name) = (Arc::clone(&self.store), name.to_owned());
+        let store = Arc::clone(&self.store);
+        let name = name.to_owned();
         self.run(async move { store.delete(&name).await })
     }
 }
