@@ -181,8 +181,8 @@ impl Store {
     }
 
     pub(crate) fn set_rate(&self, operation: Operation, bytes_per_second: Option<i64>) {
-        let (rate, mut requests) =
-            (bytes_per_second.map(|rate| rate.max(1) as f64), self.lane(operation).requests.lock());
+        let rate = bytes_per_second.map(|rate| rate.max(1) as f64);
+        let mut requests = self.lane(operation).requests.lock();
         if std::mem::replace(&mut requests.rate, rate) != rate {
             requests.next_at = Monotonic::default();
         }
@@ -221,8 +221,8 @@ impl Store {
     async fn pace(&self, operation: Operation, bytes: u64) {
         loop {
             let wait = {
-                let (now, mut requests) =
-                    (self.clock.monotonic(), self.lane(operation).requests.lock());
+                let now = self.clock.monotonic();
+                let mut requests = self.lane(operation).requests.lock();
                 if now >= requests.next_at {
                     let time =
                         requests.rate.map(|rate| Duration::from_secs_f64(bytes as f64 / rate));
@@ -247,7 +247,8 @@ impl Store {
             .as_deref()
             .filter(|_| self.exists())
             .ok_or_else(|| other("This node has no remote.log.storage.url.".into()))?;
-        let (lane, mut attempt) = (self.lane(operation), 0);
+        let lane = self.lane(operation);
+        let mut attempt = 0;
         let _slot = lane.slots.acquire().await;
         let first_at = self.clock.monotonic();
         loop {
@@ -264,7 +265,8 @@ impl Store {
             };
             let began = self.clock.monotonic();
             let result = tokio::time::timeout(timeout, request(inner)).await;
-            let (is_late, now) = (result.is_err(), self.clock.monotonic());
+            let is_late = result.is_err();
+            let now = self.clock.monotonic();
             if let Some(transfer) = transfer.as_mut().filter(|_| !matches!(result, Ok(Err(_)))) {
                 transfer.time = Some((if is_late { timeout } else { now.since(began) }, timeout));
             }
@@ -274,7 +276,8 @@ impl Store {
             });
             let mut requests = lane.requests.lock();
             let Err(error) = result else {
-                (requests.succeeded, requests.failure) = (requests.succeeded + 1, None);
+                requests.succeeded = requests.succeeded + 1;
+                requests.failure = None;
                 self.backoff.lock().on_success();
                 return result;
             };
@@ -337,8 +340,8 @@ impl Store {
         let earlier = begun.load(Ordering::SeqCst);
         let mut last = last.lock().await;
         if last.0 <= earlier {
-            let (number, name) =
-                (begun.fetch_add(1, Ordering::SeqCst) + 1, self.identity.lock().clone());
+            let number = begun.fetch_add(1, Ordering::SeqCst) + 1;
+            let name = self.identity.lock().clone();
             let Some(name) = name else { return Ok(()) };
             let result =
                 self.get(&name, Some(0..8)).await.map(drop).map_err(|error| match error.kind {
@@ -368,7 +371,8 @@ impl Store {
 
     /// All names in a folder.
     pub(crate) async fn names(&self, folder: &str) -> Result<Vec<String>, Cause> {
-        let (mut names, mut token) = (Vec::new(), None);
+        let mut names = Vec::new();
+        let mut token = None;
         loop {
             let page = self
                 .list(folder, token.as_deref())

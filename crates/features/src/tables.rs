@@ -94,7 +94,8 @@ pub struct TableOptions {
 
 impl Default for TableOptions {
     fn default() -> Self {
-        let (root, catalog_url) = ("s3://sthree-chronik".to_owned(), String::new());
+        let root = "s3://sthree-chronik".to_owned();
+        let catalog_url = String::new();
         Self {
             memory_bytes: 256 << 20,
             threads: 1,

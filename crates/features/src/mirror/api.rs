@@ -66,8 +66,10 @@ pub fn alter<'a>(
             (None, AlterMirrorRequest::CREATE) => {
                 // Also with `validate_only`, after which `--replace` deletes topics.
                 check_mirror_name(&request.name)?;
-                let (env, name) = (&mirrors.core.env, request.name.to_string());
-                let (id, created_ms) = (env.rng.uuid().into(), env.clock.wall().0);
+                let env = &mirrors.core.env;
+                let name = request.name.to_string();
+                let id = env.rng.uuid().into();
+                let created_ms = env.clock.wall().0;
                 return define(
                     mirrors,
                     caller,
@@ -208,8 +210,8 @@ impl Command<'_> {
     }
 
     async fn promote(&self) -> Outcome {
-        let (topics, is_whole) =
-            (self.topics(MirrorState::Copying)?, self.request.topics.is_empty());
+        let topics = self.topics(MirrorState::Copying)?;
+        let is_whole = self.request.topics.is_empty();
         if topics.is_empty() && (!is_whole || self.mirror.definition.has_ended) {
             return Ok(AlterMirrorResponse::default());
         }

@@ -50,12 +50,14 @@ fn unfinished<'i>(
 
 /// Step 2 of the cutover: aborts the open transactions of each partition, and reports the end of its log.
 pub(super) async fn fix_final_offsets(ctx: Arc<Context>) {
-    let (mut committed, clock) = (ctx.core.committed.clone(), &ctx.core.env.clock);
+    let mut committed = ctx.core.committed.clone();
+    let clock = &ctx.core.env.clock;
     let mut began = None;
     loop {
         let image = committed.borrow_and_update().image.clone();
-        let (mut reports, mut causes, partitions) =
-            (Vec::new(), Vec::new(), unfinished(&ctx, &image));
+        let mut reports = Vec::new();
+        let mut causes = Vec::new();
+        let partitions = unfinished(&ctx, &image);
         for (topic, tp) in &partitions {
             let known = topic.mirror.as_ref().and_then(|of| of.partitions.get(&tp.partition));
             let cutover_epoch = LeaderEpoch(known.map_or(0, |known| known.cutover_epoch));
@@ -117,7 +119,9 @@ async fn abort_transactions(
     partition: &Partition,
     epoch: LeaderEpoch,
 ) -> Result<(), Cause> {
-    let (core, log, tp) = (&ctx.core, Arc::clone(&partition.log), partition.tp);
+    let core = &ctx.core;
+    let log = Arc::clone(&partition.log);
+    let tp = partition.tp;
     let producers = core.reader.run(move || log.producers()).await.map_err(local_error)?;
     let open = producers
         .iter()
@@ -209,7 +213,8 @@ async fn later_writes(ctx: &Context, image: &MetadataImage) -> Result<Vec<Cause>
     let request = ends.keys().map(|name| (name.clone(), Position::End)).collect();
     let found = client.list_offsets(request, Isolation::ReadUncommitted).await.map_err(cause)?;
     let causes = found.into_iter().filter_map(|(name, found)| {
-        let (end, now) = (*ends.get(&name)?, found.ok()??.offset);
+        let end = *ends.get(&name)?;
+        let now = found.ok()??.offset;
         let text = format!(
             "The source has records from offset {end} on, which it had not at the cutover."
         );

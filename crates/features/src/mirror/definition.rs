@@ -64,7 +64,8 @@ pub(super) fn client_options(core: &Core, mirror: &record::Mirror) -> Result<Opt
 
 /// Encrypts the credentials again when `cluster.secret` has changed, which requires a restart.
 pub(super) async fn follow_secrets(ctx: Arc<Context>) {
-    let (secrets, sealed) = (secrets(&ctx.core).0, &ctx.definition.sealed_source);
+    let secrets = secrets(&ctx.core).0;
+    let sealed = &ctx.definition.sealed_source;
     let is_outdated = encrypts(&ctx.core) && !envelope::is_sealed_for(secrets, sealed);
     let content = envelope::open(secrets, sealed).filter(|_| is_outdated);
     let Some(sealed_source) = content.and_then(|content| seal(&ctx.core, &content)) else {
@@ -144,7 +145,8 @@ pub(crate) async fn apply(
             format!("Node {} cannot use the source: {reason}", core.options.node_id),
         )
     })?;
-    (mirror.uses_tls, mirror.mechanism) = (source.uses_tls, source.mechanism.to_string());
+    mirror.uses_tls = source.uses_tls;
+    mirror.mechanism = source.mechanism.to_string();
     mirror.sealed_source =
         seal(core, &content).ok_or_else(|| ApiError::bare(ErrorCode::UnknownServerError))?;
     Ok(())

@@ -112,7 +112,8 @@ impl Fetcher {
                 }
                 let cause = cause(error);
                 assigned.iter().for_each(|one| self.fail(one, cause.clone()));
-                (connection, self.session) = (None, FetchSession::default());
+                connection = None;
+                self.session = FetchSession::default();
                 tokio::time::sleep(WAIT).await;
             }
         }
@@ -175,7 +176,8 @@ impl Fetcher {
                     .map(|(one, _)| *one)
                     .collect::<Vec<_>>()
             };
-            let (unchecked, out_of_range) = (with(Step::Validate), with(Step::FindStart));
+            let unchecked = with(Step::Validate);
+            let out_of_range = with(Step::FindStart);
             self.validate(connection, &unchecked).await?;
             self.find_starts(connection, &out_of_range).await?;
             steps = self.steps(assigned);
@@ -206,7 +208,8 @@ impl Fetcher {
                     });
                 }
                 Ok(Some(last)) => {
-                    let ((topic, partition), leader_epoch) = (one.key(), last.leader_epoch.0);
+                    let (topic, partition) = one.key();
+                    let leader_epoch = last.leader_epoch.0;
                     let request = OffsetForLeaderPartition {
                         partition,
                         current_leader_epoch: one.epoch.0,
@@ -284,7 +287,8 @@ impl Fetcher {
                 match checked.and(producers) {
                     Ok(producers) => {
                         let open = open_transactions(producers);
-                        let (now, local) = (self.now(), one.copy.local());
+                        let now = self.now();
+                        let local = one.copy.local();
                         one.update(now, Step::FindStart, |state| {
                             state.on_start(now, &local, open, Offset(found.offset))
                         });
@@ -329,7 +333,8 @@ impl Fetcher {
             })
             .collect();
 
-        let (rate, next_fetch) = (self.rate(), *self.shared.next_fetch.lock());
+        let rate = self.rate();
+        let next_fetch = *self.shared.next_fetch.lock();
         if next_fetch > self.now() {
             tokio::time::sleep(next_fetch.since(self.now()).min(WAIT)).await;
             return Ok(());
@@ -346,7 +351,8 @@ impl Fetcher {
         };
         let sent = self.now();
         let reply = connection.call_up_to(version, &request, WAIT).await?;
-        let (response, received) = (reply.decode()?, self.now());
+        let response = reply.decode()?;
+        let received = self.now();
         let throttle = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0))
             .min(TIMEOUT);
         if response.error_code != ErrorCode::None.code() {
@@ -368,8 +374,9 @@ impl Fetcher {
                 ((topic_key(&*topic.topic, topic.topic_id), data.partition_index), data)
             }));
         }
-        let (limits, at, mut appended) =
-            (self.limits(), received.min(sent.after(WAIT)), Vec::new());
+        let limits = self.limits();
+        let at = received.min(sent.after(WAIT));
+        let mut appended = Vec::new();
         for (one, from) in fetched {
             match listed.get(&(topic_key(one.key().0, one.copy.source_id), one.key().1)) {
                 Some(data) => match self.copy(one, from, at, &limits, data).await {
@@ -418,7 +425,8 @@ impl Fetcher {
         limits: &Limits,
         data: &FetchPartitionData<'_>,
     ) -> Result<Option<Offset>, Cause> {
-        let (core, step) = (&self.ctx.core, Step::Fetch(from));
+        let core = &self.ctx.core;
+        let step = Step::Fetch(from);
         match Rejection::check(data.error_code, None) {
             Err(rejection) if rejection.code == ErrorCode::OffsetOutOfRange => {
                 one.update(self.now(), step, PartitionCopy::on_out_of_range);

@@ -146,9 +146,10 @@ async fn copy_offsets(
     let groups = groups.filter(|group| {
         group.kind != GroupType::Share && own.contains(&partition_of(&group.id, count))
     });
-    let (coordinators, ids) =
-        (&ctx.mirrors.coordinators, topics.iter().map(|topic| topic.id).collect::<BTreeSet<_>>());
-    let (mut causes, mut copies) = (Vec::new(), BTreeMap::<String, Vec<TopicPartition>>::new());
+    let coordinators = &ctx.mirrors.coordinators;
+    let ids = topics.iter().map(|topic| topic.id).collect::<BTreeSet<_>>();
+    let mut causes = Vec::new();
+    let mut copies = BTreeMap::<String, Vec<TopicPartition>>::new();
     for shard in &own {
         match coordinators.groups.copies(coordinators, *shard, ListCopies(&ids)).await {
             Ok(found) => found
@@ -221,7 +222,8 @@ async fn copy_offsets(
                 }
             }
         }
-        let (shard, group) = (partition_of(&group, count), Arc::<str>::from(group));
+        let shard = partition_of(&group, count);
+        let group = Arc::<str>::from(group);
         for (tp, offset, metadata) in changes {
             by_shard.entry(shard).or_default().push(CopiedOffset {
                 group: Arc::clone(&group),

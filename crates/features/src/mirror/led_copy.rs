@@ -27,7 +27,8 @@ pub(crate) struct LedCopy {
 
 impl LedCopy {
     pub fn new(core: &Core, partition: Arc<Partition>, mirror: &TopicMirror) -> Self {
-        let (clock, index) = (&core.env.clock, partition.tp.partition);
+        let clock = &core.env.clock;
+        let index = partition.tp.partition;
         let caught_up_ms = mirror.partitions.get(&index).map_or(0, |known| known.caught_up_ms);
         let behind =
             clock.wall().millis_since(Timestamp(caught_up_ms.max(mirror.record.created_ms)));
@@ -48,7 +49,8 @@ impl LedCopy {
     }
 
     pub fn local(&self) -> LocalLog {
-        let (log, settings) = (&self.partition.log, self.partition.settings());
+        let log = &self.partition.log;
+        let settings = self.partition.settings();
         let offsets = log.offsets();
         let retention = u64::try_from(settings.log.delete_retention_ms).unwrap_or(0);
         LocalLog {
@@ -101,7 +103,8 @@ pub(super) async fn last_batch(
         BatchHeader::parse(fetched.chunks.first().map_or(&[][..], |chunk| chunk))
             .map_err(local_error)
     };
-    let (start, mut end) = (log.start().0, end.0);
+    let start = log.start().0;
+    let mut end = end.0;
     for _ in 0..PLACEHOLDERS_MAX {
         if end <= start {
             break;

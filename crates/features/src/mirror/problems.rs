@@ -21,8 +21,8 @@ kinds! {
 pub(super) fn of(mirrors: &Mirrors) -> Vec<Problem> {
     let mut problems = Vec::new();
     for mirror in mirrors.all() {
-        let (name, causes) =
-            (&mirror.name, mirror.causes(&mirrors.core.image(), mirrors.core.now()));
+        let name = &mirror.name;
+        let causes = mirror.causes(&mirrors.core.image(), mirrors.core.now());
         let mut topics: BTreeMap<_, Vec<&str>> = BTreeMap::new();
         for cause in causes.iter().filter(|cause| !cause.kind.is_notice()) {
             let topic = Some(cause.topic.as_str()).filter(|topic| !topic.is_empty());

@@ -114,7 +114,8 @@ async fn distribute(
     shared: &Arc<Shared>,
     mut metadata: watch::Receiver<SourceMetadata>,
 ) {
-    let (mut fetchers, mut sampled) = (Fetchers::new(), Monotonic::default());
+    let mut fetchers = Fetchers::new();
+    let mut sampled = Monotonic::default();
     loop {
         let source = metadata.borrow_and_update().clone();
         if let Some(source) = source {
@@ -232,8 +233,8 @@ fn assign(
                 assigned.iter().skip(lane).step_by(CONNECTIONS_MAX).cloned().collect();
             let key = (address.clone(), lane);
             let (sender, task) = old.remove(&key).unwrap_or_else(|| {
-                let ((sender, receiver), mut task) =
-                    (watch::channel(Arc::clone(&own)), JoinSet::new());
+                let (sender, receiver) = watch::channel(Arc::clone(&own));
+                let mut task = JoinSet::new();
                 task.spawn(
                     Fetcher::new(Arc::clone(ctx), Arc::clone(shared), address.clone())
                         .run(receiver),
@@ -248,10 +249,12 @@ fn assign(
 
 /// Sends what the image does not have yet. After a failure, the next round repeats it.
 async fn report(ctx: &Context) -> Result<(), Cause> {
-    let (image, clock) = (ctx.image(), &ctx.core.env.clock);
+    let image = ctx.image();
+    let clock = &ctx.core.env.clock;
     let mut reports = Vec::new();
     for copy in ctx.state.copies() {
-        let (tp, local) = (copy.tp(), copy.observe(clock.monotonic()));
+        let tp = copy.tp();
+        let local = copy.observe(clock.monotonic());
         let Some(mirror) = image.topic(tp.topic_id).and_then(|topic| topic.mirror.as_ref()) else {
             continue;
         };

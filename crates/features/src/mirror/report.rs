@@ -177,7 +177,8 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
         };
         // Without a status, the partition is not promoted.
         let Ok(last) = last else { continue };
-        let (source_end, lag_time) = (state.source_end(copy.tp()), copy.state.lock().lag_time(now));
+        let source_end = state.source_end(copy.tp());
+        let lag_time = copy.state.lock().lag_time(now);
         partitions.push(PartitionStatus {
             topic_id: copy.tp().topic_id.into(),
             partition: copy.tp().partition,

@@ -144,7 +144,8 @@ async fn describe_settings(client: &Client, topics: &[&Topic]) -> Result<Setting
     };
     let results = reply.decode().map_err(cause)?.results.into_iter().map(|result| {
         let settings = result.configs.iter().filter_map(|one| {
-            let (key, value) = (one.name.to_string(), one.value.as_ref()?.to_string());
+            let key = one.name.to_string();
+            let value = one.value.as_ref()?.to_string();
             Some(SourceSetting { key, value, is_on_topic: one.config_source == TOPIC_CONFIG })
         });
         let checked = Rejection::check(result.error_code, result.error_message.as_deref());
@@ -172,7 +173,9 @@ fn change(
     epochs: &LeaderEpochs,
     settings: &[SourceSetting],
 ) -> Option<(CopiedTopic, usize)> {
-    let (core, local, empty) = (&ctx.core, image.topic_named(&topic.name), ConfigMap::new());
+    let core = &ctx.core;
+    let local = image.topic_named(&topic.name);
+    let empty = ConfigMap::new();
     let options = core.options.controller();
     let own = local.map_or(&empty, |local| &local.configs);
     let configs = options.with_layers(image, own, |layers| settings_to_copy(settings, &layers));

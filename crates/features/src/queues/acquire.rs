@@ -193,7 +193,8 @@ impl ReadBatches {
 
 /// Whether a batch has records for the group. `aborted` is sorted by producer and offset.
 fn is_delivered(header: &BatchHeader, aborted: &[AbortedTransaction]) -> bool {
-    let (producer, offset) = (header.producer_id, header.base_offset);
+    let producer = header.producer_id;
+    let offset = header.base_offset;
     let next =
         aborted.partition_point(|one| (one.producer_id, one.last_offset) < (producer, offset));
     let is_aborted = header.attributes.is_transactional()

@@ -83,7 +83,8 @@ pub(super) struct LetterFailure {
 
 /// Writes the dead letters of a share partition. Never ends.
 pub(super) async fn run(queues: &Arc<Queues>, driver: &ShareDriver) {
-    let (mut backoff, mut limit) = (BACKOFF, LETTERS_MAX);
+    let mut backoff = BACKOFF;
+    let mut limit = LETTERS_MAX;
     loop {
         let letters = driver.read(|share| Letter::each(share.dead_letters()).take(limit).collect());
         let mut letters: Vec<Letter> = letters.unwrap_or_default();
@@ -148,8 +149,9 @@ fn report(
     (effect, reason): (&str, String),
     memory: Duration,
 ) {
-    let (group, topic, index) =
-        (&driver.key.group, &driver.partition.topic, driver.key.tp.partition);
+    let group = &driver.key.group;
+    let topic = &driver.partition.topic;
+    let index = driver.key.tp.partition;
     let problem = format!("{effect}: {reason}");
     let text = format!("Dead letters of group {group} for {topic}-{index} {problem}.");
     let until = queues.core.after(memory);
@@ -185,7 +187,8 @@ async fn write(
         copies_records: config.copies_records,
     };
     let read_bytes = source.originals.iter().map(bytes::Bytes::len).sum();
-    let (all, bytes_max) = (letters.clone(), queues.core.options.decompressed_batch_max_bytes);
+    let all = letters.clone();
+    let bytes_max = queues.core.options.decompressed_batch_max_bytes;
     let build = move |limit| source.build(&all, limit);
     let built = queues
         .core

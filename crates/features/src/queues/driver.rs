@@ -332,8 +332,10 @@ impl ShareDriver {
         let dead_letter_error = self.dead_letter_error.lock().as_ref().map(|it| it.text.clone());
         let state = self.state.lock();
         let DriverPhase::Active(share, config) = &state.phase else { return None };
-        let (group, tp) = (Arc::clone(&self.key.group), self.key.tp);
-        let (records, dead) = (share.summary(config), state.dead);
+        let group = Arc::clone(&self.key.group);
+        let tp = self.key.tp;
+        let records = share.summary(config);
+        let dead = state.dead;
         Some(SharePartitionReport { group, tp, records, dead, dead_letter_error })
     }
 }

@@ -10,7 +10,8 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use crate::queues::Queues;
 
 pub(super) fn encode(queues: &Queues, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-    let (totals, sessions) = (queues.totals(), queues.session_report());
+    let totals = queues.totals();
+    let sessions = queues.session_report();
     for (name, help, value) in [
         (
             "share_acquired_records",

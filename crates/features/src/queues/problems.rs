@@ -30,7 +30,8 @@ pub(super) fn of(queues: &Queues) -> Vec<Problem> {
 fn dead_letters(queues: &Queues) -> Option<Problem> {
     let mut failing = queues.reports(None);
     failing.retain(|report| report.dead_letter_error.is_some());
-    let (first, node) = (failing.first()?, queues.core.options.node_id);
+    let first = failing.first()?;
+    let node = queues.core.options.node_id;
     // Clients choose the name, and terminals show the sentence.
     let group: String = first.group.escape_debug().take(NAME_CHARS_MAX).collect();
     let others = match failing.iter().map(|report| &report.group).collect::<BTreeSet<_>>().len() - 1
@@ -50,9 +51,11 @@ fn dead_letters(queues: &Queues) -> Option<Problem> {
 }
 
 fn sessions(queues: &Queues) -> Option<Problem> {
-    let (node, sessions) = (queues.core.options.node_id, queues.session_report());
+    let node = queues.core.options.node_id;
+    let sessions = queues.session_report();
     let age = queues.core.now().since(sessions.last_refusal?);
-    let (limit, noun) = (sessions.limit, by_count(sessions.limit, "session", "sessions"));
+    let limit = sessions.limit;
+    let noun = by_count(sessions.limit, "session", "sessions");
     let text =
         format!("Node {node} refuses members of share groups at its limit of {limit} {noun}.");
     (age < REFUSAL_AGE_MAX).then(|| Problem::new(&SHARE_SESSIONS_FULL, text).subject(node))

@@ -36,7 +36,8 @@ pub(crate) fn handle(queues: &Queues, message: &Message) -> Option<Message> {
 pub fn describe(queues: &Queues, group: &str) -> Vec<QueueReport> {
     let image = queues.core.image();
     let reports = queues.reports(Some(group)).into_iter().filter_map(|report| {
-        let (records, partition) = (report.records, queues.core.partitions.by_id(report.tp).ok()?);
+        let records = report.records;
+        let partition = queues.core.partitions.by_id(report.tp).ok()?;
         let taken =
             i64::try_from(records.completed + records.in_flight + records.archiving).ok()?;
         let waiting = partition.log.high_watermark().since(records.start).saturating_sub(taken);

@@ -39,7 +39,8 @@ pub(super) async fn run(queues: Arc<Queues>, driver: Arc<ShareDriver>) {
         () = timer(&queues, &driver) => None,
         () = dead_letters::run(&queues, &driver) => None,
     };
-    let (group, tp) = (&driver.key.group, driver.key.tp);
+    let group = &driver.key.group;
+    let tp = driver.key.tp;
     tracing::debug!(?group, %tp, ?error, "share partition unloaded");
     queues.remove(&driver);
     driver.end(&queues, error);
@@ -80,7 +81,8 @@ async fn store(queues: &Arc<Queues>, driver: &ShareDriver) -> ErrorCode {
             driver.write_due.notified().await;
             continue;
         };
-        let (group, partition) = (&driver.key.group, &driver.partition);
+        let group = &driver.key.group;
+        let partition = &driver.partition;
         match share_state::write(&queues.coordinators, group, partition, epoch, change).await {
             Ok(()) => {
                 driver.end_write(queues, write, Ok(()));
@@ -96,7 +98,8 @@ async fn store(queues: &Arc<Queues>, driver: &ShareDriver) -> ErrorCode {
 }
 
 async fn load(queues: &Arc<Queues>, driver: &ShareDriver) -> Result<StateEpoch, ErrorCode> {
-    let (group, partition) = (&driver.key.group, &driver.partition);
+    let group = &driver.key.group;
+    let partition = &driver.partition;
     let stored = share_state::open(&queues.coordinators, group, partition).await?;
     let start = match stored.start {
         Some(start) => start,

@@ -78,7 +78,8 @@ pub(crate) async fn adopt(
     };
     let replayed = catch_up(registry).await.ok_or_else(|| not_current(registry))?;
     let counts = replayed.image.counts();
-    let (subjects, versions) = (counts.subjects, counts.versions);
+    let subjects = counts.subjects;
+    let versions = counts.versions;
     if is_managed(topic) {
         return Ok(Adoption { managed: true, subjects, versions, warnings: Vec::new() });
     }

@@ -42,7 +42,8 @@ pub(super) async fn read(
 ) -> Result<(SchemaBatches, Bytes), ErrorCode> {
     let ReadSchemas { after, max_bytes, waits, .. } = request;
     let partition = led_partition(&registry.core, after.topic_id)?;
-    let (log, leader_epoch) = (&partition.log, partition.leader_epoch());
+    let log = &partition.log;
+    let leader_epoch = partition.leader_epoch();
     if request.leader_epoch > leader_epoch {
         return Err(ErrorCode::UnknownLeaderEpoch);
     }
@@ -77,7 +78,9 @@ pub(super) async fn read(
     if is_diverged {
         return Err(OTHER_RECORDS);
     }
-    let (log_start, log_end, purged_end) = (position.start, position.end, position.purged.end);
+    let log_start = position.start;
+    let log_end = position.end;
+    let purged_end = position.purged.end;
     let state = SchemaBatches {
         read,
         leader_epoch,

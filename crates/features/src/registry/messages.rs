@@ -105,7 +105,8 @@ impl Source {
         if self.leader == Some(registry.core.options.node_id) {
             return leader::read(registry, request).await;
         }
-        let (core, leader) = (&registry.core, self.leader.ok_or(ErrorCode::LeaderNotAvailable)?);
+        let core = &registry.core;
+        let leader = self.leader.ok_or(ErrorCode::LeaderNotAvailable)?;
         let response =
             core.call(leader, (kind::READ_SCHEMAS, &request), None, core.after(TIMEOUT)).await;
         let response = response.map_err(|_| ErrorCode::NetworkException)?;

@@ -41,7 +41,8 @@ pub(crate) fn of(registry: &Registry) -> Vec<Problem> {
 }
 
 fn unreadable(registry: &Registry) -> Option<Problem> {
-    let (node, (since, error)) = (registry.core.options.node_id, registry.failure()?);
+    let node = registry.core.options.node_id;
+    let (since, error) = registry.failure()?;
     let text = format!("Node {node} cannot read the topic of the schema registry ({error}).");
     let has_lasted = registry.core.now().since(since) >= FAILURE_AGE_MIN;
     has_lasted.then(|| Problem::new(&SCHEMAS_UNREADABLE, text).subject(node))
@@ -64,8 +65,8 @@ fn skipped(counts: &Counts) -> Option<Problem> {
 
 fn expiring(registry: &Registry) -> Option<Problem> {
     let image = registry.core.image();
-    let (options, configs) =
-        (registry.core.options.controller(), &image.topic_named(SCHEMAS)?.configs);
+    let options = registry.core.options.controller();
+    let configs = &image.topic_named(SCHEMAS)?.configs;
     let config = options.with_layers(&image, configs, |layers| TopicConfig::resolve(&layers));
     let has_limit = config.retention_ms >= 0 || config.retention_bytes >= 0;
     let text = format!("The retention of the topic {SCHEMAS} will delete schemas.");

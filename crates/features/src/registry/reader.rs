@@ -35,7 +35,8 @@ pub struct Replayed {
 impl Replayed {
     /// The state before the first record. A topic ID of zero stands for no topic.
     pub fn new(topic_id: TopicId) -> Self {
-        let (image, prefix) = (SchemaImage::default(), LogPrefix::empty(topic_id));
+        let image = SchemaImage::default();
+        let prefix = LogPrefix::empty(topic_id);
         Self { image, prefix, leader: None, is_loaded: topic_id.is_zero() }
     }
 
@@ -108,7 +109,8 @@ async fn read(registry: &Registry, source: Source, last: &Replayed) -> Result<Re
     };
     let mut image = last.image.clone();
     if !batches.is_empty() {
-        let (bytes, from) = (batches.len(), last.prefix.end);
+        let bytes = batches.len();
+        let from = last.prefix.end;
         let work = move |limit| replay(image.clone(), &batches, from, limit);
         let is_over_limit =
             |result: &Result<_, _>| result.as_ref().is_err_and(BatchError::is_over_limit);

@@ -34,7 +34,8 @@ impl Client {
         if let Some(is_dry_run) = request.adoption() {
             return Box::pin(adoption::serve(self, is_dry_run)).await;
         }
-        let (request, replayed) = (Arc::new(request), self.registry.replayed());
+        let request = Arc::new(request);
+        let replayed = self.registry.replayed();
         let is_local =
             request.is_local(&replayed.image, &|operation, topic| self.allows(operation, topic));
         let decision = if is_local {
@@ -73,7 +74,8 @@ impl Client {
             return self.decision(request, &replayed, is_current);
         }
         let slot = Arc::clone(&self.registry.decision_slots).acquire_owned().await;
-        let (client, request) = (self.clone(), Arc::clone(request));
+        let client = self.clone();
+        let request = Arc::clone(request);
         chronik_env::blocking(move || {
             let _slot = slot;
             client.decision(&request, &replayed, is_current)
@@ -174,7 +176,8 @@ fn read_only_reason(registry: &Registry) -> Option<String> {
 }
 
 fn limits(registry: &Registry) -> Limits {
-    let (image, none) = (registry.core.image(), ConfigMap::new());
+    let image = registry.core.image();
+    let none = ConfigMap::new();
     let configs = image.topic_named(SCHEMAS).map_or(&none, |topic| &*topic.configs);
     let options = registry.core.options.controller();
     let config = options.with_layers(&image, configs, |layers| TopicConfig::resolve(&layers));

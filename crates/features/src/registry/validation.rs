@@ -111,16 +111,15 @@ impl RecordCheck {
         topic: &Arc<str>,
         replayed: Arc<Replayed>,
     ) -> Self {
-        let (key, value) = (
-            Some(config.confluent_key_subject_name_strategy),
-            Some(config.confluent_value_subject_name_strategy),
-        );
+        let key = Some(config.confluent_key_subject_name_strategy);
+        let value = Some(config.confluent_value_subject_name_strategy);
         Self::new(registry, SchemaRules { key, value, checks_payload: true }, topic, replayed)
     }
 
     /// The newest schema of the values, unless their subject depends on the name of each record.
     pub fn latest_of_values(&self) -> Option<Schema> {
-        let (image, subject) = (&self.replayed.image, format!("{}-value", self.topic));
+        let image = &self.replayed.image;
+        let subject = format!("{}-value", self.topic);
         let stored = image
             .latest_schema(&subject)
             .filter(|_| self.rules.value == Some(SubjectNameStrategy::Topic))?;
@@ -208,7 +207,8 @@ impl RecordCheck {
         strategy: SubjectNameStrategy,
         framed: &Framed<'_>,
     ) -> Result<Accepted, String> {
-        let (id, replayed) = (framed.id, Arc::clone(&self.replayed));
+        let id = framed.id;
+        let replayed = Arc::clone(&self.replayed);
         let image = &replayed.image;
         let mut subject = match strategy {
             SubjectNameStrategy::Topic => format!("{}-{}", self.topic, part.names().0),

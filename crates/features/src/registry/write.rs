@@ -42,7 +42,8 @@ async fn decide_and_append(
     deadline: Monotonic,
 ) -> Result<Decision, Error> {
     let registry = &client.registry;
-    let (mut replayed, mut is_current) = (registry.replayed(), false);
+    let mut replayed = registry.replayed();
+    let mut is_current = false;
     let mut turn: Option<OwnedMutexGuard<()>> = None;
     loop {
         let decision = client.decide(request, Arc::clone(&replayed), true).await;
@@ -59,7 +60,8 @@ async fn decide_and_append(
             if current.prefix == after && decision.response.status == 200 {
                 return Ok(decision);
             }
-            (replayed, is_current) = (current, true);
+            replayed = current;
+            is_current = true;
             continue;
         }
         is_current = false;
@@ -165,7 +167,8 @@ async fn append(registry: &Registry, after: LogPrefix, records: &[Record]) -> Re
 }
 
 fn build(registry: &Registry, records: &[Record]) -> Option<Bytes> {
-    let (mut builder, now) = (BatchBuilder::new(), registry.core.env.clock.wall());
+    let mut builder = BatchBuilder::new();
+    let now = registry.core.env.clock.wall();
     for Record { key, value } in records {
         builder.append(now, Some(key), value.as_deref(), &[]).ok()?;
     }

@@ -56,7 +56,8 @@ pub fn handle(
         }
     }
     let count = |count: u64| i64::try_from(count).unwrap_or(i64::MAX);
-    let (mut checks, mut offline) = (BTreeMap::new(), Vec::new());
+    let mut checks = BTreeMap::new();
+    let mut offline = Vec::new();
     for (topic, tp) in replicas {
         let (is_running, totals) = repairs.report(tp);
         if !is_running && (totals.was_offline || repairs.core.storage.is_offline(tp)) {

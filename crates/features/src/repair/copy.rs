@@ -95,7 +95,9 @@ impl<'b> SegmentCopy<'b> {
 
     /// Asks all replicas at once, so that one that hangs causes no delay.
     async fn scope(&mut self, damage: &Damage) -> Result<RepairScope, Obstacle> {
-        let (repairs, tp, offsets) = (self.repairs, self.log.partition(), &damage.offsets);
+        let repairs = self.repairs;
+        let tp = self.log.partition();
+        let offsets = &damage.offsets;
         self.unavailable = None;
         if offsets.is_empty() {
             return Ok(RepairScope::Range);
@@ -150,7 +152,8 @@ impl<'b> SegmentCopy<'b> {
     async fn repair(&mut self, damage: &Damage, scope: RepairScope) -> Result<(), Obstacle> {
         self.skipped.clear();
         let _slot = self.repairs.slots.acquire().await;
-        let (log, damage) = (Arc::clone(&self.log), damage.clone());
+        let log = Arc::clone(&self.log);
+        let damage = damage.clone();
         let begun = chronik_env::blocking(move || log.begin_repair(&damage, scope)).await;
         let mut repair = begun.map_err(|error| self.obstacle(error, scope))?;
         let mut input = Input::None;

@@ -22,7 +22,8 @@ pub(super) async fn run(repairs: &Repairs, tp: TopicPartition) -> std::convert::
 }
 
 async fn attempt(repairs: &Repairs, tp: TopicPartition) -> Option<()> {
-    let (me, image) = (repairs.core.options.node_id, repairs.core.image());
+    let me = repairs.core.options.node_id;
+    let image = repairs.core.image();
     let state = image.partition(tp).filter(|state| state.leader == me)?;
     let broker_epoch = (*repairs.core.controller.broker_epoch().borrow())?;
     for &to in state.isr.iter().filter(|id| **id != me && image.is_active(**id)) {

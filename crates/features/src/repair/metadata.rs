@@ -58,7 +58,8 @@ pub(super) async fn run(repairs: &Repairs) {
 
 /// Checks all files, and repairs them.
 pub(super) async fn scrub(repairs: &Repairs) {
-    let (this, tp) = (&repairs.metadata, TopicPartition::METADATA);
+    let this = &repairs.metadata;
+    let tp = TopicPartition::METADATA;
     let _running = this.running.lock().await;
     let known = this.damaged();
     let since = known.first().map_or(repairs.core.env.clock.wall(), |log| log.since);

@@ -27,7 +27,8 @@ pub(super) fn of(repairs: &Repairs) -> Vec<Problem> {
     if damaged.is_empty() {
         return Vec::new();
     }
-    let (node, image) = (repairs.core.options.node_id, repairs.core.image());
+    let node = repairs.core.options.node_id;
+    let image = repairs.core.image();
     let is_lost = |log: &DamagedLog| log.obstacle.as_ref().is_some_and(Obstacle::is_loss);
     let kind = |log: &DamagedLog| if is_lost(log) { &LOST_RECORDS } else { &DAMAGED_LOG };
     let topic = |log: &DamagedLog| {
@@ -38,9 +39,11 @@ pub(super) fn of(repairs: &Repairs) -> Vec<Problem> {
     damaged.sort_by_key(|log| !is_lost(log));
     let (named, others) = damaged.split_at(damaged.len().min(NAMED_MAX));
     let problem = |log: &DamagedLog| {
-        let (topic, partition) = (topic(log).unwrap_or_default(), log.tp.partition);
+        let topic = topic(log).unwrap_or_default();
+        let partition = log.tp.partition;
         let (place, first) = log.damage.as_ref().map_or((String::new(), -1), |damage| {
-            let (offsets, file) = (describe_offsets(&damage.offsets), damage.file.display());
+            let offsets = describe_offsets(&damage.offsets);
+            let file = damage.file.display();
             (format!(" ({offsets} in {file})"), damage.offsets.start.0)
         });
         let state =

@@ -44,14 +44,16 @@ enum Line {
 impl ProgressFile {
     /// Reads the file. Returns the damaged segments.
     pub async fn load(&self, repairs: &Repairs) -> Vec<Place> {
-        let (env, path) = (repairs.core.env.clone(), path(repairs));
+        let env = repairs.core.env.clone();
+        let path = path(repairs);
         let lines =
             chronik_env::blocking(move || versioned_text::read(&*env.disk, &path, parse)).await;
         let lines = lines.unwrap_or_else(|error| {
             tracing::warn!(%error, "the scrubber starts again");
             Vec::new()
         });
-        let (mut pass, mut damaged) = (Pass::default(), Vec::new());
+        let mut pass = Pass::default();
+        let mut damaged = Vec::new();
         for line in lines {
             match line {
                 Line::Started(at) => pass.started = Some(at),
@@ -78,8 +80,9 @@ impl ProgressFile {
         if content == *written || level < OPERATIONS_LEVEL {
             return Ok(());
         }
-        let (disk, path, bytes) =
-            (Arc::clone(&repairs.core.env.disk), path(repairs), content.clone());
+        let disk = Arc::clone(&repairs.core.env.disk);
+        let path = path(repairs);
+        let bytes = content.clone();
         chronik_env::blocking(move || disk.write_atomically(&path, &bytes)).await?;
         *written = content;
         Ok(())

@@ -35,7 +35,8 @@ fn setting(repairs: &Repairs, name: &str) -> u64 {
 pub(super) async fn run(repairs: &Arc<Repairs>) {
     let interval = Duration::from_millis(setting(repairs, "log.scrub.interval.ms"));
     let rate = setting(repairs, "log.scrub.bytes.per.second").max(1);
-    let (progress, clock) = (&repairs.progress, &repairs.core.env.clock);
+    let progress = &repairs.progress;
+    let clock = &repairs.core.env.clock;
     let mut retry = repairs
         .core
         .retry("store the position of the scrubber", Backoff::new(SAVE_INTERVAL, SAVE_INTERVAL));
@@ -93,7 +94,8 @@ pub(super) async fn verify(repairs: &Arc<Repairs>) {
         if tp == TopicPartition::METADATA {
             metadata::scrub(repairs).await;
         } else if let Some(log) = open(repairs, tp).await {
-            let (mut next, end) = (Some(Offset::ZERO), log.end());
+            let mut next = Some(Offset::ZERO);
+            let end = log.end();
             while let Some(offset) = next.filter(|offset| *offset <= end) {
                 next = scrub(repairs, &log, offset, None).await;
             }
@@ -154,9 +156,11 @@ async fn scrub_online(
             return None;
         }
     };
-    let (offsets, is_active) = (check.offsets(), check.is_active());
+    let offsets = check.offsets();
+    let is_active = check.is_active();
     loop {
-        let (before, step) = (check.checked_bytes(), move || (check.step(STEP_BYTES), check));
+        let before = check.checked_bytes();
+        let step = move || (check.step(STEP_BYTES), check);
         let result;
         (result, check) = work(rate, step).await;
         let bytes = check.checked_bytes() - before;
@@ -168,7 +172,8 @@ async fn scrub_online(
         match result {
             Ok(None) => continue,
             Ok(Some(damage)) if damage.is_empty() => {
-                let (log, base) = (Arc::clone(log), offsets.start);
+                let log = Arc::clone(log);
+                let base = offsets.start;
                 let check_derived = move || log.check_derived_files(base);
                 if let Err(error) = work(rate, check_derived).await {
                     tracing::debug!(%tp, %base, %error, "indexes are not checked");

@@ -45,7 +45,8 @@ struct Task<'b> {
 
 impl Task<'_> {
     async fn run(&mut self) {
-        let (repairs, tp) = (self.repairs, self.tp);
+        let repairs = self.repairs;
+        let tp = self.tp;
         let Some(wake) = repairs.with_log(tp, |log| Arc::clone(&log.wake)) else { return };
         let mut backoff = BACKOFF;
         for attempt in (1..=ATTEMPTS_PER_CHECK).cycle() {
@@ -108,7 +109,9 @@ impl Task<'_> {
 
     /// The log; `None` if this broker has no replica of the partition.
     async fn open(&self) -> Result<Option<Arc<Log>>, String> {
-        let (repairs, tp, topic) = (Arc::clone(self.repairs), self.tp, Arc::clone(&self.topic));
+        let repairs = Arc::clone(self.repairs);
+        let tp = self.tp;
+        let topic = Arc::clone(&self.topic);
         chronik_env::blocking(move || {
             let open = || match repairs.core.partitions.replica_by_id(tp) {
                 Ok(partition) => Ok(Some(Arc::clone(&partition.log))),
@@ -138,7 +141,9 @@ impl Task<'_> {
         skip: Option<Range<Offset>>,
         checks_again: bool,
     ) -> Result<(), ReadError> {
-        let (repairs, tp, own) = (self.repairs, self.tp, log.offsets());
+        let repairs = self.repairs;
+        let tp = self.tp;
+        let own = log.offsets();
         repairs.with_log(tp, |log| {
             // Retention and truncations remove damage, too.
             let is_removed = |damage: &Damage| {
@@ -197,7 +202,8 @@ impl Task<'_> {
 
     /// Checks the segment that contains `offset`, and records and returns its damage.
     async fn check(&mut self, log: &Arc<Log>, offset: Offset) -> Result<Vec<Damage>, ReadError> {
-        let (repairs, tp) = (self.repairs, self.tp);
+        let repairs = self.repairs;
+        let tp = self.tp;
         let slot = repairs.slots.acquire().await;
         let (base, damage) = loop {
             match log.volume().read_unless_offline(check_segment(log, offset)).await {
@@ -260,7 +266,8 @@ impl Task<'_> {
     }
 
     fn report_unproven(&self, unproven: Vec<UnprovenTransaction>) {
-        let (topic, partition) = (&*self.topic, self.tp.partition);
+        let topic = &*self.topic;
+        let partition = self.tp.partition;
         for UnprovenTransaction { producer_id, offsets } in &unproven {
             let offsets = describe_offsets(offsets);
             tracing::warn!(topic, partition, %producer_id, offsets, "the marker of a transaction may have been skipped");
@@ -273,7 +280,8 @@ impl Task<'_> {
     }
 
     fn event(&self, severity: Severity, what: &str) {
-        let (node, topic) = (self.repairs.core.options.node_id, &self.topic);
+        let node = self.repairs.core.options.node_id;
+        let topic = &self.topic;
         let text = format!("The replica of {topic}-{} on node {node} {what}.", self.tp.partition);
         match severity {
             Severity::Info => tracing::info!("{text}"),

@@ -63,7 +63,8 @@ pub fn alter<'a>(
             }
             AlterTableRequest::DROP | AlterTableRequest::REBUILD => {
                 require(caller, Operation::Delete, name)?;
-                let (core, image) = (&tables.core, tables.core.image());
+                let core = &tables.core;
+                let image = tables.core.image();
                 let table_id =
                     image.table(name).ok_or_else(|| not_found(name))?.pointer.table_id.into();
                 check_state(&image, name, request.action == AlterTableRequest::REBUILD)?;
@@ -170,7 +171,8 @@ async fn verify(
 
 async fn sync(tables: &Tables, name: &str, timeout: Duration) -> Result<(), ApiError> {
     super::catch_up_with_quorum(&tables.core).await;
-    let (image, mut obstacle) = (tables.core.image(), None);
+    let image = tables.core.image();
+    let mut obstacle = None;
     let topic = image.topic_named(name).map(|topic| topic.id).unwrap_or_default();
     match tokio::time::timeout(
         timeout.min(SYNC_TIMEOUT_MAX),
@@ -245,14 +247,15 @@ async fn describe_one(
     };
     if let Some(topic) = topic {
         let progress = ReadPositions::measure(tables, image, topic).await;
-        (table.state, table.lag) = ("paused".into(), progress.lag().unwrap_or(-1));
+        table.state = "paused".into();
+        table.lag = progress.lag().unwrap_or(-1);
         table.lost_offsets += progress.lost_offsets();
         if has_running_table(topic) {
-            let (writer, question) = (
-                tables.writer_of(image, topic),
-                AskWriter { topic_id: topic.id, starts_round: false, checks_files: false },
-            );
-            (table.state, table.writer) = ("running".into(), writer.map_or(-1, |id| id.0));
+            let writer = tables.writer_of(image, topic);
+            let question =
+                AskWriter { topic_id: topic.id, starts_round: false, checks_files: false };
+            table.state = "running".into();
+            table.writer = writer.map_or(-1, |id| id.0);
             table.cause = messages::ask_writer(tables, writer, question)
                 .await
                 .or(progress.failure().map(|error| error.to_string()))

@@ -85,7 +85,8 @@ impl TableCatalog {
 
     /// A table with the records that its topic has now, if they can be added in time; `None` if there is no such table.
     pub async fn load(&self, name: &str) -> Result<Option<Loaded>, String> {
-        let (tables, image) = (&self.0, self.0.core.image());
+        let tables = &self.0;
+        let image = self.0.core.image();
         let running = image.topic_named(name).filter(|topic| has_running_table(topic));
         let committed_ms =
             image.table(name).map(|table| table.pointer.committed_ms).filter(|time| *time > 0);
@@ -121,7 +122,8 @@ impl TableCatalog {
 
     /// The name of the file at the end of a path, and the name and the ID of its table, if that exists.
     pub fn file_at<'p>(&self, path: &'p str) -> Option<(&'p str, &'p str, Uuid)> {
-        let (file, image) = (chronik_table::names::at_end_of(path), self.0.core.image());
+        let file = chronik_table::names::at_end_of(path);
+        let image = self.0.core.image();
         let name = FileName::parse(file)?;
         image
             .table(name.table)

@@ -177,8 +177,9 @@ pub(super) async fn verify(
     after: &str,
     is_deep: bool,
 ) -> Result<Verified, String> {
-    let (began, mut all, mut verified) =
-        (tables.core.now(), state.data_files(), Verified::default());
+    let began = tables.core.now();
+    let mut all = state.data_files();
+    let mut verified = Verified::default();
     all.retain(|(data, _)| *data.name > *after);
     all.sort_by_key(|(data, _)| &data.name);
     let checks: Vec<_> = all.iter().map(|files| fault_of(tables, *files, is_deep)).collect();

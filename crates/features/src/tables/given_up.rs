@@ -36,7 +36,8 @@ pub(super) async fn announce(
 fn commit(image: &MetadataImage, tp: TopicPartition, offsets: &Range<i64>) -> Option<TableCommit> {
     let table = image.table_of(image.topic(tp.topic_id)?)?;
     let old = table.position(tp.partition)?;
-    let (new, generation) = (position::give_up(old, offsets), table.pointer.generation + 1);
+    let new = position::give_up(old, offsets);
+    let generation = table.pointer.generation + 1;
     let pointer = TablePointer { generation, ..TablePointer::clone(&table.pointer) };
     (new != old).then(|| TableCommit { pointer, positions: vec![new] })
 }

@@ -19,7 +19,9 @@ use crate::committed::committed;
 use crate::mutations;
 
 pub(super) async fn read(core: &Core, request: &ReadForTable) -> (Reads, Vec<Bytes>) {
-    let (mut reads, mut batches, mut left) = (Vec::new(), Vec::new(), request.max_bytes as usize);
+    let mut reads = Vec::new();
+    let mut batches = Vec::new();
+    let mut left = request.max_bytes as usize;
     for wanted in &request.partitions {
         // A round of the scheduler for each partition would be too slow, and none would stall other tasks.
         tokio::task::coop::consume_budget().await;
@@ -73,7 +75,8 @@ async fn read_partition(
     wanted: &PartitionRequest,
     left: &mut usize,
 ) -> Result<(PartitionRead, Vec<Bytes>), ErrorCode> {
-    let (image, replica) = (core.image(), core.options.node_id.0);
+    let image = core.image();
+    let replica = core.options.node_id.0;
     let topic = image.topic(request.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
     // On a new disk, the log would be empty. During a restore, it is not complete.
     if !core.is_registered(&image) || image.running_restore().is_some() {
@@ -92,8 +95,8 @@ async fn read_partition(
     }
     let tp = TopicPartition { topic_id: topic.id, partition: wanted.partition };
     let partition = core.partitions.by_id(tp).map_err(|error| error.code)?;
-    let (log, epoch) =
-        (&partition.log, LeaderEpoch(wanted.position.map_or(-1, |position| position.epoch)));
+    let log = &partition.log;
+    let epoch = LeaderEpoch(wanted.position.map_or(-1, |position| position.epoch));
     // A leader that was replaced would take the records of its successor for a divergence.
     if wanted.leader_epoch.max(epoch) > partition.leader_epoch() {
         return Err(ErrorCode::UnknownLeaderEpoch);
@@ -121,9 +124,10 @@ async fn read_partition(
         is_restored_in_part: super::is_restored_in_part(&image),
     };
     let mut resumed = resume(wanted.position, &state, request.is_keyed);
-    let (from, end) =
-        (Offset(resumed.from - resumed.unchecked), stable_end.min(Offset(wanted.end)));
-    let (mut next, mut batches) = (from, Vec::new());
+    let from = Offset(resumed.from - resumed.unchecked);
+    let end = stable_end.min(Offset(wanted.end));
+    let mut next = from;
+    let mut batches = Vec::new();
     // A partition first gets a position, so that it counts its losses even if no record can be read.
     if let Some(position) = wanted.position.filter(|_| from < end && *left > 0) {
         let mut fetched =
@@ -147,8 +151,8 @@ async fn read_partition(
     let is_unmoved =
         !resumed.has_diverged && wanted.position.is_some_and(|position| position.offset == next.0);
     let epoch = if is_unmoved { epoch } else { log.epoch_at(Offset(next.0 - 1)) };
-    let (bytes, waiting_bytes) =
-        (batches.iter().map(|bytes| bytes.len() as u64).sum(), log.bytes_between(next, stable_end));
+    let bytes = batches.iter().map(|bytes| bytes.len() as u64).sum();
+    let waiting_bytes = log.bytes_between(next, stable_end);
     // The log can already have the records of another leader.
     if partition.has_ended() {
         return Err(ErrorCode::NotLeaderOrFollower);

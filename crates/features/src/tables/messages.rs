@@ -89,8 +89,8 @@ pub(super) async fn read(
     leader: BrokerId,
     request: &ReadForTable,
 ) -> Result<(Reads, Vec<Bytes>), ErrorCode> {
-    let (core, timeout) =
-        (&tables.core, if request.max_bytes > 0 { READ_TIMEOUT } else { TIMEOUT });
+    let core = &tables.core;
+    let timeout = if request.max_bytes > 0 { READ_TIMEOUT } else { TIMEOUT };
     if leader == core.options.node_id {
         return tokio::time::timeout(timeout, leader::read(core, request))
             .await

@@ -107,7 +107,8 @@ pub(super) async fn catch_up(
     topic_id: TopicId,
     obstacle: &mut Option<String>,
 ) -> bool {
-    let (mut committed, mut ends) = (tables.core.committed.clone(), BTreeMap::new());
+    let mut committed = tables.core.committed.clone();
+    let mut ends = BTreeMap::new();
     loop {
         let image = tables.core.image();
         let Some(topic) =

@@ -77,8 +77,8 @@ pub(super) fn problems(tables: &Tables) -> Vec<Problem> {
         let is_recent = |time_ms: i64| time_ms > 0 && now_ms - time_ms < EVENT_MS;
         let uncounted = writer.uncounted_offsets();
         if is_recent(pointer.gap_ms) || uncounted > 0 {
-            let (lost_offsets, divergences) =
-                (pointer.lost_offsets + uncounted, pointer.divergences);
+            let lost_offsets = pointer.lost_offsets + uncounted;
+            let divergences = pointer.divergences;
             let lost = (lost_offsets > 0).then(|| {
                 format!("lacks {lost_offsets} offsets that were deleted before it read them, or given up")
             });

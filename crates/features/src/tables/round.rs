@@ -57,7 +57,8 @@ pub(super) fn plan(
 
 impl Round {
     pub fn new(batch: Batch, schemas: RecordCheck) -> Self {
-        let (positions, pending) = (BTreeMap::new(), VecDeque::new());
+        let positions = BTreeMap::new();
+        let pending = VecDeque::new();
         Self {
             batch,
             schemas,
@@ -80,7 +81,8 @@ impl Round {
     ) -> Result<Self, WriteError> {
         self.stopped_at = plan.get(TableCommit::POSITIONS_MAX).map(|(_, wanted)| wanted.partition);
         plan.truncate(TableCommit::POSITIONS_MAX);
-        let (max_bytes, mut input_bytes) = (READ_BYTES.min(tables.round_bytes() / 16) as u32, 0);
+        let max_bytes = READ_BYTES.min(tables.round_bytes() / 16) as u32;
+        let mut input_bytes = 0;
         while let Some(&(leader, first)) = plan.front() {
             if self.batch.is_full() || input_bytes >= INPUT_FACTOR * tables.round_bytes() {
                 return Ok(Self { stopped_at: Some(first.partition), ..self });
@@ -141,7 +143,8 @@ impl Round {
 
     async fn add_pending(mut self, tables: &Tables) -> Result<Self, WriteError> {
         let options = &tables.core.options;
-        let (ordinary, largest) = (tables.round_bytes() / 8, options.decompressed_batch_max_bytes);
+        let ordinary = tables.round_bytes() / 8;
+        let largest = options.decompressed_batch_max_bytes;
         let mut result;
         (result, self) =
             tables.compute(move || (self.add_batches(ordinary.min(largest)), self)).await;
@@ -171,9 +174,11 @@ impl Round {
             };
             self.lost_offsets += read.lost.cast_unsigned();
             self.divergences += u64::from(read.has_diverged);
-            let (from, next) = (read.from, read.next);
+            let from = read.from;
+            let next = read.next;
             let first = batch::batches(bytes).next().transpose().map_err(invalid)?;
-            (read.lost, read.has_diverged) = (0, false);
+            read.lost = 0;
+            read.has_diverged = false;
             let Some((header, whole)) = first else {
                 if read.is_check {
                     self.divergences += check_up_to(&mut self.batch, read, next_read(&next));
@@ -184,7 +189,8 @@ impl Round {
             };
             batch::verify_crc(whole).map_err(invalid)?;
             let records = batch::records(whole, decompressed_bytes_max).map_err(invalid)?;
-            let (mut end, mut headers) = (header.next_offset().0, Vec::new());
+            let mut end = header.next_offset().0;
+            let mut headers = Vec::new();
             for record in &records {
                 let record = record.map_err(invalid)?;
                 if record.offset.0 < from {
@@ -199,7 +205,8 @@ impl Round {
                 }
                 headers.clear();
                 headers.extend(record.headers.map(|header| (header.key, header.value)));
-                let (offset, timestamp) = (record.offset.0, record.timestamp.0);
+                let offset = record.offset.0;
+                let timestamp = record.timestamp.0;
                 let row = Record {
                     partition,
                     offset,

@@ -199,7 +199,8 @@ fn describe_topic(
             return Some(DescribedTierPartition { index, ..Default::default() });
         }
         let partition = tier.core.partitions.by_id(tp).ok()?;
-        let (sizes, offsets) = (report::sizes(tier, &partition), partition.log.offsets());
+        let sizes = report::sizes(tier, &partition);
+        let offsets = partition.log.offsets();
         Some(DescribedTierPartition {
             index,
             log_start: partition.log_start().0,
@@ -391,11 +392,11 @@ async fn begin_restore(
     request: &AlterTierRequest<'_>,
     image: &MetadataImage,
 ) -> Result<AlterTierResponse<'static>, ApiError> {
-    let (cluster, at_ms) =
-        (cluster_id(&request.cluster_id)?, (request.at_ms >= 0).then_some(request.at_ms));
+    let cluster = cluster_id(&request.cluster_id)?;
+    let at_ms = (request.at_ms >= 0).then_some(request.at_ms);
     let mut selected = restore::select(tier, cluster, at_ms).await?;
-    let (begun, skips) =
-        (image.tier_state().restore.as_ref(), request.action == AlterTierRequest::RESTORE_REST);
+    let begun = image.tier_state().restore.as_ref();
+    let skips = request.action == AlterTierRequest::RESTORE_REST;
     if skips {
         check_recovery_level(image, "--skip-missing")
             .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;

@@ -133,7 +133,9 @@ impl Cache {
         from: Offset,
         limit: ReadLimit,
     ) -> Result<OlderRead, Cause> {
-        let (tp, now, mut state) = (pointer.tp(), self.now(), self.state.lock());
+        let tp = pointer.tp();
+        let now = self.now();
+        let mut state = self.state.lock();
         while let Some(key) = state.find(tp, from.0).filter(|key| {
             state.slots.get(key).is_some_and(|slot| slot.generation < pointer.lowest_generation())
         }) {
@@ -144,7 +146,8 @@ impl Cache {
         else {
             return self.search(&mut state, pointer, from.0).map(OlderRead::Pending);
         };
-        (slot.used_at, slot.is_consumed) = (now, false);
+        slot.used_at = now;
+        slot.is_consumed = false;
         let range = match slot.content.clone() {
             Content::Loading(download) => return Ok(OlderRead::Pending(download)),
             Content::Ready(range) => range,
@@ -152,7 +155,8 @@ impl Cache {
         drop(state);
         let read = range.copy(from, limit);
         if read.next_offset.0 >= end {
-            let (mut state, bytes) = (self.state.lock(), range.memory.all.num_permits() as u64);
+            let mut state = self.state.lock();
+            let bytes = range.memory.all.num_permits() as u64;
             state.slots.entry(key).and_modify(|slot| slot.is_consumed = true);
             let pace = state.paces.remove(&(tp, first)).unwrap_or_default().after(bytes, now);
             if state.paces.len() < ENTRIES_MAX {
@@ -160,7 +164,8 @@ impl Cache {
             }
             // Small objects are read ahead for each reader, up to the size of half a block.
             let block_bytes = self.objects.store.limits.sizes.block_bytes;
-            let (fast, small) = (pace.ahead(block_bytes), block_bytes as u64 / 2);
+            let fast = pace.ahead(block_bytes);
+            let small = block_bytes as u64 / 2;
             if let Some(ahead) = fast.or((bytes < small).then_some(small)) {
                 tokio::spawn(Arc::clone(self).read_ahead(
                     Arc::clone(pointer),
@@ -204,7 +209,9 @@ impl Cache {
         if state.searches.len() + state.slots.len() >= ENTRIES_MAX {
             return Err(CauseKind::StoreFailed.because("Too many reads wait for the store."));
         }
-        let (this, pointer, download) = (Arc::clone(self), Arc::clone(pointer), Download::new());
+        let this = Arc::clone(self);
+        let pointer = Arc::clone(pointer);
+        let download = Download::new();
         state.searches.insert((tp, from), Arc::clone(&download));
         tokio::spawn(async move {
             let found = this.find_range(&pointer, from).await;
@@ -248,11 +255,13 @@ impl Cache {
         bytes: u64,
         is_slow: bool,
     ) {
-        let (tp, remote) = (pointer.tp(), &self.objects);
+        let tp = pointer.tp();
+        let remote = &self.objects;
         let object_bytes = remote.store.limits.sizes.object_bytes as u64;
         let mut left = bytes.min(AHEAD_FULL_OBJECTS * object_bytes);
-        let (mut objects, mut trailers, mut bytes) =
-            (Objects::new(&pointer, from), FuturesOrdered::new(), 0);
+        let mut objects = Objects::new(&pointer, from);
+        let mut trailers = FuturesOrdered::new();
+        let mut bytes = 0;
         while bytes < left + if is_slow { 0 } else { left.max(object_bytes) }
             && trailers.len() < AHEAD_OBJECTS
             && let Ok(Some(object)) = remote.next(&pointer, &mut objects, |_| true).await
@@ -288,15 +297,18 @@ impl Cache {
         blocks: &[Block],
         demand: Demand,
     ) -> bool {
-        let (Demand { is_ahead, is_slow }, mut state) = (demand, self.state.lock());
+        let Demand { is_ahead, is_slow } = demand;
+        let mut state = self.state.lock();
         let has = |block: &&Block| {
             state
                 .find(tp, block.first.max(object.first))
                 .is_some_and(|(_, end, _)| end >= block.end)
         };
         let blocks: Vec<_> = blocks.iter().skip_while(has).copied().collect();
-        let (offsets, span) = (offsets_of(&blocks), Block::span(&blocks));
-        let (key, generation) = ((tp, offsets.end, offsets.start), object.generation);
+        let offsets = offsets_of(&blocks);
+        let span = Block::span(&blocks);
+        let key = (tp, offsets.end, offsets.start);
+        let generation = object.generation;
         if blocks.is_empty() || state.slots.contains_key(&key) {
             return true;
         }
@@ -337,7 +349,8 @@ impl Cache {
                 }
             };
             let read = this.objects.read_blocks(tp, object, &blocks).await;
-            let (now, mut state) = (this.now(), this.state.lock());
+            let now = this.now();
+            let mut state = this.state.lock();
             match (read, state.slots.get_mut(&key).filter(|slot| slot.generation == generation)) {
                 (_, None) => {}
                 (Ok(bytes), Some(slot)) => {
@@ -390,7 +403,8 @@ impl Cache {
     }
 
     pub(super) fn drop_idle(&self) {
-        let (now, mut state) = (self.now(), self.state.lock());
+        let now = self.now();
+        let mut state = self.state.lock();
         state.slots.retain(|_, slot| {
             matches!(slot.content, Content::Loading(_)) || now.since(slot.used_at) < IDLE_TIME
         });
@@ -410,11 +424,15 @@ impl Downloaded {
         let blocks = self.blocks.iter().filter(|(end, _)| *end > from.0);
         let all = blocks.flat_map(|(_, bytes)| batches(bytes).flatten());
         let all = all.skip_while(|(header, _)| header.last_offset() < from);
-        let (mut taken, mut bytes, mut has_records) = (Vec::new(), 0, false);
+        let mut taken = Vec::new();
+        let mut bytes = 0;
+        let mut has_records = false;
         for (header, batch) in all.take_while(|(header, _)| header.last_offset() < limit.end) {
             // Several clients stop at a response without records, so empty batches are returned only if none follows.
             if !has_records {
-                (taken, bytes, has_records) = (Vec::new(), 0, header.record_count > 0);
+                taken = Vec::new();
+                bytes = 0;
+                has_records = header.record_count > 0;
             }
             if bytes + batch.len() > limit.max_bytes && !(limit.at_least_one && taken.is_empty()) {
                 break;

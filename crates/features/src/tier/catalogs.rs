@@ -42,7 +42,8 @@ pub fn newest(tier: &Tier, image: &MetadataImage) -> Option<TierCatalog> {
 }
 
 pub(super) async fn refresh(tier: &Tier) -> Result<(), Cause> {
-    let (store, mut committed) = (&tier.store, tier.core.committed.clone());
+    let store = &tier.store;
+    let mut committed = tier.core.committed.clone();
     let listed = list(tier, tier.core.cluster_id).await?;
     let _ = tokio::time::timeout(
         GRACE,
@@ -64,8 +65,11 @@ pub(super) async fn refresh(tier: &Tier) -> Result<(), Cause> {
 }
 
 pub(super) async fn run(tier: &Arc<Tier>) {
-    let (interval, tick) = (tier.options.catalog_interval, super::tick(tier));
-    let (mut listed_at, mut unstored, mut is_outdated) = (None::<Monotonic>, None, false);
+    let interval = tier.options.catalog_interval;
+    let tick = super::tick(tier);
+    let mut listed_at = None::<Monotonic>;
+    let mut unstored = None;
+    let mut is_outdated = false;
     let mut retry =
         tier.core.retry("keep the catalog current", Backoff::new(tick, tick * RETRY_TICKS_MAX));
     if tier.core.committed.clone().wait_for(|now| tier.store.exists_for(&now.image)).await.is_err()
@@ -73,7 +77,8 @@ pub(super) async fn run(tier: &Arc<Tier>) {
         return;
     }
     loop {
-        let (image, now) = (tier.core.image(), tier.core.now());
+        let image = tier.core.image();
+        let now = tier.core.now();
         let age = newest(tier, &image).map(|newest| {
             Duration::from_millis(tier.core.env.clock.wall().0.abs_diff(newest.time_ms))
         });
@@ -105,7 +110,8 @@ pub(super) async fn run(tier: &Arc<Tier>) {
 
 /// `None` if this broker must not write a catalog; otherwise whether any store may get it.
 fn prepare_write(tier: &Tier) -> Option<bool> {
-    let (image, own) = (tier.core.image(), tier.core.cluster_id);
+    let image = tier.core.image();
+    let own = tier.core.cluster_id;
     let listing = tier.store.listing.lock();
     if listing.may_write(&image) {
         return Some(listing.without_own_since.is_some());
@@ -150,7 +156,8 @@ async fn write(
         Some(earlier) => earlier,
         None => commit(tier, next_number(&image)).await?,
     };
-    let (store, name) = (&tier.store, names::catalog(tier.core.cluster_id, &catalog));
+    let store = &tier.store;
+    let name = names::catalog(tier.core.cluster_id, &catalog);
     let mut stored =
         store.put(&name, chunks.clone()).await.map_err(|error| store.cause(Operation::Put, &error));
     if stored.is_ok() && !is_new {

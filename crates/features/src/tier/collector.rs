@@ -127,7 +127,9 @@ async fn delete_objects(
     base: &MetadataImage,
     is_decided: impl Fn(&ObjectName) -> bool,
 ) -> Result<(), Cause> {
-    let (store, folder, mut token) = (&tier.store, names::data(cluster), None);
+    let store = &tier.store;
+    let folder = names::data(cluster);
+    let mut token = None;
     // The objects of a partition follow each other in the listing.
     let mut current: Option<(TopicPartition, Option<BTreeSet<ObjectName>>)> = None;
     loop {

@@ -72,7 +72,8 @@ impl Tier {
 }
 
 pub(super) async fn run(tier: &Arc<Tier>) {
-    let (commits, tick) = (&tier.commits, super::tick(tier));
+    let commits = &tier.commits;
+    let tick = super::tick(tier);
     let mut retry = tier.core.retry("commit pointers to objects", Backoff::new(tick, tick));
     loop {
         commits.added.notified().await;

@@ -82,7 +82,9 @@ impl PartitionTask for Tier {
 
     /// Finds the partitions that no request has used since the start only as often as retention runs.
     fn select(&self, image: &MetadataImage) -> Vec<TopicPartition> {
-        let (core, now, mut scanned_at) = (&self.core, self.core.now(), self.scanned_at.lock());
+        let core = &self.core;
+        let now = self.core.now();
+        let mut scanned_at = self.scanned_at.lock();
         let has_objects =
             |tp| image.pointer(tp).is_some_and(|pointer| pointer.kind() != TierKind::Off);
         let uploads = |topic: &str, settings: Arc<TopicSettings>| {
@@ -148,7 +150,8 @@ impl PartitionTask for Tier {
 
     /// The repair reports a log that cannot be opened.
     fn updated(&self, _: Vec<(TopicPartition, RequestError)>, _: bool) {
-        let (image, options) = (self.core.image(), self.core.options.controller());
+        let image = self.core.image();
+        let options = self.core.options.controller();
         for (operation, key) in [
             (Operation::Put, "remote.log.manager.copy.max.bytes.per.second"),
             (Operation::Get, "remote.log.manager.fetch.max.bytes.per.second"),
@@ -164,9 +167,11 @@ impl PartitionTask for Tier {
 fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
     let image = tier.core.image();
     let is_owner = tier.was_owner.load(Ordering::Relaxed);
-    let (partition, now) = (&led.partition, tier.core.now());
-    let (pointer, settings, mut state) =
-        (pointer_of(partition), TierSettings::of(tier, partition), led.state.lock());
+    let partition = &led.partition;
+    let now = tier.core.now();
+    let pointer = pointer_of(partition);
+    let settings = TierSettings::of(tier, partition);
+    let mut state = led.state.lock();
     let end = Offset(
         pointer
             .as_ref()
@@ -245,8 +250,8 @@ async fn check_objects(tier: &Tier, led: &LeaderTier) -> Result<(), String> {
         verify::check(tier, &pointer).await.map_err(|cause| cause.text)?;
     }
     let mut state = led.state.lock();
-    (state.check_at, state.checked_losses) =
-        (tier.core.now().after(tier.store.check_interval), losses);
+    state.check_at = tier.core.now().after(tier.store.check_interval);
+    state.checked_losses = losses;
     Ok(())
 }
 
@@ -286,7 +291,8 @@ pub(super) async fn replace(
 
 /// Applies the total retention, and the local one up to `limit`. Gives up a backup that is no longer wanted.
 async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> Result<(), String> {
-    let (settings, log) = (partition.settings(), &partition.log);
+    let settings = partition.settings();
+    let log = &partition.log;
     let TierSettings { kind, expires, is_leaving, .. } = TierSettings::of(tier, partition);
     if is_leaving {
         let Some(old) = pointer_of(partition).filter(|old| old.kind() == TierKind::Tiered) else {
@@ -316,10 +322,8 @@ async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> 
     }
 
     let by_retention = |(retention_ms, retention_bytes): (i64, i64), limit: Offset| {
-        let (log, config) = (
-            Arc::clone(log),
-            LogConfig { retention_ms, retention_bytes, ..LogConfig::clone(&settings.log) },
-        );
+        let log = Arc::clone(log);
+        let config = LogConfig { retention_ms, retention_bytes, ..LogConfig::clone(&settings.log) };
         async move {
             let _hold = log.hold(limit);
             tier.core
@@ -329,7 +333,8 @@ async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> 
                 .map_err(|error| error.to_string())
         }
     };
-    let (config, commits) = (&settings.config, &tier.commits);
+    let config = &settings.config;
+    let commits = &tier.commits;
     let limit = if mutations::delete_local_before_commit() { Offset(i64::MAX) } else { limit };
     let mut stored = Ok(true);
     if let Some(start) =

@@ -55,7 +55,8 @@ async fn load(
     partition: &Arc<Partition>,
     pointer: &Arc<TierPointer>,
 ) -> Result<(), String> {
-    let (log, cache) = (&partition.log, &tier.cache);
+    let log = &partition.log;
+    let cache = &tier.cache;
     while log.end().0 < pointer.end {
         let mut appends = Appends::after(log.end(), log.leader_epoch());
         let mut next = log.end().max(Offset(pointer.log_start));
@@ -154,7 +155,8 @@ async fn end_transactions(
             .map_err(|cause| cause.text)?;
         let abort = first.aborted.iter().find(|one| one.producer_id == producer.producer_id);
         if abort.zip(gap_end).is_none_or(|(abort, end)| abort.last_offset < end) {
-            let (producer_id, epoch) = (producer.producer_id.0, producer.epoch.0.into());
+            let producer_id = producer.producer_id.0;
+            let epoch = producer.epoch.0.into();
             let open =
                 OpenTransaction { producer_id, epoch, last: start.0, is_aborted: abort.is_some() };
             markers.push((open, producer.coordinator_epoch));
@@ -209,7 +211,8 @@ fn push_marker(
 
 /// Appends, and waits until the whole log is replicated.
 async fn append(tier: &Tier, partition: &Partition, appends: Appends) -> Result<(), String> {
-    let (deadline, end) = (tier.core.after(TIMEOUT), appends.end);
+    let deadline = tier.core.after(TIMEOUT);
+    let end = appends.end;
     let failed =
         |reason: &dyn std::fmt::Display| format!("The log does not accept the backup: {reason}.");
     for batches in appends.finish() {

@@ -14,7 +14,9 @@ pub(super) async fn find(
     time: Timestamp,
     end: Offset,
 ) -> Result<Option<TimestampAndOffset>, ErrorCode> {
-    let (tp, remote, start) = (pointer.tp(), &cache.objects, pointer.log_start);
+    let tp = pointer.tp();
+    let remote = &cache.objects;
+    let start = pointer.log_start;
     let block_bytes = remote.store.limits.sizes.block_bytes;
     let mut objects = Objects::new(pointer, start);
     let wanted =

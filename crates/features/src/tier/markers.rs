@@ -28,8 +28,10 @@ impl Transactions {
         pointer: &TierPointer,
         offset: i64,
     ) -> Result<Self, Cause> {
-        let (tp, mut found) = (pointer.tp(), Self { offset, ..Self::default() });
-        let (mut start, mut blocks) = (offset, Vec::new());
+        let tp = pointer.tp();
+        let mut found = Self { offset, ..Self::default() };
+        let mut start = offset;
+        let mut blocks = Vec::new();
         while start > pointer.log_start {
             let object =
                 remote.next(pointer, &mut Objects::new(pointer, start - 1), |_| true).await?;
@@ -65,7 +67,8 @@ pub(super) fn gap(
     open: &[OpenTransaction],
     aborted: &[Aborted],
 ) -> Result<Bytes, String> {
-    let (mut block, mut next) = (BytesMut::new(), lost.start);
+    let mut block = BytesMut::new();
+    let mut next = lost.start;
     for (offset, transaction) in lost_markers(lost.clone(), open, aborted) {
         block.extend_from_slice(&placeholders(next..offset, epoch));
         block.extend_from_slice(&marker(&transaction, 0, Timestamp(0), (Offset(offset), epoch))?);

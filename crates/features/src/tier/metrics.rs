@@ -11,8 +11,11 @@ use crate::store::Operation;
 use crate::tier::{Tier, catalogs, report};
 
 pub(super) fn encode(tier: &Tier, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-    let (image, series) = (tier.core.image(), usize::from(tier.store.exists()));
-    let (totals, store, now) = (report::totals(tier), &tier.store, tier.core.env.clock.wall().0);
+    let image = tier.core.image();
+    let series = usize::from(tier.store.exists());
+    let totals = report::totals(tier);
+    let store = &tier.store;
+    let now = tier.core.env.clock.wall().0;
     let age = catalogs::newest(tier, &image)
         .map(|newest| now.saturating_sub(newest.time_ms).max(0) as f64 / 1000.0);
     for (name, help, value) in [

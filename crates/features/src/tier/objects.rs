@@ -131,7 +131,9 @@ impl RemoteObjects {
         object: TierObject,
         blocks: &[Block],
     ) -> Result<Vec<Bytes>, Cause> {
-        let (offsets, span, blocks) = (offsets_of(blocks), Block::span(blocks), blocks.to_vec());
+        let offsets = offsets_of(blocks);
+        let span = Block::span(blocks);
+        let blocks = blocks.to_vec();
         let check = move |bytes| Block::split(&blocks, bytes).map_err(|damage| damage.to_string());
         let read = self.store.get_checked(&names::object(tp, &object), Some(span), check).await;
         self.note(tp, object, Some(offsets), read)
@@ -232,7 +234,8 @@ impl RemoteObjects {
         pointer: &TierPointer,
         lost: TierObject,
     ) -> Result<Arc<[TierObject]>, Cause> {
-        let (tp, now) = (pointer.tp(), self.store.clock.monotonic());
+        let tp = pointer.tp();
+        let now = self.store.clock.monotonic();
         let cell = {
             let mut all = self.survivors.lock();
             all.retain(|_, (at, _)| now.since(*at) < SURVIVORS_TIME);
@@ -264,8 +267,9 @@ impl RemoteObjects {
         tp: TopicPartition,
         named: TierObject,
     ) -> Result<Option<TierObject>, Cause> {
-        let (store, name, text) =
-            (&self.store, names::object(tp, &named), |damage: Damage| damage.to_string());
+        let store = &self.store;
+        let name = names::object(tp, &named);
+        let text = |damage: Damage| damage.to_string();
         let Some(size) = store.size(&name).await? else { return Ok(None) };
         let read = async {
             let locate = move |footer: Bytes| Trailer::locate(size, &footer).map_err(text);

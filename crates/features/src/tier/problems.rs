@@ -24,7 +24,8 @@ kinds! {
 }
 
 pub(super) fn of(tier: &Tier) -> Vec<Problem> {
-    let (node, image) = (tier.core.options.node_id, &tier.core.image());
+    let node = tier.core.options.node_id;
+    let image = &tier.core.image();
     let mut by_kind: BTreeMap<CauseKind, (Cause, Vec<&str>)> = BTreeMap::new();
     for (tp, cause) in report::causes(tier, image) {
         let topic = tp.and_then(|tp| image.topic(tp.topic_id)).map(|topic| &*topic.name);

@@ -48,7 +48,8 @@ pub(super) fn is_due(tier: &Tier, partition: &Partition, left: &[Range<i64>]) ->
 
 /// Makes one step of a repair. The offsets in `given_up` that cannot be read become placeholders.
 pub(super) async fn run(tier: &Tier, led: &LeaderTier, given_up: Range<i64>) -> Result<(), String> {
-    let (partition, remote) = (&led.partition, &tier.objects);
+    let partition = &led.partition;
+    let remote = &tier.objects;
     let _hold = partition.log.hold(partition.log.start());
     let Some(old) = repairable(tier, partition) else { return Ok(()) };
     led.state.lock().unrepaired.clear();
@@ -98,10 +99,14 @@ struct Repair<'r> {
 
 impl Repair<'_> {
     async fn rebuild(&mut self, damage: &[Damaged]) -> Result<(), String> {
-        let (old, remote, tp) = (self.old, &self.tier.objects, self.partition.tp);
+        let old = self.old;
+        let remote = &self.tier.objects;
+        let tp = self.partition.tp;
         let Some(newest) = old.newest else { return Ok(()) };
-        let (mut objects, mut unproven) = (Objects::new(old, old.log_start), BTreeSet::new());
-        let (claimed, local_start) = (self.claimed_catalogs(), self.partition.log.start().0);
+        let mut objects = Objects::new(old, old.log_start);
+        let mut unproven = BTreeSet::new();
+        let claimed = self.claimed_catalogs();
+        let local_start = self.partition.log.start().0;
         while let Some(entry) = objects.first() {
             let is_claimed = claimed.contains(&entry.catalog) && entry.end > local_start;
             let is_unproven =
@@ -188,7 +193,8 @@ impl Repair<'_> {
 
     /// Uploads the offsets of an entry from the disk, until the repair has this many new objects.
     async fn upload(&mut self, entry: TierObject, objects_max: usize) -> Result<(), String> {
-        let (log, mut next) = (&self.partition.log, entry.first);
+        let log = &self.partition.log;
+        let mut next = entry.first;
         while next < entry.end && self.writer.count() < objects_max {
             self.go_to(next).await?;
             let memory =
@@ -213,7 +219,8 @@ impl Repair<'_> {
     /// Uploads the blocks of an entry again: if it `gives_up`, those of a damaged one, with placeholders for the unreadable
     /// ones, and otherwise those of an intact one. In the other cases it keeps the entry.
     async fn copy(&mut self, entry: TierObject, gives_up: bool) -> Result<(), String> {
-        let (remote, tp) = (&self.tier.objects, self.partition.tp);
+        let remote = &self.tier.objects;
+        let tp = self.partition.tp;
         let trailer = unless_damaged(remote.read_trailer(tp, entry).await)
             .map_err(text)?
             .filter(|_| !entry.is_list);
@@ -240,7 +247,8 @@ impl Repair<'_> {
         let mut aborted =
             trailer.map_or_else(|| self.transactions.aborted.clone(), |it| it.aborted.clone());
         aborted.retain(|one| one.last >= entry.first);
-        let (mut builder, mut epoch) = (ObjectBuilder::new(entry.first), LeaderEpoch::ZERO);
+        let mut builder = ObjectBuilder::new(entry.first);
+        let mut epoch = LeaderEpoch::ZERO;
         for (part, bytes) in parts {
             let block = match bytes {
                 Some(bytes) => bytes,
@@ -345,7 +353,8 @@ async fn repair_now(
     }
     run(tier, led, given_up).await?;
     let Some(pointer) = repairable(tier, &led.partition) else { return Ok(Vec::new()) };
-    let (mut lost, local_start) = (Vec::<Range<i64>>::new(), led.partition.log.start().0);
+    let mut lost = Vec::<Range<i64>>::new();
+    let local_start = led.partition.log.start().0;
     for Damaged { object, offsets, is_trailer, .. } in tier.objects.damage_of(&pointer) {
         let mut parts = vec![offsets.clone()];
         if !is_trailer {

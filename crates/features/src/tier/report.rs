@@ -35,7 +35,8 @@ fn all_led(tier: &Tier) -> Vec<Arc<LeaderTier>> {
 }
 
 pub fn sizes(tier: &Tier, partition: &Partition) -> Sizes {
-    let (settings, log) = (TierSettings::of(tier, partition), &partition.log);
+    let settings = TierSettings::of(tier, partition);
+    let log = &partition.log;
     let pointer = pointer_for(partition, settings.kind);
     let led = tier.led.get(partition.tp);
     let losses = tier.store.losses(&tier.core.image());
@@ -49,10 +50,8 @@ pub fn sizes(tier: &Tier, partition: &Partition) -> Sizes {
         true => u64::MAX,
         false => damaged.fold(0, u64::saturating_add),
     };
-    let (stored, new) = (
-        log.bytes_between(Offset::ZERO, Offset(pointer.end)),
-        log.bytes_between(Offset(pointer.end), log.end()),
-    );
+    let stored = log.bytes_between(Offset::ZERO, Offset(pointer.end));
+    let new = log.bytes_between(Offset(pointer.end), log.end());
     let pending_bytes = if settings.uploads { new + again.min(stored) } else { 0 };
     let has_deleted_records = settings.kind == TierKind::Backup
         && pointer.newest.is_some()
@@ -82,7 +81,8 @@ pub(crate) fn totals(tier: &Tier) -> Sizes {
 
 /// The faults of this broker, each with its partition if it has one.
 pub fn causes(tier: &Tier, image: &MetadataImage) -> Vec<(Option<TopicPartition>, Cause)> {
-    let (now, led) = (tier.core.now(), all_led(tier));
+    let now = tier.core.now();
+    let led = all_led(tier);
     let is_needed =
         led.iter().any(|led| TierSettings::of(tier, &led.partition).kind != TierKind::Off);
     let failure = match tier.store.exists() {
@@ -104,7 +104,8 @@ pub fn causes(tier: &Tier, image: &MetadataImage) -> Vec<(Option<TopicPartition>
     }
     let wait_max = tier.options.upload_interval * 2 + Duration::from_secs(60);
     for led in led {
-        let (partition, known) = (&led.partition, led.state.lock().cause.clone());
+        let partition = &led.partition;
+        let known = led.state.lock().cause.clone();
         partitions.extend(
             known
                 .filter(|(_, at)| now.since(*at) < GAP_TIME)

@@ -78,7 +78,8 @@ pub(crate) async fn select(
         _ => check_empty(&image).map(|()| newest)?,
     };
     let catalog = *catalog.ok_or_else(|| {
-        let (url, when) = (&tier.store.url, if listed.is_empty() { "" } else { " up to this time" });
+        let url = &tier.store.url;
+        let when = if listed.is_empty() { "" } else { " up to this time" };
         let message = format!("{url} has no catalog of the cluster {cluster}{when}; `chronik tier catalogs` lists them.");
         ApiError::new(ErrorCode::ResourceNotFound, message)
     })?;
@@ -184,7 +185,8 @@ async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), String> {
 /// The dynamic settings of the whole cluster and of groups. Each key of the cluster succeeds or fails alone.
 /// The backup continues, unless the configuration of this node decides that.
 fn settings(tier: &Tier, catalog: &Catalog) -> impl Iterator<Item = Request> + use<> {
-    let (image, mut resources) = (&catalog.image, Vec::new());
+    let image = &catalog.image;
+    let mut resources = Vec::new();
     let had_backup = catalog
         .defaults
         .get("remote.storage.enable")
@@ -321,8 +323,8 @@ async fn settle(
     image: &MetadataImage,
     restore: &TierRestore,
 ) -> Result<(), String> {
-    let (coordinators, topics) =
-        (&tier.coordinators, &image.topics().map(|topic| topic.id).collect::<BTreeSet<_>>());
+    let coordinators = &tier.coordinators;
+    let topics = &image.topics().map(|topic| topic.id).collect::<BTreeSet<_>>();
     let mut calls = Vec::new();
     for ((topic, partition), number) in restored_shards(image).zip(0..) {
         let tp = TopicPartition { topic_id: topic.id, partition };

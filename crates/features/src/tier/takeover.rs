@@ -116,7 +116,8 @@ pub(super) async fn run(
 ) -> Result<u64, ApiError> {
     let last = check(tier, cluster).await?.map_or(0, |last| last.number);
     let own = TierCatalog { number: last.saturating_add(STEP), random: own_mark(tier), ..catalog };
-    let (store, name) = (&tier.store, names::catalog(cluster, &own));
+    let store = &tier.store;
+    let name = names::catalog(cluster, &own);
     store
         .put(&name, vec![bytes])
         .await

@@ -29,7 +29,8 @@ fn plan(tier: &Tier, partition: &Partition, stable: Offset) -> Option<Upload> {
     if !uploads || !partition.is_high_watermark_current() {
         return None;
     }
-    let (old, log) = (pointer_for(partition, kind), &partition.log);
+    let old = pointer_for(partition, kind);
+    let log = &partition.log;
     let end = if mutations::upload_above_last_stable() { log.high_watermark() } else { stable }
         .min(log.durable_end());
     let has_level = tier.core.has_recovery_level();
@@ -67,7 +68,9 @@ pub(super) fn is_replacing_backup(tier: &Tier, partition: &Partition) -> bool {
 }
 
 pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String> {
-    let (partition, log, began) = (&led.partition, &led.partition.log, tier.core.now());
+    let partition = &led.partition;
+    let log = &led.partition.log;
+    let began = tier.core.now();
     let requests = tier.upload_requests.load(Relaxed);
     let _hold = log.hold_purges();
     let purged_end = log.position().purged.end;
@@ -78,7 +81,8 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
     let Some(Upload { base: mut pointer, end, takes_all }) = plan(tier, partition, stable) else {
         return Ok(());
     };
-    let (tp, is_backup) = (partition.tp, pointer.kind() == TierKind::Backup);
+    let tp = partition.tp;
+    let is_backup = pointer.kind() == TierKind::Backup;
     // A part of a new tier must not replace the complete backup of a topic that is no longer compacted.
     let is_all_or_nothing =
         is_backup || pointer_of(partition).is_some_and(|old| old.kind() == TierKind::Backup);
@@ -87,9 +91,11 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
         // If it is damaged, the next round replaces it.
         last = Some((newest, tier.objects.trailer(tp, newest).await.map_err(|cause| cause.text)?));
     }
-    let (from, gap) = (Offset(pointer.end), pointer.end..log.start().0);
+    let from = Offset(pointer.end);
+    let gap = pointer.end..log.start().0;
     // The pointer after each new object.
-    let (mut writer, mut steps) = (Writer::new(tier, &pointer), Vec::new());
+    let mut writer = Writer::new(tier, &pointer);
+    let mut steps = Vec::new();
     led.state.lock().uploading_bytes = Arc::downgrade(&writer.stored_bytes);
     while pointer.end < end.0 && (is_all_or_nothing || writer.count() < OBJECTS_PER_POINTER) {
         let waiting = log.bytes_between(Offset(pointer.end), end);
@@ -124,7 +130,8 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
     let failure = writer.finish().await.err();
     if let Some((stored, reason)) = &failure {
         steps.truncate(if is_all_or_nothing { 0 } else { *stored });
-        (pointer, last) = (steps.last().cloned().ok_or(reason)?, None);
+        pointer = steps.last().cloned().ok_or(reason)?;
+        last = None;
     }
     // A compaction that began before the hold can have removed tombstones and markers meanwhile.
     if is_backup && log.position().purged.end > purged_end.max(from) {
@@ -166,7 +173,8 @@ pub(super) async fn read(
     memory: OwnedSemaphorePermit,
 ) -> Result<Option<Content>, String> {
     let bytes = memory.num_permits();
-    let (log, first) = (&partition.log, Offset(builder.offsets().end));
+    let log = &partition.log;
+    let first = Offset(builder.offsets().end);
     let visibility = if mutations::upload_above_last_stable() {
         Visibility::Replicated
     } else {
@@ -174,8 +182,8 @@ pub(super) async fn read(
     };
     let mut aborted = Vec::new();
     while builder.offsets().end < end.0 {
-        let (from, left) =
-            (Offset(builder.offsets().end), bytes.saturating_sub(builder.bytes() as usize));
+        let from = Offset(builder.offsets().end);
+        let left = bytes.saturating_sub(builder.bytes() as usize);
         let limit =
             ReadLimit { max_bytes: tier.sizes.block_bytes.min(left), end, at_least_one: true };
         let (fetched, _) = tier

@@ -52,8 +52,11 @@ pub(crate) async fn objects(
     depth: Depth<'_>,
     pauses: bool,
 ) -> Result<Verified, Cause> {
-    let (tp, remote, began) = (pointer.tp(), &tier.objects, tier.core.now());
-    let (mut objects, mut verified) = (Objects::new(pointer, offsets.start), Verified::default());
+    let tp = pointer.tp();
+    let remote = &tier.objects;
+    let began = tier.core.now();
+    let mut objects = Objects::new(pointer, offsets.start);
+    let mut verified = Verified::default();
     // An object has one fault, although it is read as a list, in parts, and for its own records.
     let mut faults = BTreeMap::new();
     loop {
@@ -146,7 +149,8 @@ async fn read(
 /// # Errors
 /// If the store fails.
 pub(super) async fn check(tier: &Tier, pointer: &TierPointer) -> Result<(), Cause> {
-    let (tp, remote) = (pointer.tp(), &tier.objects);
+    let tp = pointer.tp();
+    let remote = &tier.objects;
     let check = async {
         let known = remote.damage_of(pointer);
         let listed = remote
@@ -184,7 +188,8 @@ pub(crate) async fn probe(tier: &Tier) -> Vec<(Operation, Result<(), StoreError>
         let late = || StoreError { kind: StoreErrorKind::Other, message: "no response".to_owned() };
         tokio::time::timeout(PROBE_TIMEOUT, request).await.map_err(|_| late())?.map(drop)
     }
-    let (store, folder) = (&tier.store, format!("{}/probes", tier.core.cluster_id));
+    let store = &tier.store;
+    let folder = format!("{}/probes", tier.core.cluster_id);
     // One name for each broker, so that a key without the permission to delete leaves one object.
     let name = format!("{folder}/{}", tier.core.options.node_id);
     let put = limited(store.put(&name, vec![Bytes::from_static(b"probe")])).await;

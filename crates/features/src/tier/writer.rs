@@ -102,8 +102,9 @@ impl<'t> Writer<'t> {
         let Content { builder, aborted, memory } = content;
         let named = TierObject { random: self.tier.core.env.rng.u64(), ..self.named };
         let (object, trailer, chunks) = builder.finish(named, aborted, earlier, open);
-        let (store, name, number) =
-            (Arc::clone(&self.tier.store), names::object(self.tp, &object), self.count());
+        let store = Arc::clone(&self.tier.store);
+        let name = names::object(self.tp, &object);
+        let number = self.count();
         let stored_bytes = Arc::clone(&self.stored_bytes);
         self.puts.spawn(async move {
             let _memory = memory;
@@ -126,8 +127,8 @@ impl<'t> Writer<'t> {
         while let Some(ended) = self.puts.join_next().await {
             self.note(ended);
         }
-        let (store, stored) =
-            (&self.tier.store, self.failure.as_ref().map_or(self.count(), |(number, _)| *number));
+        let store = &self.tier.store;
+        let stored = self.failure.as_ref().map_or(self.count(), |(number, _)| *number);
         if stored > 0 && !mutations::trust_any_store() {
             // In this order, an object in an empty mount point fails one of the two, whenever the store returns.
             store.confirm().await.map_err(|cause| (0, cause.text))?;

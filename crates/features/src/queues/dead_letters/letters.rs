@@ -115,7 +115,8 @@ impl LetterSource {
         letter: &Letter,
         original: Option<&RecordRef<'_>>,
     ) -> Option<()> {
-        let (partition, offset) = (self.partition.to_string(), letter.offset.to_string());
+        let partition = self.partition.to_string();
+        let offset = letter.offset.to_string();
         let delivery_count = letter.delivery_count.to_string();
         // Applications compare these texts with those of Kafka.
         let message = match letter.cause {
@@ -141,7 +142,8 @@ impl LetterSource {
             return None;
         }
         if bytes > self.max_bytes {
-            (key, value) = (None, None);
+            key = None;
+            value = None;
         }
         builder.append(self.now, key, value, &headers).ok()
     }
