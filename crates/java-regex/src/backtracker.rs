@@ -100,7 +100,8 @@ impl Program {
             Node::Position(position) => _ = self.push(Instruction::Position(position)),
             Node::Sequence(all) => all.into_iter().for_each(|node| self.add(node)),
             Node::Alternatives(mut all) => {
-                let (last, mut jumps) = (all.pop(), Vec::new());
+                let last = all.pop();
+                let mut jumps = Vec::new();
                 for node in all {
                     let branch = self.push(Instruction::Branch(0));
                     self.add(node);
@@ -156,7 +157,8 @@ impl Program {
         from: usize,
         steps: &mut usize,
     ) -> Result<Option<Groups>, OutOfSteps> {
-        let (slots, work) = (vec![UNSET; self.slots], steps.saturating_mul(WORK_PER_STEP));
+        let slots = vec![UNSET; self.slots];
+        let work = steps.saturating_mul(WORK_PER_STEP);
         let mut search = Search { program: self, text, slots, frames: Vec::new(), work };
         let found = search.first_match(from);
         *steps = search.work / WORK_PER_STEP;
@@ -195,7 +197,8 @@ impl<'s> Search<'s> {
             self.program.instructions.get(1),
             Some(Instruction::Position(Position::Start))
         );
-        let (text, last) = (self.text, if is_anchored { 0 } else { self.text.len() });
+        let text = self.text;
+        let last = if is_anchored { 0 } else { self.text.len() };
         for start in (from..=last).filter(|start| text.is_char_boundary(*start)) {
             if self.run(0, start, None)?.is_some() {
                 return Ok(true);
@@ -237,7 +240,8 @@ impl<'s> Search<'s> {
         mut at: usize,
         end: Option<usize>,
     ) -> Result<Option<usize>, OutOfSteps> {
-        let (program, base) = (self.program, self.frames.len());
+        let program = self.program;
+        let base = self.frames.len();
         loop {
             self.spend(1)?;
             let state = match program.instructions.get(next) {
@@ -283,11 +287,14 @@ impl<'s> Search<'s> {
         let otherwise = |next| Frame::Resume { next, at, first: at };
         match *instruction {
             Instruction::Characters { ref class, min, max } => {
-                let (mut count, mut first, mut end) = (0, at, at);
+                let mut count = 0;
+                let mut first = at;
+                let mut end = at;
                 for c in
                     after.chars().take(max.min(self.work + 1)).take_while(|c| contains(class, *c))
                 {
-                    (count, end) = (count + 1, end + c.len_utf8());
+                    count = count + 1;
+                    end = end + c.len_utf8();
                     first = if count <= min { end } else { first };
                 }
                 self.spend(count)?;

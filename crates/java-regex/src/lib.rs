@@ -72,7 +72,8 @@ impl JavaRegex {
     fn compile(pattern: &str, wrap: impl FnOnce(Node) -> Node) -> Result<Self, InvalidPattern> {
         let invalid = |reason| InvalidPattern { pattern: pattern.to_owned(), reason };
         let parsed = parser::parse(pattern).map_err(invalid)?;
-        let (node, mut bytes) = (wrap(parsed.node), parsed.bytes);
+        let node = wrap(parsed.node);
+        let mut bytes = parsed.bytes;
         let automaton = Automaton::build(&node, &mut bytes);
         let program = Program::compile(node, parsed.names.len());
         Ok(Self { program, automaton, names: parsed.names, bytes })

@@ -23,7 +23,8 @@ pub(crate) struct Parsed {
 
 pub(crate) fn parse(pattern: &str) -> Result<Parsed, Rejection> {
     let unquoted = unquote(pattern);
-    let (flags, names) = (Flags::default(), Vec::new());
+    let flags = Flags::default();
+    let names = Vec::new();
     let mut parser = Parser { rest: &unquoted, flags, depth: 0, names, bytes: 0 };
     let node = parser.alternatives()?;
     if !parser.rest.is_empty() {
@@ -118,7 +119,8 @@ impl<'p> Parser<'p> {
 
     /// Everything up to the end of the group or pattern.
     fn alternatives(&mut self) -> Result<Node, Rejection> {
-        let (mut all, mut sequence) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut sequence = Vec::new();
         while !self.rest.is_empty() && !self.rest.starts_with(')') {
             self.grow(2 * size_of::<Node>())?;
             if self.eat("|") {

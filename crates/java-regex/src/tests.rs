@@ -84,7 +84,8 @@ fn groups_are_those_of_java() {
 
 #[test]
 fn patterns_without_a_translation_are_rejected() {
-    let (deep, large) = ("(".repeat(100_000), r"\pL".repeat(1_000));
+    let deep = "(".repeat(100_000);
+    let large = r"\pL".repeat(1_000);
     let patterns = r"\k<a> (?U)\w (?x)a a** a{,2} a{2,1} a{ *a (a a) (?<a>)(?<a>) [a [b-a] [a-\w] [a&&b] [\1]
         \R \G \y \p{InGreek} \p{javaLowerCase} (?i)\p{Lu} \x{110000} a\";
     for pattern in patterns.split_whitespace().chain([&*deep, &*large]) {
