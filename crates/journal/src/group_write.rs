@@ -36,7 +36,8 @@ pub(crate) enum Stage {
 
 impl GroupWrite {
     pub(crate) fn new(group: Group, handle: FileHandle, clock: Arc<dyn Clock>) -> Self {
-        let (write_time, sync_time) = (Duration::ZERO, Duration::ZERO);
+        let write_time = Duration::ZERO;
+        let sync_time = Duration::ZERO;
         Self { group, handle, clock, stage: Stage::Built, write_time, sync_time }
     }
 
@@ -63,7 +64,8 @@ impl GroupWrite {
     }
 
     fn write(&mut self) -> Result<(), WriterError> {
-        let (group, FileHandle { direct_io, file, path }) = (&self.group, &mut self.handle);
+        let group = &self.group;
+        let FileHandle { direct_io, file, path } = &mut self.handle;
         let mut slices = Vec::with_capacity(group.payloads.len() + 2);
         slices.push(IoSlice::new(&group.head));
         slices.extend(group.payloads.iter().map(|payload| IoSlice::new(payload)));

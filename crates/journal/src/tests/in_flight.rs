@@ -77,7 +77,8 @@ fn an_invalid_group_is_damage_only_if_a_later_one_names_it_as_durable() {
         test.disk.flip_bits(Path::new(FIRST_FILE), u64::from(HEADER_BYTES) + 70, 1).unwrap();
         let mut items = Vec::new();
         inspect(&test.disk, &test.options.dir, &mut |item| items.push(item)).unwrap();
-        let (position, later) = (HEADER_BYTES, 2 * HEADER_BYTES);
+        let position = HEADER_BYTES;
+        let later = 2 * HEADER_BYTES;
         let expected = if has_proof {
             InspectItem::Gap { position, later }
         } else {
@@ -94,7 +95,8 @@ fn an_invalid_group_is_damage_only_if_a_later_one_names_it_as_durable() {
 #[test]
 fn the_start_of_a_file_counts_as_a_write_that_can_stall() {
     let (mut test, log) = journal(JournalFormat::V3);
-    let (journal, seen) = (test.journal(), Arc::new(Mutex::new(Vec::new())));
+    let journal = test.journal();
+    let seen = Arc::new(Mutex::new(Vec::new()));
     let calls = Arc::clone(&seen);
     test.submit(log, vec![append(0, batch(0, 10))]);
     test.disk.set_hook(move |_| {
