@@ -40,12 +40,14 @@ impl CleanupFailures {
         error: &dyn Display,
         is_repeated: bool,
     ) {
-        let (error, mut failures) = (error.to_string(), self.0.lock());
+        let error = error.to_string();
+        let mut failures = self.0.lock();
         let earlier = failures.get(&(partition, cleanup)).map(|earlier| earlier.since);
         if earlier.is_none() {
             tracing::warn!(%partition, ?cleanup, error, "old records are not removed");
         }
-        let (since, lasts) = (earlier.unwrap_or(now), earlier.is_some() || !is_repeated);
+        let since = earlier.unwrap_or(now);
+        let lasts = earlier.is_some() || !is_repeated;
         failures.insert((partition, cleanup), CleanupFailure { partition, since, error, lasts });
     }
 

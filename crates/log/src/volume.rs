@@ -427,8 +427,8 @@ impl Volume {
                         if error.is_corruption() {
                             shared.suspects.add(partition, None);
                         } else {
-                            let (work, now) =
-                                ((partition, Cleanup::Retention), shared.env.clock.wall());
+                            let work = (partition, Cleanup::Retention);
+                            let now = shared.env.clock.wall();
                             shared.cleanup_failures.failed(work, now, &error, true);
                         }
                         return Err(error);

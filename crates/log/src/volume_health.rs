@@ -103,7 +103,8 @@ impl Volume {
 
     /// Runs `work` until the volume [is offline](Volume::is_offline). It does not begin if the volume is so already.
     pub async fn unless_offline<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let (mut stopped, mut health) = (self.stopped(), self.shared.health.subscribe());
+        let mut stopped = self.stopped();
+        let mut health = self.shared.health.subscribe();
         tokio::select! {
             biased;
             _ = stopped.wait_for(Option::is_some) => None,

@@ -118,7 +118,8 @@ impl SegmentCheck {
     }
 
     fn finish(&mut self) -> Result<Vec<Damage>, ReadError> {
-        let (log, base) = (&self.log, self.offsets.start);
+        let log = &self.log;
+        let base = self.offsets.start;
         let now =
             log.flushed()?.filter(|now| self.damage.is_empty() || now.continues(&self.flushed));
         let now = now.ok_or(ReadError::Changed)?;

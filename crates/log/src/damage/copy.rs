@@ -95,7 +95,8 @@ impl Log {
         {
             scan.skip_to(u64::try_from(entry.position).unwrap_or(0))?;
         }
-        let (mut chunks, mut bytes) = (Vec::new(), 0);
+        let mut chunks = Vec::new();
+        let mut bytes = 0;
         while bytes < max_bytes {
             match scan.next()? {
                 Some(Part::Intact(header, _)) if header.last_offset() < offsets.start => {}

@@ -71,7 +71,9 @@ pub(super) fn follow(open: &mut Open, header: &BatchHeader) {
 
 /// The transactions without an intact marker in the last [`SEARCH_BYTES`] before `start`.
 fn search(log: &Log, flushed: &FlushedLog, start: Offset) -> Result<Open, DiskError> {
-    let (mut earlier, mut bytes, mut open) = (Vec::new(), 0, Open::new());
+    let mut earlier = Vec::new();
+    let mut bytes = 0;
+    let mut open = Open::new();
     for extent in flushed.extents.iter().rev().filter(|extent| extent.offsets.start < start) {
         earlier.push(extent);
         bytes += extent.bytes.unwrap_or(0);
@@ -132,7 +134,8 @@ pub(super) fn read_aborted(
     flushed: &FlushedLog,
     offsets: &Range<Offset>,
 ) -> Result<Vec<AbortedTransaction>, RepairError> {
-    let (files, dir) = (&log.shared.files, &flushed.dir);
+    let files = &log.shared.files;
+    let dir = &flushed.dir;
     let names = match log.shared.env.disk.read_dir(dir).map_err(DiskError::io(dir)) {
         Err(error) if error.is_not_found() => Vec::new(),
         names => names?,

@@ -39,14 +39,16 @@ pub(super) fn find(
         .collect();
     others.extend(known.at_end.iter().map(|(id, (first, _))| (*first, known.end, *id)));
     others.sort_unstable();
-    let (mut others, mut other_ends) = (others.into_iter().peekable(), BTreeMap::new());
+    let mut others = others.into_iter().peekable();
+    let mut other_ends = BTreeMap::new();
     let after = |producer_id, epoch, from| {
         (producer_id, LostCommit { producer_id, epoch, offsets: from..end })
     };
     let until = |it: LostCommit, end| LostCommit { offsets: it.offsets.start..end, ..it };
     let mut unmarked: BTreeMap<_, _> =
         known.at_start.iter().map(|(id, (_, epoch))| after(*id, *epoch, start)).collect();
-    let (mut lost, mut known_end) = (Vec::new(), Some(known.end).filter(|end| *end > start));
+    let mut lost = Vec::new();
+    let mut known_end = Some(known.end).filter(|end| *end > start);
     for extent in &known.extents {
         let mut scan = DamageScan::open(log, flushed, extent)?;
         while let Some(part) = scan.next()? {

@@ -50,7 +50,8 @@ impl Log {
             return Err(ReadError::Closed);
         }
         let Some(written) = &state.written else { return Ok(None) };
-        let (segments, start) = (&written.segments, state.offsets.start());
+        let segments = &written.segments;
+        let start = state.offsets.start();
         let list = segments.list();
         let (Some(dir), Some(first)) = (&segments.dir, list.first()) else { return Ok(None) };
         let missing = Extent { offsets: start..first.base, bytes: None, is_active: false };
@@ -145,7 +146,8 @@ impl DamageScan {
     /// Continues at `position`, where a batch starts.
     pub(super) fn skip_to(&mut self, position: u64) -> Result<(), DiskError> {
         if let Some(header) = self.header_at(position)? {
-            (self.positions.start, self.offsets.start) = (position, header.base_offset);
+            self.positions.start = position;
+            self.offsets.start = header.base_offset;
         }
         Ok(())
     }
@@ -165,7 +167,8 @@ impl DamageScan {
 
     /// The next part; `None` at the end.
     pub(super) fn next(&mut self) -> Result<Option<Part>, DiskError> {
-        let (at, from) = (self.positions.start, self.offsets.start);
+        let at = self.positions.start;
+        let from = self.offsets.start;
         let is_missing = std::mem::take(&mut self.is_missing);
         if self.positions.is_empty() && self.offsets.is_empty() && !is_missing {
             return Ok(None);
@@ -180,14 +183,16 @@ impl DamageScan {
         }
         let found = self.search(first)?;
         let (position, offset) = found.unwrap_or((self.positions.end, self.offsets.end));
-        (self.positions.start, self.offsets.start) = (position, offset);
+        self.positions.start = position;
+        self.offsets.start = offset;
         let bytes = at.min(self.file_bytes)..position.min(self.file_bytes);
         Ok(Some(Part::Damaged { offsets: from..offset, bytes }))
     }
 
     /// The position and base offset of the first intact batch after the damage at the current position.
     fn search(&mut self, damaged: Option<BatchHeader>) -> Result<Option<(u64, Offset)>, DiskError> {
-        let (from, offset) = (self.positions.start, self.offsets.start);
+        let from = self.positions.start;
+        let offset = self.offsets.start;
         if let Some(damaged) = damaged {
             let at = from + u64::from(damaged.batch_bytes);
             let next = Offset(offset.0.saturating_add(i64::from(damaged.last_offset_delta) + 1));

@@ -87,7 +87,8 @@ fn offsets_of(generated: &GeneratedLog, indexes: Range<usize>) -> Vec<i64> {
 }
 
 fn damage(log: &DiskLog) -> Vec<Damage> {
-    let (mut found, mut at) = (Vec::new(), Offset::ZERO);
+    let mut found = Vec::new();
+    let mut at = Offset::ZERO;
     loop {
         let mut check = log.log.check_segment(at).unwrap().unwrap();
         found.extend(std::iter::repeat_with(|| check.step(500).unwrap()).flatten().next().unwrap());
@@ -149,7 +150,8 @@ fn repair(log: &mut DiskLog, sources: &[&DiskLog]) -> Result<(), RepairError> {
 }
 
 fn content(log: &DiskLog) -> Vec<u8> {
-    let (mut at, end) = (log.log.start(), log.log.end());
+    let mut at = log.log.start();
+    let end = log.log.end();
     let mut content = Vec::new();
     while at < end {
         let limit = ReadLimit { max_bytes: 1 << 20, end, at_least_one: true };
@@ -200,7 +202,8 @@ fn damage_randomly(log: &DiskLog, rng: &Rng) -> String {
     let Some((path, bytes)) = segments.get(rng.below(segments.len().max(1) as u64) as usize) else {
         return String::new();
     };
-    let (kind, at) = (rng.below(9), rng.below((*bytes).max(1)));
+    let kind = rng.below(9);
+    let at = rng.below((*bytes).max(1));
     match kind {
         0 | 1 if *bytes > 0 => log.disk.flip_bits(path, at, 1 << rng.below(8)).unwrap(),
         2 | 3 => overwrite(log, path, at, &vec![0; 512.min(bytes - at) as usize]),
@@ -217,9 +220,10 @@ fn damage_randomly(log: &DiskLog, rng: &Rng) -> String {
 #[test]
 fn each_kind_of_damage_is_repaired_and_the_log_continues() {
     for seed in 1..=40 {
-        let (rng, generated) = (Rng::from_seed(seed), generated(seed));
-        let (source, mut log) =
-            (replica(seed, &generated, false), replica(seed, &generated, false));
+        let rng = Rng::from_seed(seed);
+        let generated = generated(seed);
+        let source = replica(seed, &generated, false);
+        let mut log = replica(seed, &generated, false);
         let mut case = format!("seed {seed}:");
         (0..=rng.below(3)).for_each(|_| case += &damage_randomly(&log, &rng));
         if seed % 2 == 0 {
@@ -287,10 +291,12 @@ fn batches_that_are_flushed_during_a_repair_are_kept() {
     let generated = generated(4);
     let more = GeneratedLog::continued(&generated, &Rng::from_seed(1), 40);
     for batches_per_step in [1, 5] {
-        let (source, mut log) = (replica(1, &generated, false), replica(1, &generated, false));
+        let source = replica(1, &generated, false);
+        let mut log = replica(1, &generated, false);
         let (path, bytes) = files(&log, ".log").pop().unwrap();
         log.disk.flip_bits(&path, bytes - 1, 1).unwrap();
-        let (found, mut next) = (damage(&log).remove(0), BATCHES);
+        let found = damage(&log).remove(0);
+        let mut next = BATCHES;
         let append = |log: &mut DiskLog| {
             log.fill(&more, next..next + batches_per_step);
             next += batches_per_step;
@@ -305,7 +311,8 @@ fn batches_that_are_flushed_during_a_repair_are_kept() {
 fn a_log_that_cannot_be_flushed_refuses_appends_until_its_repair() {
     let generated = generated(5);
     let more = GeneratedLog::continued(&generated, &Rng::from_seed(1), 2);
-    let (source, mut log) = (replica(1, &generated, false), replica(1, &generated, false));
+    let source = replica(1, &generated, false);
+    let mut log = replica(1, &generated, false);
     erase(&log, &generated, BATCHES - 1..BATCHES);
     let append = |log: &mut DiskLog, index: usize| {
         let batch = more.batches[index].1.clone();
@@ -366,7 +373,8 @@ fn uncommitted_records_of_another_replica_are_not_copied() {
     deposed.log.append_at(&mut permit.unwrap(), other).unwrap();
     let mut log = replica(1, &generated, false);
     erase(&log, &generated, BATCHES - 1..BATCHES);
-    let (before, found) = (files(&log, ".log"), damage(&log).remove(0));
+    let before = files(&log, ".log");
+    let found = damage(&log).remove(0);
     assert_eq!(deposed.log.read_intact(found.offsets.clone(), 1).unwrap().chunks.len(), 0);
     let repaired = repair_with(&mut log, &found, RepairScope::Range, &[&deposed], |_| ());
     assert!(matches!(repaired, Err(RepairError::NoCopy)));

@@ -148,7 +148,8 @@ impl Log {
         let _files = self.lock_viewed_files(view)?;
         let current = self.if_unchanged(view, |written| written.segments.find(base))?;
         let (_, end, is_closed) = current.ok_or(ReadError::Changed)?;
-        let (mut aborted, flushed) = (aborted.to_vec(), viewed.end..end);
+        let mut aborted = aborted.to_vec();
+        let flushed = viewed.end..end;
         if !flushed.is_empty() {
             let (_, newer) = self.derive_aborted(view, flushed.clone(), true)?;
             aborted.extend(newer.into_iter().filter(|t| flushed.contains(&t.last_offset)));

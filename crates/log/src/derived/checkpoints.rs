@@ -47,7 +47,8 @@ fn check_partition_metadata(
     dir: &Path,
     topic: TopicId,
 ) -> Result<usize, DiskError> {
-    let (path, text) = (dir.join(PARTITION_METADATA), checkpoint::partition_metadata(topic));
+    let path = dir.join(PARTITION_METADATA);
+    let text = checkpoint::partition_metadata(topic);
     match shared.read_derived(&path) == text.as_bytes() {
         true => Ok(0),
         false => shared.replace_derived(&path, text.as_bytes(), true),
@@ -57,7 +58,8 @@ fn check_partition_metadata(
 impl Log {
     /// Returns the number of damaged files.
     pub(super) fn check_checkpoints(&self, view: &SegmentView) -> Result<usize, ReadError> {
-        let (shared, dir) = (&self.shared, view.dir());
+        let shared = &self.shared;
+        let dir = view.dir();
         let topic = self.partition.topic_id;
         let epochs = || {
             let state = self.lock();
@@ -73,7 +75,8 @@ impl Log {
         }
         let _files = self.lock_viewed_files(view)?;
         let rebuilt = check_partition_metadata(shared, dir, topic)?;
-        let (stored, text) = (shared.read_derived(&path), epochs());
+        let stored = shared.read_derived(&path);
+        let text = epochs();
         if stored == text.as_bytes() {
             return Ok(rebuilt);
         }

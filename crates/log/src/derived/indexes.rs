@@ -37,8 +37,11 @@ impl<'a> DerivedIndexes<'a> {
         let mut segment = ActiveSegment::create(base);
         let write = segment.begin_write(true);
         let unmatched = stored.each_ref().map(Vec::as_slice);
-        let (end, has_transactions, positions) = (base, false, (0, 0));
-        let (matched_time, unsynced) = (Default::default(), None);
+        let end = base;
+        let has_transactions = false;
+        let positions = (0, 0);
+        let matched_time = Default::default();
+        let unsynced = None;
         Self {
             config,
             verifies,
@@ -70,11 +73,13 @@ impl<'a> DerivedIndexes<'a> {
             let entry = offset_index::Entry { offset, position: i32::try_from(at).unwrap_or(-1) };
             let [index, time] = &mut self.unmatched;
             if let Some(rest) = index.strip_prefix(&entry.encode()) {
-                (*index, self.positions.0) = (rest, at);
+                *index = rest;
+                self.positions.0 = at;
             }
             let entry = self.segment.time_entry().encode();
             if let Some(rest) = time.strip_prefix(&entry) {
-                (*time, self.matched_time) = (rest, entry);
+                *time = rest;
+                self.matched_time = entry;
             }
             self.positions.1 = at;
             if let Some((from, _)) = self.unsynced.filter(|(from, _)| self.segment.bytes <= *from) {
@@ -122,7 +127,9 @@ impl Log {
         view: &SegmentView,
         viewed: &ViewedSegment,
     ) -> Result<(usize, bool), ReadError> {
-        let (shared, dir, base) = (&self.shared, view.dir(), viewed.segment.base);
+        let shared = &self.shared;
+        let dir = view.dir();
+        let base = viewed.segment.base;
         let config = self.config();
         let paths = ["index", "timeindex"].map(|suffix| path_of(dir, base, suffix));
         let stored = paths.each_ref().map(|path| shared.read_derived(path));

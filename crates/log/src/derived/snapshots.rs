@@ -23,8 +23,10 @@ impl Log {
     }
 
     fn check_snapshot(&self, view: &SegmentView, at: Offset) -> Result<usize, ReadError> {
-        let (shared, dir) = (&self.shared, view.dir());
-        let (ours, kafkas) = (path_of(dir, at, "producers"), path_of(dir, at, "snapshot"));
+        let shared = &self.shared;
+        let dir = view.dir();
+        let ours = path_of(dir, at, "producers");
+        let kafkas = path_of(dir, at, "snapshot");
         let files = match producer_snapshot::read(&shared.env, dir, at)? {
             // A `.noproducers` file has no counterpart in Kafka's format.
             Some(_) if shared.read_derived(&ours).is_empty() => return Ok(0),

@@ -214,7 +214,8 @@ impl DirMove {
         end: u64,
     ) -> Result<(), DiskError> {
         let disk = &self.log.shared.env.disk;
-        let (from, to) = (source.join(&name), copy.join(&name));
+        let from = source.join(&name);
+        let to = copy.join(&name);
         let input = disk.open(&from, OpenMode::READ).map_err(DiskError::io(&from))?;
         let output = disk.open(&to, OpenMode::CREATE).map_err(DiskError::io(&to))?;
         let mut position = self.copied(&name).min(end);
@@ -244,7 +245,8 @@ impl DirMove {
             incomplete.or(source.segments.last()).map_or(Offset::ZERO, |segment| segment.base);
         let bytes = source.segments.iter().map(copied).sum();
         if let Some(pending) = self.target.shared.dirs.moves.lock().get_mut(&self.name) {
-            (pending.copied_bytes, pending.copied_end) = (bytes, end);
+            pending.copied_bytes = bytes;
+            pending.copied_end = end;
         }
     }
 
@@ -292,7 +294,8 @@ impl DirMove {
         copy: &Path,
         data_dir: &Path,
     ) -> Result<DirMoveStep, DirMoveError> {
-        let (log, target) = (Arc::clone(&self.log), self.target.clone());
+        let log = Arc::clone(&self.log);
+        let target = self.target.clone();
         let Some(storage) = self.storage.clone().filter(|_| !log.lock().closed) else {
             return Ok(DirMoveStep::Ended);
         };
@@ -369,7 +372,8 @@ impl DirMove {
     /// Steps 2 to 5. Returns `false` if the log was deleted, or its segments are no longer those of `version`.
     fn finish(&mut self, version: u64, copy: &Path, target: &Path) -> Result<bool, DirMoveError> {
         let log = Arc::clone(&self.log);
-        let (shared, disk) = (&log.shared, &log.shared.env.disk);
+        let shared = &log.shared;
+        let disk = &log.shared.env.disk;
         let _files = shared.file_locks.all();
         if shared.is_stopped() {
             return Err(StorageStopped.into());

@@ -46,7 +46,8 @@ impl FormerLog {
 
     /// Deletes the log. Returns whether that is durable.
     pub(super) fn release(&self) -> Result<bool, StorageStopped> {
-        let (log, mut state) = (&self.stand_in, self.stand_in.lock());
+        let log = &self.stand_in;
+        let mut state = self.stand_in.lock();
         let written = state.written.as_mut().ok_or(StorageStopped)?;
         if written.is_dropped && written.is_all_durable() {
             return Ok(true);
@@ -71,7 +72,8 @@ impl FormerLog {
     /// Keeps the log for the next start, and lets it be flushed, so that it does not fill the journal. Returns `false`
     /// if the call must be repeated when the journal has written more.
     pub(super) fn restore(&mut self) -> Result<bool, StorageStopped> {
-        let (former, mut state) = (&self.stand_in, self.stand_in.lock());
+        let former = &self.stand_in;
+        let mut state = self.stand_in.lock();
         let source = &former.volume().shared;
         let written =
             state.written.as_mut().filter(|_| !source.is_stopped()).ok_or(StorageStopped)?;
@@ -90,7 +92,9 @@ impl FormerLog {
         if !written.is_all_durable() {
             return Ok(false);
         }
-        let (id, lsn, partition) = (written.id, written.durable_lsn, former.partition);
+        let id = written.id;
+        let lsn = written.durable_lsn;
+        let partition = former.partition;
         drop(state);
         let mut recovered =
             RecoveredLog { partition, flushed: None, records: Vec::new(), dropped: false };

@@ -47,7 +47,8 @@ impl<'l> Frozen<'l> {
     /// `None` while a compaction or a repair runs.
     pub(super) fn begin(log: &'l Log, target: &Volume) -> Option<Self> {
         let _files = log.lock_files();
-        let (mut state, source) = (log.lock(), Arc::clone(&log.shared));
+        let mut state = log.lock();
+        let source = Arc::clone(&log.shared);
         let Some(written) = &mut state.written else { return Some(Self { log, source, id: None }) };
         if !source.compactions.exclude(written.id) {
             return None;
@@ -92,7 +93,8 @@ impl Handover {
         {
             return None;
         }
-        let (source, partition) = (log.volume().clone(), log.partition);
+        let source = log.volume().clone();
+        let partition = log.partition;
         let former = match state.written.is_some() {
             true => Some(adopt(log, state, &target.shared, dir)?),
             false => None,
@@ -117,7 +119,8 @@ impl Handover {
         let Some(former) = &mut self.former else {
             return Ok(DirMoveStep::Moved(self.data_dir.clone()));
         };
-        let (source, target) = (former.volume().clone(), self.log.volume());
+        let source = former.volume().clone();
+        let target = self.log.volume();
         for stalled in
             [&source, target].into_iter().filter(|it| it.is_offline() && it.failure().is_none())
         {
@@ -168,8 +171,10 @@ fn adopt(
     target: &SharedVolume,
     dir: Option<&Path>,
 ) -> Option<FormerLog> {
-    let (written, source) = (written.as_mut()?, &log.shared);
-    let (flushed_end, end) = (written.segments.end(), offsets.end());
+    let written = written.as_mut()?;
+    let source = &log.shared;
+    let flushed_end = written.segments.end();
+    let end = offsets.end();
     let reservation =
         target.journal.reserve_for_reclaim(written.tail.bytes(flushed_end, end)).ok()?;
     let records = written.state_records(offsets, epochs, Lsn::ZERO);
@@ -189,16 +194,20 @@ fn adopt(
     let needs_no_flush = records.len() == 1;
     let ticket = target.submit(reservation, log.class, written, records);
     // Positions and tickets are those of one journal.
-    (written.durable_lsn, written.durable_ticket, written.oldest_after_plan) = (Lsn::ZERO, 0, None);
-    (written.start_ticket, written.copy_ticket, written.flush_ticket) = (ticket, ticket, ticket);
+    written.durable_lsn = Lsn::ZERO;
+    written.durable_ticket = 0;
+    written.oldest_after_plan = None;
+    written.start_ticket = ticket;
+    written.copy_ticket = ticket;
+    written.flush_ticket = ticket;
     written.truncate_ticket = 0;
     written.unpinned_tickets = Vec::from_iter(needs_no_flush.then_some(ticket));
     written.withheld = WithheldAppends::default();
     written.withheld.written(flushed_end, 0, ticket);
     written.is_in_cached_logs = false;
     let compaction = &mut written.compaction;
-    (compaction.journaled, compaction.is_scheduled) =
-        ((compaction.purged, compaction.compacted_end), false);
+    compaction.journaled = (compaction.purged, compaction.compacted_end);
+    compaction.is_scheduled = false;
     written.deferred = Some(Vec::new());
     Some(former)
 }

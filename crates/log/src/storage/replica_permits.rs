@@ -40,7 +40,8 @@ impl Storage {
         parts: P,
         buffer_bytes: usize,
     ) -> impl Future<Output = ReplicaPermits> + Send + use<P> {
-        let (mut volumes, mut bytes) = (Vec::new(), BTreeMap::new());
+        let mut volumes = Vec::new();
+        let mut bytes = BTreeMap::new();
         let routes = self.routes.read();
         for (partition, part_bytes) in parts {
             // A new log exchanges the permit of any volume that can grant one.

@@ -113,16 +113,19 @@ impl Storage {
 impl SharedVolume {
     /// Step 1, with the steps of any move. The log is not open.
     fn move_to_first_dir(&self, source: &Arc<Path>) -> Result<(), DiskError> {
-        let (env, paths) = (&self.env, self.dirs.paths());
+        let env = &self.env;
+        let paths = self.dirs.paths();
         let name = source.file_name().unwrap_or_default().to_string_lossy();
         let Some(first) = paths.first() else { return Ok(()) };
-        let (copy, moved) = (first.join(MOVING).join(&*name), first.join(MOVED));
+        let copy = first.join(MOVING).join(&*name);
+        let moved = first.join(MOVED);
         create_empty(env, &copy)?;
         for file in env.disk.read_dir(source).map_err(DiskError::io(source))? {
-            let (from, to) = (source.join(&file.name), copy.join(&file.name));
+            let from = source.join(&file.name);
+            let to = copy.join(&file.name);
             let copy_file = || {
-                let (input, output) =
-                    (env.disk.open(&from, OpenMode::READ)?, env.disk.open(&to, OpenMode::CREATE)?);
+                let input = env.disk.open(&from, OpenMode::READ)?;
+                let output = env.disk.open(&to, OpenMode::CREATE)?;
                 for position in (0..file.len).step_by(CHUNK_BYTES as usize) {
                     let chunk = input
                         .read_bytes(CHUNK_BYTES.min(file.len - position) as usize, position)?;

@@ -15,7 +15,8 @@ fn appends(test: &TestStorage, epoch: i32, (end, last_epoch): (i64, i32)) -> boo
     builder.append(Timestamp(1), None, Some(b"value"), &[]).unwrap();
     let batch = builder.build().unwrap();
     let mut permit = test.storage.try_admit(WriteClass::Client, batch.len()).unwrap();
-    let (header, max_timestamp) = (BatchHeader::of(&batch).unwrap(), Timestamp(1));
+    let header = BatchHeader::of(&batch).unwrap();
+    let max_timestamp = Timestamp(1);
     let batch = ValidBatch { batch, header, max_timestamp, offset_of_max_timestamp_delta: 0 };
     let origin =
         AppendOrigin::Conditional { end: Offset(end), last_epoch: LeaderEpoch(last_epoch) };

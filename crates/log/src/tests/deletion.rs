@@ -12,9 +12,11 @@ use crate::LogConfig;
 #[test]
 fn no_table_keeps_an_entry_of_a_deleted_log() {
     let mut test = TestStorage::open(SimDisk::new(1));
-    let (storage, unused) = (test.storage.clone(), Arc::clone(&test.log));
+    let storage = test.storage.clone();
+    let unused = Arc::clone(&test.log);
     let entries = || {
-        let (shared, registry) = (&storage.shared, storage.shared.registry.read());
+        let shared = &storage.shared;
+        let registry = storage.shared.registry.read();
         [
             ("journal", shared.journal.log_count()),
             ("logs by ID", registry.by_id.capacity() / 16),
@@ -24,12 +26,14 @@ fn no_table_keeps_an_entry_of_a_deleted_log() {
             ("compaction schedule", shared.compactions.entries()),
         ]
     };
-    let (before, mut logs) = (entries(), Vec::new());
+    let before = entries();
+    let mut logs = Vec::new();
     let config = Arc::new(LogConfig { cleanup_compact: true, ..LogConfig::default() });
     for number in 0..40 {
         let partition =
             TopicPartition { topic_id: TopicId(Uuid([100 + number; 16])), partition: 0 };
-        let (name, listener) = (format!("topic{number}"), Arc::clone(&unused.listener));
+        let name = format!("topic{number}");
+        let listener = Arc::clone(&unused.listener);
         let opened =
             storage.open_log(partition, &name, Arc::clone(&config), WriteClass::Client, listener);
         test.log = opened.unwrap();

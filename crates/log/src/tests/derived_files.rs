@@ -54,8 +54,10 @@ fn restart(test: TestStorage) -> TestStorage {
 /// Appends and flushes batches of three transactional producers, with timestamps in random order.
 fn append(test: &mut TestStorage, rng: &Rng, count: i64) {
     for n in 1..=count {
-        let (end, producer) = (test.log.end(), ProducerId(rng.below(3) as i64));
-        let (epoch, time) = (ProducerEpoch(0), Timestamp(end.0 * 10 + rng.below(200) as i64));
+        let end = test.log.end();
+        let producer = ProducerId(rng.below(3) as i64);
+        let epoch = ProducerEpoch(0);
+        let time = Timestamp(end.0 * 10 + rng.below(200) as i64);
         let mut batch = if rng.chance(0.35) {
             let result =
                 if rng.chance(0.7) { TransactionResult::Abort } else { TransactionResult::Commit };
@@ -102,7 +104,8 @@ fn of_kind(disk: &SimDisk, kind: &str) -> Vec<PathBuf> {
 /// Changes the file in place, so that open handles see it. Returns whether it has changed.
 fn damage(disk: &SimDisk, path: &Path, damage: Damage, rng: &Rng) -> bool {
     let before = disk.read(path, 1 << 20).unwrap();
-    let (mut bytes, at) = (before.clone(), rng.below(before.len() as u64) as usize);
+    let mut bytes = before.clone();
+    let at = rng.below(before.len() as u64) as usize;
     match damage {
         Damage::Bit => bytes[at] ^= 1 << rng.below(8),
         Damage::Zeros => bytes.iter_mut().skip(at).take(16).for_each(|byte| *byte = 0),
@@ -127,7 +130,8 @@ fn read(test: &TestStorage, from: i64) -> Result<Vec<u8>, ReadError> {
 
 /// Everything that clients can learn from the log, from offset `first` on and then from the start.
 fn results(test: &TestStorage, first: i64) -> Vec<String> {
-    let (log, end) = (&test.log, test.log.end());
+    let log = &test.log;
+    let end = test.log.end();
     let at = |from: i64| {
         let aborted = log.aborted_transactions(Offset(from), Offset(from + 1)).unwrap();
         let by_time = log.offset_for_timestamp(Timestamp(from * 12), end).run().unwrap();
@@ -157,14 +161,16 @@ fn scrub(test: &TestStorage) -> usize {
 fn damaged_derived_files_change_no_result_and_are_rebuilt() {
     for seed in 0..6 {
         // Damage while the log is open or closed, with or without later appends.
-        let (restarts, appends) = (seed % 3 != 0, seed % 2 * 20);
+        let restarts = seed % 3 != 0;
+        let appends = seed % 2 * 20;
         let continued = |mut test: TestStorage| {
             test = if restarts { restart(test) } else { test };
             append(&mut test, &Rng::from_seed(seed + 1), appends as i64);
             test
         };
         let rng = Rng::from_seed(seed).fork("damage");
-        let (first, now) = (rng.below(BATCHES as u64) as i64, rng.below(1_000));
+        let first = rng.below(BATCHES as u64) as i64;
+        let now = rng.below(1_000);
         let intact = continued(written(seed));
         let expected = results(&intact, first);
         assert_eq!((scrub(&intact), intact.storage.stats().rebuilt_files), (0, 0), "seed {seed}");

@@ -48,7 +48,9 @@ fn complete(moving: &mut DirMove) -> Result<DirMoveStep, DirMoveError> {
 }
 
 fn content(test: &TestStorage) -> Vec<u8> {
-    let (mut at, end, mut bytes) = (test.log.start(), test.log.end(), Vec::new());
+    let mut at = test.log.start();
+    let end = test.log.end();
+    let mut bytes = Vec::new();
     while at < end {
         let limit = ReadLimit { max_bytes: 1, end, at_least_one: true };
         let fetched = match test.log.read(at, limit).unwrap() {
@@ -127,7 +129,8 @@ fn a_move_continues_after_a_power_failure_at_any_step() {
 fn a_process_crash_during_the_change_and_a_later_power_failure_lose_nothing() {
     for rename in 1..=3 {
         let (test, mut moving) = moving(rename);
-        let (expected, disk) = (content(&test), test.disk.clone());
+        let expected = content(&test);
+        let disk = test.disk.clone();
         disk.fault_nth(DiskCallKind::Rename, rename, DiskFault::Fail(5));
         assert!(complete(&mut moving).is_err() && test.storage.stopped().borrow().is_some());
         disk.crash(CrashKind::Process);

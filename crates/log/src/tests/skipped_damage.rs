@@ -24,10 +24,12 @@ fn a_log_without_its_first_entries_starts_empty_and_keeps_its_segments_aside() {
             test.append(1);
             test.sync_journal();
         }
-        let (disk, options) = (test.disk.clone(), journal_options());
+        let disk = test.disk.clone();
+        let options = journal_options();
         disk.crash(CrashKind::PowerCut);
         drop(test);
-        let (mut file, mut groups) = (PathBuf::new(), Vec::new());
+        let mut file = PathBuf::new();
+        let mut groups = Vec::new();
         let mut visit = |item| match item {
             InspectItem::File { path, .. } => file = path,
             InspectItem::Group { number, position, .. } => {

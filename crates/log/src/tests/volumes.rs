@@ -57,7 +57,8 @@ impl Node {
         );
         options.unflushed_bytes_max = 100_000;
         let (volume, completions, _, writer) = Volume::open_stepped(env(disk), options).unwrap();
-        let (storage, journals) = (Storage::new(volume), vec![(writer, completions)]);
+        let storage = Storage::new(volume);
+        let journals = vec![(writer, completions)];
         Self { disk: disk.clone(), storage, journals, acknowledged: Arc::default() }
     }
 
@@ -257,7 +258,8 @@ fn move_until_power_fails(seed: u64, calls: u64, (from, to): (&str, &str)) -> (S
     }
     node.sync_all();
     node.storage.request_dir_move(tp(0), "topic", Path::new(to)).unwrap();
-    let (mut moving, rng) = (node.storage.begin_dir_move(Arc::clone(&log)), Rng::from_seed(seed));
+    let mut moving = node.storage.begin_dir_move(Arc::clone(&log));
+    let rng = Rng::from_seed(seed);
     node.disk.cut_power_after(calls);
     let mut has_moved = false;
     while node.disk.has_power() && !has_moved {
@@ -267,8 +269,8 @@ fn move_until_power_fails(seed: u64, calls: u64, (from, to): (&str, &str)) -> (S
     }
     append(&log, 1);
     node.sync_all();
-    let (acknowledged, has_moved) =
-        (node.acknowledged.0.load(Ordering::Relaxed), node.disk.has_power());
+    let acknowledged = node.acknowledged.0.load(Ordering::Relaxed);
+    let has_moved = node.disk.has_power();
     assert!(!has_moved || acknowledged == log.end().0, "all appends are acknowledged");
     (node.crash(CrashKind::PowerCut), acknowledged, has_moved)
 }
@@ -502,7 +504,8 @@ pub(super) fn a_volume_that_returns_gives_up_logs_that_were_created_again() {
 fn a_volume_that_is_unmounted_stops_and_keeps_its_records() {
     let mut node = Node::start(&SimDisk::new(1)).unwrap();
     append(&node.create_in(B, tp(0)), 8);
-    let (mounted, detached) = (Path::new(B), Path::new("/data/detached"));
+    let mounted = Path::new(B);
+    let detached = Path::new("/data/detached");
     node.sync_all();
     node.disk.rename(mounted, detached).unwrap();
     node.disk.create_dir_all(mounted).unwrap();

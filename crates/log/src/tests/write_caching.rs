@@ -154,7 +154,8 @@ fn log_that_is_due_twice_is_written_once() {
     test.log
         .set_config(Arc::new(LogConfig { segment_bytes: 4_000, ..LogConfig::clone(&cached()) }));
     (0..3).for_each(|_| test.append_value(1, &[0; 3_000]));
-    let (bytes, logs) = (test.log.size_bytes(), [&test.log; 2].map(Arc::clone));
+    let bytes = test.log.size_bytes();
+    let logs = [&test.log; 2].map(Arc::clone);
     test.storage.shared.lock_and_flush(&logs, FlushExtent::Cached, &mut FlushReport::default());
     assert_eq!((test.log.size_bytes(), test.storage.stats().flushed_logs), (bytes, 2));
 }

@@ -71,7 +71,8 @@ impl Repair {
 
     fn replace(&mut self) -> Result<(), RepairError> {
         let log = Arc::clone(&self.log);
-        let (shared, dir) = (&log.shared, Arc::clone(&self.flushed.dir));
+        let shared = &log.shared;
+        let dir = Arc::clone(&self.flushed.dir);
         let _files = log.lock_files();
         let now = log.flushed()?.filter(|now| now.continues(&self.flushed));
         let now = now.filter(|_| !shared.is_stopped()).ok_or(RepairError::Changed)?;

@@ -69,7 +69,9 @@ impl RepairedSegment {
 
     /// Prepares to give up records. Reads at least the whole segment.
     pub(super) fn prepare_skip(&mut self) -> Result<(), RepairError> {
-        let (log, flushed, extent) = (&self.log, &self.flushed, &self.extent);
+        let log = &self.log;
+        let flushed = &self.flushed;
+        let extent = &self.extent;
         self.aborted = read_aborted(log, flushed, &extent.offsets)?;
         let known = KnownTransactions::load(log, flushed, extent)?;
         self.commits = lost_commits::find(log, flushed, &extent.offsets, &known)?;
@@ -180,7 +182,9 @@ impl RepairedSegment {
     }
 
     fn create(&self) -> Result<SegmentOutput, RepairError> {
-        let (log, dir, bytes) = (&self.log, &self.flushed.dir, self.extent.bytes.unwrap_or(0));
+        let log = &self.log;
+        let dir = &self.flushed.dir;
+        let bytes = self.extent.bytes.unwrap_or(0);
         let shared = &log.shared;
         // With this lock, the directory belongs to this log and not to a new one of the same name.
         let _files = log.lock_files();

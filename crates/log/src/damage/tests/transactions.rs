@@ -56,7 +56,8 @@ fn results(content: &[u8]) -> Vec<(Offset, Option<TransactionResult>)> {
 }
 
 fn assert_skip_keeps_results(mut log: DiskLog, generated: &GeneratedLog, erased: Range<usize>) {
-    let (mut expected, lost) = (results(&content(&log)), offsets_of(generated, erased.clone()));
+    let mut expected = results(&content(&log));
+    let lost = offsets_of(generated, erased.clone());
     expected.retain(|(offset, _)| !lost.contains(&offset.0));
     erase(&log, generated, erased.clone());
     skip_all(&mut log).unwrap();
@@ -90,7 +91,8 @@ fn a_marker_is_written_again_if_batches_or_damage_follow_the_last_snapshot() {
 fn after_the_producers_have_expired_a_skip_changes_no_result() {
     let mut count = 0;
     for seed in 1..12 {
-        let (mut generated, mut markers) = (generated(seed), Vec::new());
+        let mut generated = generated(seed);
+        let mut markers = Vec::new();
         // A producer with an open transaction does not expire.
         while results(&Vec::from_iter(
             generated.batches.iter().flat_map(|(_, batch)| batch.to_vec()),
@@ -200,7 +202,8 @@ fn a_partial_repair_of_missing_segments_keeps_their_aborts() {
 fn with_damaged_indexes_and_snapshots_each_changed_result_is_reported() {
     let mut changes = 0;
     for seed in 0..400 {
-        let (generated, rng) = (generated(seed), Rng::from_seed(!seed));
+        let generated = generated(seed);
+        let rng = Rng::from_seed(!seed);
         let draw = |count: usize| (rng.u64() % count as u64) as usize;
         let mut log = replica(seed, &generated, false);
         let before = results(&content(&log));
@@ -275,7 +278,8 @@ fn in_a_compacted_log_a_skip_changes_no_result() {
 fn a_transaction_that_compaction_has_removed_needs_no_marker() {
     for seed in 1..40 {
         let (_, log, _) = compacted_pair(seed);
-        let (all, flushed) = (content(&log), log.log.flushed().unwrap().unwrap());
+        let all = content(&log);
+        let flushed = log.log.flushed().unwrap().unwrap();
         let remaining = Vec::from_iter(batches(&all).map(|batch| batch.unwrap().0));
         for extent in
             flushed.extents.iter().filter(|it| it.offsets.start < log.log.position().purged.end)
