@@ -43,7 +43,9 @@ impl TierPointer {
     /// One entry for all its objects.
     #[must_use]
     pub fn list(&self) -> Option<TierObject> {
-        let (first, bytes, max_timestamp) = (self.log_start, self.bytes, self.max_timestamp);
+        let first = self.log_start;
+        let bytes = self.bytes;
+        let max_timestamp = self.max_timestamp;
         self.newest.map(|newest| TierObject {
             first,
             bytes,

@@ -48,7 +48,8 @@ impl MetadataImage {
         &mut self,
         record: &record::MirroredPartition,
     ) -> Result<(), ReplayError> {
-        let (id, partition) = (record.topic_id.into(), record.partition);
+        let id = record.topic_id.into();
+        let partition = record.partition;
         let topic = self.existing_topic(id)?;
         topic.partitions.get(partition).ok_or(ReplayError::NoSuchPartition { id, partition })?;
         let mirror = topic.mirror.as_mut().ok_or(ReplayError::NotMirrored(id))?;

@@ -10,7 +10,8 @@ use crate::record::{RestoreState, TierKind, TierPointer, TierState};
 
 impl MetadataImage {
     pub(super) fn replay_pointer(&mut self, record: &TierPointer) -> Result<(), ReplayError> {
-        let (id, partition) = (record.topic_id.into(), record.partition);
+        let id = record.topic_id.into();
+        let partition = record.partition;
         self.partition(record.tp()).ok_or(ReplayError::NoSuchPartition { id, partition })?;
         TierKind::try_from(record.kind)
             .map_err(|_| ReplayError::UnknownValue(format!("tier kind {}", record.kind)))?;
