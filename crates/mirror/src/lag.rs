@@ -58,7 +58,8 @@ impl CatchUp {
 
     /// The seconds between the oldest and the newest sample, the decrease of the lag, and the copied bytes.
     fn change(&self) -> Option<(f64, u64, u64)> {
-        let (first, last) = (self.samples.front()?, self.samples.back()?);
+        let first = self.samples.front()?;
+        let last = self.samples.back()?;
         let seconds = last.0.since(first.0).as_secs_f64();
         (seconds > 0.0)
             .then(|| (seconds, first.1.saturating_sub(last.1), last.2.saturating_sub(first.2)))

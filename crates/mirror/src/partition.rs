@@ -185,7 +185,8 @@ impl PartitionCopy {
     pub fn stop(&mut self, now: Monotonic, cause: Cause) {
         if self.final_cause().is_none() {
             self.retry_at = now.after(if cause.kind.is_transient() { RETRY } else { SLOW_RETRY });
-            (self.phase, self.cause) = (Phase::Validate, Some(cause));
+            self.phase = Phase::Validate;
+            self.cause = Some(cause);
         }
     }
 
@@ -255,7 +256,8 @@ impl PartitionCopy {
             self.skipped = Some(CauseKind::Skipped.because(text));
         }
         self.open_before_gap = open;
-        (self.source_start, self.phase) = (start, Phase::Fetch);
+        self.source_start = start;
+        self.phase = Phase::Fetch;
     }
 
     /// Handles a response to [`Step::Fetch`] that does not list the partition, because nothing has changed.
@@ -270,7 +272,9 @@ impl PartitionCopy {
         if let Some(source) = self.source {
             self.watermarks.add(source.end, at);
         }
-        (self.responded_at, self.cause, self.refusals) = (at, None, 0);
+        self.responded_at = at;
+        self.cause = None;
+        self.refusals = 0;
     }
 
     /// Handles the response to [`Step::Fetch`], which shows the state of the source at the time `at` or later.

@@ -49,7 +49,8 @@ fn validated(epoch_end: (i32, i64)) -> PartitionCopy {
 
 /// The first offset, last offset and epoch of each appended batch, and the cause.
 fn fetch(seconds: u64, records: &[u8]) -> (Vec<(i64, i64, i32)>, Option<CauseKind>) {
-    let (mut copy, end) = (validated((3, 10)), Offset(1 << 33));
+    let mut copy = validated((3, 10));
+    let end = Offset(1 << 33);
     let fetched = Fetched { start: Offset(0), high_watermark: end, last_stable: end, records };
     let bytes = copy.on_fetched(at(seconds), &local(), &LIMITS, &fetched).appends.concat();
     let headers = batches(&bytes).map(|batch| batch.unwrap().0);

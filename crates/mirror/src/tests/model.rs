@@ -50,7 +50,8 @@ struct Model {
 
 impl Model {
     fn new() -> Self {
-        let (zero, mut copy) = (Offset::ZERO, PartitionCopy::new(at(0), Duration::ZERO));
+        let zero = Offset::ZERO;
+        let mut copy = PartitionCopy::new(at(0), Duration::ZERO);
         copy.follow(LeaderEpoch::ZERO);
         let empty = LocalLog { end: zero, high_watermark: zero, last_stable: None, ..local() };
         Self {
@@ -130,11 +131,13 @@ impl Model {
         if let Some(byte) = damaged.and_then(|position| records.get_mut(position)) {
             *byte ^= 1;
         }
-        let (start, end) = (Offset(self.source_start), Offset(self.source_end()));
+        let start = Offset(self.source_start);
+        let end = Offset(self.source_end());
         let fetched = Fetched { start, high_watermark: end, last_stable: end, records: &records };
         let action = self.copy.on_fetched(at(self.now), &self.local, &LIMITS, &fetched);
         for (header, bytes) in batches(&action.appends.concat()).map(Result::unwrap) {
-            let (first, next) = (header.base_offset.0, header.next_offset().0);
+            let first = header.base_offset.0;
+            let next = header.next_offset().0;
             assert_eq!(header.base_offset, self.local.end, "the log has no gaps");
             assert!(header.leader_epoch >= self.local.last_epoch, "epochs ascend");
             if header.is_placeholder() {
@@ -150,8 +153,8 @@ impl Model {
                 self.copied.insert(first, header);
             }
             self.local.end = header.next_offset();
-            (self.local.high_watermark, self.local.last_epoch) =
-                (self.local.end, header.leader_epoch);
+            self.local.high_watermark = self.local.end;
+            self.local.last_epoch = header.leader_epoch;
         }
     }
 }
