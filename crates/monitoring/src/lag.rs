@@ -88,7 +88,8 @@ impl LagMeter {
                 .await
                 .into_iter()
                 .filter_map(|one| {
-                    let (group, tp) = (one.key.group, one.key.tp);
+                    let group = one.key.group;
+                    let tp = one.key.tp;
                     let topic = image.topic(tp.topic_id)?.name.clone();
                     Some((GroupPosition { group, topic, tp, offset: one.start }, one.completed))
                 });

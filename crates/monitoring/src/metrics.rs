@@ -167,7 +167,8 @@ pub fn register(root: &mut Registry, collector: Box<dyn Collector>) {
 
 /// Requests new measurements of topics and groups, and waits briefly for them.
 pub async fn refresh(monitoring: Arc<Monitoring>) {
-    let (metrics, clock) = (&monitoring.metrics, &*monitoring.core.env.clock);
+    let metrics = &monitoring.metrics;
+    let clock = &*monitoring.core.env.clock;
     tokio::join!(
         metrics.topics.refresh(clock),
         metrics.groups.refresh(clock),
@@ -181,7 +182,8 @@ pub(crate) async fn measure(monitoring: Arc<Monitoring>) {
     let (monitoring, clock) = (&monitoring, &*monitoring.core.env.clock);
     let meter = Arc::new(Mutex::new(TopicMeter::default()));
     let topics = monitoring.metrics.topics.run(clock, || {
-        let (monitoring, meter) = (Arc::clone(monitoring), Arc::clone(&meter));
+        let monitoring = Arc::clone(monitoring);
+        let meter = Arc::clone(&meter);
         chronik_env::blocking(move || meter.lock().measure(&monitoring.core))
     });
     let groups = monitoring.metrics.groups.run(clock, || async {

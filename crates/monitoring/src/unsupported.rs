@@ -44,8 +44,11 @@ pub fn refuse(
     // Clients choose the name, and terminals show the sentence.
     let id = client_id(frame).unwrap_or_default();
     let client: String = id.escape_debug().take(NAME_CHARS_MAX).collect();
-    let (host, api, version) = (connection.peer.ip(), key.name(), prefix.api_version);
-    let (min, max) = (key.api().min, key.api().max);
+    let host = connection.peer.ip();
+    let api = key.name();
+    let version = prefix.api_version;
+    let min = key.api().min;
+    let max = key.api().max;
     let requests = &monitoring.unsupported_requests;
     if requests.log.allows(&*monitoring.core.env.clock) {
         tracing::warn!(%client, %host, api, version, min, max, "unsupported version of a request; closing the connection");

@@ -98,7 +98,8 @@ fn offsets_of(core: &Core, tp: TopicPartition) -> Option<(Offset, Offset, Option
 /// Finds the first batch of an application from an offset on. Returns the number of reads from segments.
 async fn read_time(core: &Core, log: &Arc<Log>, from: Offset, unread: &mut Unread) -> usize {
     let limit = ReadLimit { max_bytes: READ_BYTES, end: unread.end, at_least_one: true };
-    let (mut from, mut segment_reads) = (from.max(log.start()), 0);
+    let mut from = from.max(log.start());
+    let mut segment_reads = 0;
     for _ in 0..READS_MAX {
         unread.has_no_records = from >= unread.end;
         if unread.has_no_records {

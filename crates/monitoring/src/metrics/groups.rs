@@ -31,13 +31,15 @@ impl GroupSeries {
     pub fn new(lags: &[PartitionLag], options: &Options) -> Self {
         let row = |lags: &[PartitionLag]| {
             let position = &lags.first()?.position;
-            let (group, topic) = (Arc::clone(&position.group), Arc::clone(&position.topic));
+            let group = Arc::clone(&position.group);
+            let topic = Arc::clone(&position.topic);
             let lag = Lag::total(lags.iter().filter_map(|one| one.lag))?;
             Some(Row { group, topic, partition: Some(position.tp.partition), lag })
         };
         let limit = options.metric_series_max;
         let topics = lags.chunk_by(|a, b| {
-            let (a, b) = (&a.position, &b.position);
+            let a = &a.position;
+            let b = &b.position;
             a.tp.topic_id == b.tp.topic_id && a.group == b.group
         });
         let partitions = || limited(lags.chunks(1).filter_map(row), limit);

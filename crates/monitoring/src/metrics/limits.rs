@@ -15,8 +15,8 @@ pub(super) struct DecompressionMetrics(pub Arc<DecompressionBudget>);
 impl Collector for DecompressionMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let reserved = ConstGauge::new(self.0.reserved_bytes() as u64);
-        let (name, help) =
-            ("decompression_reserved_bytes", "Part of memory.decompressed.bytes that is in use");
+        let name = "decompression_reserved_bytes";
+        let help = "Part of memory.decompressed.bytes that is in use";
         reserved.encode(encoder.encode_descriptor(name, help, None, reserved.metric_type())?)?;
         let large = ConstCounter::new(self.0.large_runs());
         let help =

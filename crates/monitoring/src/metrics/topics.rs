@@ -116,7 +116,8 @@ impl TopicMeter {
 }
 
 fn disks(core: &Core) -> Vec<(String, u64, u64)> {
-    let (options, disk) = (&core.options, &core.env.disk);
+    let options = &core.options;
+    let disk = &core.env.disk;
     let dirs: BTreeSet<_> = options.log_dirs.iter().chain(&options.journal_dir).collect();
     let space = dirs.into_iter().filter_map(|dir| {
         Some((dir.display().to_string(), disk.free_bytes(dir).ok()?, disk.total_bytes(dir).ok()?))

@@ -57,7 +57,8 @@ pub(super) fn uneven(image: &MetadataImage, min_isr: &MinIsr) -> Option<Problem>
                 topic.partitions.iter().filter(|(_, one)| one.replicas.len() >= minimum);
             movable.find_map(|(_, partition)| giver(partition, empty))
         })?;
-        let (few, many) = (count(empty), count(full));
+        let few = count(empty);
+        let many = count(full);
         let text = format!(
             "The cluster is uneven: node {full} has {many} replicas, and node {empty} has {few}."
         );

@@ -28,7 +28,8 @@ const EXPIRY_NOTICE_MS: i64 = 30 * 24 * HOUR_MS;
 
 /// The faults that are known without I/O and without a visit of the partitions. Called for each report.
 pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
-    let (node, now) = (monitoring.core.options.node_id, monitoring.core.env.clock.wall());
+    let node = monitoring.core.options.node_id;
+    let now = monitoring.core.env.clock.wall();
     let mut faults = Vec::from_iter(stalled_disk(monitoring));
     faults.extend(offline_directories(monitoring));
     faults.extend(awaited_replicas(monitoring));
@@ -70,7 +71,8 @@ fn paused_cleanup(monitoring: &Monitoring) -> Option<Problem> {
 }
 
 fn abstention(monitoring: &Monitoring) -> Option<Problem> {
-    let (node, status) = (monitoring.core.options.node_id, monitoring.core.metadata.abstention()?);
+    let node = monitoring.core.options.node_id;
+    let status = monitoring.core.metadata.abstention()?;
     let text = format!(
         "Node {node} may have lost entries of the metadata log, and does not vote: {status}."
     );
@@ -111,11 +113,9 @@ fn unsupported_clients(monitoring: &Monitoring) -> Option<Problem> {
 }
 
 fn stalled_disk(monitoring: &Monitoring) -> Option<Problem> {
-    let (node, clock, health) = (
-        monitoring.core.options.node_id,
-        &monitoring.core.env.clock,
-        monitoring.core.disk_health(),
-    );
+    let node = monitoring.core.options.node_id;
+    let clock = &monitoring.core.env.clock;
+    let health = monitoring.core.disk_health();
     let text = if health.is_stalled() {
         let detail = match monitoring
             .core
@@ -141,7 +141,8 @@ fn stalled_disk(monitoring: &Monitoring) -> Option<Problem> {
 
 /// The volumes other than the primary one that have failed or are stalled.
 fn offline_directories(monitoring: &Monitoring) -> Vec<Problem> {
-    let (core, node) = (&monitoring.core, monitoring.core.options.node_id);
+    let core = &monitoring.core;
+    let node = monitoring.core.options.node_id;
     let problem = |kind, dir: &Path, what: &str| {
         let text = format!("The data directory {} of node {node} {what}.", dir.display());
         Problem::of_node(kind, node, text.replace(char::is_control, " "))
@@ -192,7 +193,8 @@ fn offline_directories(monitoring: &Monitoring) -> Vec<Problem> {
 
 /// Names the partitions without another in-sync replica. They keep their leader in a stall, so no other problem does.
 fn only_replicas(monitoring: &Monitoring, volume: &Volume) -> Option<String> {
-    let (core, image) = (&monitoring.core, monitoring.core.image());
+    let core = &monitoring.core;
+    let image = monitoring.core.image();
     let mut only = core.storage.partitions_on(volume).into_iter().filter(|tp| {
         image
             .partition(*tp)
@@ -226,13 +228,15 @@ fn awaited_replicas(monitoring: &Monitoring) -> Option<Problem> {
 
 /// The problem of each full directory, or else of the one with the least free space.
 fn disk_space(monitoring: &Monitoring) -> Vec<Problem> {
-    let (options, disk) = (&monitoring.core.options, &monitoring.core.env.disk);
+    let options = &monitoring.core.options;
+    let disk = &monitoring.core.env.disk;
     let full = monitoring.core.storage.full_disks();
     let is_alone = monitoring.core.storage.volumes().len() == 1;
     let online = options.log_dirs.iter().filter(|dir| !monitoring.core.storage.is_dir_offline(dir));
     let problems = online.chain(&options.journal_dir).filter_map(|directory| {
         // If the filesystem does not report its free space, there is no limit.
-        let (free, total) = (disk.free_bytes(directory).ok()?, disk.total_bytes(directory).ok()?);
+        let free = disk.free_bytes(directory).ok()?;
+        let total = disk.total_bytes(directory).ok()?;
         // A full disk stays so until it has a margin above the floor.
         // It can be the journal in this directory.
         let is_full = full.iter().any(|full| full.starts_with(directory));
@@ -252,7 +256,8 @@ fn disk_space(monitoring: &Monitoring) -> Vec<Problem> {
 
 /// Whether `free` bytes are little for this node. A small node on a large disk that others have filled has enough.
 fn is_little(monitoring: &Monitoring, free: u64) -> bool {
-    let (logs, image) = (monitoring.core.storage.written_logs(), monitoring.core.image());
+    let logs = monitoring.core.storage.written_logs();
+    let image = monitoring.core.image();
     let size = |tp: &TopicPartition| {
         Some(monitoring.core.storage.log_size(*tp, &image.topic(tp.topic_id)?.name).bytes)
     };
@@ -301,8 +306,8 @@ fn overridden(setting: &OverriddenSetting) -> Problem {
 }
 
 fn blocked_journal(monitoring: &Monitoring) -> Option<Problem> {
-    let (node, count) =
-        (monitoring.core.options.node_id, monitoring.core.storage.logs_blocking_journal().len());
+    let node = monitoring.core.options.node_id;
+    let count = monitoring.core.storage.logs_blocking_journal().len();
     let logs =
         by_count(count, "log that cannot be opened keeps", "logs that cannot be opened keep");
     let text = format!("{count} {logs} the journal of node {node} from shrinking.");
@@ -311,10 +316,13 @@ fn blocked_journal(monitoring: &Monitoring) -> Option<Problem> {
 
 /// The problem has the error of the oldest failure.
 fn failing_cleanup(monitoring: &Monitoring) -> Option<Problem> {
-    let (failures, image) = (monitoring.core.storage.cleanup_failures(), monitoring.core.image());
+    let failures = monitoring.core.storage.cleanup_failures();
+    let image = monitoring.core.image();
     let oldest = failures.iter().min_by_key(|failure| failure.since)?;
     let logs: BTreeSet<_> = failures.iter().map(|failure| failure.partition).collect();
-    let (node, count, error) = (monitoring.core.options.node_id, logs.len(), &oldest.error);
+    let node = monitoring.core.options.node_id;
+    let count = logs.len();
+    let error = &oldest.error;
     let text = format!(
         "Node {node} cannot remove old records from {count} {}: {error}.",
         by_count(count, "log", "logs")
@@ -333,7 +341,8 @@ fn hanging_transactions(monitoring: &Monitoring) -> Option<Problem> {
     let image = monitoring.core.image();
     let topics: BTreeSet<_> = partitions.iter().map(|partition| partition.tp.topic_id).collect();
     let topics = topics.into_iter().filter_map(|id| Some(&*image.topic(id)?.name));
-    let (node, count) = (monitoring.core.options.node_id, partitions.len());
+    let node = monitoring.core.options.node_id;
+    let count = partitions.len();
     let text = format!(
         "A hanging transaction stops read_committed consumers in {count} {} of node {node}.",
         by_count(count, "partition", "partitions")

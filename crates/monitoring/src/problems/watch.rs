@@ -86,7 +86,8 @@ pub(crate) async fn run(monitoring: Arc<Monitoring>) {
         }
     };
     let announce = async {
-        let (mut announcer, mut written) = (Announcer::default(), BTreeSet::new());
+        let mut announcer = Announcer::default();
+        let mut written = BTreeSet::new();
         loop {
             let problems = current(&monitoring).await;
             for change in announcer.changes(&problems, monitoring.core.now()) {
@@ -112,7 +113,8 @@ pub(crate) async fn run(monitoring: Arc<Monitoring>) {
 
 /// The problems according to a check that begins after this call.
 pub async fn current(monitoring: &Monitoring) -> Vec<Problem> {
-    let (watch, called) = (&monitoring.problems, monitoring.core.now());
+    let watch = &monitoring.problems;
+    let called = monitoring.core.now();
     if monitoring.core.is_registered(&monitoring.core.image()) {
         // Before its first measurement, a node would pass for healthy. A disk that hangs has a problem of its own.
         let mut measured = watch.measured.subscribe();
@@ -194,7 +196,8 @@ fn compare_clocks(
 
 impl Checker {
     async fn check(&mut self, monitoring: &Monitoring) -> Outcome {
-        let (me, clock) = (monitoring.core.options.node_id, &monitoring.core.env.clock);
+        let me = monitoring.core.options.node_id;
+        let clock = &monitoring.core.env.clock;
         let asked_at = clock.wall();
         let began = clock.monotonic();
         let members = monitoring.core.metadata.members().into_iter();
@@ -216,7 +219,8 @@ impl Checker {
                 responses.iter().filter(|(_, one)| (**one == Response::Silent) == is_silent);
             nodes.map(|(node, _)| node.0).collect::<Vec<_>>()
         };
-        let (reached, silent) = (ids(false), ids(true));
+        let reached = ids(false);
+        let silent = ids(true);
         let mut own = NodeReport {
             reached: reached.clone(),
             silent: silent.clone(),
@@ -246,7 +250,8 @@ impl Checker {
         };
         let min_isr = MinIsr::new(&image, me, &monitoring.core.options.static_configs);
         let known = self.in_sync.filter(|(known, _)| *known == end);
-        let (known, now) = (known.map(|(_, it)| (it, self.uneven.clone())), clock.wall());
+        let known = known.map(|(_, it)| (it, self.uneven.clone()));
+        let now = clock.wall();
         // This can visit all partitions.
         let diagnosis = chronik_env::blocking(move || {
             let (is_in_sync, uneven) = known.unwrap_or_else(|| {
@@ -265,7 +270,8 @@ impl Checker {
             (problems, is_in_sync, uneven)
         });
         let (problems, is_in_sync, uneven) = diagnosis.await;
-        (self.in_sync, self.uneven) = (Some((end, is_in_sync)), uneven);
+        self.in_sync = Some((end, is_in_sync));
+        self.uneven = uneven;
         Outcome { began, reached, silent, lease_holder, problems, writes_events }
     }
 
