@@ -153,7 +153,8 @@ impl Exchanges<'_> {
             if is_last {
                 break;
             }
-            (large, small) = (smaller, larger);
+            large = smaller;
+            small = larger;
         }
         has_changed
     }

@@ -71,7 +71,8 @@ struct Search<'l> {
 
 impl<'l> Search<'l> {
     fn new(layout: &'l mut Layout, share: Share) -> Self {
-        let (nodes, entries) = (layout.node_count(), layout.entries.len());
+        let nodes = layout.node_count();
+        let entries = layout.entries.len();
         let mut search =
             Self { layout, share, held: vec![Vec::new(); nodes], skipped: vec![0; nodes * nodes] };
         (0..entries).for_each(|entry| search.append(entry));
@@ -106,11 +107,13 @@ impl<'l> Search<'l> {
 
     /// The broker with the fewest, and at least two less, that can take one from `from`.
     fn direct(&mut self, from: usize) -> Option<usize> {
-        let (mut best, mut limit) = (None, self.count(from).checked_sub(1)?);
+        let mut best = None;
+        let mut limit = self.count(from).checked_sub(1)?;
         for position in 0..self.layout.active.len() {
             let to = *self.layout.active.get(position)?;
             if self.count(to) < limit && self.candidate(from, to).is_some() {
-                (best, limit) = (Some(to), self.count(to));
+                best = Some(to);
+                limit = self.count(to);
             }
         }
         best

@@ -78,7 +78,8 @@ impl Layout {
             let before: Vec<usize> = partition.replicas.iter().map(position).collect();
             // A move ends only when all replicas are in sync.
             let waits = before.iter().any(|node| layout.node(*node).state == State::Absent);
-            let (now, is_fixed) = (before.clone(), partition.is_fixed || waits);
+            let now = before.clone();
+            let is_fixed = partition.is_fixed || waits;
             // The sum of the sizes on a broker cannot overflow.
             let bytes = partition.bytes.min(u64::MAX / 4 / partitions.len() as u64);
             let entry = Entry { partition: index, before, now, bytes, is_fixed };
@@ -157,7 +158,8 @@ fn interleaved(partitions: &[Partition]) -> impl Iterator<Item = usize> {
     const STEP: u64 = 0x9e37_79b9;
     let mut keys = Vec::with_capacity(partitions.len());
     for (number, topic) in (1_u64..).zip(partitions.chunk_by(|a, b| a.topic == b.topic)) {
-        let (shift, length) = (number.wrapping_mul(STEP) % (1 << 32), topic.len() as u64);
+        let shift = number.wrapping_mul(STEP) % (1 << 32);
+        let length = topic.len() as u64;
         for index in 0..length {
             keys.push((((index << 32) + shift) / length, keys.len()));
         }

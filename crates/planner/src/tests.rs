@@ -29,7 +29,8 @@ fn rotating(topic: usize, count: i32, factor: i32, brokers: i32) -> Vec<Partitio
 
 /// The partitions after the plan, and the number of copies.
 fn planned(brokers: &[Broker], before: &[Partition], goal: Goal) -> (Vec<Partition>, usize) {
-    let (mut after, mut copies) = (before.to_vec(), 0);
+    let mut after = before.to_vec();
+    let mut copies = 0;
     for Move { partition, replicas } in plan(brokers, before, goal) {
         assert_ne!(replicas, before[partition].replicas);
         copies += replicas.iter().filter(|id| !before[partition].replicas.contains(id)).count();
@@ -126,10 +127,12 @@ proptest! {
     #[test]
     fn without_racks_the_copies_are_the_necessary_ones((brokers, before) in cluster(9, 1, 120, 1_000)) {
         let (after, copies) = planned(&brokers, &before, Goal::Even);
-        let (mut old, new) = (loads(&brokers, &before, replica), loads(&brokers, &after, replica));
+        let mut old = loads(&brokers, &before, replica);
+        let new = loads(&brokers, &after, replica);
         prop_assert!(new.iter().max().unwrap() - new.iter().min().unwrap() <= 1, "{new:?}");
         old.sort_by(|a, b| b.cmp(a));
-        let (total, count) = (old.iter().sum::<u64>(), old.len() as u64);
+        let total = old.iter().sum::<u64>();
+        let count = old.len() as u64;
         let share = |rank| total / count + u64::from(rank < total % count);
         let necessary: u64 = (0..).zip(old).map(|(rank, load)| load.saturating_sub(share(rank))).sum();
         prop_assert_eq!(copies as u64, necessary);
@@ -190,8 +193,8 @@ proptest! {
 
 #[test]
 fn a_new_broker_receives_its_share_of_each_topic() {
-    let (brokers, before) =
-        (brokers("aaaa"), [rotating(0, 48, 3, 3), rotating(1, 12, 3, 3)].concat());
+    let brokers = brokers("aaaa");
+    let before = [rotating(0, 48, 3, 3), rotating(1, 12, 3, 3)].concat();
     let (after, copies) = planned(&brokers, &before, Goal::Even);
     assert_eq!((copies, loads(&brokers, &after, leader)), (45, vec![15; 4]));
     assert_eq!(loads(&brokers, &after[48..], replica)[3], 9);
@@ -199,7 +202,8 @@ fn a_new_broker_receives_its_share_of_each_topic() {
 
 #[test]
 fn the_choice_of_the_copies_evens_out_the_bytes() {
-    let (brokers, mut before) = (brokers("aa"), partitions(&[&[1][..]; 4]));
+    let brokers = brokers("aa");
+    let mut before = partitions(&[&[1][..]; 4]);
     before.iter_mut().zip([5, 4, 2, 1]).for_each(|(one, size)| one.bytes = size * GB);
     let (after, copies) = planned(&brokers, &before, Goal::Even);
     assert_eq!((copies, loads(&brokers, &after, size)), (2, vec![6 * GB; 2]));
@@ -207,7 +211,8 @@ fn the_choice_of_the_copies_evens_out_the_bytes() {
 
 #[test]
 fn large_replicas_are_exchanged_for_small_ones_if_it_is_worth_the_copies() {
-    let (brokers, mut before) = (brokers("aa"), rotating(0, 8, 1, 2));
+    let brokers = brokers("aa");
+    let mut before = rotating(0, 8, 1, 2);
     before.iter_mut().step_by(2).for_each(|one| one.bytes = GB);
     let (after, copies) = planned(&brokers, &before, Goal::Even);
     assert_eq!((copies, loads(&brokers, &after, size)), (4, vec![2 * GB; 2]));
@@ -232,7 +237,8 @@ fn replicas_of_a_leaving_broker_move_to_the_emptiest_broker_in_another_rack() {
 
 #[test]
 fn the_number_of_replicas_changes_without_other_leaders() {
-    let (brokers, mut before) = (brokers("aabb"), rotating(0, 8, 1, 1));
+    let brokers = brokers("aabb");
+    let mut before = rotating(0, 8, 1, 1);
     before.iter_mut().for_each(|one| one.replica_count = Some(2));
     let (after, _) = planned(&brokers, &before, Goal::Required);
     assert_eq!(loads(&brokers, &after, replica), [8, 0, 4, 4]);
@@ -242,7 +248,8 @@ fn the_number_of_replicas_changes_without_other_leaders() {
 #[test]
 fn replicas_that_lack_records_are_removed_first() {
     let kept = |out_of_sync: &[i32], count| {
-        let (replicas, out_of_sync) = (vec![1, 2, 3], out_of_sync.to_vec());
+        let replicas = vec![1, 2, 3];
+        let out_of_sync = out_of_sync.to_vec();
         let one =
             Partition { replicas, out_of_sync, replica_count: Some(count), ..Default::default() };
         plan(&brokers("aab"), &[one], Goal::Required).remove(0).replicas
