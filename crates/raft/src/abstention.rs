@@ -118,7 +118,8 @@ impl Abstention {
         }
         let _guard = self.changing.lock().await;
         self.status.send_modify(|status| _ = status.get_or_insert_default());
-        let (disk, path) = (Arc::clone(&self.env.disk), self.dir.join(chronik_journal::ABSTAIN));
+        let disk = Arc::clone(&self.env.disk);
+        let path = self.dir.join(chronik_journal::ABSTAIN);
         chronik_env::blocking(move || {
             if disk.exists(&path) { Ok(()) } else { disk.write_atomically(&path, b"") }
         })
@@ -131,7 +132,8 @@ impl Abstention {
         if !self.is_active() {
             return Ok(false);
         }
-        let (disk, dir) = (Arc::clone(&self.env.disk), self.dir.clone());
+        let disk = Arc::clone(&self.env.disk);
+        let dir = self.dir.clone();
         chronik_env::blocking(move || {
             let path = dir.join(chronik_journal::ABSTAIN);
             if disk.exists(&path) {
@@ -261,7 +263,8 @@ impl MetadataNode {
             (voter, self.send_join_request(voter, REQUEST_TIMEOUT).await)
         });
         let mut status = AbstentionStatus { abstaining: vec![self.node_id], ..Default::default() };
-        let (mut intact, mut has_leader) = (0, false);
+        let mut intact = 0;
+        let mut has_leader = false;
         for (voter, response) in futures_util::future::join_all(requests).await {
             match response {
                 Err(_) => status.silent.push(voter),
@@ -275,7 +278,8 @@ impl MetadataNode {
                     named.voters.extend(response.voters.into_iter().map(BrokerId));
                     named.leader = response.leader.map(BrokerId).or(named.leader);
                     if response.error.is_empty() {
-                        (has_leader, named.leader) = (true, Some(voter));
+                        has_leader = true;
+                        named.leader = Some(voter);
                         status.leader = counts.then_some(voter);
                     }
                 }

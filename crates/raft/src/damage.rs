@@ -101,7 +101,8 @@ impl MetadataNode {
 
 /// Reads all segments of `log`.
 pub(crate) async fn check_log(log: &Arc<Log>) -> io::Result<FileCheck> {
-    let (mut found, mut next) = (FileCheck::default(), Some(log.start()));
+    let mut found = FileCheck::default();
+    let mut next = Some(log.start());
     while let Some(offset) = next {
         match check_segment(log, offset, &mut found).await {
             Ok(following) => next = following,

@@ -133,7 +133,8 @@ impl StoredState {
 
     /// Finds out how far the log continues the snapshot.
     async fn examine(&mut self, store: LogStore) -> io::Result<()> {
-        let (log, covered) = (Arc::clone(store.log()), self.snapshot_end());
+        let log = Arc::clone(store.log());
+        let covered = self.snapshot_end();
         let damaged_snapshot = self.damaged_snapshot.clone();
         if log.start() > Offset::ZERO && log.start() >= covered {
             let missing = format!("no snapshot contains the entries up to offset {}", log.start());
@@ -154,7 +155,8 @@ impl StoredState {
             let is_covered = damage.offsets.is_empty() || damage.offsets.end <= covered;
             self.has_covered_damage |= is_covered || damage.offsets.start < covered;
             if !is_covered {
-                let (file, position) = (damage.file.display(), damage.position);
+                let file = damage.file.display();
+                let position = damage.position;
                 let cause = format!("{file} is damaged from byte {position} on");
                 self.lose(damage.offsets.start.max(covered), cause);
             }

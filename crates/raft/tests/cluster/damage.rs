@@ -41,7 +41,8 @@ fn a_leader_that_cannot_read_entries_for_a_follower_continues_and_repairs_them()
     cluster.wait_until_caught_up();
     cluster.hosts.iter().for_each(Host::flush);
     restart_all(&mut cluster);
-    let (leader, id) = (cluster.leader(), cluster.leader_id());
+    let leader = cluster.leader();
+    let id = cluster.leader_id();
     let (path, bytes) = segment(cluster.host(id));
     cluster.host(id).disk.flip_bits(&path, bytes / 8, 0xFF).unwrap();
 
@@ -84,7 +85,8 @@ fn a_leader_with_a_damaged_snapshot_sends_its_image_and_writes_the_file_again() 
     let snapshots = SnapshotSettings { interval_entries: 1_000, retained_entries: 0 };
     let mut cluster = Cluster::with(23, 3, 0, snapshots);
     cluster.hosts.iter_mut().for_each(Host::start);
-    let (leader, id) = (cluster.leader(), cluster.leader_id());
+    let leader = cluster.leader();
+    let id = cluster.leader_id();
     cluster.run(Proposer::new(leader.clone()).propose_and_apply(100));
     cluster.wait_until_caught_up();
     cluster.run(leader.snapshot()).unwrap();
@@ -106,7 +108,8 @@ fn two_voters_elect_a_leader_whichever_abstains() {
     let mut cluster = Cluster::started(24, 2, 0);
     for has_longer_log in [true, false] {
         cluster.wait_until_caught_up();
-        let (mut proposer, leader) = (Proposer::new(cluster.leader()), cluster.leader_id());
+        let mut proposer = Proposer::new(cluster.leader());
+        let leader = cluster.leader_id();
         cluster.host(3 - leader).power_cut();
         // Without a lease, the proposal is rejected and the logs are equal.
         let _appended = cluster.run(async { proposer.propose().await.leader_synced.await });
