@@ -177,13 +177,15 @@ impl Key {
         let mut fields = KeyFields { subject: self.subject(), ..KeyFields::default() };
         let keytype = match self {
             Self::Schema(_, version) => {
-                (fields.version, fields.magic) = (Some(*version), 1);
+                fields.version = Some(*version);
+                fields.magic = 1;
                 "SCHEMA"
             }
             Self::Config(_) | Self::HighestId(_) => "CONFIG",
             Self::Mode(_) => "MODE",
             Self::Context(context) => {
-                (fields.tenant, fields.context) = (TENANT, subject::context_name(context).into());
+                fields.tenant = TENANT;
+                fields.context = subject::context_name(context).into();
                 "CONTEXT"
             }
             Self::DeleteSubject(_) => "DELETE_SUBJECT",

@@ -122,8 +122,10 @@ impl<'a> Decider<'a> {
         }
         // Comparisons use the text that is stored, as they will when it is an earlier version.
         let stored = stored(subject, body);
-        let (as_sent, parsed) = (parsed.schema, self.parse(&stored)?);
-        let (is_descriptor, normalizes) = (is_descriptor(sent), self.normalizes(config));
+        let as_sent = parsed.schema;
+        let parsed = self.parse(&stored)?;
+        let is_descriptor = is_descriptor(sent);
+        let normalizes = self.normalizes(config);
         let mut other_identities =
             Vec::from_iter(parsed.schema.identity_at_confluent(is_descriptor, normalizes));
         if is_descriptor && normalizes {
@@ -181,7 +183,8 @@ impl<'a> Decider<'a> {
         candidate: &Candidate,
         identity: &str,
     ) -> Option<&'a Version> {
-        let (new, fingerprint) = (&candidate.stored, Fingerprint::of(identity));
+        let new = &candidate.stored;
+        let fingerprint = Fingerprint::of(identity);
         versions.find(|version| {
             let old = &version.schema;
             old.fingerprint.get().is_none_or(|known| known == fingerprint)

@@ -117,7 +117,8 @@ impl<'a> Decider<'a> {
             ))
         };
         let old = self.parse(&version.schema).map_err(|error| failed(&error))?;
-        let (new, old) = ((&candidate.parsed, NEW), (&old, old_name.as_str()));
+        let new = (&candidate.parsed, NEW);
+        let old = (&old, old_name.as_str());
         let directions = match config.compatibility_level.unwrap_or_default() {
             Level::Forward | Level::ForwardTransitive => vec![(old, new)],
             Level::Full | Level::FullTransitive => vec![(old, new), (new, old)],

@@ -41,8 +41,8 @@ impl Decider<'_> {
         let mut batch = self.batch_in(subject)?;
         let last = self.image.versions(subject).last();
         let last = last.ok_or_else(|| Error::subject_not_found(subject))?;
-        let (permanent, is_deleted) =
-            (self.parameters.permanent, self.image.latest(subject).is_none());
+        let permanent = self.parameters.permanent;
+        let is_deleted = self.image.latest(subject).is_none();
         if permanent != is_deleted {
             let codes = (code::SUBJECT_SOFT_DELETED, code::SUBJECT_NOT_SOFT_DELETED);
             return Err(wrong_order(&title(subject), is_deleted, codes).into());

@@ -117,7 +117,8 @@ impl<'a> Decider<'a> {
         let (subject, version): Use<'_> = self.reader.by_id(id, scope)?;
         let mut body = SchemaBody { id: None, ..version.to_body(subject) };
         if !self.reader.may_describe(subject) {
-            (body.subject, body.version) = (None, None);
+            body.subject = None;
+            body.version = None;
         }
         if self.parameters.fetch_max_id {
             body.max_id =

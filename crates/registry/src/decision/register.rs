@@ -33,7 +33,8 @@ impl Decider<'_> {
         let sent = match latest {
             // A request without a text changes the metadata or rules of the latest version.
             Some(latest) if body.schema.trim().is_empty() => {
-                let (metadata, rule_set) = (body.metadata.clone(), body.rule_set.clone());
+                let metadata = body.metadata.clone();
+                let rule_set = body.rule_set.clone();
                 candidate::stored(
                     subject,
                     SchemaBody { metadata, rule_set, ..latest.schema.to_body() },

@@ -86,7 +86,8 @@ impl Decider<'_> {
 
     fn clear_mode(&self, scope: &str) -> Outcome {
         let right = self.reader.require(Operation::AlterConfigs, scope)?;
-        let (mut batch, response) = (self.batch()?, Response::json(&json!({"mode": null})));
+        let mut batch = self.batch()?;
+        let response = Response::json(&json!({"mode": null}));
         if self.image.mode(scope).is_none() {
             return Ok(response.into());
         }

@@ -112,7 +112,8 @@ fn find<'a>(
             (Route::ListAssociations(Associated::ResourceId((*id).to_owned())), "")
         }
         ("GET", ["associations", "resources", namespace, name]) => {
-            let (namespace, name) = ((*namespace).to_owned(), (*name).to_owned());
+            let namespace = (*namespace).to_owned();
+            let name = (*name).to_owned();
             (Route::ListAssociations(Associated::Resource { namespace, name }), "")
         }
         _ => return Ok(None),

@@ -87,7 +87,8 @@ fn a_lookup_finds_a_text_with_other_indexes_only_if_no_type_is_mistaken() {
         let file = |first: &str, other: &str| {
             protobuf(&format!("message A {{ {first} {other} message B {{}} }}"))
         };
-        let (mut r, other) = (Registry::new(), "message C {}");
+        let mut r = Registry::new();
+        let other = "message C {}";
         r.register("one", file(&written, ""));
         r.register("two", file(&written, other));
         for query in ["", "?normalize=true"] {

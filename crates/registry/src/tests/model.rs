@@ -129,8 +129,8 @@ impl Cluster {
             }
             return;
         }
-        let (number, id) =
-            (response["version"].as_i64().unwrap(), response["id"].as_i64().unwrap());
+        let number = response["version"].as_i64().unwrap();
+        let id = response["id"].as_i64().unwrap();
         let context = context_of(subject);
         let is_used =
             self.versions.iter().any(|(at, it)| context_of(&at.0) == context && it.0 == id);

@@ -59,7 +59,8 @@ fn one_schema_has_one_id_in_all_spellings_and_subjects() {
 #[test]
 fn normalization_is_a_parameter_and_a_setting() {
     let mut r = Registry::new();
-    let (one, other) = (r#"{"type":"int","b":1,"a":2}"#, r#"{"type":"int","a":2,"b":1}"#);
+    let one = r#"{"type":"int","b":1,"a":2}"#;
+    let other = r#"{"type":"int","a":2,"b":1}"#;
     assert_eq!(
         r.send(&format!("{REGISTER}?normalize=True"), json!({"schema": one}))["schema"],
         other
@@ -240,7 +241,8 @@ fn validation_finds_schemas_by_id_guid_and_subject() {
     r.register(":.eu:u", avro(&["c"]));
     r.send("PUT /config/alias", json!({"alias": "s"}));
     r.ok("DELETE /subjects/s");
-    let (image, cache) = (&r.image, &SchemaCache::default());
+    let image = &r.image;
+    let cache = &SchemaCache::default();
     for id in [SchemaId::Id(1), SchemaId::Guid(Guid::parse(guid.as_str().unwrap()).unwrap())] {
         assert!(image.belongs_to(id, "s") && image.belongs_to(id, "alias"));
         assert!(!image.belongs_to(id, "t") && !image.belongs_to(id, ""));

@@ -9,7 +9,8 @@ const READS_ORDERS: Rights<'static> =
 #[test]
 fn each_request_needs_its_right() {
     use Operation::{AlterConfigs, Delete, Describe, Write};
-    let (level, import) = (json!({"compatibility": "NONE"}), json!({"mode": "IMPORT"}));
+    let level = json!({"compatibility": "NONE"});
+    let import = json!({"mode": "IMPORT"});
     let orders = Some("orders");
     for (line, body, operation, topic) in [
         ("GET /subjects/orders-value/versions", Value::Null, Describe, orders),
