@@ -48,7 +48,8 @@ fn digits(unscaled: &[u8], is_negative: bool) -> String {
         let mut carry = u64::from(byte);
         for group in &mut groups {
             let sum = (*group << 8) + carry;
-            (*group, carry) = (sum % GROUP, sum / GROUP);
+            *group = sum % GROUP;
+            carry = sum / GROUP;
         }
         groups.extend((carry > 0).then_some(carry));
     }
@@ -122,7 +123,8 @@ impl Decimal {
             let mut carry = u16::from(digit - b'0');
             for byte in bytes.iter_mut().rev() {
                 let sum = u16::from(*byte) * 10 + carry;
-                (*byte, carry) = (sum as u8, sum >> 8);
+                *byte = sum as u8;
+                carry = sum >> 8;
             }
         }
         if self.is_negative {

@@ -143,7 +143,8 @@ fn read_indexes(rest: &mut &[u8]) -> Option<Vec<usize>> {
 /// Reads a signed varint of at most 64 bits.
 #[inline]
 pub(crate) fn read_zigzag(rest: &mut &[u8]) -> Option<i64> {
-    let (mut number, mut shift) = (0_u64, 0);
+    let mut number = 0_u64;
+    let mut shift = 0;
     loop {
         let (&byte, after) = rest.split_first()?;
         *rest = after;

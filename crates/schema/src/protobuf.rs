@@ -181,8 +181,8 @@ impl ProtobufSchema {
         };
         Ok(match text.strip_prefix('{').filter(|_| message != [0] && fits_first()) {
             Some(rest) => {
-                let (name, comma) =
-                    (&self.types.get(id).full_name, if rest == "}" { "" } else { "," });
+                let name = &self.types.get(id).full_name;
+                let comma = if rest == "}" { "" } else { "," };
                 format!(r#"{{"{TYPE_KEY}":"{name}"{comma}{rest}"#)
             }
             None => text,

@@ -52,7 +52,9 @@ pub(crate) fn write_timestamp(out: &mut String, seconds: i64, nanos: u32, digits
 pub(crate) fn parse_date(text: &str) -> Option<i64> {
     let (year, rest) = text.split_once('-')?;
     let (month, day) = rest.split_once('-')?;
-    let (year, month, day) = (digits(year, 4)?, digits(month, 2)?, digits(day, 2)?);
+    let year = digits(year, 4)?;
+    let month = digits(month, 2)?;
+    let day = digits(day, 2)?;
     let years = year - i64::from(month <= 2);
     let leap_days = years.div_euclid(4) - years.div_euclid(100) + years.div_euclid(400);
     let days = years * 365 + leap_days + (153 * ((month + 9) % 12) + 2) / 5 + day - 1 - EPOCH_DAY;
@@ -92,7 +94,8 @@ pub(crate) fn parse_timestamp(text: &str) -> Option<(i64, u32)> {
 
 fn parse_minutes(text: &str) -> Option<i64> {
     let (hour, minute) = text.split_once(':')?;
-    let (hour, minute) = (digits(hour, 2)?, digits(minute, 2)?);
+    let hour = digits(hour, 2)?;
+    let minute = digits(minute, 2)?;
     (hour < 24 && minute < 60).then_some(hour * 60 + minute)
 }
 

@@ -61,7 +61,8 @@ impl<'c> Comparison<'c> {
     fn failed_pairs(&mut self, root: Pair) -> Result<BTreeSet<Pair>, Error> {
         let mut users: BTreeMap<Pair, Vec<Pair>> = BTreeMap::from([(root, Vec::new())]);
         let mut choices: BTreeMap<Pair, usize> = BTreeMap::new();
-        let (mut open, mut failing) = (vec![root], Vec::new());
+        let mut open = vec![root];
+        let mut failing = Vec::new();
         while let Some(pair) = open.pop() {
             let outcome = self.compare(pair)?;
             self.budget.spend(PAIR_STEPS * (outcome.parts.len() + outcome.faults.len()))?;
@@ -88,7 +89,8 @@ impl<'c> Comparison<'c> {
     /// Lists the faults that reach `root`. For those in a union, Confluent reports only a missing branch; they keep
     /// that error type, but have their own path and reason.
     fn explain(&mut self, root: Pair, failed: &BTreeSet<Pair>) -> Result<Vec<Difference>, Error> {
-        let (mut differences, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut differences = Vec::new();
+        let mut seen = BTreeSet::new();
         let mut path = String::new();
         let mut open = vec![(0, Way::Same, root, false)];
         while let Some((parent, way, pair, is_in_union)) = open.pop() {
@@ -115,7 +117,8 @@ impl<'c> Comparison<'c> {
     }
 
     fn compare(&mut self, pair: Pair) -> Result<Outcome<'c>, Error> {
-        let (reader, writer) = (self.reader.get(pair.0), self.writer.get(pair.1));
+        let reader = self.reader.get(pair.0);
+        let writer = self.writer.get(pair.1);
         let mut outcome = Outcome::default();
         let mut fault = |error_type, reason| outcome.faults.push((Way::Same, error_type, reason));
         match (&reader.kind, &writer.kind) {
@@ -183,7 +186,8 @@ impl<'c> Comparison<'c> {
             (Some(written), None) => outcome.parts.push((way, (field.of, written.of))),
             // Java fails here, also if an alias repeats the name, and Confluent has no error type for it.
             (Some(one), Some(other)) => {
-                let (one, other) = (excerpt(&one.name), excerpt(&other.name));
+                let one = excerpt(&one.name);
+                let other = excerpt(&other.name);
                 let reason = format!(
                     "with its aliases in the reader, the field matches both {one} and {other} of the writer"
                 );
@@ -231,7 +235,8 @@ impl<'c> Comparison<'c> {
     }
 
     fn mismatch(&self, (reader, writer): Pair) -> String {
-        let (reader, writer) = (self.reader.describe(reader), self.writer.describe(writer));
+        let reader = self.reader.describe(reader);
+        let writer = self.writer.describe(writer);
         format!(
             "the reader has the type {reader}, which cannot read the type {writer} of the writer"
         )

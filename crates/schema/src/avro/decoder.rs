@@ -77,7 +77,8 @@ impl Decoder<'_> {
     }
 
     fn union(&mut self, id: Id, branches: &[Id], depth: usize) -> Result<(), Error> {
-        let (start, branch) = (self.out.len(), self.input.branch(branches)?);
+        let start = self.out.len();
+        let branch = self.input.branch(branches)?;
         self.value(branch, depth)?;
         let text = self.out.get(start..).unwrap_or_default();
         if needs_name(self.types, (id, branches), branch, text, &mut self.budget) {
@@ -101,7 +102,8 @@ impl Decoder<'_> {
 
     fn entries(&mut self, of: Id, has_keys: bool, depth: usize) -> Result<(), Error> {
         self.out.push(if has_keys { '{' } else { '[' });
-        let (mut blocks, mut index) = (Blocks::default(), 0);
+        let mut blocks = Blocks::default();
+        let mut index = 0;
         let least = self.types.get(of).empty.map_or(0, |extent| extent.bytes);
         while let Some(count) = self.input.block(&mut blocks)? {
             check_output(count.saturating_mul(least))?;

@@ -161,7 +161,8 @@ impl Encoder<'_> {
                 .extend(rank(branch, value, self.is_default).map(|rank| (rank, index, of, value)));
         }
         attempts.sort_by_key(|(rank, ..)| *rank);
-        let (mut chosen, mut failures) = (None, Vec::new());
+        let mut chosen = None;
+        let mut failures = Vec::new();
         for (rank, index, of, value) in attempts {
             if chosen.is_some_and(|(best, _)| best < rank || self.is_default) {
                 break;
@@ -171,7 +172,8 @@ impl Encoder<'_> {
             match (self.value(of, value, depth), chosen) {
                 (Ok(()), None) => chosen = Some((rank, of)),
                 (Ok(()), Some((_, other))) => {
-                    let (one, two) = (types.describe(other), types.describe(of));
+                    let one = types.describe(other);
+                    let two = types.describe(of);
                     let name = excerpt(types.get(of).full_name());
                     return Err(Error::invalid(format!(
                         r#"the value fits both {one} and {two}; to select one, wrap it as in {{"{name}":...}}"#
@@ -233,7 +235,8 @@ impl Encoder<'_> {
             let first: Vec<_> =
                 values.symbols.iter().take(10).map(|known| excerpt(known)).collect();
             let more = if values.symbols.len() > first.len() { ", ..." } else { "" };
-            let (symbol, known) = (excerpt(symbol), first.join(", "));
+            let symbol = excerpt(symbol);
+            let known = first.join(", ");
             Error::invalid(format!("the enum has no symbol `{symbol}`, only {known}{more}"))
         })?;
         self.count(*index);

@@ -57,7 +57,8 @@ pub(super) fn parse(
         referenced.push(root.map_err(|error| error.in_reference(reference.name))?);
     }
     let own = parser.types.0.len();
-    (parser.reference, parser.checks) = (None, checks);
+    parser.reference = None;
+    parser.checks = checks;
     let root = parser.document(text)?;
     parser.check_names()?;
     let mut types = parser.types;
@@ -104,7 +105,8 @@ impl Parser<'_> {
 
     fn check_names(&self) -> Result<(), Error> {
         if let Some((name, (_, place))) = self.undefined.iter().min_by_key(|(_, (id, _))| *id) {
-            let (full, simple) = (excerpt(name.full()), name.simple());
+            let full = excerpt(name.full());
+            let simple = name.simple();
             return Err(place.invalid(if Kind::is_complex(simple) {
                 format!(r#"`{simple}` alone is no type; write "type": {}"#, example(simple))
             } else {
@@ -157,7 +159,8 @@ impl Parser<'_> {
     }
 
     fn union(&mut self, branches: &[Json], space: &str) -> Result<Id, Error> {
-        let (mut ids, mut names) = (Vec::new(), BTreeSet::new());
+        let mut ids = Vec::new();
+        let mut names = BTreeSet::new();
         for branch in branches {
             if branch.as_array().is_some() {
                 return Err(Error::invalid("a union cannot contain a union").at_line(branch.line));
@@ -213,7 +216,8 @@ impl Parser<'_> {
             "enum" => self.enumeration(json)?,
             _ => self.record(json, name.space(), kind == "error")?,
         };
-        let (mut aliases, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut aliases = Vec::new();
+        let mut seen = BTreeSet::new();
         for written in alias_list(json)? {
             // In a canonical text, an alias without a namespace has that of the type.
             let alias = self.name(Name::new(written, "").full(), name.space())?;
@@ -228,7 +232,8 @@ impl Parser<'_> {
     }
 
     fn enumeration(&mut self, json: &Json) -> Result<Kind, Error> {
-        let (mut symbols, mut indexes) = (Vec::new(), BTreeMap::new());
+        let mut symbols = Vec::new();
+        let mut indexes = BTreeMap::new();
         for entry in array(json, "symbols", "the enum")? {
             let symbol = entry.as_str().ok_or_else(|| unexpected(entry, "a symbol in quotes"))?;
             self.check_name(symbol, "symbol", entry.line)?;
@@ -247,7 +252,8 @@ impl Parser<'_> {
     }
 
     fn record(&mut self, json: &Json, space: &str, is_error: bool) -> Result<Kind, Error> {
-        let (mut fields, mut indexes) = (Vec::new(), BTreeMap::new());
+        let mut fields = Vec::new();
+        let mut indexes = BTreeMap::new();
         for entry in array(json, "fields", "the record")? {
             let field = self.field(entry, space, fields.is_empty())?;
             if indexes.insert(field.name.clone(), fields.len()).is_some() {
@@ -255,7 +261,8 @@ impl Parser<'_> {
             }
             fields.push(field);
         }
-        let (encoded, constant) = (Vec::new(), Extent::default());
+        let encoded = Vec::new();
+        let constant = Extent::default();
         Ok(Kind::Record(Box::new(Record { fields, indexes, is_error, encoded, constant })))
     }
 

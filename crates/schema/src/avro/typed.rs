@@ -188,7 +188,8 @@ impl<'a> Walk<'a> {
         &mut self,
         entry: impl Fn(&mut Self) -> Result<T, Error>,
     ) -> Result<Vec<T>, Error> {
-        let (mut blocks, mut all) = (Blocks::default(), Vec::new());
+        let mut blocks = Blocks::default();
+        let mut all = Vec::new();
         while let Some(count) = self.input.block(&mut blocks)? {
             for _ in 0..count {
                 all.push(entry(self).map_err(|error| error.in_item(all.len()))?);

@@ -212,7 +212,8 @@ impl Types {
             let encoded = fields.filter(|(_, of)| self.get(*of).empty.is_none()).collect();
             let constant = self.constant(id);
             if let Some(Type { kind: Kind::Record(record), .. }) = self.0.get_mut(id) {
-                (record.encoded, record.constant) = (encoded, constant);
+                record.encoded = encoded;
+                record.constant = constant;
             }
         }
     }

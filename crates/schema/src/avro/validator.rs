@@ -63,7 +63,8 @@ impl Validator<'_> {
     }
 
     fn items(&mut self, of: Id, depth: usize) -> Result<(), Error> {
-        let (mut blocks, mut index) = (Blocks::default(), 0);
+        let mut blocks = Blocks::default();
+        let mut index = 0;
         while let Some(count) = self.input.block(&mut blocks)? {
             if let Some(extent) = self.types.get(of).empty {
                 self.count(extent, count, depth)?;

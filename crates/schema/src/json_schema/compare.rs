@@ -79,7 +79,8 @@ pub(super) fn differences(
 impl<'g> Comparison<'g, '_> {
     /// The index of the pair if it is known to be incompatible.
     fn conflict(&mut self, writer: Part<'g>, reader: Part<'g>) -> Result<Option<usize>, Error> {
-        let (writer, reader) = (writer.resolved(), reader.resolved());
+        let writer = writer.resolved();
+        let reader = reader.resolved();
         let key = [writer, reader].map(|part| (std::ptr::from_ref(part.node), part.kind));
         let index = *self.indexes.entry(key).or_insert(self.pairs.len());
         self.budget.spend(1)?;
@@ -164,7 +165,8 @@ impl<'g> Comparison<'g, '_> {
         while let Some(index) = self.queue.pop_front() {
             let is_compatible = self.examine(index)?.is_empty();
             let Some(pair) = self.pairs.get_mut(index) else { continue };
-            (pair.is_compatible, pair.is_queued) = (is_compatible, false);
+            pair.is_compatible = is_compatible;
+            pair.is_queued = false;
             let dependents =
                 if is_compatible { Vec::new() } else { std::mem::take(&mut pair.dependents) };
             for dependent in dependents {
@@ -180,7 +182,8 @@ impl<'g> Comparison<'g, '_> {
 
     /// The differences of the root pair. Those of a subschema that is used several times have its shortest path.
     fn report(&mut self) -> Result<Vec<Difference>, Error> {
-        let (mut differences, mut unexplained) = (Vec::new(), None);
+        let mut differences = Vec::new();
+        let mut unexplained = None;
         let mut queue = VecDeque::from([(0, String::new(), None)]);
         let mut reported = HashSet::from([(0, None)]);
         while let Some((index, path, outer_type)) = queue.pop_front() {

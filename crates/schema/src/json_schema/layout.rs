@@ -36,7 +36,8 @@ impl Walk<'_> {
             return Layout::Logical(meaning);
         }
         let types: Vec<_> = node.types.iter().filter(|one| **one != Type::Null).collect();
-        let (graph, has_properties) = (self.graph, !node.properties.is_empty());
+        let graph = self.graph;
+        let has_properties = !node.properties.is_empty();
         let choices =
             ["oneOf", "anyOf", "allOf"].into_iter().flat_map(|keyword| node.list(keyword));
         let choices = choices

@@ -109,7 +109,8 @@ impl<'d, 'b> Loader<'d, 'b> {
         reference: Option<&'d str>,
         draft: Draft,
     ) -> Result<usize, Error> {
-        let (document, anchors) = (self.resources.len(), BTreeMap::new());
+        let document = self.resources.len();
+        let anchors = BTreeMap::new();
         self.add_resource(Resource { json, uri, draft, document, reference, anchors });
         let id = self.load(json, document)?;
         Ok(self.graph.node(id).resource)
@@ -139,7 +140,8 @@ impl<'d, 'b> Loader<'d, 'b> {
         let mut index = outer;
         if !uri.is_empty() {
             self.budget.spend(NODE_STEPS + (parent.uri.len() + uri.len()) / 8)?;
-            let (uri, anchors) = (join(&parent.uri, uri), BTreeMap::new());
+            let uri = join(&parent.uri, uri);
+            let anchors = BTreeMap::new();
             index = self.add_resource(Resource { json, uri, anchors, ..*parent });
         }
         let Some(resource) = self.resources.get_mut(index) else { return Ok((index, Draft::V7)) };
@@ -195,9 +197,11 @@ impl<'d, 'b> Loader<'d, 'b> {
     }
 
     fn keyword(&mut self, node: &mut Node, keyword: &Keyword, json: &'d Json) -> Result<(), Error> {
-        let (name, resource) = (keyword.name, node.resource);
+        let name = keyword.name;
+        let resource = node.resource;
         if let Some(wrong) = misfit(keyword.form, json) {
-            let (form, found) = (keyword.form.describe(), wrong.describe());
+            let form = keyword.form.describe();
+            let found = wrong.describe();
             let cause = format!("`{name}` must be {form}; found {found}");
             node.fault.get_or_insert_with(|| Error::invalid(cause).at_line(wrong.line));
             return Ok(());

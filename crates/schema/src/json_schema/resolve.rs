@@ -56,7 +56,8 @@ pub(super) fn graph(
         loader.uris.entry(plain.to_owned()).or_insert(resource);
     }
     let mut resolver = Resolver { loader, compiler: Compiler::new(), members: HashMap::new() };
-    let (mut queue, mut reached) = (VecDeque::from([0]), HashSet::from([0]));
+    let mut queue = VecDeque::from([0]);
+    let mut reached = HashSet::from([0]);
     let mut entered = HashSet::new();
     while let Some(id) = queue.pop_front() {
         resolver.complete(id)?;

@@ -62,7 +62,8 @@ pub(super) fn compare<'g>(
         (Kind::Conditional, Kind::Conditional) | (Kind::Reference, Kind::Reference) => {}
         _ if writer.is_connect_bytes() && reader.is_connect_bytes() => {}
         _ => {
-            let (written, read) = (writer.describe(), reader.describe());
+            let written = writer.describe();
+            let read = reader.describe();
             let reason = format!("the writer allows {written}, but the reader expects {read}");
             let meant = combined::similar_member(writer, reader);
             comparison.add_explained("TYPE_CHANGED", reason, meant)?;
@@ -128,7 +129,8 @@ fn numbers(comparison: &mut Comparison<'_, '_>, writer: Part<'_>, reader: Part<'
             Some(written) if is_multiple(read, written) => "MULTIPLE_OF_EXPANDED",
             Some(_) => "MULTIPLE_OF_CHANGED",
         };
-        let (read, written) = (excerpt(read), excerpt(written.unwrap_or("none")));
+        let read = excerpt(read);
+        let written = excerpt(written.unwrap_or("none"));
         let reason = format!("the reader has `multipleOf` {read}, but the writer has {written}");
         comparison.add(Step::Here, error_type, reason);
     }

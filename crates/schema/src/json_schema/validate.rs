@@ -222,7 +222,8 @@ impl Validation<'_> {
         evaluated: &mut [bool],
     ) -> Outcome {
         let is_cached = evaluated.is_empty() && (value.is_array() || value.is_object());
-        let (mut matches, mut failures) = (0, Vec::new());
+        let mut matches = 0;
+        let mut failures = Vec::new();
         for one in all {
             let key = (*one, std::ptr::from_ref(value));
             self.budget.spend(if is_cached { 4 } else { 0 })?;
@@ -272,8 +273,10 @@ impl Validation<'_> {
         evaluated: &mut [bool],
     ) -> Outcome {
         let node = self.graph.node(id);
-        let (properties, patterns) = (node.named("properties"), node.patterns());
-        let (additional, names) = (node.one("additionalProperties"), node.one("propertyNames"));
+        let properties = node.named("properties");
+        let patterns = node.patterns();
+        let additional = node.one("additionalProperties");
+        let names = node.one("propertyNames");
         if properties.is_empty() && patterns.is_empty() && additional.or(names).is_none() {
             return Ok(());
         }

@@ -23,7 +23,8 @@ fn message(file: &File, checked: &Message) -> Result<(), Error> {
     for (field, _) in checked.members() {
         let number = i32::try_from(field.number).unwrap_or(i32::MAX);
         if let Some((_, first)) = numbers.insert(number, (field.line, field.name.as_str())) {
-            let (first, second) = (excerpt(first), excerpt(&field.name));
+            let first = excerpt(first);
+            let second = excerpt(&field.name);
             let cause = format!("the fields {first} and {second} both have the number {number}");
             return Err(Error::invalid(cause).at_line(field.line));
         }

@@ -25,7 +25,8 @@ pub(super) fn differences(
             "" => "no package".to_owned(),
             _ => format!("the package {}", excerpt(package)),
         };
-        let (reader, writer) = (name(reader_package), name(writer_package));
+        let reader = name(reader_package);
+        let writer = name(writer_package);
         comparison.add(
             "PACKAGE_CHANGED",
             "",
@@ -89,7 +90,8 @@ impl<'a> Comparison<'a> {
     }
 
     fn nested(&mut self, readers: &[Id], writers: &[Id]) -> Result<(), Error> {
-        let (reader, writer) = (self.reader, self.writer);
+        let reader = self.reader;
+        let writer = self.writer;
         let steps = |types: &Types, ids: &[Id]| -> usize {
             ids.iter().map(|id| 1 + types.get(*id).full_name.len() / BYTES_PER_STEP).sum()
         };
@@ -131,7 +133,8 @@ impl<'a> Comparison<'a> {
         }
         let own_oneofs: BTreeSet<_> = reader.oneofs.iter().collect();
         for written in &writer.fields {
-            let (own, number) = (reader.field(written.number), written.number);
+            let own = reader.field(written.number);
+            let number = written.number;
             if let Some(oneof) = oneof_of(writer, written).filter(|name| own_oneofs.contains(name))
             {
                 match own.filter(|own| oneof_of(reader, own) == Some(oneof)) {
@@ -170,7 +173,8 @@ impl<'a> Comparison<'a> {
         for (oneof, (moved, has_old_member)) in members {
             let (error_type, what) = match moved.as_slice() {
                 [one, other, ..] => {
-                    let (one, other) = (excerpt(&one.name), excerpt(&other.name));
+                    let one = excerpt(&one.name);
+                    let other = excerpt(&other.name);
                     ("MULTIPLE_FIELDS_MOVED_TO_ONEOF", format!("both {one} and {other}"))
                 }
                 [one] if has_old_member => {
@@ -195,7 +199,8 @@ impl<'a> Comparison<'a> {
             _ => [Some("FIELD_KIND_CHANGED"), None],
         };
         if let Some(error_type) = changes.into_iter().flatten().next() {
-            let (own, other) = (describe(self.reader, field), describe(self.writer, written));
+            let own = describe(self.reader, field);
+            let other = describe(self.writer, written);
             let consequence = match error_type {
                 "FIELD_NAMED_TYPE_CHANGED" => "these are different messages",
                 "FIELD_NUMERIC_LABEL_CHANGED" => "a number must keep its label",
@@ -220,7 +225,8 @@ impl<'a> Comparison<'a> {
         let is_same = match (own.kind, written.kind) {
             (Kind::Message(reader), Kind::Message(writer))
             | (Kind::Group(reader), Kind::Group(writer)) => {
-                let (one, other) = (self.reader.get(reader), self.writer.get(writer));
+                let one = self.reader.get(reader);
+                let other = self.writer.get(writer);
                 self.budget.spend(one.full_name.len() / BYTES_PER_STEP)?;
                 let is_same = one.local_name() == other.local_name();
                 let is_local = one.file.is_none() && other.file.is_none();

@@ -62,7 +62,8 @@ struct Decoder<'a> {
 
 impl Decoder<'_> {
     fn message(&mut self, id: Id, parts: &[Item<'_>], depth: usize) -> Result<(), Error> {
-        let (definition, depth) = (self.types.get(id), descend(depth)?);
+        let definition = self.types.get(id);
+        let depth = descend(depth)?;
         let items = items(definition, parts, &mut self.budget)?;
         match (definition.well_known, definition.fields.first()) {
             (Some(WellKnown::Wrapper), Some(only)) => {
@@ -95,7 +96,8 @@ impl Decoder<'_> {
     }
 
     fn members(&mut self, id: Id, items: &Items<'_>, depth: usize) -> Result<(), Error> {
-        let (types, definition) = (self.types, self.types.get(id));
+        let types = self.types;
+        let definition = self.types.get(id);
         for field in &definition.fields {
             let own = items.all(field.number);
             let has_default = field.default.is_some() && field.oneof.is_none();
@@ -176,7 +178,8 @@ impl Decoder<'_> {
         entries: &[Item<'_>],
         depth: usize,
     ) -> Result<(), Error> {
-        let (mut members, mut indexes) = (Vec::new(), BTreeMap::new());
+        let mut members = Vec::new();
+        let mut indexes = BTreeMap::new();
         for entry in entries {
             let items = Items::read(&[*entry], &mut self.budget)?;
             let name = match key {

@@ -32,7 +32,8 @@ struct Encoder<'a> {
 
 impl<'a> Encoder<'a> {
     fn message(&mut self, id: Id, value: &Json, depth: usize) -> Result<Output, Error> {
-        let (definition, depth) = (self.types.get(id), descend(depth)?);
+        let definition = self.types.get(id);
+        let depth = descend(depth)?;
         let members = value.as_object();
         let only = match (definition.well_known, &value.value) {
             (Some(WellKnown::Wrapper), _) | (Some(WellKnown::Value), Value::Null) => 1,
@@ -107,7 +108,8 @@ impl<'a> Encoder<'a> {
             return Err(Error::invalid("the required field is missing").in_field(&field.name));
         }
         let mut chosen = vec![None::<&str>; definition.oneofs.len()];
-        let (mut out, mut previous) = (Output::default(), None);
+        let mut out = Output::default();
+        let mut previous = None;
         for (field, value) in set {
             let member = field.oneof.and_then(|index| chosen.get_mut(index));
             let written = if previous.replace(field.number) == Some(field.number) {
@@ -144,7 +146,8 @@ impl<'a> Encoder<'a> {
                     Ok(flag) if key_type == Scalar::Bool => Value::Bool(flag),
                     _ => Value::String(key.clone()),
                 });
-                let (mut entry, depth) = (Output::default(), descend(depth)?);
+                let mut entry = Output::default();
+                let depth = descend(depth)?;
                 self.single(&mut entry, key_field, &typed_key, false, depth)
                     .and_then(|()| self.single(&mut entry, value_field, member, false, depth))
                     .map_err(|error| error.in_field(key))?;

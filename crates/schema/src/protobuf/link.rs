@@ -96,7 +96,8 @@ impl Linker<'_> {
         body: Body<'a>,
         bodies: &mut Vec<Body<'a>>,
     ) -> Result<Vec<Id>, Error> {
-        let (source, parent) = (body.source, body.message);
+        let source = body.source;
+        let parent = body.message;
         let mut ids = Vec::new();
         for message in parent.messages.iter().chain(parent.groups()) {
             let mut definition = self.definition(&body, &message.name, message.line)?;
@@ -192,7 +193,8 @@ impl Linker<'_> {
         for declared in &extend.fields {
             let field = self.field(body, declared).map_err(|error| error.at_line(declared.line))?;
             let full_name = self.full_name(&body.scope, &field.name)?;
-            let (name, number) = (format!("[{full_name}]"), field.number);
+            let name = format!("[{full_name}]");
+            let number = field.number;
             let field = Field { name, has_presence: true, ..field };
             self.types.extensions.insert((extended, number), field);
             if !matches!(self.types.symbol(&full_name), Some(Symbol::Message(_) | Symbol::Enum(_)))
@@ -225,7 +227,8 @@ impl Linker<'_> {
                 (Kind::Message(entry), format!("map<{key}, {value}>"), Some(Label::Repeated))
             }
         };
-        let (file, is_proto3) = (body.source.file, body.source.file.is_proto3());
+        let file = body.source.file;
+        let is_proto3 = body.source.file.is_proto3();
         let has = |name, value| {
             let own = feature(&declared.options, name).or(feature(&file.root.options, name));
             !is_proto3 && own.is_some_and(|own| own.is(value))

@@ -162,7 +162,8 @@ impl Normalizer<'_> {
                 && let Some((name, (_, field))) =
                     self.types.resolve_extension(scope, &option.name, &mut self.budget)?
             {
-                (option.name, is_singular) = (name, Some(!field.is_repeated()));
+                option.name = name;
+                is_singular = Some(!field.is_repeated());
             }
             if option.name == FEATURES && !option.is_custom && self.form != Form::Normalized {
                 is_singular = Some(true);

@@ -187,7 +187,8 @@ pub(super) struct Extend {
 
 /// One block for each extendee, in the order of first appearance.
 pub(super) fn join_extends(extends: impl IntoIterator<Item = Extend>) -> Vec<Extend> {
-    let (mut joined, mut indexes) = (Vec::<Extend>::new(), std::collections::BTreeMap::new());
+    let mut joined = Vec::<Extend>::new();
+    let mut indexes = std::collections::BTreeMap::new();
     for extend in extends.into_iter().filter(|extend| !extend.fields.is_empty()) {
         let index = *indexes.entry(extend.extendee.clone()).or_insert(joined.len());
         match joined.get_mut(index) {

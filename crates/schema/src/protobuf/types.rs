@@ -216,7 +216,8 @@ impl Types {
     pub(super) fn map_entry(&self, field: &Field) -> Option<(&Field, Scalar, &Field)> {
         let Kind::Message(id) = field.kind else { return None };
         let entry = Some(self.get(id)).filter(|entry| entry.is_map_entry && field.is_repeated())?;
-        let (key, value) = (entry.field(1)?, entry.field(2).filter(|_| entry.fields.len() == 2)?);
+        let key = entry.field(1)?;
+        let value = entry.field(2).filter(|_| entry.fields.len() == 2)?;
         let Kind::Scalar(scalar) = key.kind else { return None };
         scalar.is_map_key().then_some((key, scalar, value))
     }

@@ -14,7 +14,8 @@ pub(super) fn message(
     depth: usize,
     budget: &mut Budget,
 ) -> Result<(), Error> {
-    let (definition, depth) = (types.get(id), descend(depth)?);
+    let definition = types.get(id);
+    let depth = descend(depth)?;
     budget.spend(definition.required.len())?;
     let mut is_set = vec![false; definition.required.len()];
     let mut rest = bytes;
@@ -80,7 +81,8 @@ pub(super) fn undefined(field: &Field) -> Error {
 #[cold]
 fn locate(mut error: Error, field: &Field, before: &[u8]) -> Error {
     if field.is_repeated() && !field.kind.wire().is_number() {
-        let (mut rest, mut budget) = (before, Budget::new());
+        let mut rest = before;
+        let mut budget = Budget::new();
         let earlier = std::iter::from_fn(|| wire::read(&mut rest, &mut budget).ok());
         error = error.in_item(earlier.filter(|item| item.number == field.number).count());
     }

@@ -68,7 +68,8 @@ impl Readable {
     pub(super) fn decode(self, items: &Items<'_>) -> Option<String> {
         let nanos =
             |number| u32::try_from(items.int32(number)).ok().filter(|n| *n < NANOS_PER_SECOND);
-        let (mut text, seconds) = (String::from('"'), items.bits(1).cast_signed());
+        let mut text = String::from('"');
+        let seconds = items.bits(1).cast_signed();
         let [first, second, third] = [1, 2, 3].map(|number| i64::from(items.int32(number)));
         match self {
             Self::Timestamp => {
@@ -95,7 +96,8 @@ impl Readable {
             }
             Self::TimeOfDay => {
                 ((0..60).contains(&second) && (0..60).contains(&third)).then_some(())?;
-                let (seconds, nanos) = (first * 3600 + second * 60 + third, nanos(4)?);
+                let seconds = first * 3600 + second * 60 + third;
+                let nanos = nanos(4)?;
                 time::write_time(&mut text, seconds, nanos, digits(nanos)).then_some(())?;
             }
             Self::Decimal => return decode_decimal(items.bytes(1), items.int32(3)),
@@ -114,7 +116,8 @@ impl Readable {
             Self::Duration => {
                 let (nanos, scale) = parse_decimal(text.strip_suffix('s')?)?;
                 let factor = 10_i128.checked_pow(u32::try_from(9 - i64::from(scale)).ok()?)?;
-                let (nanos, second) = (nanos.checked_mul(factor)?, i128::from(NANOS_PER_SECOND));
+                let nanos = nanos.checked_mul(factor)?;
+                let second = i128::from(NANOS_PER_SECOND);
                 [i64::try_from(nanos / second).ok()?, (nanos % second) as i64, 0, 0]
             }
             Self::Date => {
@@ -142,12 +145,14 @@ fn digits(nanos: u32) -> u32 {
 }
 
 fn decode_decimal(unscaled: &[u8], scale: i32) -> Option<String> {
-    let (mut text, unscaled) = (String::new(), if unscaled.is_empty() { &[0] } else { unscaled });
+    let mut text = String::new();
+    let unscaled = if unscaled.is_empty() { &[0] } else { unscaled };
     decimal::write(&mut text, unscaled, scale.into()).then_some(text)
 }
 
 fn encode_decimal(text: &str) -> Option<Output> {
-    let (number, mut out) = (Decimal::parse(text)?, Output::default());
+    let number = Decimal::parse(text)?;
+    let mut out = Output::default();
     out.bytes(1, number.to_bytes(number.precision(), number.scale, None).ok()?);
     out.int(2, number.precision());
     if number.scale != 0 {

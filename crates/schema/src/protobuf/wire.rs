@@ -67,7 +67,9 @@ fn read_group<'a>(
     rest: &mut &'a [u8],
     budget: &mut Budget,
 ) -> Result<&'a [u8], Error> {
-    let (start, mut open, mut length) = (*rest, vec![number], 0);
+    let start = *rest;
+    let mut open = vec![number];
+    let mut length = 0;
     while !open.is_empty() {
         length = start.len() - rest.len();
         let item = read_flat(rest, budget)?;

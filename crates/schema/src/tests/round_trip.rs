@@ -138,7 +138,8 @@ fn delimited(bytes: &[u8]) -> Vec<u8> {
 
 /// The wire type and the bytes of a value that is not zero.
 fn protobuf_value(rng: &mut StdRng, fields: &Fields, of: &str, depth: usize) -> (u8, Vec<u8>) {
-    let (number, mut varint) = (pick(rng, &[0.1, 1e30, f64::NAN, f64::NEG_INFINITY]), Vec::new());
+    let number = pick(rng, &[0.1, 1e30, f64::NAN, f64::NEG_INFINITY]);
+    let mut varint = Vec::new();
     let largest = if matches!(of, "uint32" | "sint32") { u32::MAX.into() } else { u64::MAX };
     prost::encoding::encode_varint(pick(rng, &[1, 2, largest]), &mut varint);
     let text = delimited(pick(rng, &TEXTS).as_bytes());
@@ -157,7 +158,8 @@ fn protobuf_value(rng: &mut StdRng, fields: &Fields, of: &str, depth: usize) -> 
 }
 
 fn protobuf_message(rng: &mut StdRng, fields: &Fields, depth: usize) -> Vec<u8> {
-    let (mut out, mut has_member) = (Vec::new(), false);
+    let mut out = Vec::new();
+    let mut has_member = false;
     for (number, &(label, of)) in (1_u8..).zip(fields).filter(|_| depth < 3) {
         if rng.random_bool(0.3) || label == "oneof" && std::mem::replace(&mut has_member, true) {
             continue;
@@ -178,10 +180,11 @@ fn protobuf_keeps_values_and_types() {
     const TYPES: &str = "bool int32 int64 uint32 uint64 sint32 sint64 sfixed32 fixed64 float double string bytes E M \
                  google.protobuf.Value google.protobuf.Int64Value google.protobuf.Timestamp";
     check(Format::Protobuf, |rng| {
-        let (labels, types) =
-            (["", "optional", "repeated", "map", "oneof"], Vec::from_iter(TYPES.split(' ')));
+        let labels = ["", "optional", "repeated", "map", "oneof"];
+        let types = Vec::from_iter(TYPES.split(' '));
         let fields: Fields = (0..6).map(|_| (pick(rng, &labels), pick(rng, &types))).collect();
-        let (mut plain, mut members) = (String::new(), String::new());
+        let mut plain = String::new();
+        let mut members = String::new();
         for (number, (label, of)) in (1..).zip(&fields) {
             match *label {
                 "oneof" => members += &format!("{of} f{number} = {number};"),

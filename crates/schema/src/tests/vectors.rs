@@ -13,7 +13,8 @@ fn check(format: Format) {
         Schema::parse(format, text, &[], Checks::New)
             .unwrap_or_else(|error| panic!("{text}: {error}"))
     };
-    let (mut schemas, mut failures) = (Vec::new(), Vec::new());
+    let mut schemas = Vec::new();
+    let mut failures = Vec::new();
     for vector in vectors["schemas"].as_array().unwrap() {
         let [sent, canonical, normalized] =
             ["sent", "canonical", "normalized"].map(|key| vector[key].as_str().unwrap());

@@ -84,7 +84,8 @@ impl Layout {
         let text = json::without_bom(
             str::from_utf8(bytes).map_err(|_| Error::invalid("the value is not UTF-8"))?,
         );
-        let (allowance, none) = (&mut Allowance::of_payload(), BTreeMap::new());
+        let allowance = &mut Allowance::of_payload();
+        let none = BTreeMap::new();
         let value = match self {
             _ if !text.trim_start().starts_with('{') => self.value(
                 serde_json::from_str::<&RawValue>(text).map_err(not_json)?.get(),

@@ -68,7 +68,8 @@ impl Meaning {
         match self {
             Self::Date => Datum::date(number),
             Self::Time { digits } => {
-                let (unit, mut text) = (10_i64.pow(digits), String::new());
+                let unit = 10_i64.pow(digits);
+                let mut text = String::new();
                 let nanos = number.rem_euclid(unit) as u32 * 10_u32.pow(9 - digits);
                 time::write_time(&mut text, number.div_euclid(unit), nanos, digits)
                     .then(|| Datum::String(text.into()))

@@ -20,7 +20,8 @@ fn fixed(size: usize, rest: &str) -> String {
 
 #[track_caller]
 fn check(of: &str, json: &str, bytes: &[u8]) {
-    let (schema, json) = (parse(&holder(of)), quoted(&format!("{{'a':{json}}}")));
+    let schema = parse(&holder(of));
+    let json = quoted(&format!("{{'a':{json}}}"));
     assert_eq!(schema.decode(&payload(bytes)).as_ref(), Ok(&json));
     assert_eq!(schema.encode(&[], &json).as_deref(), Ok(bytes), "{json}");
     assert_eq!(schema.validate(&payload(bytes)), Ok(()), "{json}");
@@ -220,14 +221,16 @@ fn invalid_bytes_have_path_and_cause() {
 
 #[test]
 fn arrays_can_have_several_blocks_with_sizes() {
-    let (schema, bytes) = (parse("{'type':'array','items':'int'}"), b"\x03\x04\x02\x04\x02\x06\0");
+    let schema = parse("{'type':'array','items':'int'}");
+    let bytes = b"\x03\x04\x02\x04\x02\x06\0";
     assert_eq!(schema.decode(&payload(bytes)).unwrap(), "[1,2,3]");
     assert_eq!(schema.validate(&payload(bytes)), Ok(()));
 }
 
 #[test]
 fn a_payload_of_the_schema_bytes_has_no_length() {
-    let (schema, json) = (parse("'bytes'"), r#"{"base64":"/wA="}"#);
+    let schema = parse("'bytes'");
+    let json = r#"{"base64":"/wA="}"#;
     assert_eq!(schema.decode(&payload(b"\xff\0")).unwrap(), json);
     assert_eq!(schema.encode(&[], json).unwrap(), b"\xff\0");
     assert_eq!(schema.validate(&payload(b"\xff\0")), Ok(()));

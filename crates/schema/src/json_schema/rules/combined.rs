@@ -12,7 +12,8 @@ pub(super) fn has_matching_member<'g>(
     writer: Part<'g>,
     reader: Part<'g>,
 ) -> Result<bool, Error> {
-    let (written, read) = (writer.members(), reader.members());
+    let written = writer.members();
+    let read = reader.members();
     comparison.budget.spend(2 * (written.len() + read.len()))?;
     let mut is_found = false;
     // All are asked for at once, so that the pair is compared again only once.
@@ -60,11 +61,13 @@ pub(super) fn compare<'g>(
     writer: Part<'g>,
     reader: Part<'g>,
 ) -> Result<(), Error> {
-    let (mut written, mut read) = (writer.members(), reader.members());
+    let mut written = writer.members();
+    let mut read = reader.members();
     comparison.budget.spend(2 * (written.len() + read.len()))?;
     let [old, new] = [writer, reader].map(|part| part.criterion().unwrap_or_default());
     let both = |problem: &str| {
-        let (written, read) = (writer.describe(), reader.describe());
+        let written = writer.describe();
+        let read = reader.describe();
         format!("{problem}: the writer allows {written}, and the reader expects {read}")
     };
     let is_extended = new == "anyOf"
@@ -91,8 +94,8 @@ pub(super) fn compare<'g>(
         read: &read,
     };
     if !matching.complete(comparison)? {
-        let (written, read) =
-            (unmatched(&written, &matching.of_writer), unmatched(&read, &matching.of_reader));
+        let written = unmatched(&written, &matching.of_writer);
+        let read = unmatched(&read, &matching.of_reader);
         let meant = written.iter().take(8).find_map(|one| only_similar(*one, read.iter().copied()));
         let problem =
             if old == "allOf" { "a restriction differs" } else { "an alternative differs" };
@@ -165,7 +168,8 @@ impl<'g> Matching<'g, '_> {
         start: usize,
     ) -> Result<bool, Error> {
         let mut reached_from: HashMap<usize, usize> = HashMap::new();
-        let (mut queue, mut free) = (VecDeque::from([start]), None);
+        let mut queue = VecDeque::from([start]);
+        let mut free = None;
         while let Some(one) = queue.pop_front().filter(|_| free.is_none()) {
             comparison.budget.spend(self.read.len() / 4)?;
             for (other, partner) in self.of_reader.iter().enumerate() {

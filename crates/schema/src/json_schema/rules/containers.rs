@@ -150,7 +150,8 @@ pub(super) fn objects<'g>(
     let all = all.chain(was_required.iter().chain(&is_required).copied());
     comparison.budget.spend(all.map(|name| 1 + name.len() / 256).sum())?;
     for (name, id) in read {
-        let (step, new) = (Step::Property(name), reader.at(*id));
+        let step = Step::Property(name);
+        let new = reader.at(*id);
         let is_required = is_required.contains(name.as_str());
         let Some(old) = written.get(name) else {
             added_property(comparison, writer, name, new, is_required)?;
@@ -163,7 +164,8 @@ pub(super) fn objects<'g>(
         comparison.nested(step, writer.at(*old), new)?;
     }
     for (name, id) in written.iter().filter(|(name, _)| !read.contains_key(*name)) {
-        let (step, old) = (Step::Property(name), writer.at(*id));
+        let step = Step::Property(name);
+        let old = writer.at(*id);
         match undeclared(comparison, reader, name)? {
             Others::Partial(schema) if !comparison.nested(step, old, schema)? => {
                 let reason = "the reader lacks the property, and its schema for undeclared properties does not fit";

@@ -63,7 +63,8 @@ fn each_kind_of_difference_has_its_verdict_in_both_directions() {
         {'$ref':'#/definitions/a','maximum':1,'definitions':{'a':{'type':'string'}}} | {'type':'string'} | - | -
         {MODERN,'$ref':'#/$defs/a','maxLength':1,'$defs':{'a':{'type':'string'}}} | {'type':'string'} | - | TYPE_CHANGED";
     for row in rows(table) {
-        let (one, other) = (row[0], row[1]);
+        let one = row[0];
+        let other = row[1];
         let found =
             [error_types(one, other, Policy::Strict), error_types(other, one, Policy::Strict)];
         assert_eq!(found, [row[2], row[3]], "{one} {other}");
@@ -96,8 +97,8 @@ fn differences_name_the_field_also_within_alternatives() {
               'definitions':{{'item':{{'properties':{{'price':{price}}}}}}}}}"
         )
     };
-    let (old, new) =
-        (order("{'type':['number','null']}", "'new','paid'"), order("{'type':'string'}", "'new'"));
+    let old = order("{'type':['number','null']}", "'new','paid'");
+    let new = order("{'type':'string'}", "'new'");
     assert_eq!(
         reasons(&old, &new),
         [
@@ -125,7 +126,8 @@ fn a_difference_is_found_behind_a_cycle() {
               'b':{{'properties':{{'a':{{'$ref':'#/definitions/a'}},'root':{{'$ref':'#'}}}}}}}}}}"
         )
     };
-    let (narrow, wide) = (tree("{'type':'integer'}"), tree("{'type':'number'}"));
+    let narrow = tree("{'type':'integer'}");
+    let wide = tree("{'type':'number'}");
     assert!(reasons(&narrow, &wide).is_empty());
     assert_eq!(
         reasons(&wide, &narrow),

@@ -42,10 +42,8 @@ fn an_invalid_value_has_a_path_and_a_cause() {
 fn payloads_are_one_line_with_exact_numbers() {
     let schema = parse("{'type':'object'}");
     let payload = |bytes| Payload { message: Default::default(), bytes };
-    let (text, line) = (
-        "{\n \"b\": 12345678901234567890.10,\n \"a\": 1\n}",
-        r#"{"b":12345678901234567890.10,"a":1}"#,
-    );
+    let text = "{\n \"b\": 12345678901234567890.10,\n \"a\": 1\n}";
+    let line = r#"{"b":12345678901234567890.10,"a":1}"#;
     assert_eq!(schema.encode(&[], text).unwrap(), line.as_bytes());
     assert_eq!(schema.decode(&payload(text.as_bytes())).unwrap(), line);
     assert_eq!(schema.decode(&payload(b"[]")).unwrap(), "[]");
@@ -139,8 +137,8 @@ fn the_library_agrees_on_whole_schemas() {
             "$defs": {"a": random_schema(rng, 3)},
             "unevaluatedProperties": seed % 4 != 0,
         });
-        let (own, library) =
-            (parse(&whole.to_string()), jsonschema::validator_for(&whole).unwrap());
+        let own = parse(&whole.to_string());
+        let library = jsonschema::validator_for(&whole).unwrap();
         assert_eq!(own.differences(&own, crate::Policy::Strict), Ok(Vec::new()), "seed {seed}");
         for _ in 0..20 {
             let value = random_value(rng, 2);

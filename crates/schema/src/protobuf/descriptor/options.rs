@@ -132,7 +132,8 @@ impl Writer<'_> {
             }
         };
         let Some(field) = field else { return Ok(()) };
-        let (number, wire) = (field.number, field.kind.wire());
+        let number = field.number;
+        let wire = field.kind.wire();
         let items = if path.is_empty() { value.items() } else { std::slice::from_ref(value) };
         for item in items {
             let mut content = Output::default();

@@ -325,7 +325,8 @@ fn take_groups(parent: &mut Message) -> Result<(), Error> {
 }
 
 fn span(range: &Items<'_>, beyond: i32) -> Result<Span, Error> {
-    let (start, end) = (range.int32(1), range.int32(2).saturating_sub(beyond));
+    let start = range.int32(1);
+    let end = range.int32(2).saturating_sub(beyond);
     (start <= end).then(|| Span::between(start, end)).ok_or_else(|| invalid("a range is empty"))
 }
 

@@ -20,7 +20,8 @@ const EDITION_2023: i32 = 1_000;
 pub(super) fn file(file: &File, types: &Types) -> Result<Output, Error> {
     let mut writer =
         Writer { file, types, budget: Budget::new(), used: BTreeSet::new(), has_features: false };
-    let (scope, mut body) = (file.package.as_str(), Output::default());
+    let scope = file.package.as_str();
+    let mut body = Output::default();
     writer.declarations(&mut body, scope, &file.root, [4, 5, 7])?;
     for service in &file.services {
         body.bytes(6, writer.service(scope, service)?);
@@ -56,7 +57,8 @@ struct Writer<'a> {
 impl Writer<'_> {
     /// Clients require each import to exist, and each used file to be imported. The registry requires neither.
     fn imports(&self, out: &mut Output) {
-        let (mut visible, mut pending) = (BTreeSet::new(), Vec::new());
+        let mut visible = BTreeSet::new();
+        let mut pending = Vec::new();
         for import in &self.file.imports {
             if self.types.file(&import.path).is_some() && visible.insert(import.path.as_str()) {
                 out.bytes(3, &import.path);
@@ -128,7 +130,8 @@ impl Writer<'_> {
     }
 
     fn message(&mut self, outer: &str, message: &Message) -> Result<Output, Error> {
-        let (mut out, scope) = (named(&message.name), &join(outer, &message.name));
+        let mut out = named(&message.name);
+        let scope = &join(outer, &message.name);
         let mut oneofs = Vec::new();
         let mut members: Vec<_> = message.fields.iter().map(|field| (field, None)).collect();
         for oneof in message.oneofs.iter().filter(|oneof| !oneof.fields.is_empty()) {
@@ -296,7 +299,8 @@ fn named(name: &str) -> Output {
 
 /// A range of field numbers does not include its end; one of constants does.
 fn range(span: &Span, is_of_fields: bool) -> Option<Output> {
-    let ((start, end), mut out) = (span.bounds()?, Output::default());
+    let (start, end) = span.bounds()?;
+    let mut out = Output::default();
     out.int(1, start);
     out.int(2, if is_of_fields { end.min(NUMBER_MAX).max(start).saturating_add(1) } else { end });
     Some(out)

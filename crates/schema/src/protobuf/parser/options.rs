@@ -115,7 +115,8 @@ impl Parser<'_> {
 
     fn message_value(&mut self, end: char) -> Result<Value, Error> {
         self.depth = descend(self.depth)?;
-        let (mut members, mut indexes) = (Vec::<(String, Value)>::new(), BTreeMap::new());
+        let mut members = Vec::<(String, Value)>::new();
+        let mut indexes = BTreeMap::new();
         while !self.lexer.accept(end)? {
             let key = self.key(end)?;
             self.lexer.accept(':')?;

@@ -66,8 +66,8 @@ fn a_descriptor_finds_the_text_that_confluent_stores_for_it() {
 
 #[test]
 fn the_serialized_form_is_that_of_protoc() {
-    let (own, mut expected) =
-        (decoded(&serialized(&with_references(SHOP, SHOP_REFERENCES))), decoded(SHOP_OF_PROTOC));
+    let own = decoded(&serialized(&with_references(SHOP, SHOP_REFERENCES)));
+    let mut expected = decoded(SHOP_OF_PROTOC);
     expected.name = Some("default".to_owned());
     assert_eq!(own, expected);
 }

@@ -21,8 +21,8 @@ fn round_trip(schema: &Schema, json: &str) -> String {
 
 #[test]
 fn a_record_of_a_client_decodes_and_encodes_to_the_same_bytes() {
-    let (shop, bytes) =
-        (with_references(SHOP, SHOP_REFERENCES), BASE64_STANDARD.decode(ORDER).unwrap());
+    let shop = with_references(SHOP, SHOP_REFERENCES);
+    let bytes = BASE64_STANDARD.decode(ORDER).unwrap();
     let expected = concat!(
         r#"{"order_id":9007199254740993,"items":[{"sku":"é\n","count":-3,"cents":0},"#,
         r#"{"sku":"","count":0,"exact":-12.50}],"note":"","by_name":{"a":{"sku":"","count":0}},"#,
@@ -35,7 +35,8 @@ fn a_record_of_a_client_decodes_and_encodes_to_the_same_bytes() {
 
 #[test]
 fn proto2_has_declared_defaults_groups_and_extensions() {
-    let (rules, bytes) = (schema(RULES), BASE64_STANDARD.decode(LIMIT).unwrap());
+    let rules = schema(RULES);
+    let bytes = BASE64_STANDARD.decode(LIMIT).unwrap();
     let set = r#""steps":[1,-2],"note":[{"text":"x"}],"[acme.rules.labels]":["l"]}"#;
     let defaults =
         r#"{"level":"HIGH","ratio":"-Infinity","mask":{"base64":"YQH/"},"unit":"m²\t'","#;
@@ -71,13 +72,14 @@ fn a_library_reads_the_extremes_of_each_scalar() {
         ("E", "\"Y\",-7", "EnumNumber(1), EnumNumber(-7)"),
         ("bytes", "{\"base64\":\"\"}", "Bytes(b\"\")"),
     ] {
-        let (schema, json) = (holder(&format!("repeated {of}")), format!("{{\"a\":[{values}]}}"));
+        let schema = holder(&format!("repeated {of}"));
+        let json = format!("{{\"a\":[{values}]}}");
         assert_eq!(round_trip(&schema, &json), json);
         let mut pool = DescriptorPool::new();
         let descriptor = BASE64_STANDARD.decode(serialized(&schema)).unwrap();
         pool.decode_file_descriptor_proto(descriptor.as_slice()).unwrap();
-        let (message, bytes) =
-            (pool.get_message_by_name("p.A").unwrap(), schema.encode(&[], &json).unwrap());
+        let message = pool.get_message_by_name("p.A").unwrap();
+        let bytes = schema.encode(&[], &json).unwrap();
         let message = DynamicMessage::decode(message, bytes.as_slice()).unwrap();
         assert_eq!(
             format!("{:?}", message.get_field_by_number(1).unwrap()),
