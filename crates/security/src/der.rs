@@ -19,7 +19,8 @@ pub(crate) fn first(bytes: &[u8]) -> Option<&[u8]> {
 /// The elements inside an element, each with its tag and length.
 pub(crate) fn children(element: &[u8]) -> Option<Vec<&[u8]>> {
     let (_, parent) = Any::from_der(element).ok()?;
-    let (mut rest, mut children) = (parent.data, Vec::new());
+    let mut rest = parent.data;
+    let mut children = Vec::new();
     while !rest.is_empty() {
         let child = first(rest)?;
         rest = rest.get(child.len()..)?;

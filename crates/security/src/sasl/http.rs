@@ -119,7 +119,8 @@ mod tests {
         let users = [("ann", "p:ä"), ("bob", "")];
         let users = users.into_iter().map(|(user, text)| (user.to_owned(), Secret::new(text)));
         let users: PlainUsers = users.collect();
-        let (right, wrong) = (password("ann:p:ä"), password("ann:p"));
+        let right = password("ann:p:ä");
+        let wrong = password("ann:p");
         assert!(right.is_of(&users) && !wrong.is_of(&users) && !password("bob:").is_of(&users));
         for mechanism in [ScramMechanism::Sha256, ScramMechanism::Sha512] {
             let [own, other] = ["p:ä", "new"].map(|text| {

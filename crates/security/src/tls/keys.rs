@@ -42,7 +42,8 @@ impl OwnKeys {
     /// # Errors
     /// See [`InvalidKey`].
     pub fn new(entries: Vec<KeyEntry>) -> Result<Self, InvalidKey> {
-        let (mut keys, mut reason) = (Vec::new(), InvalidKey::Missing);
+        let mut keys = Vec::new();
+        let mut reason = InvalidKey::Missing;
         for entry in entries {
             match certified_key(entry) {
                 Ok(key) => keys.push(Arc::new(key)),
