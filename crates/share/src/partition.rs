@@ -138,7 +138,8 @@ impl SharePartition {
     /// The current numbers of records.
     #[must_use]
     pub fn summary(&self, config: &ShareConfig) -> Summary {
-        let (start, is_window_full) = (self.ranges.start(), self.room(config) <= 0);
+        let start = self.ranges.start();
+        let is_window_full = self.room(config) <= 0;
         let mut summary = Summary { start, is_window_full, ..Summary::default() };
         for (span, delivery) in self.ranges.iter() {
             let records = len(&span).unsigned_abs();

@@ -183,7 +183,8 @@ impl SharePartition {
     /// batch.
     pub fn select(&self, selection: &mut Selection, offsets: Range<Offset>) {
         selection.position = offsets.end;
-        let (end, never_delivered) = (self.ranges.end(), Delivery::NEW);
+        let end = self.ranges.end();
+        let never_delivered = Delivery::NEW;
         let known = self.ranges.within(offsets.clone()).filter(|(_, state)| state.is_acquirable());
         let new = Some(offsets.start.max(end)..offsets.end).filter(|span| !span.is_empty());
         for (span, delivery) in known.chain(new.map(|span| (span, &never_delivered))) {

@@ -129,7 +129,8 @@ impl Model {
     }
 
     fn fetch(&mut self, member: &'static str, is_sent: bool) {
-        let (max_records, is_exact) = (self.rng.random_range(1..12), self.rng.random());
+        let max_records = self.rng.random_range(1..12);
+        let is_exact = self.rng.random();
         let limits = AcquireLimits { max_records, is_exact, batch_size: 6 };
         let mut selection = self.real.begin_selection(limits, &self.config);
         let first = self.real.next_selectable(&selection);

@@ -244,7 +244,8 @@ fn one_record_that_ends_its_workers_is_the_only_dead_one_with_every_limit() {
 
 #[test]
 fn the_retry_delay_doubles_up_to_its_limit_while_other_records_go_on() {
-    let (retry_delay, retry_delay_max) = (Duration::from_secs(2), Duration::from_secs(7));
+    let retry_delay = Duration::from_secs(2);
+    let retry_delay_max = Duration::from_secs(7);
     let mut queue = Queue::new(ShareConfig { retry_delay, retry_delay_max, ..CONFIG });
     queue.limits.is_exact = true;
     queue.fetch("a", 1);
@@ -279,7 +280,8 @@ fn a_dead_letter_follows_its_state_and_precedes_the_start_offset() {
     assert_eq!(queue.partition.dead_letters().count(), 0);
     queue.write(true);
     let letters: Vec<_> = queue.partition.dead_letters().map(|l| (l.offsets, l.cause)).collect();
-    let (rejected, expired) = (Offset(0)..Offset(5), Offset(5)..Offset(10));
+    let rejected = Offset(0)..Offset(5);
+    let expired = Offset(5)..Offset(10);
     let causes = [DeadLetterCause::Rejected, DeadLetterCause::OutOfAttempts];
     assert_eq!(letters, [(rejected, causes[0]), (expired, causes[1])]);
     queue.partition.archive(Offset(0)..Offset(7));

@@ -25,7 +25,8 @@ impl SharePartition {
         let counts = Counts::default();
         let mut this = Self { ranges, next_deadline: None, has_unwritten: false, counts };
         for range in stored {
-            let (span, count) = (range.first..range.last.next(), range.delivery_count);
+            let span = range.first..range.last.next();
+            let count = range.delivery_count;
             let state = match range.state {
                 StoredDelivery::Available => available_after(count, now, config),
                 // The cause is not stored.

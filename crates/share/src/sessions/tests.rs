@@ -61,7 +61,8 @@ fn partitions_are_added_forgotten_and_take_turns() {
 #[test]
 pub(crate) fn the_end_of_an_older_connection_does_not_close_the_new_session() {
     let mut sessions = ShareSessions::new(10);
-    let (old, new) = (open(&mut sessions, "a", 1), open(&mut sessions, "a", 2));
+    let old = open(&mut sessions, "a", 1);
+    let new = open(&mut sessions, "a", 2);
     assert!(!sessions.is_open(&old) && sessions.close(&old).is_none());
     assert_eq!(sessions.close_connection(1), []);
     assert!(sessions.is_open(&new));
