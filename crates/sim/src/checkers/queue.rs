@@ -138,7 +138,8 @@ impl<P: Copy + Display + Ord> Queue<P> {
     /// Registers an acknowledgement before it is sent.
     pub fn acknowledge(&mut self, id: DeliveryId<P>, acknowledgement: AcknowledgeType) {
         let delivery = self.delivery(id);
-        (delivery.acknowledgement, delivery.confirmation) = (Some(acknowledgement), None);
+        delivery.acknowledgement = Some(acknowledgement);
+        delivery.confirmation = None;
     }
 
     /// Registers that the last acknowledgement has an unknown result, and will be sent again.

@@ -69,7 +69,8 @@ impl Registry {
     /// Registers that a registration has no effect after `until`.
     pub fn end_registration(&mut self, subject: &'static str, token: u64, until: u64) {
         let (span, open) = self.registrations.get_mut(&(subject, token)).expect("it was sent");
-        (span.until, *open) = (until.max(span.until), *open - 1);
+        span.until = until.max(span.until);
+        *open -= 1;
     }
 
     /// Registers a deletion before it is sent, and returns its index.
@@ -82,7 +83,8 @@ impl Registry {
     /// Registers that a deletion has no effect after `until`.
     pub fn end_deletion(&mut self, index: usize, until: u64, is_acknowledged: bool) {
         let deletion = &mut self.deletions[index];
-        (deletion.span.until, deletion.is_acknowledged) = (until, is_acknowledged);
+        deletion.span.until = until;
+        deletion.is_acknowledged = is_acknowledged;
     }
 
     /// Checks the text that a response has for an ID.

@@ -69,7 +69,8 @@ pub async fn run(stage: Rc<Stage>, machines: Vec<Rc<Machine>>, rng: Rng) -> turm
     stage.until(Phase::Chaos).await;
     tokio::task::spawn_local(fill_disks(Rc::clone(&stage), machines.clone(), rng.fork("full")));
     let mean = between(&rng, 50, 500);
-    let (victims, damaged) = (BTreeMap::new(), BTreeMap::new());
+    let victims = BTreeMap::new();
+    let damaged = BTreeMap::new();
     let mut damage = Damage {
         stage,
         machines,
@@ -136,7 +137,9 @@ fn base(path: &Path) -> Option<Offset> {
 
 /// The batches of a segment file, up to the first damaged one.
 fn valid_batches(path: &Path, bytes: &[u8]) -> Vec<Stored> {
-    let (mut found, mut at, mut next) = (Vec::new(), 0, base(path));
+    let mut found = Vec::new();
+    let mut at = 0;
+    let mut next = base(path);
     for (header, batch) in batches(bytes).map_while(Result::ok) {
         if Some(header.base_offset) != next || verify_crc(batch).is_err() {
             break;

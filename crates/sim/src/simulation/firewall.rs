@@ -66,7 +66,8 @@ impl Firewall {
         }
         let mut rules = Vec::new();
         for Rule { from, to, packets } in &self.rules {
-            let (from, to) = (sim.lookup(host_name(*from)), sim.lookup(host_name(*to)));
+            let from = sim.lookup(host_name(*from));
+            let to = sim.lookup(host_name(*to));
             // In each step, because a power cut repairs the links of its machine.
             sim.hold(from, to);
             rules.push(((from, to), *packets));

@@ -76,7 +76,8 @@ fn a_text_that_is_registered_again_can_be_deleted_under_another_number() {
 
 #[test]
 fn the_final_content_has_all_acknowledged_changes() {
-    let (none, first) = (BTreeSet::new(), BTreeSet::from([FIRST]));
+    let none = BTreeSet::new();
+    let first = BTreeSet::from([FIRST]);
     deleted(&[]).check_end(&first, &first).unwrap();
     assert_violation(deleted(&[]).check_end(&none, &first), "is missing");
     deleted(&[(SOFT, 20)]).check_end(&none, &first).unwrap();

@@ -116,7 +116,8 @@ impl CopiedPartition<'_> {
 
     /// Checks the copied records against what their producers know. `None` if their topic no longer exists.
     fn original_log(&self) -> Result<Option<&Log>, String> {
-        let (sent, topics) = (self.source.sent.borrow(), self.source.topics.borrow());
+        let sent = self.source.sent.borrow();
+        let topics = self.source.topics.borrow();
         let mut origins: BTreeSet<TopicPartition> = BTreeSet::new();
         for (offset, token, entry) in
             self.log.records().filter(|(_, token, _)| *token < FIRST_TARGET_TOKEN)
@@ -152,7 +153,8 @@ impl CopiedPartition<'_> {
     fn is_prefix(&self, original: &Log) -> Checked {
         let mut first_difference = None;
         for offset in self.log.start.max(original.start)..self.described.end {
-            let (copy, other) = (self.log.entries.get(&offset), original.entries.get(&offset));
+            let copy = self.log.entries.get(&offset);
+            let other = original.entries.get(&offset);
             let is_equal = match (copy, other) {
                 (Some(copy), Some(other)) => {
                     copy.content == other.content
@@ -227,7 +229,8 @@ impl CopiedPartition<'_> {
             return Ok(());
         }
         trace::count("keys_compared");
-        let (copy, other) = (self.log.last_values(self.source), original.last_values(self.source));
+        let copy = self.log.last_values(self.source);
+        let other = original.last_values(self.source);
         match copy.keys().chain(other.keys()).find(|key| copy.get(*key) != other.get(*key)) {
             Some(key) => Err(format!(
                 "key {key} has {:?}, and in the source {:?}",

@@ -7,8 +7,9 @@ use crate::simulation::trace;
 /// Checks all deliveries, and that each record below the start offset has reached its end.
 pub fn records_are_completed(plan: &Plan, history: &History) {
     let group = history.group(GroupKind::Share);
-    let (sent, seen, committed) =
-        (history.sent.borrow(), history.seen.borrow(), history.committed.borrow());
+    let sent = history.sent.borrow();
+    let seen = history.seen.borrow();
+    let committed = history.committed.borrow();
     let mut passed = Vec::new();
     for (tp, start) in &group.start_offsets {
         // Only the final reader has read nothing that compaction removes later.

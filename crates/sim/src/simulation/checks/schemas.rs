@@ -36,7 +36,8 @@ fn check_log(schemas: &mut SchemaHistory, log: &[LogRecord]) -> Checked {
             return Err(format!("the content is not that of the nodes: {difference}"));
         }
     }
-    let (subject, token) = (CHANGING[0], schemas.next_token());
+    let subject = CHANGING[0];
+    let token = schemas.next_token();
     let path = format!("/subjects/{}/versions", subject.name);
     let body = serde_json::to_vec(&subject.schema(token)).expect("is valid JSON");
     let response = respond(&image, &Request::parse("POST", &path, "", &body).expect("is valid"));

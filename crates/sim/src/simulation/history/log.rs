@@ -45,7 +45,8 @@ impl Log {
 
     /// The last committed record of each key that is not deleted.
     pub fn last_values(&self, history: &History) -> BTreeMap<u8, Token> {
-        let (sent, mut values) = (history.sent.borrow(), BTreeMap::new());
+        let sent = history.sent.borrow();
+        let mut values = BTreeMap::new();
         for (_, token, _) in self.records().filter(|(.., entry)| !entry.is_aborted) {
             match sent.get(&token).and_then(|sent| sent.key) {
                 Some(key) if key.is_tombstone => values.remove(&key.number),

@@ -67,7 +67,8 @@ impl MirrorPlan {
     pub fn drawn(args: &Args, usual: &mut Plan) -> (Plan, Plan, Self) {
         let rng = Rng::from_seed(args.seed).fork("plan of mirror");
         let millis = |from, to| Duration::from_millis(between(&rng, from, to));
-        let (chaos, has_faults) = (usual.chaos, args.mix.has(Part::Faults));
+        let chaos = usual.chaos;
+        let has_faults = args.mix.has(Part::Faults);
         let has_scenarios = !usual.scenarios.is_empty();
         let checks_retention = usual.tier.is_some() || usual.has_damage;
         // A scenario needs a healthy majority.

@@ -31,7 +31,8 @@ impl Plan {
         if !self.topics.iter().any(TopicPlan::is_compacted) {
             let fixed = self.topics[0].clone();
             let configs = [fixed.configs, compacted(rng)].concat();
-            let (name, partitions) = (COMPACTED.to_owned(), between(rng, 1, 2) as i32);
+            let name = COMPACTED.to_owned();
+            let partitions = between(rng, 1, 2) as i32;
             self.topics.push(TopicPlan { name, partitions, configs, ..fixed });
         }
         let others = ["fixed-0", TRIMMED, EXPIRING, UNCLEAN, CACHED];

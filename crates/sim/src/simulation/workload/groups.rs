@@ -72,7 +72,8 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, kind: GroupKind, number: u64) {
 
 /// Sets the configuration of the share group. Returns whether this has succeeded.
 pub async fn configure(stage: &Stage, cluster: &mut Cluster) -> bool {
-    let (plan, rng) = (&stage.plan.groups, cluster.rng.clone());
+    let plan = &stage.plan.groups;
+    let rng = cluster.rng.clone();
     let isolation = if plan.reads_committed { "read_committed" } else { "read_uncommitted" };
     let mut configs =
         vec![("share.auto.offset.reset", "earliest"), ("share.isolation.level", isolation)];

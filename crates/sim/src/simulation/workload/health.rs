@@ -23,7 +23,8 @@ const DOWNLOAD_WAIT_MS: i32 = 300;
 
 /// Reads random records that consumers have seen, each until it succeeds.
 pub async fn run(stage: Rc<Stage>, rng: Rng) {
-    let (cluster, history) = (stage.client(&rng, NAME), Rc::clone(&stage.history));
+    let cluster = stage.client(&rng, NAME);
+    let history = Rc::clone(&stage.history);
     let mut reader = Reader::new(cluster, history, NAME.to_owned(), Isolation::ReadUncommitted);
     let mut honesty = Honesty::default();
     while stage.is_working() {

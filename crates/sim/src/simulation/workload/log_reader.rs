@@ -69,7 +69,8 @@ pub fn append(log: &mut Log, data: &FetchPartitionData<'_>) {
                 true => Content::Marker(record.key.and_then(ControlRecordType::from_key)),
                 false => Content::Record(record::token(&record)),
             };
-            let (producer, batch) = (header.producer_id.0, (header.crc, header.leader_epoch.0));
+            let producer = header.producer_id.0;
+            let batch = (header.crc, header.leader_epoch.0);
             log.entries.insert(record.offset.0, Entry { content, producer, batch, is_aborted });
         }
         log.next = log.next.max(header.next_offset().0);

@@ -109,7 +109,8 @@ impl Mirror {
         spawn_local(acls::deny_listing(Rc::clone(self), rng.fork("denial")));
         spawn_local(acls::watch(Rc::clone(self), rng.fork("acls")));
         // The clients of a set run while it is polled, and crash when it is dropped.
-        let (of_source, of_target) = (LocalSet::new(), LocalSet::new());
+        let of_source = LocalSet::new();
+        let of_target = LocalSet::new();
         of_source.run_until(async { source::spawn_clients(self, rng) }).await;
         of_target.spawn_local(reader::follow(Rc::clone(self), rng.fork("consumer")));
         of_target.spawn_local(honesty::watch(Rc::clone(self), rng.fork("honesty")));

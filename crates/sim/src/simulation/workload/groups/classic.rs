@@ -107,7 +107,8 @@ fn assign(leader: &Member, members: &[JoinGroupResponseMember<'_>]) -> Assignmen
     for topic in &leader.stage.plan.topics {
         let subscribers: Vec<_> =
             (0..members.len()).filter(|at| subscribes(at, &topic.name)).collect();
-        let (count, first) = (subscribers.len() as i32, leader.rng.below(4) as i32);
+        let count = subscribers.len() as i32;
+        let first = leader.rng.below(4) as i32;
         for (rank, at) in (0..).zip(subscribers) {
             let partitions = (0..topic.partitions).filter(|it| (it + first) % count == rank);
             assignments[at].assigned_partitions.push(ConsumerProtocolTopicPartition {

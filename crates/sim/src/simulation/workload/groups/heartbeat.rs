@@ -73,7 +73,8 @@ impl Reconciliation {
 
     async fn heartbeat(&mut self, member: &mut Member) {
         let is_full = !std::mem::take(&mut self.is_reported);
-        let (epoch, missed_epoch_from) = (member.epoch, self.missed_epoch_from.take());
+        let epoch = member.epoch;
+        let missed_epoch_from = self.missed_epoch_from.take();
         let Some((reply, response)) = requests::heartbeat(member, epoch, is_full).await else {
             return;
         };
@@ -108,7 +109,8 @@ impl Reconciliation {
         member.confirm(&reply);
         if must_list && epoch > 0 && response.epoch > epoch && member.misbehaves(0.1) {
             member.note(format_args!("misses epoch {}", response.epoch));
-            (self.is_reported, self.missed_epoch_from) = (true, Some(reply.node));
+            self.is_reported = true;
+            self.missed_epoch_from = Some(reply.node);
             return;
         }
         self.is_reported = response.assignment.is_none();

@@ -149,7 +149,8 @@ impl Member {
 
     /// Takes over the epoch of a response, and starts to use the resources in it.
     pub fn accept(&mut self, reply: &Reply, epoch: i32, resources: &BTreeSet<Resource>) {
-        let (name, node) = (&self.identity.name, reply.node);
+        let name = &self.identity.name;
+        let node = reply.node;
         if epoch != self.epoch || !resources.is_empty() {
             self.note(format_args!("has epoch {epoch} from {node}: {resources:?}"));
             trace::count("assignments");

@@ -83,7 +83,8 @@ async fn consumer(member: &mut Member, epoch: i32, is_full: bool) -> Option<(Rep
     let (_, response) = decode_response::<ConsumerGroupHeartbeatRequest<'_>>(&frame, VERSION)
         .expect("the response to ConsumerGroupHeartbeat is valid");
     let assignment = response.assignment.map(|it| resources(&it, Resource::Partition));
-    let (code, epoch) = (error(response.error_code), response.member_epoch);
+    let code = error(response.error_code);
+    let epoch = response.member_epoch;
     Some((reply, Response { code, epoch, assignment }))
 }
 
@@ -101,7 +102,8 @@ async fn share(member: &mut Member, epoch: i32, is_full: bool) -> Option<(Reply,
         .expect("the response to ShareGroupHeartbeat is valid");
     let shared = |tp| Resource::Shared(member.identity.number, tp);
     let assignment = response.assignment.map(|it| resources(&it, shared));
-    let (code, epoch) = (error(response.error_code), response.member_epoch);
+    let code = error(response.error_code);
+    let epoch = response.member_epoch;
     Some((reply, Response { code, epoch, assignment }))
 }
 
@@ -109,7 +111,8 @@ async fn streams(member: &mut Member, epoch: i32, is_full: bool) -> Option<(Repl
     // Two members share a process.
     let process = member.identity.number / 2;
     let owned = member.owned();
-    let (mut active, mut standby) = (Vec::new(), Vec::new());
+    let mut active = Vec::new();
+    let mut standby = Vec::new();
     for resource in &owned {
         if let Resource::StateDirectory(_, task) = *resource {
             let is_active = owned.contains(&Resource::ActiveTask(task));
@@ -138,7 +141,8 @@ async fn streams(member: &mut Member, epoch: i32, is_full: bool) -> Option<(Repl
         let directories = all.map(|task| Resource::StateDirectory(process, task));
         directories.chain(tasks(active).map(Resource::ActiveTask)).collect()
     });
-    let (code, epoch) = (error(response.error_code), response.member_epoch);
+    let code = error(response.error_code);
+    let epoch = response.member_epoch;
     Some((reply, Response { code, epoch, assignment }))
 }
 

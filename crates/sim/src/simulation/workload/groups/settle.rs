@@ -17,7 +17,8 @@ use crate::simulation::workload::{Stage, committer, note};
 
 pub async fn run(stage: &Stage, cluster: &mut Cluster) {
     for kind in stage.plan.groups.kinds.iter().copied() {
-        let (mut since, mut start_offsets) = (trace::now(), BTreeMap::new());
+        let mut since = trace::now();
+        let mut start_offsets = BTreeMap::new();
         while let Err(reason) = check(stage, cluster, kind).await {
             // A long queue needs more time, as long as it advances.
             if stage.history.group(kind).start_offsets != start_offsets {
@@ -131,7 +132,8 @@ async fn check_queue(
     let frame = frame.map_err(|_| "DescribeShareGroupOffsets has no response")?;
     let (_, response) = decode_response::<DescribeShareGroupOffsetsRequest<'_>>(&frame, VERSION)
         .expect("the response to DescribeShareGroupOffsets is valid");
-    let (mut group, mut found) = (stage.history.group(GroupKind::Share), BTreeMap::new());
+    let mut group = stage.history.group(GroupKind::Share);
+    let mut found = BTreeMap::new();
     for topic in &response.groups[0].topics {
         for partition in
             topic.partitions.iter().filter(|it| error(it.error_code) == ErrorCode::None)

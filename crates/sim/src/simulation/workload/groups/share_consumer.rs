@@ -128,7 +128,8 @@ impl Consumer<'_> {
         let fetched = if request.fetch.is_some() { &session.partitions } else { &BTreeSet::new() };
         let fetched = fetched.clone();
         fetched.iter().for_each(|tp| self.queue().begin_fetch(*tp));
-        let (sent, before) = (trace::now(), self.cluster.epochs_reported_by(node));
+        let sent = trace::now();
+        let before = self.cluster.epochs_reported_by(node);
         let Some(response) = request.send(&mut self.cluster, node, &self.identity.id).await else {
             note(&self.identity.name, format_args!("has no response from {node}"));
             return self.keep_accepted(node, session, &request);
@@ -192,7 +193,8 @@ impl Consumer<'_> {
 
     /// Chooses the next request, and registers its acknowledgements.
     fn prepare(&self, session: &mut Session, assigned: BTreeSet<TopicPartition>) -> ShareRequest {
-        let (now, lock) = (trace::now(), self.stage.plan.groups.lock_duration);
+        let now = trace::now();
+        let lock = self.stage.plan.groups.lock_duration;
         session.held.retain(|_, held| held.result.is_some() || now < held.locked_at + lock);
         let is_idle = assigned.is_empty() && session.held.is_empty();
         let closes = session.epoch > 0 && (is_idle || self.misbehaves(0.01));
@@ -239,7 +241,8 @@ impl Consumer<'_> {
         }
         for (tp, acknowledgements) in &request.acknowledgements {
             let data = response.partitions.get(tp).expect("each acknowledgement has a result");
-            let (code, exchange) = (data.acknowledge_code, exchange(*tp));
+            let code = data.acknowledge_code;
+            let exchange = exchange(*tp);
             note(name, format_args!("acknowledges {tp} {acknowledgements:?}: {code}"));
             let mut refused = Vec::new();
             for (offset, acknowledgement) in acknowledgements {
@@ -273,10 +276,14 @@ impl Consumer<'_> {
         fetch: Exchange,
     ) {
         let (Some(first), Some(last)) = (acquired.first(), acquired.last()) else { return };
-        let (name, plan) = (&self.identity.name, &self.stage.plan.groups);
-        let (first, last, count) = (first.offset, last.offset, first.delivery_count);
+        let name = &self.identity.name;
+        let plan = &self.stage.plan.groups;
+        let count = first.delivery_count;
+        let first = first.offset;
+        let last = last.offset;
         note(name, format_args!("acquires {tp} {first}..={last}, attempt {count}: {fetch:?}"));
-        let (abandons, releases) = (self.misbehaves(0.02), self.misbehaves(0.05));
+        let abandons = self.misbehaves(0.02);
+        let releases = self.misbehaves(0.05);
         let delay = if self.misbehaves(0.04) { self.rng.below(2 * plan.lock_duration) } else { 0 };
         let renews = self.rng.chance(0.7);
         for Acquired { offset, delivery_count, token } in acquired {

@@ -85,7 +85,8 @@ impl ShareRequest {
             if run.iter().all(|(_, it)| *it == run[0].1) {
                 acknowledge_types.truncate(1);
             }
-            let (first_offset, last_offset) = (run[0].0, run[run.len() - 1].0);
+            let first_offset = run[0].0;
+            let last_offset = run[run.len() - 1].0;
             AcknowledgementBatch { first_offset, last_offset, acknowledge_types }
         };
         let all = self.acknowledgements.get(&tp).map_or(&[][..], Vec::as_slice);
@@ -179,8 +180,8 @@ fn fetched(frame: &Bytes) -> ShareResponse {
                     token: tokens.get(&offset).copied(),
                 }));
             }
-            let (fetch_code, acknowledge_code) =
-                (error(data.error_code), error(data.acknowledge_error_code));
+            let fetch_code = error(data.error_code);
+            let acknowledge_code = error(data.acknowledge_error_code);
             let topic_id = TopicId(topic.topic_id);
             let tp = TopicPartition { topic_id, partition: data.partition_index };
             partitions.insert(tp, PartitionResponse { fetch_code, acknowledge_code, acquired });
@@ -215,7 +216,8 @@ fn acknowledged(frame: &Bytes) -> ShareResponse {
         for data in &topic.partitions {
             let topic_id = TopicId(topic.topic_id);
             let tp = TopicPartition { topic_id, partition: data.partition_index };
-            let (fetch_code, acknowledge_code) = (ErrorCode::None, error(data.error_code));
+            let fetch_code = ErrorCode::None;
+            let acknowledge_code = error(data.error_code);
             let acquired = Vec::new();
             partitions.insert(tp, PartitionResponse { fetch_code, acknowledge_code, acquired });
         }

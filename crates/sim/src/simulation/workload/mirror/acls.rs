@@ -50,7 +50,8 @@ async fn add(cluster: &mut Cluster, principal: &str, operation: i8, permission_t
         operation,
         permission_type,
     };
-    let (node, request) = (cluster.any_node(), CreateAclsRequest { creations: vec![creation] });
+    let node = cluster.any_node();
+    let request = CreateAclsRequest { creations: vec![creation] };
     cluster.ask(node, CALL, &request, |it| it.results[0].error_code).await == Some(0)
 }
 

@@ -94,7 +94,8 @@ impl Operator {
 
     /// Returns when all topics are promoted.
     pub async fn cut_over(&mut self) {
-        let (mirror, rng) = (Rc::clone(&self.mirror), self.cluster.rng.clone());
+        let mirror = Rc::clone(&self.mirror);
+        let rng = self.cluster.rng.clone();
         note(WHO, format_args!("begins the cutover: {:?}", mirror.plan.cutover));
         mirror.has_cutover_begun.set(true);
         if mirror.plan.cutover == Cutover::Disaster {
@@ -130,7 +131,8 @@ impl Operator {
 
     /// Restarts a node of the target between two steps of the cutover.
     async fn crash_node(&self) {
-        let (rng, faults) = (&self.cluster.rng, &self.mirror.usual.faults);
+        let rng = &self.cluster.rng;
+        let faults = &self.mirror.usual.faults;
         let nodes = vec![self.cluster.any_node()];
         sleep(Duration::from_millis(rng.below(1 << between(rng, 1, 10)))).await;
         let kind = if rng.chance(0.5) { CrashKind::PowerCut } else { CrashKind::Process };
@@ -154,7 +156,8 @@ impl Operator {
     async fn alter(&mut self, request: &AlterMirrorRequest<'_>) -> Option<Altered> {
         let is_promotion = request.action == AlterMirrorRequest::PROMOTE;
         let timeout = if is_promotion { PROMOTION_TIMEOUT } else { TIMEOUT };
-        let (mirror, node) = (&self.mirror, self.cluster.any_node());
+        let mirror = &self.mirror;
+        let node = self.cluster.any_node();
         let altered = self.cluster.ask(node, (0, timeout), request, |response| {
             let code = ErrorCode::from_code(response.error_code);
             let obstacles = response
@@ -181,7 +184,8 @@ impl Operator {
 
     pub async fn describe(&mut self) -> Option<Status> {
         let request = DescribeMirrorsRequest { name: Some(NAME.into()) };
-        let (mirror, node) = (&self.mirror, self.cluster.any_node());
+        let mirror = &self.mirror;
+        let node = self.cluster.any_node();
         let status = self.cluster.ask(node, (0, TIMEOUT), &request, |response| {
             let described = response.mirrors.first()?;
             for cause in &described.causes {
@@ -190,7 +194,8 @@ impl Operator {
                 check_cause(mirror, cause);
             }
             let topic = |topic: &DescribedMirrorTopic<'_>| {
-                let (is_promoted, is_failover) = (topic.state == "promoted", topic.is_failover);
+                let is_promoted = topic.state == "promoted";
+                let is_failover = topic.is_failover;
                 let partitions = topic.partitions.clone();
                 (topic.name.to_string(), MirroredTopic { is_promoted, is_failover, partitions })
             };

@@ -73,7 +73,9 @@ fn compare(mirror: &Mirror, status: &Status, originals: &Logs, copies: &Logs) ->
             return Err(format!("the promotion has lost the partition {key:?}"));
         }
     }
-    let (seen, trimmed, empty) = (mirror.seen.borrow(), mirror.trimmed.borrow(), Log::default());
+    let seen = mirror.seen.borrow();
+    let trimmed = mirror.trimmed.borrow();
+    let empty = Log::default();
     for (key @ (topic, index), (tp, log)) in copies {
         let described = status.topics.get(topic).ok_or(format!("{topic} is not in the mirror"))?;
         let copy = CopiedPartition {

@@ -35,7 +35,8 @@ impl Operator {
         } else {
             self.stop_or_crash(node).await
         }
-        let (dir, unmounted) = (Path::new(SECOND_DIR), Path::new(UNMOUNTED_DIR));
+        let dir = Path::new(SECOND_DIR);
+        let unmounted = Path::new(UNMOUNTED_DIR);
         let id = self.machine(node).id_in(dir, "directory.id").expect("the directory is in use");
         let disk = self.machine(node).disk.borrow().clone();
         let rename = |from, to| {

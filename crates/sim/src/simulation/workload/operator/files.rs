@@ -67,7 +67,9 @@ pub fn damage_metadata(machine: &Machine, rng: &Rng) {
 
 /// Changes bits in a recent group of the journal, in half of the cases in one with a metadata entry.
 pub fn damage_journal(machine: &Machine, rng: &Rng) {
-    let (mut groups, mut file, mut logs) = (Vec::new(), PathBuf::new(), BTreeSet::<String>::new());
+    let mut groups = Vec::new();
+    let mut file = PathBuf::new();
+    let mut logs = BTreeSet::<String>::new();
     let mapping = format!(" is {}", TopicPartition::METADATA);
     let mut proven_below = 0;
     let mut visit = |item| match item {

@@ -60,7 +60,8 @@ impl Operator {
     /// A round trip to one node takes longer than the interval of the quorum's heartbeats. A new controller must reach it.
     pub(super) async fn delay_links(&mut self) {
         let [controller, far, other] = self.controller_first();
-        let (from, to) = (vec![Host::Node(far)], vec![Host::Node(controller), Host::Node(other)]);
+        let from = vec![Host::Node(far)];
+        let to = vec![Host::Node(controller), Host::Node(other)];
         let delay = |millis| Fault::SlowLink { from: from.clone(), to: to.clone(), millis };
         self.apply(delay(60 + self.rng.below(60))).await;
         self.stop_or_crash(controller).await;
@@ -72,7 +73,8 @@ impl Operator {
 
     /// Writes hang, as in a frozen filesystem. In the end the disk recovers or the machine restarts.
     pub(super) async fn hang_disk(&self) {
-        let (node, usual) = (self.often_the_controller(), self.stage.plan.disk);
+        let node = self.often_the_controller();
+        let usual = self.stage.plan.disk;
         let disk = self.machine(node).disk.borrow().clone();
         note(NAME, format_args!("the disk of node {node} hangs"));
         disk.set_latency(DiskLatency { write: NEVER, sync: NEVER, ..usual });
@@ -88,7 +90,8 @@ impl Operator {
     /// All calls in one directory fail. The node may stop, unless the directory is a volume of its own.
     pub(super) async fn fail_directory(&self) {
         let node = self.often_the_controller();
-        let (machine, is_volume) = (self.machine(node), self.has_volume(node));
+        let machine = self.machine(node);
+        let is_volume = self.has_volume(node);
         let disk = machine.disk.borrow().clone();
         note(NAME, format_args!("the second directory of node {node} fails"));
         machine.has_disk_errors.set(!is_volume);
@@ -137,11 +140,13 @@ impl Operator {
         &self,
         partitions: impl IntoIterator<Item = TopicPartition>,
     ) {
-        let (end, mut probes) = (trace::now() + FAULT_MS, JoinSet::new());
+        let end = trace::now() + FAULT_MS;
+        let mut probes = JoinSet::new();
         for tp in partitions {
             let name = &self.cluster.topics[&tp.topic_id.0].name;
             if self.stage.plan.topics.iter().any(|topic| topic.name == *name) {
-                let (stage, rng) = (&self.stage, self.rng.fork(&format!("{tp} until {end}")));
+                let stage = &self.stage;
+                let rng = self.rng.fork(&format!("{tp} until {end}"));
                 probes.spawn_local(probes::writes_resume(Rc::clone(stage), rng.clone(), tp, end));
                 probes.spawn_local(probes::replaced_leader_refuses(Rc::clone(stage), rng, tp, end));
             }

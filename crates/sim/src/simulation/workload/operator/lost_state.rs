@@ -160,7 +160,8 @@ impl Operator {
         let to = vec![Host::Node(second), Host::Node(last)];
         if self.stage.plan.min_isr == 1 {
             // Otherwise the last node commits records alone.
-            let (from, to) = (from.clone(), to.clone());
+            let from = from.clone();
+            let to = to.clone();
             self.apply(Fault::NetworkPartition { from, to, both: true }).await;
             self.wait(1_000, 1_000).await;
         }

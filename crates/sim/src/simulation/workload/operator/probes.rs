@@ -38,9 +38,11 @@ pub async fn writes_resume(stage: Rc<Stage>, rng: Rng, tp: TopicPartition, end: 
 
 /// Writes with `acks=1` until the time `end`. Like a real client, it stays with a leader that returns no error.
 pub async fn replaced_leader_refuses(stage: Rc<Stage>, rng: Rng, tp: TopicPartition, end: u64) {
-    let (mut cluster, mut observer) = (stage.client(&rng, "acks=1"), stage.client(&rng, "epochs"));
+    let mut cluster = stage.client(&rng, "acks=1");
+    let mut observer = stage.client(&rng, "epochs");
     while trace::now() < end {
-        let (leader, sent) = (cluster.leader(tp), trace::now());
+        let leader = cluster.leader(tp);
+        let sent = trace::now();
         if write(&stage, &mut cluster, tp, Acks::Leader).await
             && let Some(leader) = leader
             && observer.refresh_from(leader).await

@@ -125,8 +125,8 @@ impl Client {
 
     /// Sets the compatibility level of a subject. Returns whether the node acknowledges it.
     pub async fn set_level(&self, node: NodeId, subject: &str, level: &str) -> bool {
-        let (path, body) =
-            (format!("/config/{subject}"), format!(r#"{{"compatibility":"{level}"}}"#));
+        let path = format!("/config/{subject}");
+        let body = format!(r#"{{"compatibility":"{level}"}}"#);
         match self.call(node, "PUT", &path, body.as_bytes()).await {
             Reply::Success(_) => true,
             other => self.fail::<()>(&path, &other).is_some(),

@@ -21,7 +21,8 @@ const TRANSACTIONAL_ID: &str = "copy";
 
 /// Copies and adopts the topic, if the plan has a copy.
 pub async fn run(client: &mut Client) {
-    let (rng, mut copied) = (client.rng.clone(), Vec::new());
+    let rng = client.rng.clone();
+    let mut copied = Vec::new();
     for index in 0..client.plan().copies as i32 {
         let subject = CHANGING[index as usize % CHANGING.len()];
         let token = client.history().next_token();
@@ -81,7 +82,8 @@ async fn transact(client: &mut Client, subject: Subject, version: Version, commi
     if session.error_code != ErrorCode::None.code() {
         return false;
     }
-    let (producer_id, producer_epoch) = (session.producer_id, session.producer_epoch);
+    let producer_id = session.producer_id;
+    let producer_epoch = session.producer_epoch;
     let batch = BatchBuilder::new().transactional();
     let batch = batch.producer(ProducerId(producer_id), ProducerEpoch(producer_epoch), 0);
     let batch = with_records(batch, subject, version, client.rng.below(3));

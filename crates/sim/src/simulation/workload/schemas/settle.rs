@@ -33,7 +33,8 @@ async fn attempt(client: &mut Client) -> Checked {
         copy::adopt(client).await;
     }
     for node in 1..=client.stage.plan.nodes {
-        let (subject, token) = (CHANGING[node as usize % 3], client.history().next_token());
+        let subject = CHANGING[node as usize % 3];
+        let token = client.history().next_token();
         let version = client.register(node, subject, token).await;
         let version = version.ok_or_else(|| format!("node {node} accepts no registration"))?;
         // Then no version has the highest ID.
@@ -41,7 +42,8 @@ async fn attempt(client: &mut Client) -> Checked {
             return Err(format!("node {node} accepts no deletion"));
         }
     }
-    let (mut content, mut lists) = (Vec::new(), [Vec::new(), Vec::new()]);
+    let mut content = Vec::new();
+    let mut lists = [Vec::new(), Vec::new()];
     for (list, deleted) in lists.iter_mut().zip([false, true]) {
         let mut is_full = true;
         while is_full {

@@ -11,7 +11,8 @@ use crate::simulation::trace;
 
 /// Produces a record with a version that is acknowledged, and sometimes an invalid one.
 pub async fn run(client: &mut Client, version: Version) {
-    let (subject, id) = (client.plan().validated, version.id);
+    let subject = client.plan().validated;
+    let id = version.id;
     match send(client, &subject.value(id, true)).await {
         Some(ErrorCode::None) => trace::count("validated"),
         Some(code) if !code.is_retriable() => {

@@ -32,7 +32,8 @@ pub fn cluster_ids(store: &SimStore) -> impl Iterator<Item = Uuid> {
 
 /// The cluster ID and the catalogs, the oldest first.
 fn listed(store: &SimStore) -> Option<(Uuid, Vec<TierCatalog>)> {
-    let (cluster, all) = (cluster_id(store)?, store.names());
+    let cluster = cluster_id(store)?;
+    let all = store.names();
     Some((cluster, all.iter().filter_map(|name| names::parse_catalog(cluster, name)).collect()))
 }
 
@@ -67,12 +68,14 @@ pub async fn watch(tier: Rc<Tier>) {
 /// Whether the store has only recent catalogs, one from after `since_ms`, and the objects that this one reaches.
 pub fn is_collected(tier: &Tier, since_ms: i64) -> Checked {
     let (cluster, catalogs) = listed(&tier.store).ok_or("the store has no catalog")?;
-    let (oldest, newest) = (catalogs[0], catalogs[catalogs.len() - 1]);
+    let oldest = catalogs[0];
+    let newest = catalogs[catalogs.len() - 1];
     let delay_ms = tier.times().delete_delay.as_millis() as i64;
     if newest.time_ms <= since_ms || oldest.time_ms < since_ms - delay_ms {
         return Err(format!("the catalogs are {oldest:?} to {newest:?}, after {since_ms}"));
     }
-    let (reachable, data) = (reachable(tier, cluster, &newest)?, names::data(cluster));
+    let reachable = reachable(tier, cluster, &newest)?;
+    let data = names::data(cluster);
     match tier
         .store
         .names()
@@ -102,14 +105,13 @@ fn reachable(
 }
 
 fn check_pointer(tier: &Tier, pointer: &TierPointer, found: &mut BTreeSet<String>) -> Checked {
-    let (mut objects, mut next) = (Objects::new(pointer, 0), pointer.log_start);
+    let mut objects = Objects::new(pointer, 0);
+    let mut next = pointer.log_start;
     while let Some(object) = objects.first() {
         let name = names::object(pointer.tp(), &object);
         let bytes = tier.store.object(&name).ok_or_else(|| format!("{name} is missing"))?;
-        let (blocks, rest) = (
-            bytes.slice(..object.trailer_position as usize),
-            &bytes[object.trailer_position as usize..],
-        );
+        let blocks = bytes.slice(..object.trailer_position as usize);
+        let rest = &bytes[object.trailer_position as usize..];
         let trailer = || Trailer::read(&object, rest).map_err(|damage| format!("{name}: {damage}"));
         if object.is_list {
             objects.expand(&trailer()?);

@@ -71,7 +71,8 @@ async fn trim(tier: Rc<Tier>, rng: Rng) {
 
 /// Returns the error code.
 pub async fn delete_records(cluster: &mut Cluster, tp: TopicPartition, offset: i64) -> Option<i16> {
-    let (leader, name) = (cluster.leader(tp)?, cluster.topics[&tp.topic_id.0].name.clone());
+    let leader = cluster.leader(tp)?;
+    let name = cluster.topics[&tp.topic_id.0].name.clone();
     let partitions = vec![DeleteRecordsPartition { partition_index: tp.partition, offset }];
     let topics = vec![DeleteRecordsTopic { name: name.into(), partitions }];
     let request = DeleteRecordsRequest { topics, timeout_ms: 2_000 };

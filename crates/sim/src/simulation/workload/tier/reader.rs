@@ -24,7 +24,8 @@ const WAIT_MS: i32 = 300;
 impl Tier {
     /// Registers the entries below `end`, whose contents must never change.
     pub(super) fn observe(&self, who: &str, tp: TopicPartition, log: &Log, end: i64) {
-        let (history, mut known) = (self.history(tp), self.known.borrow_mut());
+        let history = self.history(tp);
+        let mut known = self.known.borrow_mut();
         let known = known.entry(tp).or_default();
         for (offset, entry) in log.entries.range(..end) {
             match entry.content {
@@ -63,8 +64,10 @@ pub async fn read_anywhere(tier: Rc<Tier>, rng: Rng) {
 
 async fn read_once(tier: &Tier, cluster: &mut Cluster) -> Option<()> {
     let tp = some_partition(cluster, |_| true)?;
-    let (topic, rng) = (cluster.topics[&tp.topic_id.0].clone(), cluster.rng.clone());
-    let (leader, replicas) = (cluster.leader(tp)?, &topic.replicas[tp.partition as usize]);
+    let topic = cluster.topics[&tp.topic_id.0].clone();
+    let rng = cluster.rng.clone();
+    let leader = cluster.leader(tp)?;
+    let replicas = &topic.replicas[tp.partition as usize];
     let tier_end = list_offset(cluster, tp, leader, LATEST_TIERED).await? + 1;
     let local_start = list_offset(cluster, tp, leader, EARLIEST_LOCAL).await?;
     // After an unclean election, only the uploaded records are final, and only the leader has compared its log with them.
@@ -104,7 +107,8 @@ pub async fn read_to_end(
 ) -> Log {
     let mut log = Log::default();
     loop {
-        let (before, leader) = (log.next, cluster.leader(tp));
+        let before = log.next;
+        let leader = cluster.leader(tp);
         let mut result = None;
         if let Some(node) = replica.or(leader) {
             result = fetch(cluster, node, tp, &mut log, WAIT_MS).await;

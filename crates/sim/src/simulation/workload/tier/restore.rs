@@ -29,7 +29,8 @@ use crate::simulation::workload::{Stage, committer, note, pause};
 /// `copy` is the store at the time of a disaster.
 pub async fn run(tier: &Tier, rng: &Rng, copy: Option<SimStore>, originals: &Logs) {
     let copy = copy.filter(|store| catalogs::cluster_id(store).is_some());
-    let (is_complete, takes_over) = (copy.is_none(), tier.plan.restore == Restore::TakeOver);
+    let is_complete = copy.is_none();
+    let takes_over = tier.plan.restore == Restore::TakeOver;
     let store = match takes_over {
         true => tier.store.clone(),
         false => copy.unwrap_or_else(|| tier.store.fork(rng.u64())),
@@ -169,7 +170,8 @@ fn compare(
     tier.observe("the restored cluster", tp, log, i64::MAX);
     let Some(original) = original else { return Ok(()) };
     if history.is_compacted(tp) {
-        let (values, expected) = (log.last_values(history), original.last_values(history));
+        let values = log.last_values(history);
+        let expected = original.last_values(history);
         if is_complete && values != expected {
             return Err(format!("the keys have the records {values:?} instead of {expected:?}"));
         }
@@ -178,7 +180,8 @@ fn compare(
     let is_prefix = log.next <= original.next && (log.start <= original.start || topic == EXPIRING);
     let is_equal = log.next == original.next && log.start >= original.start;
     if !is_prefix || (is_complete && !is_equal) {
-        let (found, expected) = (log.start..log.next, original.start..original.next);
+        let found = log.start..log.next;
+        let expected = original.start..original.next;
         return Err(format!("the log has the offsets {found:?}, and the original {expected:?}"));
     }
     Ok(())

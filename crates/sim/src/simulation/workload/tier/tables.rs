@@ -93,7 +93,8 @@ async fn enable(cluster: &mut Cluster, plan: &TablePlan) -> bool {
 pub fn spawn(tier: &Rc<Tier>, rng: &Rng) {
     for stage in [&tier.usual, &tier.losing] {
         for plan in plans(stage) {
-            let (tier, stage) = (Rc::clone(tier), Rc::clone(stage));
+            let tier = Rc::clone(tier);
+            let stage = Rc::clone(stage);
             spawn_local(pause(tier, stage, rng.fork(plan.topic), plan.clone()));
         }
     }
@@ -105,7 +106,8 @@ async fn pause(tier: Rc<Tier>, stage: Rc<Stage>, rng: Rng, plan: TablePlan) {
     sleep(times.start).await;
     trace::count("table_pauses");
     tier.tables.pauses.borrow_mut().insert(plan.topic.to_owned(), None);
-    let (resource, configs) = ((TOPIC_RESOURCE, plan.topic), [("table.enable", "false")]);
+    let resource = (TOPIC_RESOURCE, plan.topic);
+    let configs = [("table.enable", "false")];
     let is_paused = plan.starts_late() || set_configs(&mut cluster, NAME, resource, &configs).await;
     sleep(times.end - times.start).await;
     while !enable(&mut cluster, &plan).await {

@@ -41,13 +41,15 @@ pub fn check(tier: &Tier, snapshots: &[Rc<Snapshot>], logs: &Partitions<'_>) -> 
 
 /// What acknowledgements, consumers and objects have shown of a partition.
 fn facts(tier: &Tier, tp: TopicPartition) -> Facts {
-    let (history, mut facts) = (tier.history(tp), Facts::new());
+    let history = tier.history(tp);
+    let mut facts = Facts::new();
     for (token, sent) in history.sent.borrow().iter().filter(|(_, sent)| sent.tp == tp) {
         if let (Outcome::Acked(offset), Acks::All) = (sent.outcome, sent.acks) {
             facts.insert(offset.0, fact(history, *token));
         }
     }
-    let (seen, known) = (history.seen.borrow(), tier.known.borrow());
+    let seen = history.seen.borrow();
+    let known = tier.known.borrow();
     let seen = seen.get(&tp).into_iter().flatten();
     facts.extend(seen.map(|(offset, token)| (offset.0, fact(history, *token))));
     for (offset, entry) in known.get(&tp).into_iter().flatten() {
@@ -100,10 +102,11 @@ impl Compared<'_> {
             EXPIRING if !snapshot.was_released => 0,
             name => self.tier.deletable(name),
         };
-        let (mut least, mut most) = (0, 0);
+        let mut least = 0;
+        let mut most = 0;
         for (partition, facts) in &self.facts {
-            let (rows, position) =
-                (self.rows(snapshot, *partition)?, snapshot.position(*partition));
+            let rows = self.rows(snapshot, *partition)?;
+            let position = snapshot.position(*partition);
             if snapshot.table.position(*partition).is_none() {
                 continue;
             }
@@ -132,8 +135,8 @@ impl Compared<'_> {
             return Err("it counts lost offsets, but its topic is only compacted".to_owned());
         }
         for (partition, facts) in &self.facts {
-            let (rows, position) =
-                (self.rows(snapshot, *partition)?, snapshot.position(*partition));
+            let rows = self.rows(snapshot, *partition)?;
+            let position = snapshot.position(*partition);
             let keys: BTreeSet<_> = snapshot.rows_of(*partition).map(|row| row.key).collect();
             if keys.len() < rows.len() {
                 return Err(format!("partition {partition} has a key twice: {rows:?}"));
@@ -163,8 +166,8 @@ fn check_lossy(snapshot: &Snapshot) -> Checked {
         return Err("it counts lost offsets, but no record was deleted".to_owned());
     }
     for partition in snapshot.rows.iter().map(|row| row.partition).collect::<BTreeSet<_>>() {
-        let (offsets, position) =
-            (snapshot.rows_of(partition).map(|row| row.offset), snapshot.position(partition));
+        let offsets = snapshot.rows_of(partition).map(|row| row.offset);
+        let position = snapshot.position(partition);
         if pointer.divergences == 0 && !offsets.eq(0..position) {
             return Err(format!("partition {partition} lacks or repeats offsets below {position}"));
         }

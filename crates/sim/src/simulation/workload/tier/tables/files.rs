@@ -108,7 +108,8 @@ impl Files {
             let all = list.iter().flat_map(|manifest| &manifest.entries);
             all.filter(move |file| file.content == content)
         };
-        let (mut deleted, mut rows) = (BTreeSet::new(), Vec::new());
+        let mut deleted = BTreeSet::new();
+        let mut rows = Vec::new();
         for file in files(Content::Deletes) {
             let own = cached((&self.deletes, store), &file.name, |bytes| parquet(bytes, delete))?;
             deleted.extend(own.iter().cloned());

@@ -86,7 +86,8 @@ struct Compared<'a> {
 
 impl Compared<'_> {
     fn check(&self, logs: &Logs, ends: &BTreeMap<TopicPartition, i64>) -> Checked {
-        let (old, new) = (&self.original.table.pointer, &self.restored.table.pointer);
+        let old = &self.original.table.pointer;
+        let new = &self.restored.table.pointer;
         let can_lose = match &*new.name {
             EXPIRING => self.original.was_released,
             name => name == TRIMMED,
@@ -114,7 +115,8 @@ impl Compared<'_> {
 
     /// The new rows must be the committed records of the log, as far as it still has them.
     fn check_append(&self, partition: i32, log: &Log) -> Checked {
-        let (old, new) = (&self.original.table.pointer, &self.restored.table.pointer);
+        let old = &self.original.table.pointer;
+        let new = &self.restored.table.pointer;
         let committed = log.records().filter(|(.., entry)| !entry.is_aborted);
         let records: BTreeSet<_> = committed.map(|(offset, token, _)| (offset, token)).collect();
         let mut rows = BTreeSet::new();
@@ -138,7 +140,8 @@ impl Compared<'_> {
     /// Each key must have its last value in the log. A table that was ahead can keep its own, until a new record.
     fn check_latest(&self, partition: i32, log: &Log, is_ahead: bool) -> Checked {
         let tp = self.restored.tp(partition);
-        let (old, new) = (self.tier.usual.history.sent.borrow(), self.stage.history.sent.borrow());
+        let old = self.tier.usual.history.sent.borrow();
+        let new = self.stage.history.sent.borrow();
         let mut values = BTreeMap::new();
         for (_, token, _) in log.records().filter(|(.., entry)| !entry.is_aborted) {
             let key = old.get(&token).or(new.get(&token)).and_then(|sent| sent.key);
@@ -154,7 +157,8 @@ impl Compared<'_> {
                 let has_key = sent.key.is_some_and(|own| own.number == key);
                 sent.tp == tp && has_key && matches!(sent.outcome, Outcome::Acked(_))
             });
-            let (found, expected) = (rows(self.restored), values.get(&key).copied().flatten());
+            let found = rows(self.restored);
+            let expected = values.get(&key).copied().flatten();
             let is_kept = is_ahead && !is_written && found == rows(self.original);
             if found != expected.as_slice() && !is_kept {
                 return Err(format!("key {key} has the rows {found:?} instead of {expected:?}"));

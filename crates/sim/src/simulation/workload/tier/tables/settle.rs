@@ -24,7 +24,8 @@ pub async fn run(tier: &Tier, logs: &Logs) {
     }
     let cluster = catalogs::cluster_id(&tier.store).expect("the store has a catalog");
     for table in soon(tier, || current(&tier.store, cluster, &names, logs)).await {
-        let (name, pointer) = (table.pointer.name.clone(), table.pointer.clone());
+        let name = table.pointer.name.clone();
+        let pointer = table.pointer.clone();
         let checked = watch::observe(tier, table).and_then(|_| {
             let snapshots = tier.tables.snapshots.borrow();
             let all = snapshots[&name].range(..=pointer.generation);

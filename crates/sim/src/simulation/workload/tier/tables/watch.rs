@@ -58,7 +58,8 @@ pub(super) fn newest(store: &SimStore, cluster: Uuid) -> Vec<Table> {
 
 /// Checks the files of a table, and reads its rows.
 pub(super) fn read(tier: &Tier, store: &SimStore, table: Table) -> Result<Snapshot, String> {
-    let (files, pointer) = (&tier.tables.files, table.pointer.clone());
+    let files = &tier.tables.files;
+    let pointer = table.pointer.clone();
     let was_released =
         tier.usual.plan.has_damage || tier.tables.pauses.borrow().contains_key(&pointer.name);
     let snapshot = Snapshot { table, rows: Vec::new(), was_released };
@@ -95,7 +96,8 @@ pub(super) fn observe(tier: &Tier, table: Table) -> Result<Rc<Snapshot>, String>
 
 /// Checks that a snapshot continues an earlier one.
 fn follows(tier: &Tier, earlier: &Snapshot, later: &Snapshot) -> Checked {
-    let (old, new) = (&earlier.table.pointer, &later.table.pointer);
+    let old = &earlier.table.pointer;
+    let new = &later.table.pointer;
     if old.table_id != new.table_id
         || old.lost_offsets > new.lost_offsets
         || old.divergences > new.divergences
@@ -126,7 +128,8 @@ pub(super) fn keeps_rows(earlier: &Snapshot, later: &Snapshot) -> Checked {
 
 /// Treats a row like a record that a `read_committed` consumer has received.
 fn register(tier: &Tier, snapshot: &Snapshot, row: &Row) -> Checked {
-    let (tp, name) = (snapshot.tp(row.partition), &snapshot.table.pointer.name);
+    let tp = snapshot.tp(row.partition);
+    let name = &snapshot.table.pointer.name;
     let history = tier.history(tp);
     let sent = history.sent.borrow().get(&row.token).copied();
     let is_sent = |sent: Sent| {
