@@ -161,7 +161,8 @@ pub fn after_check(before: TablePosition, offset: i64) -> TablePosition {
 /// The rows that a check deletes if the log has no records at these offsets. The ranges can be empty.
 #[must_use]
 pub fn outdated(position: &TablePosition, offsets: Range<i64>) -> [Range<i64>; 2] {
-    let (start, end) = (offsets.start, offsets.end.min(position.offset));
+    let start = offsets.start;
+    let end = offsets.end.min(position.offset);
     [start..end.min(position.given_up_start), start.max(position.given_up_end)..end]
 }
 

@@ -171,8 +171,8 @@ impl Rows {
                     .try_for_each(|(one, slot)| self.set(item, slot, one, counters));
             }
             (Kind::Map(parts), Datum::Map(entries)) => {
-                let ([key, value], first) =
-                    (&mut **parts, self.set_items(id, slot, entries.len())?);
+                let [key, value] = &mut **parts;
+                let first = self.set_items(id, slot, entries.len())?;
                 return entries.iter().zip(first..).try_for_each(|(entry, slot)| {
                     self.set(key, slot, &entry.0, counters)?;
                     self.set(value, slot, &entry.1, counters)
@@ -205,10 +205,8 @@ impl Rows {
         let values = self.values(column.id).map(std::mem::take).unwrap_or_default();
         let mut levels = outer.to_vec();
         if is_optional {
-            let (mut present, slots) = (
-                values.slots.iter().peekable(),
-                levels.iter_mut().filter(|one| one.definition == full.definition),
-            );
+            let mut present = values.slots.iter().peekable();
+            let slots = levels.iter_mut().filter(|one| one.definition == full.definition);
             for (level, slot) in slots.zip(0..) {
                 level.definition += i16::from(present.next_if(|own| **own == slot).is_some());
             }
@@ -225,8 +223,9 @@ impl Rows {
             leaf => return write(leaf, &levels, values),
         };
         let inner = Level { definition: full.definition + 1, repetition: full.repetition + 1 };
-        let (mut items, mut ends, mut start) =
-            (Vec::with_capacity(levels.len()), values.ends.iter(), 0);
+        let mut items = Vec::with_capacity(levels.len());
+        let mut ends = values.ends.iter();
+        let mut start = 0;
         for level in levels {
             let end = if level.definition == full.definition {
                 ends.next().copied().unwrap_or(start)

@@ -349,12 +349,11 @@ impl Table {
     }
 
     fn rows(&self) -> Vec<Row> {
-        let (state, mut rows) = (self.state(), Vec::new());
+        let state = self.state();
+        let mut rows = Vec::new();
         for (data, deletes) in state.data_files() {
-            let (file, deleted) = (
-                SerializedFileReader::new(self.store[&data.name].clone()).unwrap(),
-                self.deleted(deletes),
-            );
+            let file = SerializedFileReader::new(self.store[&data.name].clone()).unwrap();
+            let deleted = self.deleted(deletes);
             // Readers find a column by its ID, so a file with a retired one would read as null.
             let schema = file.metadata().file_metadata().schema();
             for column in schema.get_fields() {

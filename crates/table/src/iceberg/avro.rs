@@ -81,7 +81,8 @@ impl<'b> Input<'b> {
         if input.0.is_empty() {
             return Ok(Vec::new());
         }
-        let (count, mut block) = (input.long::<usize>()?, Self(input.bytes()?));
+        let count = input.long::<usize>()?;
+        let mut block = Self(input.bytes()?);
         (0..count).map(|_| read(&mut block)).collect()
     }
 

@@ -311,9 +311,11 @@ impl ManifestFile {
     pub fn read_list(name: &str, bytes: &[u8]) -> Result<Vec<Self>> {
         names::check(name, bytes)?;
         Input::read_file(bytes, |input| {
-            let (name, bytes) = (names::at_end_of(input.text()?).to_owned(), input.long()?);
-            let (is_partitioned, content, sequence) =
-                (input.long::<i64>()? == 1, Content::read(input)?, input.long()?);
+            let name = names::at_end_of(input.text()?).to_owned();
+            let bytes = input.long()?;
+            let is_partitioned = input.long::<i64>()? == 1;
+            let content = Content::read(input)?;
+            let sequence = input.long()?;
             let snapshot_id = input.long::<i64>().and_then(|_| input.long())?;
             (0..6).try_for_each(|_| input.long::<i64>().map(drop))?;
             input.some()?.array(|summary| {

@@ -114,7 +114,8 @@ fn type_of(kind: &Kind) -> Value {
         }
         Kind::Map(parts) => {
             let [key, value] = &**parts;
-            let (key_type, value_type) = (type_of(&key.kind), type_of(&value.kind));
+            let key_type = type_of(&key.kind);
+            let value_type = type_of(&value.kind);
             json!({"type": "map", "key-id": key.id, "key": key_type, "value-id": value.id, "value": value_type, "value-required": false})
         }
         primitive => primitive.text().into(),

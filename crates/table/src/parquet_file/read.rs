@@ -112,7 +112,8 @@ impl Stored {
     fn checked_chunk(&self, group: usize, column: usize) -> Result<(&ColumnChunkMetaData, Placed)> {
         let of_group = self.metadata.row_groups().get(group).ok_or(Error::Malformed)?;
         let chunk = of_group.columns().get(column).ok_or(Error::Malformed)?;
-        let (range, at) = (range_of(chunk), 8 * (group * of_group.num_columns() + column));
+        let range = range_of(chunk);
+        let at = 8 * (group * of_group.num_columns() + column);
         let bytes = self.parts.get(&range).ok_or(Error::Checksum)?;
         if self.checksums.get(at..at + 8) != Some(&format!("{:08x}", chronik_types::crc32c(&bytes)))
         {

@@ -76,7 +76,8 @@ pub(super) fn parquet_type(column: &Column, repetition: Repetition) -> Result<Ty
         Kind::String | Kind::Json => leaf(Physical::BYTE_ARRAY, Some(LogicalType::String)).build(),
         Kind::Binary => leaf(Physical::BYTE_ARRAY, None).build(),
         Kind::Decimal(digits, scale) => {
-            let (precision, scale) = (digits.cast_signed(), scale.cast_signed());
+            let precision = digits.cast_signed();
+            let scale = scale.cast_signed();
             let logical = Some(LogicalType::decimal(scale, precision));
             let builder = match precision {
                 ..=9 => leaf(Physical::INT32, logical),
@@ -179,8 +180,8 @@ pub(super) fn write_leaf(
             write_values::<FixedLenByteArrayType>(column, levels, bytes)
         }
         _ => {
-            let (all, starts) =
-                (Bytes::from(values.bytes), std::iter::once(&0).chain(&values.ends));
+            let all = Bytes::from(values.bytes);
+            let starts = std::iter::once(&0).chain(&values.ends);
             let parts = starts
                 .zip(&values.ends)
                 .map(|(start, end)| ByteArray::from(all.slice(*start as usize..*end as usize)));
@@ -196,7 +197,9 @@ fn write_values<T: DataType>(
 ) -> Result<()> {
     let column = column.typed::<T>();
     let full = column.get_descriptor().max_def_level();
-    let (mut definitions, mut repetitions, mut present) = (Vec::new(), Vec::new(), Vec::new());
+    let mut definitions = Vec::new();
+    let mut repetitions = Vec::new();
+    let mut present = Vec::new();
     while !levels.is_empty() {
         // A step ends with a row.
         let end = levels
@@ -223,10 +226,8 @@ pub(crate) fn delete_file(path: &str, positions: &[u64]) -> Result<Finished> {
     let column = Column::new;
     let columns =
         [column(FILE_PATH_ID, "file_path", Kind::String), column(POSITION_ID, "pos", Kind::Long)];
-    let (mut file, levels) = (
-        open_with(Vec::new(), root(&columns, Repetition::REQUIRED)?)?,
-        vec![Level::default(); positions.len()],
-    );
+    let mut file = open_with(Vec::new(), root(&columns, Repetition::REQUIRED)?)?;
+    let levels = vec![Level::default(); positions.len()];
     let mut group = file.next_row_group()?;
     let mut paths = group.next_column()?.ok_or(Error::Malformed)?;
     write_values::<ByteArrayType>(&mut paths, &levels, std::iter::repeat(ByteArray::from(path)))?;
@@ -290,7 +291,9 @@ fn statistics(chunks: Vec<&ColumnChunkMetaData>) -> Option<ColumnStats> {
     if column.path().parts().len() > 1 {
         return None;
     }
-    let (mut nulls, mut lowest, mut highest) = (0, Vec::new(), Vec::new());
+    let mut nulls = 0;
+    let mut lowest = Vec::new();
+    let mut highest = Vec::new();
     let mut has_bounds = column.type_precision() <= 0 && id != id::VALUE;
     for chunk in &chunks {
         let own = chunk.statistics()?;

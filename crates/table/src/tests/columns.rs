@@ -127,8 +127,8 @@ fn avro_is_widened_and_renamed() {
 
 #[test]
 fn an_alias_finds_older_records_unless_another_field_has_its_name() {
-    let (old, new) =
-        (r#"{"name":"n","type":"int"}"#, r#"{"name":"m","aliases":["n"],"type":"int"}"#);
+    let old = r#"{"name":"n","type":"int"}"#;
+    let new = r#"{"name":"m","aliases":["n"],"type":"int"}"#;
     assert_eq!(evolved(Avro, &[(new, r#"{"m":1}"#), (old, r#"{"n":2}"#)]).texts(), ["m=1", "m=2"]);
     assert_eq!(
         evolved(Avro, &[(&format!("{new},{old}"), r#"{"m":1,"n":2}"#)]).texts(),

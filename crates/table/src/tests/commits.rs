@@ -14,29 +14,25 @@ use crate::position::{
 #[test]
 fn a_table_equals_its_model_through_rounds_and_merges() {
     for seed in 0..6 {
-        let (mut random, mode) = (
-            StdRng::seed_from_u64(seed),
-            [TableMode::Append, TableMode::Latest][seed as usize % 2],
-        );
+        let mut random = StdRng::seed_from_u64(seed);
+        let mode = [TableMode::Append, TableMode::Latest][seed as usize % 2];
         // The small memory gives files with several row groups.
         let mut table =
             Table { memory: [8_000, 1 << 20][seed as usize / 2 % 2], ..Table::new(mode) };
-        let (mut model, mut offset) = (BTreeMap::new(), 0);
+        let mut model = BTreeMap::new();
+        let mut offset = 0;
         for round in 0..24 {
             let removed = (mode.is_keyed() && random.random_ratio(1, 12)).then_some(0..i64::MAX);
             model.retain(|(partition, _), _| *partition != 0 || removed.is_none());
             let mut all = Vec::new();
             for _ in 0..random.random_range(1..20) {
                 offset += 1;
-                let (partition, key, field) = (
-                    random.random_range(0..2),
-                    random.random_range(0..60_i64),
-                    random.random_range(0..=round / 10),
-                );
-                let (value, count) = (
-                    random.random_ratio(4, 5).then(|| format!(r#"{{"f{field}":{offset}}}"#)),
-                    random.random_range(0..3),
-                );
+                let partition = random.random_range(0..2);
+                let key = random.random_range(0..60_i64);
+                let field = random.random_range(0..=round / 10);
+                let value =
+                    random.random_ratio(4, 5).then(|| format!(r#"{{"f{field}":{offset}}}"#));
+                let count = random.random_range(0..3);
                 let headers = vec![r#"{key: "h", value: null}"#; count].join(", ");
                 let columns =
                     value.as_ref().map_or(String::new(), |_| format!("f{field}={offset}.0 "));
@@ -321,8 +317,9 @@ fn the_files_of_format_1_stay_readable() {
         .split(' ')
         .map(|name| (name.to_owned(), chronik_golden::read(FILE, name).into()))
         .collect();
-    (table.pointer.generation, table.pointer.metadata_file) =
-        (1, names.split(' ').find(|name| name.ends_with(".json")).unwrap().to_owned());
+    table.pointer.generation = 1;
+    table.pointer.metadata_file =
+        names.split(' ').find(|name| name.ends_with(".json")).unwrap().to_owned();
     table.round(&[record(b"b", r#"{"n":4}"#)], None);
     table.maintain(-1, true);
     let mut rows = table.texts();
@@ -335,7 +332,8 @@ fn each_damaged_byte_is_detected_before_it_is_parsed() {
     let mut table = Table::new(TableMode::Append);
     table.add(&[r#"{"a":"text"}"#]);
     let state = table.state();
-    let (data, manifest) = (state.data_files()[0].0.clone(), &state.manifests[0].file);
+    let data = state.data_files()[0].0.clone();
+    let manifest = &state.manifests[0].file;
     let damaged = |name: &str, at: usize| {
         let mut bytes = table.store[name].to_vec();
         bytes[at] ^= 0x55;
@@ -356,8 +354,8 @@ fn each_damaged_byte_is_detected_before_it_is_parsed() {
     for at in 0..data.bytes as usize {
         assert!(verify(damaged(&data.name, at)).is_err(), "{at}");
     }
-    let (list, metadata) =
-        (state.metadata.manifest_lists().next().unwrap(), &table.pointer.metadata_file);
+    let list = state.metadata.manifest_lists().next().unwrap();
+    let metadata = &table.pointer.metadata_file;
     assert!(matches!(
         Manifest::read(manifest.clone(), &damaged(&manifest.name, 9)),
         Err(Error::Checksum)
@@ -423,8 +421,8 @@ fn a_position_follows_gaps_divergences_and_purges() {
     let other = LogState { lacks_epoch: true, ..log };
     assert_eq!(resume(Some(at(9)), &other, false), diverged(9));
     let purged = LogState { purged_end: 10, ..log };
-    let (check, within) =
-        (Resumption { unchecked: 7, ..from(9) }, after_read(at(0), (9, 0), &purged));
+    let check = Resumption { unchecked: 7, ..from(9) };
+    let within = after_read(at(0), (9, 0), &purged);
     assert_eq!(
         [false, true].map(|is_keyed| resume(Some(at(9)), &purged, is_keyed)),
         [from(9), check]
@@ -452,8 +450,8 @@ fn restored_to(position: TablePosition, end: i64, was_restored_in_part: bool) ->
 #[test]
 fn a_partition_with_rows_that_the_log_has_lost_is_not_read_again() {
     let log = LogState { replica: 1, epoch_end: 20, ..LogState::default() };
-    let (purged, in_part) =
-        (LogState { purged_end: 30, ..log }, LogState { is_restored_in_part: true, ..log });
+    let purged = LogState { purged_end: 30, ..log };
+    let in_part = LogState { is_restored_in_part: true, ..log };
     let at = |offset| TablePosition { offset, ..TablePosition::default() };
     for (position, first, from) in [
         (at(25), log, 20),
@@ -470,7 +468,8 @@ fn a_partition_with_rows_that_the_log_has_lost_is_not_read_again() {
             let before = TablePosition { has_own_rows: resumed.has_own_rows, ..position };
             (after_read(before, (from, 0), log), resumed.has_diverged)
         };
-        let (next, later) = (read(position, &first).0, LogState { purged_end: 40, ..log });
+        let next = read(position, &first).0;
+        let later = LogState { purged_end: 40, ..log };
         let (after_purge, is_reported) = read(next, &later);
         assert!(is_reported && !read(after_purge, &later).1);
         assert!(read(restored_to(next, from + 1, false), &log).1);
