@@ -125,7 +125,8 @@ pub fn due_base(
     let since_claim = listed.iter().filter(|one| one.number > image.tier_state().claimed);
     let old = since_claim
         .filter(|one| is_own(image, one) && now_ms.saturating_sub(one.time_ms) > delay_ms);
-    let (base, first) = (old.max()?, image.catalogs().next()?);
+    let base = old.max()?;
+    let first = image.catalogs().next()?;
     (base.time_ms.abs_diff(first.time_ms) >= delay_ms.unsigned_abs() / 4).then_some(*base)
 }
 

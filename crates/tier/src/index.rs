@@ -22,7 +22,8 @@ pub(crate) fn list(objects: &[TierObject], last: &TierObject) -> TierObject {
 /// The entry for those of its offsets that are in a range, if there are any.
 #[must_use]
 pub fn clip(entry: &TierObject, offsets: Range<i64>) -> Option<TierObject> {
-    let (first, end) = (entry.first.max(offsets.start), entry.end.min(offsets.end));
+    let first = entry.first.max(offsets.start);
+    let end = entry.end.min(offsets.end);
     (first < end).then_some(TierObject { first, end, ..*entry })
 }
 

@@ -209,10 +209,8 @@ impl Trailer {
     /// # Errors
     /// If the bytes are no trailer. They have no checksum, so only a second read confirms them.
     pub fn identify(named: TierObject, position: u64, bytes: &[u8]) -> Result<TierObject, Damage> {
-        let (trailer_bytes, trailer_crc) = (
-            u32::try_from(bytes.len()).map_err(|_| Damage::Malformed)?,
-            chronik_types::crc32c(bytes),
-        );
+        let trailer_bytes = u32::try_from(bytes.len()).map_err(|_| Damage::Malformed)?;
+        let trailer_crc = chronik_types::crc32c(bytes);
         let named =
             TierObject { trailer_position: position, trailer_bytes, trailer_crc, end: 0, ..named };
         let parts: Vec<_> = Self::read(&named, bytes)?.parts(&named).collect();
@@ -289,12 +287,14 @@ impl ObjectBuilder {
 
     /// Adds a block of whole batches that continue the object.
     pub fn push(&mut self, block: Bytes) {
-        let (first, mut max_timestamp) = (self.offsets.end, -1);
+        let first = self.offsets.end;
+        let mut max_timestamp = -1;
         for (header, _) in batches(&block).flatten() {
             self.offsets.end = header.next_offset().0;
             max_timestamp = max_timestamp.max(header.max_record_timestamp());
             if header.attributes.is_transactional() {
-                let (producer_id, epoch) = (header.producer_id.0, header.producer_epoch.0.into());
+                let producer_id = header.producer_id.0;
+                let epoch = header.producer_epoch.0.into();
                 let open = OpenTransaction {
                     producer_id,
                     epoch,
@@ -305,8 +305,9 @@ impl ObjectBuilder {
                     .insert(producer_id, (!header.attributes.is_control()).then_some(open));
             }
         }
-        let (position, bytes, crc) =
-            (self.bytes(), block.len() as u64, chronik_types::crc32c(&block));
+        let position = self.bytes();
+        let bytes = block.len() as u64;
+        let crc = chronik_types::crc32c(&block);
         self.blocks.push(Block {
             first,
             end: self.offsets.end,
@@ -344,7 +345,8 @@ impl ObjectBuilder {
         earlier: Vec<TierObject>,
         open: Option<Vec<OpenTransaction>>,
     ) -> (TierObject, Trailer, Vec<Bytes>) {
-        let (Range { start: first, end }, bytes) = (self.offsets(), self.bytes());
+        let Range { start: first, end } = self.offsets();
+        let bytes = self.bytes();
         let format = if open.is_some() { FORMAT } else { 1 };
         let open = open.map(|before| self.open(before, &aborted));
         aborted.retain(|one| one.last < end || !mutations::only_aborted_with_marker());

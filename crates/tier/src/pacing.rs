@@ -73,7 +73,8 @@ mod tests {
 
     /// The longest duration of the last transfers of 4 MB on a link, if 64 are always waiting.
     fn steady_time(bytes_per_second: u64) -> (Duration, u64) {
-        let (mut window, mut last) = (Window::new(16_000_000), (Duration::ZERO, 0));
+        let mut window = Window::new(16_000_000);
+        let mut last = (Duration::ZERO, 0);
         for _ in 0..50 {
             let count = (0..64).take_while(|_| window.try_begin(4_000_000)).count() as u64;
             let took = Duration::from_millis(100 + count * 4_000_000_000 / bytes_per_second);

@@ -195,18 +195,16 @@ fn a_restore_takes_the_last_catalog_also_after_a_clock_was_ahead() {
 
 #[test]
 fn an_upload_is_due_when_records_fill_an_object_or_have_waited() {
-    let ((pointer, local), sizes) =
-        (tier_and_log(), Sizes { object_bytes: 100, block_bytes: 10, list_len: 3 });
+    let (pointer, local) = tier_and_log();
+    let sizes = Sizes { object_bytes: 100, block_bytes: 10, list_len: 3 };
     let takes_all = |records: i64, bytes, waited_ms| {
-        let (pending, now) = (
-            Pending {
-                end: Offset(pointer.end + records),
-                bytes,
-                is_damaged: false,
-                is_awaited: false,
-            },
-            Timestamp(pointer.uploaded_ms + waited_ms),
-        );
+        let pending = Pending {
+            end: Offset(pointer.end + records),
+            bytes,
+            is_damaged: false,
+            is_awaited: false,
+        };
+        let now = Timestamp(pointer.uploaded_ms + waited_ms);
         Upload::due(
             &pointer,
             &local,
@@ -291,7 +289,9 @@ fn local_records_go_only_below_an_old_end_in_a_store_that_is_written() {
 
 #[test]
 fn a_broker_owns_the_store_while_it_lists_and_has_read_an_own_catalog_and_knows_no_other() {
-    let (own, now, mut listing) = (catalog(1, 1), Monotonic::default(), Listing::default());
+    let own = catalog(1, 1);
+    let now = Monotonic::default();
+    let mut listing = Listing::default();
     let image = image([Change::TierCatalog(own)]);
     assert_eq!(
         (listing.update(&image, vec![own], now), listing.is_owner(&image)),
@@ -308,7 +308,8 @@ fn a_broker_owns_the_store_while_it_lists_and_has_read_an_own_catalog_and_knows_
 
 #[test]
 fn throttled_requests_share_one_growing_pause() {
-    let (mut backoff, at) = (Backoff::default(), |ms| Monotonic(Duration::from_millis(ms)));
+    let mut backoff = Backoff::default();
+    let at = |ms| Monotonic(Duration::from_millis(ms));
     [0, 1, 2, 100].into_iter().for_each(|ms| backoff.on_throttled(at(ms)));
     assert_eq!(backoff.wait(at(100), 0), Duration::from_millis(200));
     assert_eq!(backoff.wait(at(300), 0), Duration::ZERO);
@@ -321,7 +322,8 @@ proptest! {
         steps in prop::collection::vec((0..100i64, 0..20u8, 0..100i64), 1..60),
     ) {
         let mut pointer = TierPointer::empty(TP, TierKind::Tiered, 0, 0);
-        let (mut trailers, mut plain) = (BTreeMap::<u64, Trailer>::new(), Vec::<TierObject>::new());
+        let mut trailers = BTreeMap::<u64, Trailer>::new();
+        let mut plain = Vec::<TierObject>::new();
         for (time, action, value) in steps {
             let earlier = pointer.newest.map(|last| earlier_after(&last, &trailers[&last.random], pointer.log_start, SIZES));
             let (object, trailer, _) = object(pointer.end, time, earlier.unwrap_or_default());
@@ -334,7 +336,8 @@ proptest! {
             } else if action < 4 {
                 let (ms, bytes) = if action == 1 { (-1, value * 20) } else { (value, -1) };
                 let retention = Retention { ms, bytes, now_ms: 100, later_bytes: 30, held_from: i64::MAX };
-                let (before, mut objects) = (pointer.clone(), Objects::new(&pointer, 0));
+                let before = pointer.clone();
+                let mut objects = Objects::new(&pointer, 0);
                 pointer = loop {
                     match retention.trim(&before, &mut objects) {
                         Trimmed::Done(trimmed) => break *trimmed,
@@ -352,7 +355,9 @@ proptest! {
                 prop_assert!(pointer == before || retention.is_due(&before));
                 prop_assert!(plain.is_empty() || !retention.empties(&before));
             }
-            let (mut objects, mut found, mut reads) = (Objects::new(&pointer, value / 2), Vec::new(), 0);
+            let mut objects = Objects::new(&pointer, value / 2);
+            let mut found = Vec::new();
+            let mut reads = 0;
             while let Some(first) = objects.first() {
                 if first.is_list {
                     reads += usize::from(found.is_empty());

@@ -79,7 +79,8 @@ impl Upload {
             false => old.clone(),
         };
         if is_backup && base.newest.is_none() && removal.is_some() {
-            (base.copied_ms, base.compacted_end) = (now.0, local.compacted_end);
+            base.copied_ms = now.0;
+            base.compacted_end = local.compacted_end;
         }
         let has_changed = (base.newest, base.log_start) != (old.newest, old.log_start);
         let has_waited = (is_awaited || since(old.uploaded_ms) >= interval)

@@ -63,8 +63,9 @@ impl Tier {
 
     /// The name of the readable object of each offset.
     fn read(&self, from: i64) -> BTreeMap<i64, u64> {
-        let (mut objects, mut found, mut next) =
-            (Objects::new(&self.pointer, from), BTreeMap::new(), from);
+        let mut objects = Objects::new(&self.pointer, from);
+        let mut found = BTreeMap::new();
+        let mut next = from;
         while let Some(first) = objects.first() {
             match self.objects.get(&first.random) {
                 Some((_, trailer, _)) if first.is_list => objects.expand(trailer),
@@ -103,7 +104,8 @@ proptest! {
 #[test]
 fn the_object_of_a_failed_upload_does_not_replace_the_newest_one() {
     let mut tier = Tier::new(&[1, 1]);
-    let (failed, newest) = (tier.next(3, 77), tier.next(3, 2));
+    let failed = tier.next(3, 77);
+    let newest = tier.next(3, 2);
     tier.objects.insert(77, failed);
     tier.pointer = with_object(&tier.pointer, newest.0, 0);
     assert_eq!(tier.read(0), [(0, 0), (1, 1)].into());
@@ -153,10 +155,8 @@ fn a_trailer_has_the_transactions_whose_markers_follow() {
     }
     let open =
         |producer_id, last, is_aborted| OpenTransaction { producer_id, epoch: 7, last, is_aborted };
-    let (before, aborted) = (
-        vec![open(4, -2, false), open(5, -1, true)],
-        vec![Aborted { producer_id: 2, first: 1, last: 9 }],
-    );
+    let before = vec![open(4, -2, false), open(5, -1, true)];
+    let aborted = vec![Aborted { producer_id: 2, first: 1, last: 9 }];
     let (_, trailer, chunks) =
         builder.finish(TierObject::default(), aborted, Vec::new(), Some(before));
     assert_eq!(trailer.open, [open(1, 0, false), open(2, 1, true), open(5, -1, true)]);
