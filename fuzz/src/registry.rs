@@ -70,7 +70,8 @@ fn call(image: &SchemaImage, cache: &SchemaCache, line: &str, body: &[u8]) -> Op
 
 /// Records of `_schemas`. Their image serves requests, and tombstones of their keys leave nothing.
 pub fn registry_records(data: &[u8]) {
-    let (mut image, cache) = (SchemaImage::default(), SchemaCache::default());
+    let mut image = SchemaImage::default();
+    let cache = SchemaCache::default();
     lines(data).for_each(|(key, value)| image.replay(0, Some(key), value));
     drop(image.check_adoption());
     for line in [
@@ -87,7 +88,8 @@ pub fn registry_records(data: &[u8]) {
 
 /// Requests of the REST API. Their records can be read, and give the same image after compaction.
 pub fn registry_requests(data: &[u8]) {
-    let (mut image, cache) = (SchemaImage::default(), SchemaCache::default());
+    let mut image = SchemaImage::default();
+    let cache = SchemaCache::default();
     let mut log: Vec<Record> = Vec::new();
     for (line, body) in lines(data) {
         let decision =

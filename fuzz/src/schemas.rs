@@ -57,7 +57,8 @@ pub fn json_tree(data: &[u8]) {
 /// Reads a schema ID from a prefix or a header. What is read must be read again after it is written.
 pub fn framing(mut data: &[u8]) {
     let choice = usize::from(take(&mut data));
-    let (format, header) = (Format::ALL[choice % 3], (choice >= 128).then_some(data));
+    let format = Format::ALL[choice % 3];
+    let header = (choice >= 128).then_some(data);
     let Ok(framed) = Framed::read(header, data) else { return };
     let Ok(payload) = framed.payload(format) else { return };
     let written = [&framed.id.to_bytes(format, &payload.message)[..], payload.bytes].concat();
@@ -87,10 +88,12 @@ pub fn avro_payloads(mut data: &[u8]) {
 pub(crate) fn schema_text(format: Format, data: &[u8]) -> Option<Schema> {
     let parse = |text: &str, checks| Schema::parse(format, text, &[], checks);
     let text = String::from_utf8_lossy(data);
-    let (new, stored) = (parse(&text, Checks::New), parse(&text, Checks::None));
+    let new = parse(&text, Checks::New);
+    let stored = parse(&text, Checks::None);
     assert!(new.is_err() || stored.is_ok(), "{stored:?}");
     let schema = stored.ok()?;
-    let (canonical, normalized) = (schema.canonical(), schema.normalized());
+    let canonical = schema.canonical();
+    let normalized = schema.normalized();
     assert_eq!(parse(&canonical, Checks::None).expect("a canonical text").canonical(), canonical);
     assert_eq!(
         parse(&normalized, Checks::None).expect("a normalized text").normalized(),
