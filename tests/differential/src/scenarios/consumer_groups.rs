@@ -30,7 +30,8 @@ impl Consumer {
 
     /// A heartbeat without optional fields.
     pub fn with_epoch(&self, member_epoch: i32) -> Heartbeat {
-        let (group_id, member_id) = (self.group.clone().into(), self.id.clone().into());
+        let group_id = self.group.clone().into();
+        let member_id = self.id.clone().into();
         Heartbeat { group_id, member_id, member_epoch, ..Default::default() }
     }
 
@@ -154,7 +155,8 @@ pub fn epochs(s: &mut Session) -> Result<(), Failure> {
     a.send(s, Some("joins"), |a| a.join(&["fenced"]))?;
     a.send(s, Some("confirms"), Consumer::confirm)?;
     a.send(s, Some("without changes"), |a| a.with_epoch(a.epoch))?;
-    let (previous, both) = (a.clone(), ["fenced", "fenced-more"]);
+    let previous = a.clone();
+    let both = ["fenced", "fenced-more"];
     a.send(s, Some("subscribes to more"), |a| Heartbeat {
         subscribed_topic_names: Some(names(&both)),
         ..a.confirm()
@@ -199,7 +201,8 @@ pub fn epochs(s: &mut Session) -> Result<(), Failure> {
 /// A partition moves to a second member, and back.
 pub fn reconciliation(s: &mut Session) -> Result<(), Failure> {
     known_topic(s, "moving", 2)?;
-    let (mut a, mut b) = (Consumer::new("moving", "a"), Consumer::new("moving", "b"));
+    let mut a = Consumer::new("moving", "a");
+    let mut b = Consumer::new("moving", "b");
     let described = describe(&["moving"]);
     a.send(s, Some("a joins"), |a| a.join(&["moving"]))?;
     b.send(s, Some("b joins"), |b| b.join(&["moving"]))?;
@@ -231,7 +234,8 @@ pub fn static_members(s: &mut Session) -> Result<(), Failure> {
         instance_id: Some(instance.into()),
         ..request
     };
-    let (mut old, mut new) = (Consumer::new("instances", "old"), Consumer::new("instances", "new"));
+    let mut old = Consumer::new("instances", "old");
+    let mut new = Consumer::new("instances", "new");
     let described = describe(&["instances"]);
     old.send(s, Some("joins"), |old| of("i", old.join(&["instances"])))?;
     s.call("its instance is in use", 1, &of("i", new.join(&["instances"])))?;
@@ -262,7 +266,8 @@ pub fn patterns(s: &mut Session) -> Result<(), Failure> {
         subscribed_topic_regex: Some(pattern.to_owned().into()),
         ..member.join(&[])
     };
-    let (nested, long) = ("(".repeat(500) + &")".repeat(500), "a|".repeat(5000));
+    let nested = "(".repeat(500) + &")".repeat(500);
+    let long = "a|".repeat(5000);
     let invalid = ["(", "a)|(b", "[a", "*", "a{1001}", "(?x)a", r"(a)\1", "(?=a)", r"\p{No such}"];
     let unusual = ["", r"\Qa.b\E", "a{,", "[[:alpha:]&&b]", "(?i)NONE", "(x+x+)+y", &long];
     let expensive = ["(a{100}){100}", ".*a.{700}", &nested];
@@ -271,7 +276,8 @@ pub fn patterns(s: &mut Session) -> Result<(), Failure> {
         s.call_for(&["error"], &format!("pattern {}", brief(pattern)), 1, &join(&member, pattern))?;
     }
     let mut a = Consumer::new("matching", "a");
-    let (described, parts) = (describe(&["matching"]), ["assignment.", "subscribed", "error"]);
+    let described = describe(&["matching"]);
+    let parts = ["assignment.", "subscribed", "error"];
     // The pattern must match the whole name.
     known_topic(s, "matched-aa", 1)?;
     a.send(s, None, |a| join(a, "matched-."))?;
@@ -291,7 +297,8 @@ pub fn patterns(s: &mut Session) -> Result<(), Failure> {
 /// Commits, fetches and deletions of offsets with each kind of epoch.
 pub fn offsets(s: &mut Session) -> Result<(), Failure> {
     let topic_id = known_topic(s, "committing", 2)?;
-    let (mut a, mut b) = (Consumer::new("committing", "a"), Consumer::new("committing", "b"));
+    let mut a = Consumer::new("committing", "a");
+    let mut b = Consumer::new("committing", "b");
     a.send(s, None, |a| a.join(&["committing"]))?;
     b.send(s, None, |b| b.join(&["committing"]))?;
     // With its first epoch, a had both partitions. It keeps the first.
@@ -312,11 +319,14 @@ pub fn offsets(s: &mut Session) -> Result<(), Failure> {
                 ..first.clone()
             };
             request.topics[0].partitions = partitions.iter().map(of).collect();
-            (request.member_id, request.generation_id_or_member_epoch) = (member.into(), epoch);
+            request.member_id = member.into();
+            request.generation_id_or_member_epoch = epoch;
             let mut within =
                 producer.commit_offsets("committing", &[("committing", partitions)], 6);
-            (within.member_id, within.generation_id) = (member.into(), epoch);
-            (request.topics[0].topic_id, within.topics[0].topic_id) = (topic_id, topic_id);
+            within.member_id = member.into();
+            within.generation_id = epoch;
+            request.topics[0].topic_id = topic_id;
+            within.topics[0].topic_id = topic_id;
             for version in [8, 9, 10] {
                 s.call(&format!("{label} commits {partitions:?} v{version}"), version, &request)?;
             }

@@ -231,7 +231,8 @@ pub fn conversion(s: &mut Session) -> Result<(), Failure> {
         let asked = Member { id: member.clone(), generation, ..old.clone() };
         s.call(&format!("heartbeat with {label}"), 4, &asked.heartbeat())?;
         let mut request = commit(NAME, &[(NAME, 0, 5, None)]);
-        (request.member_id, request.generation_id_or_member_epoch) = (asked.id.into(), generation);
+        request.member_id = asked.id.into();
+        request.generation_id_or_member_epoch = generation;
         s.call(&format!("commit with {label}"), 8, &request)?;
     }
     for (label, owned) in [("with both partitions", &[0, 1][..]), ("after the revocation", &[0])] {

@@ -183,8 +183,8 @@ pub fn sessions(s: &mut Session) -> Result<(), Failure> {
         for text in [None, Some(""), Some(" "), Some(&*long)] {
             let text = text.map(|text| text.to_owned().into());
             let mut b = Reader { epoch: 1, ..a.clone() };
-            let (group, member) =
-                (label(&format!("group {text:?}")), label(&format!("member {text:?}")));
+            let group = label(&format!("group {text:?}"));
+            let member = label(&format!("member {text:?}"));
             b.fetches(s, &group, |b| Fetch { group_id: text.clone(), ..b.fetch(&[]) })?;
             b.fetches(s, &member, |b| Fetch { member_id: text.clone(), ..b.fetch(&[]) })?;
             b.acknowledges(s, &group, |b| Acknowledge {
@@ -199,8 +199,8 @@ pub fn sessions(s: &mut Session) -> Result<(), Failure> {
         a.acquires(s, &label("opens"))?;
         a.fetches(s, &label("nothing new"), |a| Fetch { topics: Vec::new(), ..a.fetch(&[]) })?;
         for epoch in [1, 9, i32::MAX] {
-            let (mut wrong, text) =
-                (Reader { epoch, ..a.clone() }, label(&format!("epoch {epoch}")));
+            let mut wrong = Reader { epoch, ..a.clone() };
+            let text = label(&format!("epoch {epoch}"));
             wrong.fetches(s, &text, |a| a.fetch(&[]))?;
             wrong.acknowledges(s, &text, |a| a.acknowledge(&[(0, 0, ACCEPT)]))?;
         }
@@ -292,7 +292,8 @@ pub fn acknowledgements(s: &mut Session) -> Result<(), Failure> {
             false => a.fetches(s, &after, |a| a.fetch(&[]))?,
         }
     }
-    let (mut a, mut b) = (first.other(100, 0), first.other(101, 0));
+    let mut a = first.other(100, 0);
+    let mut b = first.other(101, 0);
     a.fetches(s, "a acquires", Reader::wait)?;
     b.fetches(s, "b gets nothing", |b| b.fetch(&[]))?;
     b.acknowledges(s, "b accepts the records of a", |b| b.acknowledge(&[(0, 5, ACCEPT)]))?;
@@ -381,7 +382,8 @@ pub fn redelivery(s: &mut Session) -> Result<(), Failure> {
     a.fetches(s, "no attempt is left", |a| a.fetch(&[]))?;
     a.lag(s, "lag without attempts")?;
     let first = queue(s, "expiring", (1, 1), &[("share.record.lock.duration.ms", "1000")])?;
-    let (mut a, mut b) = (first.other(1, 0), first.other(2, 0));
+    let mut a = first.other(1, 0);
+    let mut b = first.other(2, 0);
     a.fetches(s, "a acquires", Reader::wait)?;
     b.fetches(s, "b waits for the expiration", Reader::wait)?;
     a.acknowledges(s, "a is late", |a| a.acknowledge(&[(0, 2, ACCEPT)]))

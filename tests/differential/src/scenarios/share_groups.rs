@@ -14,7 +14,8 @@ type Heartbeat = ShareGroupHeartbeatRequest<'static>;
 type Partitions<'a> = &'a [(&'a str, &'a [i32])];
 
 pub fn heartbeat(group: &str, member: &str, member_epoch: i32) -> Heartbeat {
-    let (group_id, member_id) = (group.to_owned().into(), member.to_owned().into());
+    let group_id = group.to_owned().into();
+    let member_id = member.to_owned().into();
     Heartbeat { group_id, member_id, member_epoch, ..Default::default() }
 }
 

@@ -13,7 +13,8 @@ type Heartbeat = StreamsGroupHeartbeatRequest<'static>;
 type Subtopology = StreamsGroupHeartbeatSubtopology<'static>;
 
 pub fn heartbeat(group: &str, member: &str, member_epoch: i32) -> Heartbeat {
-    let (group_id, member_id) = (group.to_owned().into(), member.to_owned().into());
+    let group_id = group.to_owned().into();
+    let member_id = member.to_owned().into();
     Heartbeat { group_id, member_id, member_epoch, ..Default::default() }
 }
 
@@ -207,7 +208,8 @@ pub fn membership(s: &mut Session) -> Result<(), Failure> {
         let label = format!("{member:?} with epoch {epoch}");
         s.call(&label, 1, &heartbeat(GROUP, member, epoch))?;
         let mut request = commit(GROUP, &[(GROUP, 0, 5, None)]);
-        (request.member_id, request.generation_id_or_member_epoch) = (member.into(), epoch);
+        request.member_id = member.into();
+        request.generation_id_or_member_epoch = epoch;
         for version in [8, 9] {
             s.call(&format!("{label} commits v{version}"), version, &request)?;
         }
