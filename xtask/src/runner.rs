@@ -54,7 +54,8 @@ impl<'a> Runner<'a> {
 
     /// Returns whether the stage passed.
     pub fn run(&self, stage: &Stage) -> bool {
-        let (name, start) = (stage.name, self.begin.elapsed());
+        let name = stage.name;
+        let start = self.begin.elapsed();
         println!("=== {name}: started: {}", stage.command);
         let (verdict, output) = self.execute(stage).unwrap_or_else(|error| {
             (Verdict::Failed, format!("error: the stage could not be run: {error}\n"))
