@@ -6,16 +6,12 @@
 //! **Not here**: the unsigned varints of flexible messages (`codec`).
 
 use bytes::BufMut;
+use chronik_types::varint::{read_i64, read_u32, zigzag_to_i32};
 
 /// The bytes end within the number, or the number exceeds its type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("truncated or too long varint")]
 pub struct VarintError;
-
-/// The maximum length of a 32-bit varint.
-pub const MAX_VARINT_BYTES: usize = 5;
-/// The maximum length of a 64-bit varint.
-pub const MAX_VARLONG_BYTES: usize = 10;
 
 /// Reads a 32-bit varint from the start of `bytes` and advances `bytes`.
 ///
@@ -30,8 +26,9 @@ pub fn read_varint(bytes: &mut &[u8]) -> Result<i32, VarintError> {
         *bytes = rest;
         return Ok(zigzag_to_i32(u32::from(first)));
     }
-    let (raw, rest) = read_raw(bytes, MAX_VARINT_BYTES)?;
-    let raw = u32::try_from(raw).map_err(|_| VarintError)?;
+
+    let mut rest = *bytes;
+    let raw = read_u32(&mut rest).map_err(|_| VarintError)?;
     *bytes = rest;
     Ok(zigzag_to_i32(raw))
 }
@@ -42,9 +39,10 @@ pub fn read_varint(bytes: &mut &[u8]) -> Result<i32, VarintError> {
 /// The number is truncated or exceeds 64 bits; `bytes` is then unchanged.
 #[inline]
 pub fn read_varlong(bytes: &mut &[u8]) -> Result<i64, VarintError> {
-    let (raw, rest) = read_raw(bytes, MAX_VARLONG_BYTES)?;
+    let mut rest = *bytes;
+    let number = read_i64(&mut rest).map_err(|_| VarintError)?;
     *bytes = rest;
-    Ok(zigzag_to_i64(raw))
+    Ok(number)
 }
 
 /// Writes a 32-bit varint.
@@ -71,42 +69,6 @@ pub fn varlong_bytes(value: i64) -> usize {
     raw_bytes(zigzag_from_i64(value))
 }
 
-/// Decodes a varint byte by byte.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Accumulator {
-    raw: u64,
-    shift: u32,
-}
-
-impl Accumulator {
-    /// Adds a byte. Returns the unsigned number after its last byte.
-    #[inline]
-    pub(crate) fn push(&mut self, byte: u8) -> Result<Option<u64>, VarintError> {
-        let group = u64::from(byte & 0x7F);
-        // The tenth byte has only the 64th bit.
-        if self.shift > 63 || (self.shift == 63 && group > 1) {
-            return Err(VarintError);
-        }
-        self.raw |= group << self.shift;
-        self.shift += 7;
-        Ok((byte < 0x80).then_some(self.raw))
-    }
-}
-
-#[inline]
-fn read_raw(bytes: &[u8], bytes_max: usize) -> Result<(u64, &[u8]), VarintError> {
-    let mut number = Accumulator::default();
-    let mut rest = bytes;
-    for _ in 0..bytes_max {
-        let (&byte, after) = rest.split_first().ok_or(VarintError)?;
-        rest = after;
-        if let Some(raw) = number.push(byte)? {
-            return Ok((raw, rest));
-        }
-    }
-    Err(VarintError)
-}
-
 fn write_raw(out: &mut impl BufMut, mut raw: u64) {
     while raw >= 0x80 {
         out.put_u8((raw & 0x7F) as u8 | 0x80);
@@ -118,16 +80,6 @@ fn write_raw(out: &mut impl BufMut, mut raw: u64) {
 fn raw_bytes(raw: u64) -> usize {
     let bits = (64 - raw.leading_zeros()).max(1);
     bits.div_ceil(7) as usize
-}
-
-#[inline]
-pub(crate) fn zigzag_to_i32(raw: u32) -> i32 {
-    (raw >> 1) as i32 ^ -((raw & 1) as i32)
-}
-
-#[inline]
-pub(crate) fn zigzag_to_i64(raw: u64) -> i64 {
-    (raw >> 1) as i64 ^ -((raw & 1) as i64)
 }
 
 fn zigzag_from_i32(value: i32) -> u32 {

@@ -4,6 +4,8 @@
 
 use std::fmt;
 
+use chronik_types::varint;
+
 use crate::limits::DEPTH_MAX;
 use crate::{Error, Format};
 
@@ -135,28 +137,9 @@ impl<'a> Framed<'a> {
 }
 
 fn read_indexes(rest: &mut &[u8]) -> Option<Vec<usize>> {
-    let mut next = || usize::try_from(read_zigzag(rest)?).ok();
+    let mut next = || usize::try_from(varint::read_i64(rest).ok()?).ok();
     let count = next().filter(|count| *count <= DEPTH_MAX)?;
     (0..count).map(|_| next()).collect()
-}
-
-/// Reads a signed varint of at most 64 bits.
-#[inline]
-pub(crate) fn read_zigzag(rest: &mut &[u8]) -> Option<i64> {
-    let mut number = 0_u64;
-    let mut shift = 0;
-    loop {
-        let (&byte, after) = rest.split_first()?;
-        *rest = after;
-        if shift == 63 && byte > 1 {
-            return None;
-        }
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some((number >> 1).cast_signed() ^ -(number & 1).cast_signed());
-        }
-        shift += 7;
-    }
 }
 
 /// Appends a signed varint.

@@ -1,8 +1,8 @@
 //! Basic types shared by all crates: offsets, epochs, ids, error codes, time.
 //!
-//! The crate has no logic beyond ordering, checked arithmetic and CRC-32C, no I/O, and no dependency on
-//! other crates of the workspace. Each kind of number has its own type, so that the compiler
-//! rejects a leader epoch where an offset is expected.
+//! The crate has no logic beyond ordering, checked arithmetic, varints and CRC-32C, no I/O, and no
+//! dependency on other crates of the workspace. Each kind of number has its own type, so that the
+//! compiler rejects a leader epoch where an offset is expected.
 
 mod acks;
 mod crc;
@@ -19,6 +19,7 @@ mod secret;
 mod time;
 mod transaction;
 mod uuid;
+pub mod varint;
 
 pub use acks::{Acks, InvalidAcks};
 pub use crc::{crc32c, crc32c_combined, crc32c_of_parts};

@@ -3,11 +3,11 @@
 //! **Invariants**: a scan holds at most [`WINDOW_BYTES`] of decompressed data. After each record, it
 //! has consumed exactly the length of the record.
 
+use chronik_types::varint::{Accumulator, zigzag_to_i32, zigzag_to_i64};
+
 use super::{BatchError, RecordError};
 use crate::compression::{CompressionType, Decompressor};
-use crate::varint::{
-    Accumulator, VarintError, read_varint, read_varlong, zigzag_to_i32, zigzag_to_i64,
-};
+use crate::varint::{VarintError, read_varint, read_varlong};
 
 /// The size of the buffer for decompressed data.
 const WINDOW_BYTES: usize = 16 * 1024;
@@ -162,7 +162,7 @@ impl<'a> StreamSource<'a> {
             }
             let byte = *self.window.get(self.at).ok_or(RecordError::Truncated)?;
             self.at += 1;
-            if let Some(raw) = number.push(byte).map_err(RecordError::from)? {
+            if let Some(raw) = number.push(byte).map_err(|_| RecordError::Varint(VarintError))? {
                 return Ok(raw);
             }
         }
@@ -171,6 +171,7 @@ impl<'a> StreamSource<'a> {
 
 impl RecordSource for StreamSource<'_> {
     fn varint(&mut self) -> Result<i32, BatchError> {
+        // Unlike `read_varint`, this accepts a number that is padded to more than 5 bytes.
         let raw =
             u32::try_from(self.unsigned_varint()?).map_err(|_| RecordError::Varint(VarintError))?;
         Ok(zigzag_to_i32(raw))

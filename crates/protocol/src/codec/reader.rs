@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use chronik_types::Uuid;
+use chronik_types::varint::{self, InvalidVarint};
 
 use super::DecodeError;
 
@@ -130,20 +131,10 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// Fewer bytes remain, or the number exceeds 32 bits.
     pub fn unsigned_varint(&mut self) -> Result<u32, DecodeError> {
-        let mut n = 0;
-        for shift in [0, 7, 14, 21, 28] {
-            let [byte] = self.array()?;
-            let bits = u32::from(byte & 0x7F);
-            // The fifth byte has the last four bits.
-            if shift == 28 && bits > 0x0F {
-                break;
-            }
-            n |= bits << shift;
-            if byte & 0x80 == 0 {
-                return Ok(n);
-            }
-        }
-        Err(DecodeError::VarintTooLong)
+        varint::read_u32(&mut self.bytes).map_err(|error| match error {
+            InvalidVarint::Truncated => DecodeError::UnexpectedEnd { expected: 1, left: 0 },
+            InvalidVarint::TooLong => DecodeError::VarintTooLong,
+        })
     }
 
     /// Reads the length of a string; `None` for null. All negative lengths mean null, as in Kafka.

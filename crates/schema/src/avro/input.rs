@@ -1,8 +1,9 @@
 //! The primitives of Avro's binary encoding, for the decoder and the validator.
 
+use chronik_types::varint;
+
 use super::types::{Enum, Id};
 use crate::Error;
-use crate::framing::read_zigzag;
 
 /// The unread bytes of a payload.
 pub(super) struct Input<'b>(pub &'b [u8]);
@@ -25,7 +26,7 @@ impl<'b> Input<'b> {
 
     #[inline]
     pub fn long(&mut self) -> Result<i64, Error> {
-        read_zigzag(&mut self.0).ok_or_else(|| {
+        varint::read_i64(&mut self.0).map_err(|_| {
             if self.0.is_empty() {
                 ended()
             } else {

@@ -1,5 +1,7 @@
 //! The binary encoding of Protobuf, without a schema.
 
+use chronik_types::varint::{self, InvalidVarint};
+
 use crate::Error;
 use crate::limits::{Budget, descend};
 
@@ -126,18 +128,13 @@ pub(super) fn read_value<'a>(
     Ok(item)
 }
 
+/// Bits beyond the 64th are dropped, whereas they are an error in Avro payloads and in Kafka's records.
 #[inline]
 fn read_varint(rest: &mut &[u8]) -> Result<u64, Error> {
-    let mut bits = 0;
-    for shift in (0..64).step_by(7) {
-        let (&byte, after) = rest.split_first().ok_or_else(truncated)?;
-        *rest = after;
-        bits |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Ok(bits);
-        }
-    }
-    Err(Error::invalid("a varint has more than 10 bytes"))
+    varint::read_u64_wrapping(rest).map_err(|error| match error {
+        InvalidVarint::Truncated => truncated(),
+        InvalidVarint::TooLong => Error::invalid("a varint has more than 10 bytes"),
+    })
 }
 
 #[inline]
