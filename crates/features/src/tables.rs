@@ -72,6 +72,10 @@ use crate::store::Store;
 const ROUNDS_MAX: usize = 2;
 /// The time limit of a request to the controller.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
+/// The longest wait for the committed metadata. Queries go on without a quorum.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often a command attempts its commit. A commit of the writer or of another node can come first.
+const COMMIT_ATTEMPTS: usize = 20;
 
 /// Options of tables.
 #[derive(Clone)]
@@ -94,15 +98,13 @@ pub struct TableOptions {
 
 impl Default for TableOptions {
     fn default() -> Self {
-        let root = "s3://sthree-chronik".to_owned();
-        let catalog_url = String::new();
         Self {
             memory_bytes: 256 << 20,
             threads: 1,
-            root,
+            root: "s3://sthree-chronik".to_owned(),
             is_local: false,
             is_direct: false,
-            catalog_url,
+            catalog_url: String::new(),
             needs_login: false,
         }
     }
@@ -116,8 +118,10 @@ pub struct Tables {
     options: TableOptions,
     /// The topics that have a running table, or had one at the last search for writers.
     candidates: Mutex<BTreeSet<TopicId>>,
+    /// Wakes the task that starts and ends the writers.
     changed: Notify,
     writers: Mutex<BTreeMap<TopicId, Arc<Writer>>>,
+    /// A permit stands for the memory of one round or merge.
     rounds: Semaphore,
     threads: Arc<Semaphore>,
 }
@@ -167,7 +171,7 @@ impl Tables {
         .await
     }
 
-    /// The same for work that names files.
+    /// Computes new files on one of `table.threads`, and advances the namer past their names.
     async fn encode<T: Send + 'static>(
         &self,
         namer: &mut Namer,
@@ -183,26 +187,18 @@ impl Tables {
     fn writer_of(&self, image: &MetadataImage, topic: &Topic) -> Option<BrokerId> {
         if self.options.is_local {
             // A broker that was added later does not have the folder.
-            return image
-                .brokers()
-                .next()
-                .filter(|broker| broker.is_active())
-                .map(|broker| broker.id);
+            let first_broker = image.brokers().next()?;
+            return first_broker.is_active().then_some(first_broker.id);
         }
+
         let has_replica =
             |id: &BrokerId| topic.partitions.iter().any(|(_, state)| state.replicas.contains(id));
-        let weight = |id: &BrokerId| {
-            let seed = u128::from_be_bytes(topic.id.0.0) as u64 ^ u64::from(id.0.unsigned_abs());
-            [0xbf58_476d_1ce4_e5b9, 0x94d0_49bb_1331_11eb]
-                .into_iter()
-                .fold(seed, |bits, odd| (bits ^ (bits >> 29)).wrapping_mul(odd))
-        };
         image
             .brokers()
             .filter(|broker| broker.is_active())
             .map(|broker| broker.id)
             .filter(has_replica)
-            .max_by_key(weight)
+            .max_by_key(|id| rendezvous_weight(topic.id, *id))
     }
 
     /// The names of all tables, also of those that their writer has yet to create.
@@ -223,19 +219,35 @@ impl Tables {
         let mut candidates = self.candidates.lock();
         let image = self.core.image();
         candidates.retain(|id| image.topic(*id).is_some_and(|topic| has_running_table(topic)));
-        let me = Some(self.core.options.node_id)
-            .filter(|_| self.core.is_registered(&image) && image.running_restore().is_none());
-        let topics = candidates.iter().filter_map(|id| image.topic(*id));
-        let own: BTreeSet<_> = topics
-            .filter(|topic| me.is_some() && self.writer_of(&image, topic) == me)
-            .map(|topic| topic.id)
-            .collect();
+
+        let mut assigned = BTreeSet::new();
+        if self.core.is_registered(&image) && image.running_restore().is_none() {
+            for topic in candidates.iter().filter_map(|id| image.topic(*id)) {
+                if self.writer_of(&image, topic) == Some(self.core.options.node_id) {
+                    assigned.insert(topic.id);
+                }
+            }
+        }
+
+        // A writer needs no handover. The controller accepts only one commit for each generation,
+        // and the files of an unfinished commit are left to the collector.
         let mut writers = self.writers.lock();
-        writers.extract_if(.., |id, _| !own.contains(id)).for_each(|(_, writer)| writer.stop());
-        for id in own {
+        for (_, writer) in writers.extract_if(.., |id, _| !assigned.contains(id)) {
+            writer.stop();
+        }
+        for id in assigned {
             writers.entry(id).or_insert_with(|| Writer::start(self, id));
         }
     }
+}
+
+/// A pseudo-random number for a topic and a broker, which is the same on all nodes.
+fn rendezvous_weight(topic_id: TopicId, broker: BrokerId) -> u64 {
+    let mut bits = u128::from_be_bytes(topic_id.0.0) as u64 ^ u64::from(broker.0.unsigned_abs());
+    for multiplier in [0xbf58_476d_1ce4_e5b9, 0x94d0_49bb_1331_11eb] {
+        bits = (bits ^ (bits >> 29)).wrapping_mul(multiplier);
+    }
+    bits
 }
 
 async fn run(tables: Arc<Tables>) {
@@ -248,6 +260,7 @@ async fn run(tables: Arc<Tables>) {
     if !tables.core.options.cluster.roles.broker {
         return;
     }
+
     tables.core.spawn(upgrade::run(Arc::clone(&tables)));
     loop {
         tables.assign();
@@ -260,7 +273,7 @@ fn request(core: &Core, change: TableChange) -> Request {
     Request::AlterTable(AlterTable { broker_id: core.options.node_id, broker_epoch, change })
 }
 
-/// The result of such a request. After a success, the committed image of this broker shows its effect.
+/// The result of a request to change a table. After a success, the committed image of this broker shows its effect.
 fn outcome(response: Result<Response, ControllerError>) -> Result<(), ApiError> {
     match response {
         Ok(Response::AlterTable(result)) => result,
@@ -276,11 +289,9 @@ async fn send(core: &Core, change: TableChange) -> Result<(), ApiError> {
 
 /// Waits briefly until this node has all metadata that is committed now. Without a quorum, queries go on.
 async fn catch_up_with_quorum(core: &Core) {
-    // This request changes nothing, but returns only then.
-    let _ = core
-        .controller
-        .send(Request::CreateAcls(CreateAcls::default()), core.after(Duration::from_secs(2)))
-        .await;
+    // This request changes nothing, but returns only when this node has the committed metadata.
+    let no_change = Request::CreateAcls(CreateAcls::default());
+    let _ = core.controller.send(no_change, core.after(QUORUM_TIMEOUT)).await;
 }
 
 /// Whether the restore of this cluster was allowed to skip records.
@@ -343,6 +354,7 @@ impl Feature for Tables {
     }
 
     fn image_changed(&self, old: &MetadataImage, image: &MetadataImage, changes: &MetadataDelta) {
+        // A new position of a table lets retention and compaction of its partition advance.
         for topic in changes.tables.iter().filter_map(|name| image.topic_named(name)) {
             for (partition, _) in topic.partitions.iter() {
                 let position = |image: &MetadataImage| {
@@ -355,10 +367,12 @@ impl Feature for Tables {
                 }
             }
         }
+
         let touched =
             changes.created.iter().chain(changes.changed.iter().map(|change| &change.new));
         let mut candidates = self.candidates.lock();
         candidates.extend(touched.filter(|topic| has_running_table(topic)).map(|topic| topic.id));
+
         let mut topics = changes
             .created
             .iter()
@@ -385,7 +399,9 @@ impl Feature for Tables {
         &'a self,
         catalog: &'a MetadataImage,
     ) -> BoxFuture<'a, Result<Vec<String>, String>> {
-        Box::pin(damage::search_catalog(&self.store, catalog))
+        Box::pin(async move {
+            damage::search_catalog(&self.store, catalog).await.map_err(|cause| cause.text)
+        })
     }
 
     fn restore<'a>(&'a self, catalog: &'a MetadataImage) -> BoxFuture<'a, Result<(), String>> {
@@ -400,7 +416,15 @@ impl Feature for Tables {
         tp: TopicPartition,
         offsets: Range<i64>,
     ) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(given_up::announce(&self.core, tp, offsets))
+        Box::pin(async move {
+            let announced = given_up::announce(&self.core, tp, offsets).await;
+            announced.map_err(|cause| {
+                format!(
+                    "the loss cannot be recorded in the table of the topic ({cause}); \
+                     repeat the command"
+                )
+            })
+        })
     }
 
     fn problem_kinds(&self) -> &'static [Kind] {

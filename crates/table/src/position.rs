@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use chronik_metadata::record::{TablePosition, TierPointer};
+use chronik_types::{LeaderEpoch, Offset};
 
 use crate::mutations;
 
@@ -163,25 +164,33 @@ pub fn after_check(before: TablePosition, offset: i64) -> TablePosition {
 pub fn outdated(position: &TablePosition, offsets: Range<i64>) -> [Range<i64>; 2] {
     let start = offsets.start;
     let end = offsets.end.min(position.offset);
+    // The rows at given up offsets stay, because the table has their only copy.
     [start..end.min(position.given_up_start), start.max(position.given_up_end)..end]
 }
 
-/// The position after a read up to `offset`.
+/// The position after a read up to `end`. `epoch` is the leader epoch of the offset before `end`.
 #[must_use]
 pub fn after_read(
     before: TablePosition,
-    (offset, epoch): (i64, i32),
+    end: Offset,
+    epoch: LeaderEpoch,
     log: &LogState,
 ) -> TablePosition {
-    let (purged_end, replica) =
-        if log.purged_end > offset { (log.purged_end, log.replica) } else { (0, 0) };
-    TablePosition { offset, epoch, purged_end, replica, unchecked: 0, ..before }
+    let after = TablePosition { offset: end.0, epoch: epoch.0, unchecked: 0, ..before };
+    if log.purged_end > end.0 {
+        // The next read must notice if it sees another replica, or further tombstones were removed.
+        TablePosition { purged_end: log.purged_end, replica: log.replica, ..after }
+    } else {
+        TablePosition { purged_end: 0, replica: 0, ..after }
+    }
 }
 
 /// The position in a log whose records at these offsets are about to become placeholders. A repetition changes nothing.
 #[must_use]
 pub fn give_up(position: TablePosition, offsets: &Range<i64>) -> TablePosition {
     let has_own_rows = position.has_own_rows || offsets.start < position.offset;
+
+    // A position has room for one range, so that covers the unread parts of the old and the new one.
     let unread = [offsets.clone(), position.given_up_start..position.given_up_end]
         .map(|range| range.start.max(next_read(&position))..range.end);
     let ranges = unread.into_iter().filter(|range| !range.is_empty());
@@ -210,14 +219,16 @@ pub fn restored(
     backup: Option<&TierPointer>,
     was_restored_in_part: bool,
 ) -> TablePosition {
-    let (end, compacted_end) = backup.map_or((0, 0), |it| (it.end, it.compacted_end));
+    let (end, compacted_end) = backup.map_or((0, 0), |tier| (tier.end, tier.compacted_end));
     let position = TablePosition {
         // A restored log does not know which tombstones it lacks. Compaction usually stays below the position.
         purged_end: compacted_end.max(position.purged_end).min(end),
         replica: RESTORED,
-        has_own_rows: position.has_own_rows || position.replica == RESTORED && was_restored_in_part,
+        has_own_rows: position.has_own_rows
+            || (position.replica == RESTORED && was_restored_in_part),
         ..position
     };
+
     if position.offset > end && !mutations::keep_table_positions() {
         return TablePosition { offset: end, epoch: -1, has_own_rows: true, ..position };
     }

@@ -17,7 +17,7 @@ use futures_util::{StreamExt as _, stream};
 
 use super::damage::{self, Fault};
 use super::messages::{self, AskWriter};
-use super::progress::{self, ReadPositions};
+use super::progress::{self, CatchUp, ReadPositions};
 use super::{CONTROLLER_TIMEOUT, Tables, commit, files};
 
 /// The tables whose leaders are asked at the same time.
@@ -28,13 +28,16 @@ const COLUMNS_TIMEOUT: Duration = Duration::from_secs(3);
 const SYNC_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 
 fn require(caller: &dyn Caller, operation: Operation, name: &str) -> Result<(), ApiError> {
-    let denied = || {
-        ApiError::new(
-            ErrorCode::TopicAuthorizationFailed,
-            format!("This needs the right {operation:?} on the topic {name}."),
-        )
-    };
-    caller.may(operation, name).then_some(()).ok_or_else(denied)
+    if caller.may(operation, name) {
+        return Ok(());
+    }
+    let message = format!("This needs the right {operation:?} on the topic {name}.");
+    Err(ApiError::new(ErrorCode::TopicAuthorizationFailed, message))
+}
+
+fn not_running(name: &str) -> ApiError {
+    let message = format!("The table {name} is paused, or its topic is deleted.");
+    ApiError::new(ErrorCode::PolicyViolation, message)
 }
 
 fn not_found(name: &str) -> ApiError {
@@ -54,25 +57,15 @@ pub fn alter<'a>(
         match request.action {
             AlterTableRequest::SYNC => {
                 require(caller, Operation::Read, name)?;
-                sync(
-                    tables,
-                    name,
-                    Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into()),
-                )
-                .await?;
+                let timeout =
+                    Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into());
+                sync(tables, name, timeout).await?;
+                Ok(AlterTableResponse::default())
             }
             AlterTableRequest::DROP | AlterTableRequest::REBUILD => {
                 require(caller, Operation::Delete, name)?;
-                let core = &tables.core;
-                let image = tables.core.image();
-                let table_id =
-                    image.table(name).ok_or_else(|| not_found(name))?.pointer.table_id.into();
-                check_state(&image, name, request.action == AlterTableRequest::REBUILD)?;
-                if !request.validate_only {
-                    let change =
-                        super::request(core, TableChange::Drop { name: name.to_owned(), table_id });
-                    super::outcome(caller.change(change, core.after(CONTROLLER_TIMEOUT)).await)?;
-                }
+                drop_table(tables, caller, request).await?;
+                Ok(AlterTableResponse::default())
             }
             AlterTableRequest::VERIFY => {
                 require(caller, Operation::Read, name)
@@ -81,49 +74,79 @@ pub fn alter<'a>(
                 if !response.faults.is_empty() {
                     let_writer_check(tables, name).await;
                 }
-                return Ok(response);
-            }
-            AlterTableRequest::GIVE_UP if request.validate_only => {
-                require(caller, Operation::Delete, name)?
+                Ok(response)
             }
             AlterTableRequest::GIVE_UP => {
                 require(caller, Operation::Delete, name)?;
-                let files = request.data_files.iter().map(|file| &**file).collect();
-                let faults = damage::give_up(tables, name, files).await.map_err(storage_error)?;
-                for fault in &faults {
-                    caller.audit_change(&format!("give up the file {}", fault.data_file));
-                }
-                let_writer_check(tables, name).await;
-                let faults = faults.into_iter().map(wire_fault).collect();
-                return Ok(AlterTableResponse { faults, ..Default::default() });
+                give_up(tables, caller, request).await
             }
-            other => {
-                return Err(ApiError::new(
-                    ErrorCode::InvalidRequest,
-                    format!("The action {other} is unknown."),
-                ));
-            }
+            other => Err(ApiError::new(
+                ErrorCode::InvalidRequest,
+                format!("The action {other} is unknown."),
+            )),
         }
-        Ok(AlterTableResponse::default())
     })
 }
 
-/// A running table returns after its removal. Unlike a pause, that does not let retention pass it.
-fn check_state(image: &MetadataImage, name: &str, must_run: bool) -> Result<(), ApiError> {
+/// Drops or rebuilds a table. Both remove its pointer, but the writer creates a running table again.
+///
+/// A rebuild needs no pause, which would let retention delete records that the new table needs.
+async fn drop_table(
+    tables: &Tables,
+    caller: &dyn Caller,
+    request: &AlterTableRequest<'_>,
+) -> Result<(), ApiError> {
+    let name = &*request.name;
+    let core = &tables.core;
+    let image = core.image();
+    let table_id = image.table(name).ok_or_else(|| not_found(name))?.pointer.table_id.into();
+
+    let is_rebuild = request.action == AlterTableRequest::REBUILD;
     let is_running = image
         .topic_named(name)
         .is_some_and(|topic| has_running_table(topic) && image.table_of(topic).is_some());
-    let message = match (is_running, must_run) {
-        (true, false) => format!(
-            "The table {name} is running. Pause it first: `chronik topic alter {name} -c table.enable=false`."
-        ),
-        (false, true) => format!("The table {name} is paused, or its topic is deleted."),
-        _ => return Ok(()),
-    };
-    Err(ApiError::new(ErrorCode::PolicyViolation, message))
+    if is_rebuild && !is_running {
+        return Err(not_running(name));
+    }
+    if !is_rebuild && is_running {
+        let message = format!(
+            "The table {name} is running. Pause it first: \
+             `chronik topic alter {name} -c table.enable=false`."
+        );
+        return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+    }
+    if request.validate_only {
+        return Ok(());
+    }
+
+    // The ID keeps a late request from dropping a newer table of this name.
+    let change = super::request(core, TableChange::Drop { name: name.to_owned(), table_id });
+    super::outcome(caller.change(change, core.after(CONTROLLER_TIMEOUT)).await)
 }
 
-/// The writer reports missing files, and stops without its metadata. If it does not respond, its regular search follows.
+async fn give_up(
+    tables: &Tables,
+    caller: &dyn Caller,
+    request: &AlterTableRequest<'_>,
+) -> Result<AlterTableResponse<'static>, ApiError> {
+    if request.validate_only {
+        return Ok(AlterTableResponse::default());
+    }
+
+    let name = &*request.name;
+    let files = request.data_files.iter().map(|file| &**file).collect();
+    let faults = damage::give_up(tables, name, files).await.map_err(storage_error)?;
+    for fault in &faults {
+        caller.audit_change(&format!("give up the file {}", fault.data_file));
+    }
+    let_writer_check(tables, name).await;
+
+    let faults = faults.into_iter().map(wire_fault).collect();
+    Ok(AlterTableResponse { faults, ..Default::default() })
+}
+
+/// Asks the writer to look for missing files now, so that the problem that it reports is current.
+/// If it does not respond, its regular search follows.
 async fn let_writer_check(tables: &Tables, name: &str) {
     let image = tables.core.image();
     if let Some(topic) = image.topic_named(name) {
@@ -148,6 +171,7 @@ async fn verify(
     let image = tables.core.image();
     let pointer = &image.table(&request.name).ok_or_else(|| not_found(&request.name))?.pointer;
     commit::check_store(tables, &image).map_err(storage_error)?;
+
     let state = match files::load(tables, pointer).await {
         Ok(state) => state,
         Err(Cause { kind: CauseKind::DamagedObject, text }) => {
@@ -157,9 +181,10 @@ async fn verify(
         }
         Err(cause) => return Err(storage_error(cause.text)),
     };
+
     let verified = damage::verify(tables, &state, &request.after, request.is_deep)
         .await
-        .map_err(storage_error)?;
+        .map_err(|cause| storage_error(cause.text))?;
     Ok(AlterTableResponse {
         files: verified.files.cast_signed(),
         bytes: verified.bytes.cast_signed(),
@@ -172,20 +197,15 @@ async fn verify(
 async fn sync(tables: &Tables, name: &str, timeout: Duration) -> Result<(), ApiError> {
     super::catch_up_with_quorum(&tables.core).await;
     let image = tables.core.image();
+    let topic_id = image.topic_named(name).map(|topic| topic.id).unwrap_or_default();
+
     let mut obstacle = None;
-    let topic = image.topic_named(name).map(|topic| topic.id).unwrap_or_default();
-    match tokio::time::timeout(
-        timeout.min(SYNC_TIMEOUT_MAX),
-        progress::catch_up(tables, topic, &mut obstacle),
-    )
-    .await
-    {
-        Ok(true) => Ok(()),
-        Ok(false) if image.table(name).is_none() => Err(not_found(name)),
-        Ok(false) => Err(ApiError::new(
-            ErrorCode::PolicyViolation,
-            format!("The table {name} is paused, or its topic is deleted."),
-        )),
+    let catch_up = progress::catch_up(tables, topic_id, &mut obstacle);
+    let outcome = tokio::time::timeout(timeout.min(SYNC_TIMEOUT_MAX), catch_up).await;
+    match outcome {
+        Ok(CatchUp::Current) => Ok(()),
+        Ok(CatchUp::NotRunning) if image.table(name).is_none() => Err(not_found(name)),
+        Ok(CatchUp::NotRunning) => Err(not_running(name)),
         Err(_) => {
             let cause = obstacle.unwrap_or_else(|| "it is still catching up".to_owned());
             Err(ApiError::new(
@@ -205,10 +225,13 @@ pub async fn describe(
     let mut names = tables.names(&image);
     if let Some(name) = request.name.as_deref() {
         require(caller, Operation::Describe, name)?;
-        names.retain(|own| own == name);
-        names.first().ok_or_else(|| not_found(name))?;
+        names.retain(|table| table == name);
+        if names.is_empty() {
+            return Err(not_found(name));
+        }
     }
     names.retain(|name| caller.may(Operation::Describe, name));
+
     let has_columns = |name: &str| request.name.is_some() && caller.may(Operation::Read, name);
     let described: Vec<_> =
         names.iter().map(|name| describe_one(tables, &image, name, has_columns(name))).collect();
@@ -229,9 +252,6 @@ async fn describe_one(
     has_columns: bool,
 ) -> DescribedTable<'static> {
     let pointer = image.table(name).cloned().unwrap_or_default().pointer;
-    let topic = image
-        .topic_named(name)
-        .filter(|topic| image.table(name).is_none() || image.table_of(topic).is_some());
     let mut table = DescribedTable {
         name: name.to_owned().into(),
         mode: pointer.mode.clone().into(),
@@ -245,7 +265,11 @@ async fn describe_one(
         committed_ms: if pointer.generation > 0 { pointer.committed_ms } else { -1 },
         ..Default::default()
     };
-    if let Some(topic) = topic {
+
+    // A table outlives its topic, so a topic of this name can be a newer one.
+    if let Some(topic) = image.topic_named(name)
+        && (image.table(name).is_none() || image.table_of(topic).is_some())
+    {
         let progress = ReadPositions::measure(tables, image, topic).await;
         table.state = "paused".into();
         table.lag = progress.lag().unwrap_or(-1);
@@ -262,18 +286,25 @@ async fn describe_one(
                 .map(Into::into);
         }
     }
+
     if has_columns && pointer.generation > 0 {
-        let read = tokio::time::timeout(
-            COLUMNS_TIMEOUT,
-            files::metadata(&tables.store, &pointer.metadata_file),
-        )
-        .await;
-        let columns = read.ok().and_then(|read| read.ok()?.0.columns().ok());
-        let column = |(name, of): (String, String)| DescribedColumn {
-            name: name.into(),
-            column_type: of.into(),
-        };
-        table.columns = columns.map(|columns| columns.describe().into_iter().map(column).collect());
+        table.columns = describe_columns(tables, &pointer.metadata_file).await;
     }
     table
+}
+
+/// The columns in a metadata file; `None` if it cannot be read in time.
+async fn describe_columns(
+    tables: &Tables,
+    metadata_file: &str,
+) -> Option<Vec<DescribedColumn<'static>>> {
+    let read = files::metadata(&tables.store, metadata_file);
+    let (metadata, _) = tokio::time::timeout(COLUMNS_TIMEOUT, read).await.ok()?.ok()?;
+
+    let columns = metadata.columns().ok()?.describe();
+    let described = columns.into_iter().map(|(name, column_type)| DescribedColumn {
+        name: name.into(),
+        column_type: column_type.into(),
+    });
+    Some(described.collect())
 }

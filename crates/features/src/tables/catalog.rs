@@ -20,13 +20,13 @@ use super::{TableOptions, Tables, files};
 use crate::store;
 
 /// A query starts a round if the last commit is this old.
-const FRESH_MS: i64 = 5_000;
-/// Its wait for that round.
+const STALE_AFTER: Duration = Duration::from_secs(5);
+/// How long a query waits for that round.
 const WAIT_MAX: Duration = Duration::from_secs(2);
-/// Its wait for the first commit.
+/// How long a query waits for the first commit of a table.
 const FIRST_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// See the module. Errors are texts for the client, which can try again.
+/// The access of the HTTP listener to tables. Errors are texts for the client, which can try again.
 #[derive(Clone)]
 pub struct TableCatalog(pub Arc<Tables>);
 
@@ -90,15 +90,17 @@ impl TableCatalog {
         let running = image.topic_named(name).filter(|topic| has_running_table(topic));
         let committed_ms =
             image.table(name).map(|table| table.pointer.committed_ms).filter(|time| *time > 0);
+
         let mut obstacle = None;
-        if let Some(topic) = running.filter(|_| {
-            committed_ms.is_none_or(|time| self.now_ms().abs_diff(time) >= FRESH_MS.cast_unsigned())
-        }) {
+        if let Some(topic) = running
+            && committed_ms.is_none_or(|time_ms| self.is_stale(time_ms))
+        {
             let timeout = if committed_ms.is_some() { WAIT_MAX } else { FIRST_WAIT_MAX };
             let _ =
                 tokio::time::timeout(timeout, progress::catch_up(tables, topic.id, &mut obstacle))
                     .await;
         }
+
         let pointer = match tables.core.image().table(name).map(|table| Arc::clone(&table.pointer))
         {
             Some(pointer) if pointer.generation > 0 => pointer,
@@ -110,6 +112,7 @@ impl TableCatalog {
                 ));
             }
         };
+
         let (parsed, metadata) = files::metadata(&tables.store, &pointer.metadata_file)
             .await
             .map_err(|cause| cause.text)?;
@@ -120,15 +123,17 @@ impl TableCatalog {
         }))
     }
 
+    fn is_stale(&self, committed_ms: i64) -> bool {
+        Duration::from_millis(self.now_ms().abs_diff(committed_ms)) >= STALE_AFTER
+    }
+
     /// The name of the file at the end of a path, and the name and the ID of its table, if that exists.
     pub fn file_at<'p>(&self, path: &'p str) -> Option<(&'p str, &'p str, Uuid)> {
         let file = chronik_table::names::at_end_of(path);
         let image = self.0.core.image();
         let name = FileName::parse(file)?;
-        image
-            .table(name.table)
-            .filter(|table| name.is_of(&table.pointer))
-            .map(|_| (file, name.table, name.table_id))
+        let table = image.table(name.table)?;
+        name.is_of(&table.pointer).then_some((file, name.table, name.table_id))
     }
 
     /// The size of a file; `None` if it is missing.
@@ -158,12 +163,15 @@ impl TableCatalog {
                 .await
                 .map_err(|error| error.to_string())?;
         }
-        Some(self.known_token_key())
-            .filter(|key| !key.is_empty())
-            .ok_or_else(|| "the key of tokens is not committed".to_owned())
+
+        let key = self.known_token_key();
+        if key.is_empty() {
+            return Err("the key of tokens is not committed".to_owned());
+        }
+        Ok(key)
     }
 
-    /// That key as far as this node knows it; empty for none.
+    /// The key that signs tokens, as far as this node knows it; empty for none.
     pub fn known_token_key(&self) -> Vec<u8> {
         self.0.core.committed.borrow().image.table_token_key().to_vec()
     }

@@ -38,11 +38,17 @@ pub(super) async fn collect(tables: &Tables, collection: Collection<'_>) -> Resu
                         current_table = Some(pointer.table_id);
                         used = used_files(store, pointer).await.ok();
                     }
+                    // A table whose metadata cannot be read keeps all its files.
                     used.as_ref().is_some_and(|used| !used.contains(&name))
                 }
             };
-            garbage.extend(is_garbage.then_some(name));
+            if is_garbage {
+                garbage.push(name);
+            }
         }
+
+        // No snapshot in the base has these files, and no later commit can add them. The base is
+        // older than the delete delay, so queries of earlier snapshots have had that time to end.
         store.delete_as_owner(&tables.core, &garbage).await?;
 
         token = page.next;

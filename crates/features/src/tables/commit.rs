@@ -6,7 +6,7 @@ use chronik_config_keys::{TableMode, TablePartitioning};
 use chronik_controller::{RECORD_VERSION, TABLES_2_LEVEL, TableChange};
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{TableCommit, TablePointer, TablePosition};
-use chronik_table::names::{self, Namer};
+use chronik_table::names::{self, FileName, Namer};
 use chronik_table::{Changes, RewriteOptions, State, TableFormat};
 
 use super::error::WriteError;
@@ -100,7 +100,8 @@ impl Draft {
             generation: self.namer.pointer.generation + 1,
             ..self.namer.pointer.clone()
         };
-        send(tables, &pointer, positions).await.map(|()| self.into_known())
+        send(tables, &pointer, positions).await?;
+        Ok(self.into_known())
     }
 
     /// Commits the state with these changes, whose files are stored.
@@ -120,6 +121,13 @@ impl Draft {
         let (pointer, metadata_files) = encoded?;
 
         names.extend(metadata_files.iter().map(|(name, _)| name.clone()));
+        debug_assert!(
+            names
+                .iter()
+                .filter_map(|name| FileName::parse(name))
+                .all(|name| name.generation == pointer.generation),
+            "the collector can delete a new file whose name has another generation than its commit"
+        );
         files::put(tables, metadata_files).await?;
         files::confirm(tables, &names).await?;
 
@@ -128,6 +136,7 @@ impl Draft {
     }
 }
 
+/// Sends a new pointer to the controller, and checks in the image that it was accepted.
 async fn send(
     tables: &Tables,
     pointer: &TablePointer,

@@ -17,24 +17,33 @@ use futures_util::{StreamExt as _, stream};
 
 use super::commit::{Draft, WHOLE_HISTORY_MS};
 use super::error::WriteError;
-use super::{Tables, commit, files};
+use super::{COMMIT_ATTEMPTS, Tables, commit, files};
 use crate::store::Store;
 
 /// The time after which a request checks no further file.
 const TIME_MAX: Duration = Duration::from_secs(5);
 /// The limit of the faults in a response.
 const FAULTS_MAX: usize = 100;
-/// The number of checks that must show a fault before its file is given up, and the pause after each but the last. A store
-/// can be away, and return before it is confirmed.
-const CONFIRMATIONS: (usize, Duration) = (4, Duration::from_millis(500));
-/// A commit of the writer can come first.
-const ATTEMPTS: usize = 20;
+/// The number of checks that must show a fault before its file is given up. One is not enough: a
+/// store can be away during a check, and return before its presence is confirmed.
+const CONFIRMATIONS: usize = 4;
+/// The pause between these checks.
+const CONFIRMATION_PAUSE: Duration = Duration::from_millis(500);
+
+/// Why damaged files were not removed from a table.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum GiveUpError {
+    #[error(transparent)]
+    Write(#[from] WriteError),
+    #[error("other commits came first; repeat the command")]
+    Overtaken,
+}
 
 /// A data file that readers cannot use, because of itself or of its delete file.
 pub(super) struct Fault {
     pub data_file: String,
-    /// It or its delete file.
-    file: String,
+    /// The data file itself, or its delete file.
+    damaged_file: String,
     pub rows: u64,
     pub text: String,
 }
@@ -49,13 +58,14 @@ pub(super) struct Verified {
     pub last: Option<String>,
 }
 
+/// A data file, and its delete file if it has one.
 type WithDeletes<'s> = (&'s DataFile, Option<&'s DataFile>);
 
 fn both((data, deletes): WithDeletes<'_>) -> impl Iterator<Item = &DataFile> {
     [data].into_iter().chain(deletes)
 }
 
-fn rows_of((data, deletes): WithDeletes<'_>) -> u64 {
+fn live_rows((data, deletes): WithDeletes<'_>) -> u64 {
     data.rows.saturating_sub(deletes.map_or(0, |deletes| deletes.rows))
 }
 
@@ -64,16 +74,16 @@ pub(super) async fn search(
     tables: &Tables,
     image: &MetadataImage,
     pointer: &TablePointer,
-) -> Result<Option<String>, String> {
-    commit::check_store(tables, image).map_err(|error| error.to_string())?;
-    damage_of(find_missing(&tables.store, pointer).await)
+) -> Result<Option<String>, WriteError> {
+    commit::check_store(tables, image)?;
+    Ok(damage_of(find_missing(&tables.store, pointer).await)?)
 }
 
 /// Describes the first fault of each table in a catalog, which can be that of another cluster.
 pub(super) async fn search_catalog(
     store: &Store,
     catalog: &MetadataImage,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Cause> {
     let tables: Vec<_> = catalog.tables().collect();
     let mut faults = Vec::new();
     for table in tables {
@@ -85,11 +95,11 @@ pub(super) async fn search_catalog(
 }
 
 /// Separates the damage of a file from a failure of the store.
-fn damage_of(checked: Result<(), Cause>) -> Result<Option<String>, String> {
+fn damage_of(checked: Result<(), Cause>) -> Result<Option<String>, Cause> {
     match checked {
         Ok(()) => Ok(None),
         Err(Cause { kind: CauseKind::DamagedObject, text }) => Ok(Some(text)),
-        Err(cause) => Err(cause.text),
+        Err(cause) => Err(cause),
     }
 }
 
@@ -98,10 +108,12 @@ async fn find_missing(store: &Store, pointer: &TablePointer) -> Result<(), Cause
     if pointer.metadata_file.is_empty() {
         return Ok(());
     }
+
     let state = files::load_written(store, pointer).await?;
     let listed = BTreeSet::from_iter(store.names(&names::folder(pointer)).await?);
     let mut unlisted = Vec::from_iter(state.data_files().into_iter().flat_map(both));
     unlisted.retain(|file| !listed.contains(&file.name));
+
     // A listing can omit objects.
     for file in unlisted {
         check_size(store, file).await?;
@@ -131,15 +143,18 @@ async fn check(tables: &Tables, file: &DataFile, is_deep: bool) -> Result<(), Ca
 async fn check_size(store: &Store, file: &DataFile) -> Result<(), Cause> {
     let name = &file.name;
     let size = file.bytes;
-    let mut found = store.size(name).await?;
-    if found != Some(size) {
+    let mut stored_size = store.size(name).await?;
+    if stored_size != Some(size) {
         // The store can have been an empty mount point.
         store.confirm().await?;
-        found = store.size(name).await?;
+        stored_size = store.size(name).await?;
     }
-    let damage = match found {
+
+    let damage = match stored_size {
         None => "is missing".to_owned(),
-        Some(found) if found != size => format!("has {found} bytes instead of {size}"),
+        Some(stored_size) if stored_size != size => {
+            format!("has {stored_size} bytes instead of {size}")
+        }
         Some(_) => return Ok(()),
     };
     store.confirm().await?;
@@ -150,7 +165,7 @@ async fn fault_of(
     tables: &Tables,
     files: WithDeletes<'_>,
     is_deep: bool,
-) -> Result<Option<Fault>, String> {
+) -> Result<Option<Fault>, Cause> {
     for file in Vec::from_iter(both(files)) {
         if let Some(mut text) = damage_of(check(tables, file, is_deep).await)? {
             let data_file = files.0.name.clone();
@@ -161,8 +176,8 @@ async fn fault_of(
             }
             return Ok(Some(Fault {
                 data_file,
-                file: file.name.clone(),
-                rows: rows_of(files),
+                damaged_file: file.name.clone(),
+                rows: live_rows(files),
                 text,
             }));
         }
@@ -176,18 +191,24 @@ pub(super) async fn verify(
     state: &State,
     after: &str,
     is_deep: bool,
-) -> Result<Verified, String> {
+) -> Result<Verified, Cause> {
     let began = tables.core.now();
-    let mut all = state.data_files();
-    let mut verified = Verified::default();
-    all.retain(|(data, _)| *data.name > *after);
-    all.sort_by_key(|(data, _)| &data.name);
-    let checks: Vec<_> = all.iter().map(|files| fault_of(tables, *files, is_deep)).collect();
+    let mut remaining = state.data_files();
+    remaining.retain(|(data, _)| *data.name > *after);
+    remaining.sort_by_key(|(data, _)| &data.name);
+
+    let checks: Vec<_> = remaining.iter().map(|files| fault_of(tables, *files, is_deep)).collect();
     let mut checks = stream::iter(checks).buffered(if is_deep { 1 } else { files::REQUESTS_MAX });
-    for &files in &all {
-        verified.faults.extend(checks.next().await.transpose()?.flatten());
+
+    let mut verified = Verified::default();
+    for &files in &remaining {
+        let Some(checked) = checks.next().await else { break };
+        if let Some(fault) = checked? {
+            verified.faults.push(fault);
+        }
         verified.files += both(files).count() as u64;
         verified.bytes += both(files).map(|file| file.bytes).sum::<u64>();
+
         if verified.faults.len() >= FAULTS_MAX || tables.core.now().since(began) >= TIME_MAX {
             verified.last = Some(files.0.name.clone());
             break;
@@ -201,29 +222,17 @@ pub(super) async fn give_up(
     tables: &Tables,
     name: &str,
     data_files: BTreeSet<&str>,
-) -> Result<Vec<Fault>, String> {
-    let begin = || async {
-        let image = tables.core.image();
-        let pointer = &image.table(name).ok_or("the table is dropped")?.pointer;
-        Draft::begin(tables, &image, pointer, None).await.map_err(|error| error.to_string())
-    };
-    let first = begin().await?.state;
-    let mut suspects = first.data_files();
+) -> Result<Vec<Fault>, GiveUpError> {
+    let checked_state = begin_commit(tables, name).await?.state;
+    let mut suspects = checked_state.data_files();
     suspects.retain(|(data, _)| data_files.contains(&*data.name));
-    let mut faults = lasting_faults(tables, suspects).await?;
-    for _ in 0..ATTEMPTS {
-        let mut draft = begin().await?;
-        let current: BTreeMap<_, _> =
-            draft.state.data_files().into_iter().map(|files| (&files.0.name, files)).collect();
-        let mut changes = Changes::default();
-        faults.retain_mut(|fault| {
-            let has_file =
-                |files: &&WithDeletes<'_>| both(**files).any(|file| file.name == fault.file);
-            let Some(&files) = current.get(&fault.data_file).filter(has_file) else { return false };
-            fault.rows = rows_of(files);
-            changes.removed.extend(both(files).map(|file| file.name.clone()));
-            true
-        });
+    let mut faults = lasting_faults(tables, suspects).await.map_err(WriteError::Store)?;
+
+    for _ in 0..COMMIT_ATTEMPTS {
+        // Only files leave that the operator has named, and that have failed every check. The commit
+        // is accepted only if the table is still in the state of this draft.
+        let mut draft = begin_commit(tables, name).await?;
+        let changes = plan_removal(&draft.state, &mut faults);
         if faults.is_empty() {
             return Ok(faults);
         }
@@ -233,20 +242,47 @@ pub(super) async fn give_up(
         match draft.commit(tables, changes, Vec::new(), WHOLE_HISTORY_MS).await {
             Ok(_) => return Ok(faults),
             Err(WriteError::Overtaken) => {}
-            Err(error) => return Err(error.to_string()),
+            Err(error) => return Err(error.into()),
         }
     }
-    Err("other commits came first; repeat the command".to_owned())
+    Err(GiveUpError::Overtaken)
 }
 
+async fn begin_commit(tables: &Tables, name: &str) -> Result<Draft, WriteError> {
+    let image = tables.core.image();
+    let table = image.table(name).ok_or(WriteError::Dropped)?;
+    Draft::begin(tables, &image, &table.pointer, None).await
+}
+
+/// The changes that remove the faulty files from a state, which can be newer than the faults.
+/// Forgets the faults whose damaged file has left the table, and updates the rows of the others.
+fn plan_removal(state: &State, faults: &mut Vec<Fault>) -> Changes {
+    let current: BTreeMap<_, _> =
+        state.data_files().into_iter().map(|files| (&files.0.name, files)).collect();
+
+    let mut changes = Changes::default();
+    faults.retain_mut(|fault| {
+        let Some(&files) = current.get(&fault.data_file) else { return false };
+        if both(files).all(|file| file.name != fault.damaged_file) {
+            // A newer delete file has replaced the damaged one.
+            return false;
+        }
+        fault.rows = live_rows(files);
+        changes.removed.extend(both(files).map(|file| file.name.clone()));
+        true
+    });
+    changes
+}
+
+/// The faults of the files that fail each of [`CONFIRMATIONS`] checks.
 async fn lasting_faults(
     tables: &Tables,
     mut suspects: Vec<WithDeletes<'_>>,
-) -> Result<Vec<Fault>, String> {
+) -> Result<Vec<Fault>, Cause> {
     let mut faults = Vec::new();
-    for _ in 0..CONFIRMATIONS.0 {
+    for _ in 0..CONFIRMATIONS {
         if !faults.is_empty() {
-            tokio::time::sleep(CONFIRMATIONS.1).await;
+            tokio::time::sleep(CONFIRMATION_PAUSE).await;
         }
         faults.clear();
         for files in std::mem::take(&mut suspects) {

@@ -13,7 +13,8 @@ pub(super) enum WriteError {
     #[error("the table is dropped")]
     Dropped,
     #[error(
-        "the table cannot be created; if that of a deleted topic exists, `chronik table drop {0}` deletes it"
+        "the table cannot be created; if that of a deleted topic exists, \
+         `chronik table drop {0}` deletes it"
     )]
     NotCreated(String),
     #[error("a later version has created the table")]
@@ -43,7 +44,8 @@ pub(super) enum WriteError {
     #[error("a record has a schema that the mirror has not copied yet")]
     SchemaNotMirrored,
     #[error(
-        "table.value.format needs a Protobuf message, but {1}; correct the setting, or run `chronik schema register {0}-value FILE.proto`"
+        "table.value.format needs a Protobuf message, but {1}; correct the setting, or run \
+         `chronik schema register {0}-value FILE.proto`"
     )]
     NoMessage(String, chronik_table::Error),
 

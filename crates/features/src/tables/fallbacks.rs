@@ -21,20 +21,22 @@ pub(super) struct Fallbacks<'f> {
 }
 
 impl Fallbacks<'_> {
-    pub fn problems(&self) -> impl Iterator<Item = (&'static Kind, String)> {
+    pub fn problems(&self) -> Vec<(&'static Kind, String)> {
         let findings = self.findings;
-        let all = [
-            findings.errors.map(|errors| (&TABLE_ERROR_ROWS, self.error_rows(errors))),
-            (!findings.columns.is_empty()).then(|| (&TABLE_TYPE_CONFLICT, self.columns())),
-            findings
-                .unpartitioned
-                .as_ref()
-                .map(|found| (&TABLE_UNPARTITIONED, self.unpartitioned(found))),
-            findings
-                .limited_history_ms
-                .map(|length_ms| (&TABLE_HISTORY_SHORT, self.history(length_ms))),
-        ];
-        all.into_iter().flatten()
+        let mut problems = Vec::new();
+        if let Some(errors) = findings.errors {
+            problems.push((&TABLE_ERROR_ROWS, self.error_rows(errors)));
+        }
+        if !findings.columns.is_empty() {
+            problems.push((&TABLE_TYPE_CONFLICT, self.columns()));
+        }
+        if let Some(unpartitioned) = &findings.unpartitioned {
+            problems.push((&TABLE_UNPARTITIONED, self.unpartitioned(unpartitioned)));
+        }
+        if let Some(length_ms) = findings.limited_history_ms {
+            problems.push((&TABLE_HISTORY_SHORT, self.history(length_ms)));
+        }
+        problems
     }
 
     fn error_rows(&self, errors: ErrorRows) -> String {
@@ -178,8 +180,8 @@ impl Fallbacks<'_> {
         )
     }
 
-    fn unpartitioned(&self, found: &Unpartitioned) -> String {
-        let Unpartitioned { rows, column, limit } = found;
+    fn unpartitioned(&self, unpartitioned: &Unpartitioned) -> String {
+        let Unpartitioned { rows, column, limit } = unpartitioned;
         let cause = match limit {
             Some(limit) => format!("{column} has reached the limit of {limit} partitions"),
             None => format!("it has no column {column} of a suitable type"),
@@ -208,6 +210,7 @@ impl Fallbacks<'_> {
         format!("{bound}{count} {}", by_count(count as usize, "row", "rows"))
     }
 
+    /// The command that applies a setting to the topic.
     fn set(&self, setting: &str) -> String {
         format!("`chronik topic alter {} -c {setting}`", self.table)
     }
@@ -219,10 +222,12 @@ impl Fallbacks<'_> {
         format!("run {pause}, `chronik table drop {}`, and {enable}.", self.table)
     }
 
+    /// The command that accepts these columns, in addition to those that are accepted already.
     fn accept<'c>(&'c self, columns: impl Iterator<Item = &'c String>) -> String {
         // Other entries match no column, and would need quotes in a shell.
         let is_path = |name: &&String| {
-            name.chars().all(|one| one.is_alphanumeric() || matches!(one, '_' | '.'))
+            name.chars()
+                .all(|character| character.is_alphanumeric() || matches!(character, '_' | '.'))
         };
         let all: Vec<_> =
             self.config.accepted_columns.iter().filter(is_path).chain(columns).cloned().collect();

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use chronik_metadata::record::TablePointer;
-
 use chronik_table::parquet_file::{Downloaded, Stored, footer_bytes};
 use chronik_table::{Changes, DataFile, Manifest, ManifestFile, Metadata, NewFile, State};
 use chronik_tier::{Cause, CauseKind};
@@ -23,16 +22,17 @@ const TAIL_BYTES: u64 = 32 << 10;
 
 /// A metadata file, and its JSON.
 pub(super) async fn metadata(store: &Store, name: &str) -> Result<(Metadata, Bytes), Cause> {
-    let own = name.to_owned();
-    let check = move |bytes: Bytes| Metadata::read(&own, bytes).map_err(|error| error.to_string());
+    let owned_name = name.to_owned();
+    let check =
+        move |bytes: Bytes| Metadata::read(&owned_name, bytes).map_err(|error| error.to_string());
     store.get_checked(name, None, check).await
 }
 
 async fn manifest_list(store: &Store, name: &str) -> Result<Vec<ManifestFile>, Cause> {
-    let own = name.to_owned();
+    let owned_name = name.to_owned();
     store
         .get_checked(name, None, move |bytes| {
-            ManifestFile::read_list(&own, &bytes).map_err(|error| error.to_string())
+            ManifestFile::read_list(&owned_name, &bytes).map_err(|error| error.to_string())
         })
         .await
 }
@@ -61,7 +61,7 @@ pub(super) async fn load(tables: &Tables, pointer: &TablePointer) -> Result<Stat
     load_written(&tables.store, pointer).await
 }
 
-/// The same for a table with a commit.
+/// The state at a pointer that has a metadata file.
 pub(super) async fn load_written(store: &Store, pointer: &TablePointer) -> Result<State, Cause> {
     let (metadata, _) = metadata(store, &pointer.metadata_file).await?;
     let list = metadata.manifest_lists().next_back().unwrap_or_default().to_owned();
@@ -77,13 +77,13 @@ pub(super) async fn put(tables: &Tables, files: Vec<(String, Bytes)>) -> Result<
     let puts: Vec<_> =
         files.iter().map(|(name, bytes)| store.put(name, vec![bytes.clone()])).collect();
     let stored = stream::iter(puts).buffer_unordered(REQUESTS_MAX).try_collect::<()>().await;
-    stored.or_else(|error| {
-        if mutations::commit_table_before_put() {
-            Ok(())
-        } else {
-            Err(store.cause(Operation::Put, &error))
-        }
-    })
+
+    if let Err(error) = stored
+        && !mutations::commit_table_before_put()
+    {
+        return Err(store.cause(Operation::Put, &error));
+    }
+    Ok(())
 }
 
 /// Checks that the store with the catalogs has these new files.
@@ -91,7 +91,9 @@ pub(super) async fn confirm(tables: &Tables, names: &[String]) -> Result<(), Cau
     if mutations::commit_table_before_put() {
         return Ok(());
     }
-    // In this order, a file in an empty mount point fails one of the two, whenever the store returns.
+
+    // The files can have gone into an empty mount point. If the store is still away, its
+    // confirmation fails. If it has returned, it hides these files, and the reads fail.
     let store = &tables.store;
     store.confirm().await?;
     let reads: Vec<_> =
@@ -142,7 +144,9 @@ impl<'f> RemoteFile<'f> {
     ) -> Result<(), Cause> {
         let reads: Vec<_> = ranges.iter().map(|range| self.download(range.clone())).collect();
         let contents: Vec<_> = stream::iter(reads).buffered(REQUESTS_MAX).try_collect().await?;
-        ranges.iter().zip(contents).for_each(|(range, bytes)| parts.add(range.start, bytes));
+        for (range, bytes) in ranges.iter().zip(contents) {
+            parts.add(range.start, bytes);
+        }
         Ok(())
     }
 

@@ -11,28 +11,33 @@ use chronik_metadata::record::{TableCommit, TablePointer};
 use chronik_table::position;
 use chronik_types::TopicPartition;
 
-/// A commit of the writer or of another replica can come first.
-const ATTEMPTS: usize = 20;
+use super::COMMIT_ATTEMPTS;
+
+/// Why the given up offsets are not in the position of the table.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum AnnounceError {
+    #[error("the controller has not confirmed it")]
+    Unconfirmed,
+    #[error("other commits or a restore came first")]
+    Overtaken,
+}
 
 /// Commits the offsets to the table of the partition, if it has one. That needs no store.
 pub(super) async fn announce(
     core: &Core,
     tp: TopicPartition,
     offsets: Range<i64>,
-) -> Result<(), String> {
-    let failed = |cause: &str| {
-        format!(
-            "the loss cannot be recorded in the table of the topic ({cause}); repeat the command"
-        )
-    };
-    for _ in 0..ATTEMPTS {
+) -> Result<(), AnnounceError> {
+    // A response does not tell whether this commit or another one was accepted. The next image does.
+    for _ in 0..COMMIT_ATTEMPTS {
         let Some(commit) = commit(&core.image(), tp, &offsets) else { return Ok(()) };
         let sent = super::send(core, TableChange::Commit(Box::new(commit))).await;
-        sent.map_err(|_| failed("the controller has not confirmed it"))?;
+        sent.map_err(|_| AnnounceError::Unconfirmed)?;
     }
-    Err(failed("other commits or a restore came first"))
+    Err(AnnounceError::Overtaken)
 }
 
+/// The commit that records the offsets; `None` if the partition has no position, or it has them already.
 fn commit(image: &MetadataImage, tp: TopicPartition, offsets: &Range<i64>) -> Option<TableCommit> {
     let table = image.table_of(image.topic(tp.topic_id)?)?;
     let old = table.position(tp.partition)?;

@@ -40,9 +40,11 @@ pub struct PartitionRequest {
 /// The result for a [`PartitionRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionRead {
-    /// The first offset of the read; see [`chronik_table::position::Resumption`] also for the next two.
+    /// The first offset of the read.
     pub from: i64,
+    /// The number of offsets that were deleted or given up before the table read them.
     pub lost: i64,
+    /// Whether the table keeps rows that the log no longer has.
     pub has_diverged: bool,
     /// Whether the batches are those of a check, and add no rows.
     pub is_check: bool,
@@ -56,7 +58,7 @@ pub struct PartitionRead {
     pub stable_end: i64,
     /// The size of the batches in the payload.
     pub bytes: u64,
-    /// The size of the later ones on the leader's disk.
+    /// The size of the later batches on the leader's disk.
     pub waiting_bytes: u64,
 }
 
@@ -95,9 +97,11 @@ pub(super) async fn read(
         return tokio::time::timeout(timeout, leader::read(core, request))
             .await
             .map_err(|_| ErrorCode::RequestTimedOut);
-    } else if leader == BrokerId::NONE {
+    }
+    if leader == BrokerId::NONE {
         return Err(ErrorCode::LeaderNotAvailable);
     }
+
     let response =
         core.call(leader, (kind::READ_FOR_TABLE, request), None, core.after(timeout)).await;
     let response = response.map_err(|_| ErrorCode::NetworkException)?;
@@ -117,6 +121,7 @@ pub(super) async fn ask_writer(
     if writer == core.options.node_id {
         return answer(tables, request);
     }
+
     let asked = core
         .ask(writer, (kind::ASK_TABLE_WRITER, &request), kind::TABLE_WRITER, core.after(TIMEOUT))
         .await;
@@ -131,8 +136,9 @@ fn answer(tables: &Tables, request: AskWriter) -> Option<String> {
     if request.starts_round {
         writer.wake();
     }
+
     let damage = || writer.damage().map(|text| text.trim_end_matches('.').to_owned());
-    writer.failure().map(|(_, cause)| cause).or_else(damage).or_else(|| writer.delay())
+    writer.failure().map(|failure| failure.cause).or_else(damage).or_else(|| writer.delay())
 }
 
 /// Handles the call of another node; `None` if the message is malformed.
@@ -141,6 +147,7 @@ pub(super) async fn handle(tables: &Tables, message: &Message) -> Option<Message
         let cause = answer(tables, control::decode_request(kind::ASK_TABLE_WRITER, message).ok()?);
         return Some(control::encode(kind::TABLE_WRITER, &cause, message.version));
     }
+
     let request = control::decode_request(kind::READ_FOR_TABLE, message).ok()?;
     let (reads, batches) = tokio::time::timeout(READ_TIMEOUT, leader::read(&tables.core, &request))
         .await

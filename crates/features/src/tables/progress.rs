@@ -20,7 +20,7 @@ const WAKE_INTERVAL: Duration = Duration::from_secs(1);
 /// One partition of a table.
 pub(super) struct Source {
     pub leader: BrokerId,
-    /// With the committed position.
+    /// The request to the leader, with the committed position.
     pub wanted: PartitionRequest,
     pub read: Result<PartitionRead, ErrorCode>,
 }
@@ -28,12 +28,21 @@ pub(super) struct Source {
 /// The offsets of all partitions.
 pub(super) struct ReadPositions(pub Vec<Source>);
 
+/// How the wait for a table has ended.
+pub(super) enum CatchUp {
+    /// The table has all records that were awaited.
+    Current,
+    /// The table is not enabled, or its topic is deleted.
+    NotRunning,
+}
+
 impl ReadPositions {
     pub async fn measure(tables: &Tables, image: &MetadataImage, topic: &Topic) -> Self {
         let table = image.table_of(topic);
         let is_keyed = table
             .and_then(|table| TableMode::named(&table.pointer.mode))
             .is_some_and(TableMode::is_keyed);
+
         let mut by_leader: BTreeMap<BrokerId, Vec<PartitionRequest>> = BTreeMap::new();
         for (partition, state) in topic.partitions.iter() {
             let position = table.and_then(|table| table.position(partition));
@@ -44,19 +53,17 @@ impl ReadPositions {
                 end: 0,
             });
         }
+
         let mut calls = Vec::new();
-        for (leader, all) in by_leader {
-            for part in all.chunks(PARTITIONS_MAX) {
-                calls.push(ask(
-                    tables,
-                    leader,
-                    ReadForTable {
-                        topic_id: topic.id,
-                        is_keyed,
-                        max_bytes: 0,
-                        partitions: part.to_vec(),
-                    },
-                ));
+        for (leader, partitions) in by_leader {
+            for chunk in partitions.chunks(PARTITIONS_MAX) {
+                let request = ReadForTable {
+                    topic_id: topic.id,
+                    is_keyed,
+                    max_bytes: 0,
+                    partitions: chunk.to_vec(),
+                };
+                calls.push(ask(tables, leader, request));
             }
         }
         Self(join_all(calls).await.into_iter().flatten().collect())
@@ -87,17 +94,17 @@ impl ReadPositions {
 
 async fn ask(tables: &Tables, leader: BrokerId, request: ReadForTable) -> Vec<Source> {
     let result = messages::read(tables, leader, &request).await;
-    let read = |index| {
-        result.as_ref().map_err(|code| *code).and_then(|(reads, _)| {
-            reads.get(index).copied().unwrap_or(Err(ErrorCode::RequestTimedOut))
-        })
-    };
-    request
-        .partitions
-        .into_iter()
-        .enumerate()
-        .map(|(index, wanted)| Source { leader, wanted, read: read(index) })
-        .collect()
+
+    let mut sources = Vec::with_capacity(request.partitions.len());
+    for (index, wanted) in request.partitions.into_iter().enumerate() {
+        let read = match &result {
+            // A leader that has run out of time responds without results.
+            Ok((reads, _)) => reads.get(index).copied().unwrap_or(Err(ErrorCode::RequestTimedOut)),
+            Err(code) => Err(*code),
+        };
+        sources.push(Source { leader, wanted, read });
+    }
+    sources
 }
 
 /// Starts rounds until the table exists and has all records below the present last stable offsets, or is not running.
@@ -106,41 +113,50 @@ pub(super) async fn catch_up(
     tables: &Tables,
     topic_id: TopicId,
     obstacle: &mut Option<String>,
-) -> bool {
+) -> CatchUp {
     let mut committed = tables.core.committed.clone();
+    // The first known last stable offset of each partition. Later records are not awaited.
     let mut ends = BTreeMap::new();
     loop {
         let image = tables.core.image();
         let Some(topic) =
             image.topic(topic_id).filter(|topic| chronik_controller::has_running_table(topic))
         else {
-            return false;
+            return CatchUp::NotRunning;
         };
+
         let progress = ReadPositions::measure(tables, &image, topic).await;
-        let mut is_current =
-            image.table_of(topic).is_some_and(|table| table.pointer.generation > 0);
+        let generation = committed_generation(&image, topic);
+        let mut is_current = generation > 0;
         for Source { wanted, read, .. } in &progress.0 {
-            is_current &= read.is_ok_and(|read| {
-                let end = *ends.entry(wanted.partition).or_insert(read.stable_end);
-                read.next.offset >= read.stable_end.min(end) && !read.has_event()
-            });
+            let Ok(read) = read else {
+                is_current = false;
+                continue;
+            };
+            let end = *ends.entry(wanted.partition).or_insert(read.stable_end);
+            is_current &= read.next.offset >= read.stable_end.min(end) && !read.has_event();
         }
         if is_current {
-            return true;
+            return CatchUp::Current;
         }
+
         let request = AskWriter { topic_id, starts_round: true, checks_files: false };
         *obstacle = messages::ask_writer(tables, tables.writer_of(&image, topic), request)
             .await
             .or(progress.failure().map(|error| error.to_string()));
-        let generation = |image: &MetadataImage| {
-            image
-                .table_of(topic)
-                .map(|table| table.pointer.generation)
-                .filter(|generation| *generation > 0)
+
+        let next_commit = async {
+            drop(
+                committed
+                    .wait_for(|now| committed_generation(&now.image, topic) != generation)
+                    .await,
+            )
         };
-        let changed = async {
-            drop(committed.wait_for(|now| generation(&now.image) != generation(&image)).await)
-        };
-        let _ = tokio::time::timeout(WAKE_INTERVAL, changed).await;
+        let _ = tokio::time::timeout(WAKE_INTERVAL, next_commit).await;
     }
+}
+
+/// The generation of the table of a topic; 0 before its first commit, and without a table.
+fn committed_generation(image: &MetadataImage, topic: &Topic) -> u64 {
+    image.table_of(topic).map_or(0, |table| table.pointer.generation)
 }

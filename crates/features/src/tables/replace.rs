@@ -67,6 +67,9 @@ impl<'s> Search<'s> {
         Self { tables, indexes, keys: Arc::new(keys), large_read: Semaphore::new(1) }
     }
 
+    /// Adds delete files for the rows that the batch replaces or removes. They enter the same
+    /// snapshot as the new rows, so a query always sees exactly one row for an updated key.
+    ///
     /// `changes` has the data files of the batch. `outdated` has the numbers of their rows that the batch itself replaces.
     pub async fn delete_replaced(
         self,
@@ -77,24 +80,27 @@ impl<'s> Search<'s> {
         if self.keys.is_empty() {
             return Ok(());
         }
+
         let Draft { state, namer, .. } = draft;
-        let own_files = changes.added.clone();
+        let new_files = changes.added.clone();
         self.indexes.forget_others(state);
         outdated.extend(self.outdated_by_removals(&mut state.removals.files).await?);
 
         // A truncation matches each row of a file, and their positions take memory.
         let at_once = if self.keys.needs_scan() { 1 } else { REQUESTS_MAX };
-        for some in state.data_files().chunks(at_once) {
-            let searches: Vec<_> =
-                some.iter().map(|(data, _)| self.find(RemoteFile::of(self.tables, data))).collect();
-            for (files, matches) in some.iter().zip(try_join_all(searches).await?) {
+        for group in state.data_files().chunks(at_once) {
+            let searches: Vec<_> = group
+                .iter()
+                .map(|(data, _)| self.find(RemoteFile::of(self.tables, data)))
+                .collect();
+            for (&(data, deletes), matches) in group.iter().zip(try_join_all(searches).await?) {
                 outdated.extend(matches.outdated);
-                self.delete(state, *files, matches.replaced, namer, changes).await?;
+                self.delete(state, data, deletes, matches.replaced, namer, changes).await?;
             }
         }
 
-        for (data, positions) in own_files.iter().zip(positions_by_file(&own_files, &outdated)) {
-            self.delete(state, (data, None), positions, namer, changes).await?;
+        for (data, positions) in new_files.iter().zip(positions_by_file(&new_files, &outdated)) {
+            self.delete(state, data, None, positions, namer, changes).await?;
         }
         Ok(())
     }
@@ -106,10 +112,9 @@ impl<'s> Search<'s> {
     ) -> Result<Vec<u64>, WriteError> {
         let mut outdated = Vec::new();
         for file in std::mem::take(files) {
-            match self
-                .find(RemoteFile { tables: self.tables, name: &file.name, bytes: file.bytes })
-                .await
-            {
+            let remote = RemoteFile { tables: self.tables, name: &file.name, bytes: file.bytes };
+            let searched = self.find(remote).await;
+            match searched {
                 Ok(matches) => {
                     outdated.extend(matches.outdated);
                     files.push(file);
@@ -174,10 +179,12 @@ impl<'s> Search<'s> {
         file.decode(move || keys.scan(&stored, &selection)).await
     }
 
+    /// Deletes rows of a data file. Its new delete file also has the positions of the present one.
     async fn delete(
         &self,
         state: &State,
-        with_deletes: (&DataFile, Option<&DataFile>),
+        data: &DataFile,
+        deletes: Option<&DataFile>,
         positions: Vec<u64>,
         namer: &mut Namer,
         changes: &mut Changes,
@@ -185,7 +192,7 @@ impl<'s> Search<'s> {
         if positions.is_empty() {
             return Ok(());
         }
-        let (data, deletes) = with_deletes;
+
         let earlier_positions = files::deleted_positions(self.tables, deletes).await?;
         let deletion = Deletion {
             data: data.clone(),

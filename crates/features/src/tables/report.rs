@@ -32,23 +32,30 @@ kinds! {
         "Raise table.commit.interval.ms, query less often, or lower table.history.ms.";
 }
 
-/// A change of a leader or of the controller takes less time.
+/// A failure becomes a problem after this time. A change of a leader or of the controller takes less.
 const LASTING: Duration = Duration::from_secs(30);
-const EVENT_MS: i64 = 86_400_000;
+/// How long a gap stays a problem.
+const GAP_REPORTED_FOR: Duration = Duration::from_secs(86_400);
 
-/// Each has a default pointer until its table is created.
-fn written(tables: &Tables) -> Vec<(Arc<str>, Arc<TablePointer>, Arc<Writer>)> {
+/// A table whose writer is this broker.
+struct WrittenTable {
+    name: Arc<str>,
+    /// The default pointer until the table is created.
+    pointer: Arc<TablePointer>,
+    writer: Arc<Writer>,
+}
+
+fn written(tables: &Tables) -> Vec<WrittenTable> {
     let writers = tables.writers.lock().clone();
     let image = tables.core.image();
-    let with_table = writers.into_iter().filter_map(|(id, writer)| {
-        let topic = image.topic(id)?;
-        Some((
-            Arc::clone(&topic.name),
-            image.table_of(topic).cloned().unwrap_or_default().pointer,
-            writer,
-        ))
-    });
-    with_table.collect()
+
+    let mut written = Vec::new();
+    for (topic_id, writer) in writers {
+        let Some(topic) = image.topic(topic_id) else { continue };
+        let pointer = image.table_of(topic).cloned().unwrap_or_default().pointer;
+        written.push(WrittenTable { name: Arc::clone(&topic.name), pointer, writer });
+    }
+    written
 }
 
 pub(super) fn problems(tables: &Tables) -> Vec<Problem> {
@@ -56,40 +63,23 @@ pub(super) fn problems(tables: &Tables) -> Vec<Problem> {
     let now_ms = tables.now_ms();
     let image = tables.core.image();
 
-    let mut all = Vec::new();
-    for (name, pointer, writer) in written(tables) {
+    let mut problems = Vec::new();
+    for WrittenTable { name, pointer, writer } in written(tables) {
         let mut add = |kind: &Kind, text: String| {
-            all.push(Problem::new(kind, text).subject(&name).topics([&*name]))
+            problems.push(Problem::new(kind, text).subject(&name).topics([&*name]))
         };
-        if let Some((_, cause)) = writer.failure().filter(|(since, _)| now.since(*since) >= LASTING)
+
+        if let Some(failure) = writer.failure()
+            && now.since(failure.since) >= LASTING
         {
-            add(
-                &TABLE_STOPPED,
-                format!(
-                    "The table {name} is not current: {}.",
-                    cause.replace(char::is_control, " ")
-                ),
-            );
+            let cause = failure.cause.replace(char::is_control, " ");
+            add(&TABLE_STOPPED, format!("The table {name} is not current: {cause}."));
         }
         if let Some(damage) = writer.damage() {
             add(&TABLE_DAMAGED, format!("Queries of the table {name} fail. {damage}"));
         }
-        let is_recent = |time_ms: i64| time_ms > 0 && now_ms - time_ms < EVENT_MS;
-        let uncounted = writer.uncounted_offsets();
-        if is_recent(pointer.gap_ms) || uncounted > 0 {
-            let lost_offsets = pointer.lost_offsets + uncounted;
-            let divergences = pointer.divergences;
-            let lost = (lost_offsets > 0).then(|| {
-                format!("lacks {lost_offsets} offsets that were deleted before it read them, or given up")
-            });
-            let kept = (divergences > 0).then(|| "has rows that its topic has lost".to_owned());
-            add(
-                &TABLE_GAP,
-                format!(
-                    "The table {name} {}.",
-                    lost.into_iter().chain(kept).collect::<Vec<_>>().join(", and ")
-                ),
-            );
+        if let Some(gap) = describe_gap(&pointer, writer.uncounted_offsets(), now_ms) {
+            add(&TABLE_GAP, format!("The table {name} {gap}."));
         }
 
         if let Some(topic) = image.topic_named(&name) {
@@ -99,10 +89,33 @@ pub(super) fn problems(tables: &Tables) -> Vec<Problem> {
                 config: &settings.config.table,
                 findings: &writer.findings(),
             };
-            fallbacks.problems().for_each(|(kind, text)| add(kind, text));
+            for (kind, text) in fallbacks.problems() {
+                add(kind, text);
+            }
         }
     }
-    all
+    problems
+}
+
+/// How a table differs from its topic, if its last gap is recent or not committed yet.
+fn describe_gap(pointer: &TablePointer, uncounted_offsets: u64, now_ms: i64) -> Option<String> {
+    let is_recent =
+        pointer.gap_ms > 0 && now_ms - pointer.gap_ms < GAP_REPORTED_FOR.as_millis() as i64;
+    if !is_recent && uncounted_offsets == 0 {
+        return None;
+    }
+
+    let mut differences = Vec::new();
+    let lost_offsets = pointer.lost_offsets + uncounted_offsets;
+    if lost_offsets > 0 {
+        differences.push(format!(
+            "lacks {lost_offsets} offsets that were deleted before it read them, or given up"
+        ));
+    }
+    if pointer.divergences > 0 {
+        differences.push("has rows that its topic has lost".to_owned());
+    }
+    Some(differences.join(", and "))
 }
 
 pub(super) fn encode_metrics(tables: &Tables, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
@@ -128,9 +141,10 @@ pub(super) fn encode_metrics(tables: &Tables, encoder: &mut DescriptorEncoder<'_
         ("table_files", "Files of its current snapshot", |pointer, _| Some(pointer.files)),
         ("table_bytes", "Size of these files", |pointer, _| Some(pointer.bytes)),
     ];
+
     let written = written(tables);
     metrics.into_iter().try_for_each(|(name, help, value)| {
-        let series = written.iter().filter_map(|(topic, pointer, writer)| {
+        let series = written.iter().filter_map(|WrittenTable { name: topic, pointer, writer }| {
             Some(([("topic", Label::Text(topic))], value(pointer, writer)?.cast_signed()))
         });
         gauges(encoder, (name, help), series)

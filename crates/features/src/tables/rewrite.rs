@@ -25,6 +25,7 @@ pub(super) async fn run(
     let inputs = stream::iter(reads).buffered(REQUESTS_MAX).try_collect().await?;
     let added = store(tables, first, inputs, job.purpose.clone(), options, namer).await?;
 
+    // The new files are stored, and have all rows of the old ones that are not deleted.
     changes.added.extend(added);
     changes.removed.extend(job.names());
     Ok(())

@@ -51,7 +51,9 @@ fn outdated(image: &MetadataImage) -> Vec<Arc<TablePointer>> {
     }
     let pointers = image.tables().map(|table| &table.pointer);
     pointers
-        .filter(|pointer| names::format_of(pointer).is_some_and(|own| own < cluster_format(image)))
+        .filter(|pointer| {
+            names::format_of(pointer).is_some_and(|format| format < cluster_format(image))
+        })
         .cloned()
         .collect()
 }

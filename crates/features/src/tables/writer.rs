@@ -30,13 +30,21 @@ pub(super) struct Writer {
     is_woken: AtomicBool,
     is_check_wanted: AtomicBool,
     woken: Notify,
-    /// Since when and why it fails.
-    failure: Mutex<Option<(Monotonic, String)>>,
+    failure: Mutex<Option<Failure>>,
     lag: Mutex<Option<i64>>,
     uncounted: AtomicI64,
     damage: Mutex<Option<String>>,
     delay: Mutex<Option<String>>,
     findings: Mutex<Findings>,
+}
+
+/// A series of failed steps of a writer.
+#[derive(Clone)]
+pub(super) struct Failure {
+    /// When the series began.
+    pub since: Monotonic,
+    /// The latest cause, without a period at its end.
+    pub cause: String,
 }
 
 impl Writer {
@@ -63,12 +71,13 @@ impl Writer {
         self.woken.notify_one();
     }
 
-    pub fn failure(&self) -> Option<(Monotonic, String)> {
+    pub fn failure(&self) -> Option<Failure> {
         self.failure.lock().clone()
     }
 
     fn set_failure(&self, since: Monotonic, cause: Option<String>) {
-        *self.failure.lock() = cause.map(|cause| (since, cause.trim_end_matches('.').to_owned()));
+        *self.failure.lock() =
+            cause.map(|cause| Failure { since, cause: cause.trim_end_matches('.').to_owned() });
     }
 
     /// The reason why queries fail, if the last search for missing files has found one.
@@ -93,6 +102,9 @@ impl Writer {
 
     /// The lost offsets that the last failed attempt could not add to the pointer.
     pub fn uncounted_offsets(&self) -> u64 {
-        self.failure().map_or(0, |_| self.uncounted.load(Ordering::Relaxed).cast_unsigned())
+        if self.failure().is_none() {
+            return 0;
+        }
+        self.uncounted.load(Ordering::Relaxed).cast_unsigned()
     }
 }

@@ -2,6 +2,7 @@
 
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{Change, TableCommit, TablePosition, TierPointer};
+use chronik_types::{LeaderEpoch, Offset};
 
 use super::*;
 use crate::garbage::{Base, UsedFiles, Verdict};
@@ -422,7 +423,7 @@ fn a_position_follows_gaps_divergences_and_purges() {
     assert_eq!(resume(Some(at(9)), &other, false), diverged(9));
     let purged = LogState { purged_end: 10, ..log };
     let check = Resumption { unchecked: 7, ..from(9) };
-    let within = after_read(at(0), (9, 0), &purged);
+    let within = after_read(at(0), Offset(9), LeaderEpoch::ZERO, &purged);
     assert_eq!(
         [false, true].map(|is_keyed| resume(Some(at(9)), &purged, is_keyed)),
         [from(9), check]
@@ -466,7 +467,7 @@ fn a_partition_with_rows_that_the_log_has_lost_is_not_read_again() {
             let resumed = resume(Some(position), log, true);
             assert_eq!((resumed.from, resumed.unchecked), (from, 0), "{position:?} {log:?}");
             let before = TablePosition { has_own_rows: resumed.has_own_rows, ..position };
-            (after_read(before, (from, 0), log), resumed.has_diverged)
+            (after_read(before, Offset(from), LeaderEpoch::ZERO, log), resumed.has_diverged)
         };
         let next = read(position, &first).0;
         let later = LogState { purged_end: 40, ..log };
@@ -486,14 +487,17 @@ fn unread_offsets_that_are_given_up_count_once() {
     let both = ranges.iter().fold(at, give_up);
     assert!(!both.has_own_rows && ranges.iter().fold(both, give_up) == both);
     assert_eq!([5..14, 30..40, 50..60].map(|offsets| lost_among(&both, &offsets)), [4, 5, 0]);
-    let after = |offset| to_commit(after_read(both, (offset, 0), &LogState::default()));
+    let after = |offset| {
+        to_commit(after_read(both, Offset(offset), LeaderEpoch::ZERO, &LogState::default()))
+    };
     assert_eq!((lost(after(32)), after(35)), (3, TablePosition { offset: 35, ..at }));
 }
 
 #[test]
 fn a_check_continues_around_given_up_offsets_and_ends_after_other_losses() {
     let log = LogState { replica: 1, epoch_end: 20, purged_end: 15, ..LogState::default() };
-    let begun = after_check(after_read(TablePosition::default(), (10, 0), &log), 3);
+    let begun =
+        after_check(after_read(TablePosition::default(), Offset(10), LeaderEpoch::ZERO, &log), 3);
     let damaged = to_commit(give_up(begun, &(5..7)));
     let next = |position, log| {
         let resumed = resume(Some(position), &log, true);

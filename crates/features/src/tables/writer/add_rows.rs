@@ -1,6 +1,6 @@
 //! A round: reads the new records, stores their rows, deletes the rows that they replace, and commits.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::tables::error::WriteError;
 use crate::tables::files;
 use crate::tables::progress::ReadPositions;
 use crate::tables::replace::{self, Search};
-use crate::tables::round::{self, Round};
+use crate::tables::round::{self, PlannedRead, Round};
 
 /// The time for a mirror to copy the schema of a record that it has copied.
 const MIRROR_DELAY: Duration = Duration::from_secs(60);
@@ -58,18 +58,9 @@ impl Work {
 
         let began = tables.core.now();
         let mut plan = round::plan(progress, self.first_partition);
-        let overdue = self
-            .awaited_schemas
-            .as_ref()
-            .filter(|awaited| began.since(awaited.since) >= MIRROR_DELAY);
-        let is_overdue = overdue.is_some();
-        if let Some(overdue) = overdue {
-            for (_, wanted) in &mut plan {
-                wanted.end =
-                    wanted.end.min(overdue.ends.get(&wanted.partition).copied().unwrap_or(0));
-            }
-        }
-        let ends = plan.iter().map(|(_, wanted)| (wanted.partition, wanted.end)).collect();
+        let is_overdue = self.limit_to_overdue_records(&mut plan, began);
+        let ends =
+            plan.iter().map(|planned| (planned.wanted.partition, planned.wanted.end)).collect();
 
         let turn = tables.rounds.acquire().await;
         let round = self.begin_round(&draft, topic, config).await?;
@@ -94,13 +85,30 @@ impl Work {
         let search_time = self.commit_round(draft, round, history_ms).await?;
         self.writer.uncounted.store(0, Ordering::Relaxed);
         self.first_partition = stopped_at.unwrap_or(0);
-        self.awaited_schemas.take_if(|_| stopped_at.is_none());
+        if stopped_at.is_none() {
+            self.awaited_schemas = None;
+        }
 
         let has_rest = stopped_at.is_some() || is_overdue;
         Ok(RoundOutcome {
             next: if has_rest { Next::Now } else { Next::After(search_time * PAUSE_AFTER_SEARCH) },
             failure,
         })
+    }
+
+    /// Returns whether records have waited too long for their mirrored schemas, and become error rows
+    /// without them. The plan then has only these records, because later ones have their own time to wait.
+    fn limit_to_overdue_records(&self, plan: &mut VecDeque<PlannedRead>, now: Monotonic) -> bool {
+        let Some(awaited) = &self.awaited_schemas else { return false };
+        if now.since(awaited.since) < MIRROR_DELAY {
+            return false;
+        }
+
+        for PlannedRead { wanted, .. } in plan {
+            let overdue_end = awaited.ends.get(&wanted.partition).copied().unwrap_or(0);
+            wanted.end = wanted.end.min(overdue_end);
+        }
+        true
     }
 
     async fn begin_round(
@@ -136,7 +144,7 @@ impl Work {
         Ok(Round::new(Batch::new(&draft.state, decoder, options), schemas))
     }
 
-    /// Returns the time of the search for replaced rows.
+    /// Stores the files of a round, and commits them. Returns the duration of the search for replaced rows.
     async fn commit_round(
         &mut self,
         mut draft: Draft,

@@ -46,10 +46,9 @@ impl Upkeep {
     }
 
     fn is_finished(&self, image: &MetadataImage, topic: &Topic, config: &TableConfig) -> bool {
-        let both = self.finished.as_ref().zip(image.table_of(topic));
-        both.is_some_and(|((file, settings), table)| {
-            *file == table.pointer.metadata_file && settings == config
-        })
+        let Some((metadata_file, settings)) = &self.finished else { return false };
+        let Some(table) = image.table_of(topic) else { return false };
+        *metadata_file == table.pointer.metadata_file && settings == config
     }
 }
 
@@ -118,14 +117,8 @@ impl Work {
                 self.check_space()?;
                 let mut changes = Changes { is_rewrite: true, ..Changes::default() };
                 for job in &jobs {
-                    rewrite::run(
-                        &tables,
-                        job,
-                        draft.rewrite_options(&tables),
-                        &mut draft.namer,
-                        &mut changes,
-                    )
-                    .await?;
+                    let options = draft.rewrite_options(&tables);
+                    rewrite::run(&tables, job, options, &mut draft.namer, &mut changes).await?;
                 }
                 changes
             }
@@ -134,6 +127,7 @@ impl Work {
         Ok(true)
     }
 
+    /// Counts error rows and fallback values in further files, and publishes the findings.
     async fn survey(&mut self, topic: &Topic, config: &TableConfig) -> Result<(), WriteError> {
         let tables = Arc::clone(&self.tables);
         let draft = self.begin(&tables.core.image(), topic).await?;
@@ -180,7 +174,8 @@ impl Work {
             return;
         }
 
-        // Without its metadata files, the table must stop, so that retention keeps the records for a new one.
+        // The next commit reads the metadata files again. If they are missing, the table must stop,
+        // so that retention keeps the records for a rebuild.
         self.state = None;
         let mut interval = tables.store.check_interval.min(RECHECK_INTERVAL);
         if let Ok(damage) = damage::search(&tables, image, pointer).await {

@@ -27,6 +27,7 @@ impl PendingWidening {
         Self { pointer: draft.namer.pointer.clone(), columns, done: 0, changes: Changes::default() }
     }
 
+    /// Whether the table is unchanged since the widening began.
     /// After any other commit, the collector can delete the files that are done.
     pub fn continues(&self, draft: &Draft) -> bool {
         self.pointer == draft.namer.pointer
@@ -73,12 +74,12 @@ impl Work {
         }
 
         let options = draft.rewrite_options(&self.tables);
-        let all = draft.state.data_files();
-        while let Some(&(data, deletes)) = all.get(pending.done) {
+        let data_files = draft.state.data_files();
+        while let Some(&(data, deletes)) = data_files.get(pending.done) {
             let progress = format!(
                 "a column needs a wider type; {} of {} files are rewritten",
                 pending.done,
-                all.len()
+                data_files.len()
             );
             *self.writer.delay.lock() = Some(progress);
 

@@ -12,10 +12,10 @@ use chronik_metadata::{MetadataImage, Topic};
 use chronik_table::survey::Findings;
 use chronik_types::{Monotonic, PartitionId, TopicId, Uuid};
 
-use super::Writer;
 use super::add_rows::{AwaitedSchemas, RoundOutcome};
 use super::upkeep::Upkeep;
 use super::widen::PendingWidening;
+use super::{Failure, Writer};
 use crate::tables::commit::{Draft, KnownState};
 use crate::tables::error::WriteError;
 use crate::tables::progress::ReadPositions;
@@ -75,7 +75,7 @@ impl Work {
         let mut retry = core.retry("write a table", BACKOFF);
         loop {
             let result = self.attempt().await;
-            let since = self.writer.failure().map_or(core.now(), |(since, _)| since);
+            let since = self.writer.failure().map_or(core.now(), |failure| failure.since);
             self.writer.set_failure(since, result.as_ref().err().map(WriteError::to_string));
 
             match result {
@@ -91,14 +91,14 @@ impl Work {
         }
     }
 
-    /// A step. While it is slow, it has the present cause and lag instead of earlier ones.
+    /// Runs one step. While the step is slow, keeps the reported cause and lag up to date.
     async fn attempt(&mut self) -> Result<Next, WriteError> {
         let tables = Arc::clone(&self.tables);
         let writer = Arc::clone(&self.writer);
         let topic_id = self.topic_id;
         let earlier = writer.failure();
-        let since = earlier.as_ref().map_or(tables.core.now(), |(since, _)| *since);
-        let waits = earlier.map(|(_, cause)| {
+        let since = earlier.as_ref().map_or(tables.core.now(), |failure| failure.since);
+        let waiting_cause = earlier.map(|Failure { cause, .. }| {
             format!("a round waits for the store or for spare CPU time; before that, {cause}")
         });
 
@@ -108,7 +108,7 @@ impl Work {
                 // An upload has minutes. This request shows much earlier that the store hangs.
                 let store = &tables.store;
                 let cause = store.confirm().await.err().or_else(|| store.failure());
-                writer.set_failure(since, cause.map(|cause| cause.text).or(waits.clone()));
+                writer.set_failure(since, cause.map(|cause| cause.text).or(waiting_cause.clone()));
             }
         };
 
@@ -176,8 +176,11 @@ impl Work {
         }
         self.keep_up(topic, config, has_backlog).await?;
 
-        // The other partitions go on with each attempt.
-        failure.filter(|_| !has_backlog).map_or(Ok(outcome.next), Err)
+        // While the other partitions have a backlog, an unreadable one must not cause a pause.
+        match failure {
+            Some(error) if !has_backlog => Err(error),
+            _ => Ok(outcome.next),
+        }
     }
 
     async fn create(&mut self, topic: &Topic, config: &TableConfig) -> Result<(), WriteError> {
@@ -200,10 +203,10 @@ impl Work {
         let commit = TableCommit { pointer, positions: Vec::new() };
         send(core, TableChange::Commit(Box::new(commit))).await.map_err(WriteError::Controller)?;
 
-        core.image()
-            .table_of(topic)
-            .map(drop)
-            .ok_or_else(|| WriteError::NotCreated(topic.name.to_string()))
+        if core.image().table_of(topic).is_none() {
+            return Err(WriteError::NotCreated(topic.name.to_string()));
+        }
+        Ok(())
     }
 
     /// Begins a commit after the pointer in this image.
