@@ -96,6 +96,7 @@ impl<'n> FileName<'n> {
             tag: number(10)?,
             file_type,
         };
+        // This also checks the parts that were skipped, and the spelling of the numbers.
         (parsed.whole() == name).then_some(parsed)
     }
 
@@ -106,7 +107,8 @@ impl<'n> FileName<'n> {
         let version =
             if file_type.is_numbered() { format!("{generation:05}-") } else { String::new() };
         format!(
-            "{TABLES}/{table}/{table_id}/{folder}/{version}{cluster}-{generation}-{catalog}-{random:016x}-{crc:08x}-{tag}.{extension}"
+            "{TABLES}/{table}/{table_id}/{folder}/\
+             {version}{cluster}-{generation}-{catalog}-{random:016x}-{crc:08x}-{tag}.{extension}"
         )
     }
 
@@ -133,6 +135,7 @@ pub fn folder(pointer: &TablePointer) -> String {
 /// The name of the file at the end of a URI or key.
 #[must_use]
 pub fn at_end_of(path: &str) -> &str {
+    // A name has five parts, so it begins after the fifth slash from the end.
     path.rmatch_indices('/').nth(4).and_then(|(at, _)| path.get(at + 1..)).unwrap_or(path)
 }
 

@@ -14,6 +14,8 @@ pub(crate) use write::{Finished, delete_file, finish, open, write_rows};
 
 /// The key of the footer with the CRCs, in hexadecimal and in the order of the chunks.
 const CHECKSUMS: &str = "chronik.crc32c";
+/// The hexadecimal digits of one of these CRCs.
+const CRC_DIGITS: usize = 8;
 /// The key of the footer with the place of the index of keys.
 const KEY_INDEX: &str = "chronik.keys";
 /// Iceberg's IDs of the columns of a delete file.

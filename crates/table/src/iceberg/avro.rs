@@ -1,5 +1,7 @@
 //! Avro container files with one block and no compression, and the primitives of their records.
 
+use chronik_types::varint;
+
 use crate::{Error, Result};
 
 const MAGIC: &[u8] = b"Obj\x01";
@@ -22,7 +24,9 @@ impl Output {
     }
 
     pub fn bytes(&mut self, bytes: impl AsRef<[u8]>) -> &mut Self {
-        self.long(bytes.as_ref().len()).0.extend_from_slice(bytes.as_ref());
+        let bytes = bytes.as_ref();
+        self.long(bytes.len());
+        self.0.extend_from_slice(bytes);
         self
     }
 
@@ -45,7 +49,11 @@ impl Output {
         if !items.is_empty() {
             self.long(items.len());
         }
-        items.into_iter().fold(self, write).long(0)
+        for item in items {
+            write(self, item);
+        }
+        // An empty block ends the array.
+        self.long(0)
     }
 
     /// The file with these records.
@@ -55,9 +63,12 @@ impl Output {
             .iter()
             .map(|(key, value)| (*key, value.as_str()))
             .chain([("avro.codec", "null")]);
-        file.array(pairs, |out, (key, value)| out.bytes(key).bytes(value)).0.extend(SYNC);
+        file.array(pairs, |out, (key, value)| out.bytes(key).bytes(value));
+        file.0.extend(SYNC);
+
         if count > 0 {
-            file.long(count).bytes(self.0).0.extend(SYNC);
+            file.long(count).bytes(self.0);
+            file.0.extend(SYNC);
         }
         file.0
     }
@@ -70,33 +81,26 @@ impl<'b> Input<'b> {
     pub fn header(file: &'b [u8], key: &str) -> Result<Option<&'b str>> {
         let mut input = Self(file.strip_prefix(MAGIC).ok_or(Error::Malformed)?);
         let pairs = input.array(|pair| Ok((pair.text()?, pair.text()?)))?;
-        Ok(pairs.into_iter().find(|(own, _)| *own == key).map(|(_, value)| value))
+        Ok(pairs.into_iter().find(|(name, _)| *name == key).map(|(_, value)| value))
     }
 
     /// The records of a file.
     pub fn read_file<T>(file: &'b [u8], read: impl Fn(&mut Self) -> Result<T>) -> Result<Vec<T>> {
         let mut input = Self(file.strip_prefix(MAGIC).ok_or(Error::Malformed)?);
-        input.array(|pair| pair.bytes().and(pair.bytes()))?;
+        let _header = input.array(|pair| pair.bytes().and(pair.bytes()))?;
         input.0 = input.0.strip_prefix(SYNC).ok_or(Error::Malformed)?;
         if input.0.is_empty() {
             return Ok(Vec::new());
         }
+
         let count = input.long::<usize>()?;
         let mut block = Self(input.bytes()?);
         (0..count).map(|_| read(&mut block)).collect()
     }
 
     pub fn long<T: TryFrom<i64>>(&mut self) -> Result<T> {
-        let mut bits = 0_u64;
-        for shift in (0..64).step_by(7) {
-            let byte = *self.0.split_off_first().ok_or(Error::Malformed)?;
-            bits |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return T::try_from((bits >> 1).cast_signed() ^ -(bits & 1).cast_signed())
-                    .map_err(|_| Error::Malformed);
-            }
-        }
-        Err(Error::Malformed)
+        let encoded = varint::read_u64_wrapping(&mut self.0).map_err(|_| Error::Malformed)?;
+        T::try_from(varint::zigzag_to_i64(encoded)).map_err(|_| Error::Malformed)
     }
 
     pub fn bytes(&mut self) -> Result<&'b [u8]> {

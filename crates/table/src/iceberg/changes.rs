@@ -54,16 +54,19 @@ impl Deletion {
             return Ok(DeletionOutcome::default());
         }
 
+        // The earlier delete file can leave, because `positions` includes all its positions.
         let mut removed = Vec::from_iter(earlier.as_ref().map(|file| file.name.clone()));
         if positions.len() as u64 >= data.rows {
+            // The positions are distinct, so each row of the data file is deleted.
             removed.push(data.name);
             return Ok(DeletionOutcome { added: None, removed });
         }
 
-        let first_deletion =
+        let first_deletion_seconds =
             earlier.map_or(now_ms.max(0).cast_unsigned() / 1000, |file| file.tag());
         let finished = parquet_file::delete_file(&uri, &positions)?;
-        let added = NewFile::new(finished, Content::Deletes, data.partition, first_deletion, namer);
+        let added =
+            NewFile::new(finished, Content::Deletes, data.partition, first_deletion_seconds, namer);
         Ok(DeletionOutcome { added: Some(added), removed })
     }
 }

@@ -11,7 +11,7 @@ use crate::parquet_file::FILE_PATH_ID;
 use crate::partitions::Partition;
 use crate::{Error, Result};
 
-/// What a file has.
+/// Whether a file has data rows or position deletes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Content {
     /// Rows.
@@ -71,10 +71,12 @@ impl DataFile {
     /// The name of the data file whose rows a delete file deletes.
     #[must_use]
     pub fn target(&self) -> Option<&str> {
-        str::from_utf8(&self.stats_of(FILE_PATH_ID)?.bounds.as_ref()?.1).ok().map(names::at_end_of)
+        // All its rows name the same data file, so each bound is that URI.
+        let (_, uri) = self.stats_of(FILE_PATH_ID)?.bounds.as_ref()?;
+        str::from_utf8(uri).ok().map(names::at_end_of)
     }
 
-    /// See [`FileName::tag`].
+    /// The schema ID of a data file, or the time of the first deletion in a delete file, in seconds.
     pub(crate) fn tag(&self) -> u64 {
         FileName::parse(&self.name).map_or(0, |name| name.tag)
     }
@@ -107,6 +109,8 @@ pub struct Manifest {
 const EXISTING: i64 = 0;
 const ADDED: i64 = 1;
 const DELETED: i64 = 2;
+/// A manifest list counts the files and the rows with each status.
+const LIST_COUNT_FIELDS: usize = 6;
 /// The key of the header with the Avro type of the partitions. Without it, they are `int`.
 const PARTITION_TYPE: &str = "chronik.partition-type";
 
@@ -164,12 +168,22 @@ impl Manifest {
             let status = if file.snapshot_id == snapshot_id { ADDED } else { EXISTING };
             write_entry(&mut out, status, file, metadata);
         }
-        removed.iter().for_each(|file| write_entry(&mut out, DELETED, file, metadata));
+        for file in &removed {
+            write_entry(&mut out, DELETED, file, metadata);
+        }
 
         let first = entries.first().or(removed.first());
         let content = first.map_or(Content::Data, |file| file.content);
         let partition = first.and_then(|file| file.partition.as_ref());
         let is_partitioned = partition.is_some();
+        debug_assert!(
+            entries
+                .iter()
+                .chain(&removed)
+                .all(|file| file.content == content && file.partition.is_some() == is_partitioned),
+            "the files of a manifest have one content and one partition spec"
+        );
+
         let partition_type = partition.map_or("int", Partition::avro_type);
         let spec = metadata.spec(is_partitioned);
         let (schema_id, schema) = metadata.current_schema();
@@ -216,6 +230,7 @@ impl Manifest {
     }
 }
 
+/// Encodes the fields of [`entry_schema`] in their order.
 fn write_entry(out: &mut Output, status: i64, file: &DataFile, metadata: &Metadata) {
     out.long(status).some().long(file.snapshot_id);
     out.some().long(file.sequence).some().long(file.sequence);
@@ -241,23 +256,38 @@ fn read_entry(input: &mut Input<'_>, partition_type: Option<&str>) -> Result<(i6
     let content = Content::read(input)?;
     let name = names::at_end_of(input.text()?).to_owned();
     let _file_format = input.text()?;
-    let partition = partition_type.map(|of| Partition::read(input.some()?, of)).transpose()?;
+    let partition = match partition_type {
+        Some(avro_type) => Some(Partition::read(input.some()?, avro_type)?),
+        None => None,
+    };
     let rows = input.long()?;
     let bytes = input.long()?;
+    let stats = read_stats(input)?;
 
-    let mut counts = || input.some()?.array(|pair| Ok((pair.long::<i32>()?, pair.long::<u64>()?)));
-    let _values = counts()?;
-    let nulls = counts()?;
-    let mut bounds =
-        || input.some()?.array(|pair| Ok((pair.long::<i32>()?, pair.bytes()?.to_vec())));
-    let mut bounds = bounds()?.into_iter().zip(bounds()?).peekable();
-    let stats = nulls.into_iter().map(|(id, nulls)| {
-        let own = bounds.next_if(|((own, _), _)| *own == id);
-        ColumnStats { id, nulls, bounds: own.map(|((_, lowest), (_, highest))| (lowest, highest)) }
-    });
-
-    let stats = stats.collect();
     Ok((status, DataFile { content, name, partition, rows, bytes, stats, snapshot_id, sequence }))
+}
+
+/// Reads the four maps by column ID at the end of an entry.
+fn read_stats(input: &mut Input<'_>) -> Result<Vec<ColumnStats>> {
+    let mut read_counts =
+        || input.some()?.array(|pair| Ok((pair.long::<i32>()?, pair.long::<u64>()?)));
+    let _value_counts = read_counts()?;
+    let null_counts = read_counts()?;
+
+    let mut read_bounds =
+        || input.some()?.array(|pair| Ok((pair.long::<i32>()?, pair.bytes()?.to_vec())));
+    let lower_bounds = read_bounds()?;
+    let upper_bounds = read_bounds()?;
+
+    // The maps have their columns in the same order, but some columns have no bounds.
+    let mut all_bounds = lower_bounds.into_iter().zip(upper_bounds).peekable();
+    let mut stats = Vec::with_capacity(null_counts.len());
+    for (id, nulls) in null_counts {
+        let of_column = all_bounds.next_if(|((bound_id, _), _)| *bound_id == id);
+        let bounds = of_column.map(|((_, lowest), (_, highest))| (lowest, highest));
+        stats.push(ColumnStats { id, nulls, bounds });
+    }
+    Ok(stats)
 }
 
 /// Encodes the list of a snapshot.
@@ -269,31 +299,10 @@ pub(super) fn write_list<'m>(
 ) -> Vec<u8> {
     let mut out = Output::default();
     let count = manifests.len();
-    for Manifest { file, entries, removed } in manifests {
-        let lowest = entries.iter().map(|entry| entry.sequence).min().unwrap_or(file.sequence);
-        out.bytes(metadata.uri(&file.name))
-            .long(file.bytes)
-            .long(i64::from(file.is_partitioned))
-            .long(file.content as i64);
-        out.long(file.sequence).long(lowest).long(file.snapshot_id);
-        let (added, existing): (Vec<_>, Vec<_>) =
-            entries.iter().partition(|entry| entry.snapshot_id == file.snapshot_id);
-        let rows = |files: &[&DataFile]| files.iter().map(|entry| entry.rows).sum::<u64>();
-        out.long(added.len())
-            .long(existing.len())
-            .long(removed.len())
-            .long(rows(&added))
-            .long(rows(&existing))
-            .long(rows(&Vec::from_iter(removed)));
-
-        let partitions = entries.iter().chain(removed).filter_map(|entry| entry.partition.as_ref());
-        out.some().array(
-            partitions.clone().min().zip(partitions.max()).into_iter(),
-            |out, (lowest, highest)| {
-                out.boolean(false).some().bytes(lowest.bound()).some().bytes(highest.bound())
-            },
-        );
+    for manifest in manifests {
+        write_list_entry(&mut out, manifest, metadata);
     }
+
     let header = [
         ("avro.schema", list_schema().to_string()),
         ("snapshot-id", snapshot_id.to_string()),
@@ -301,6 +310,28 @@ pub(super) fn write_list<'m>(
         ("format-version", "2".to_owned()),
     ];
     out.into_file(count, &header)
+}
+
+/// Encodes the fields of [`list_schema`] in their order.
+fn write_list_entry(out: &mut Output, manifest: &Manifest, metadata: &Metadata) {
+    let Manifest { file, entries, removed } = manifest;
+    let spec_id = i64::from(file.is_partitioned);
+    let lowest_sequence = entries.iter().map(|entry| entry.sequence).min().unwrap_or(file.sequence);
+    out.bytes(metadata.uri(&file.name)).long(file.bytes).long(spec_id).long(file.content as i64);
+    out.long(file.sequence).long(lowest_sequence).long(file.snapshot_id);
+
+    let (added, existing): (Vec<_>, Vec<_>) =
+        entries.iter().partition(|entry| entry.snapshot_id == file.snapshot_id);
+    let rows = |files: &[&DataFile]| files.iter().map(|entry| entry.rows).sum::<u64>();
+    out.long(added.len()).long(existing.len()).long(removed.len());
+    out.long(rows(&added)).long(rows(&existing)).long(rows(&Vec::from_iter(removed)));
+
+    // The array has a summary for each field of the spec, so one or none. No partition is null.
+    let partitions = entries.iter().chain(removed).filter_map(|entry| entry.partition.as_ref());
+    let bounds = partitions.clone().min().zip(partitions.max());
+    out.some().array(bounds.into_iter(), |out, (lowest, highest)| {
+        out.boolean(false).some().bytes(lowest.bound()).some().bytes(highest.bound())
+    });
 }
 
 impl ManifestFile {
@@ -316,13 +347,20 @@ impl ManifestFile {
             let is_partitioned = input.long::<i64>()? == 1;
             let content = Content::read(input)?;
             let sequence = input.long()?;
-            let snapshot_id = input.long::<i64>().and_then(|_| input.long())?;
-            (0..6).try_for_each(|_| input.long::<i64>().map(drop))?;
+            let _lowest_sequence: i64 = input.long()?;
+            let snapshot_id = input.long()?;
+
+            // The remaining fields follow from the entries of the manifest, and are skipped.
+            for _ in 0..LIST_COUNT_FIELDS {
+                input.long::<i64>()?;
+            }
             input.some()?.array(|summary| {
-                summary.long::<i64>()?;
-                summary.some()?.bytes()?;
-                summary.some()?.bytes()
+                let _contains_null: i64 = summary.long()?;
+                let _lower_bound = summary.some()?.bytes()?;
+                let _upper_bound = summary.some()?.bytes()?;
+                Ok(())
             })?;
+
             Ok(Self { name, bytes, is_partitioned, content, sequence, snapshot_id })
         })
     }

@@ -101,7 +101,15 @@ pub struct Metadata {
 }
 
 fn struct_fields<'c>(columns: impl Iterator<Item = &'c Column>) -> Vec<Value> {
-    columns.map(|column| json!({"id": column.id, "name": column.name, "required": false, "type": type_of(&column.kind)})).collect()
+    let field = |column: &Column| {
+        json!({
+            "id": column.id,
+            "name": column.name,
+            "required": false,
+            "type": type_of(&column.kind),
+        })
+    };
+    columns.map(field).collect()
 }
 
 fn type_of(kind: &Kind) -> Value {
@@ -110,13 +118,25 @@ fn type_of(kind: &Kind) -> Value {
             json!({"type": "struct", "fields": struct_fields(fields.columns())})
         }
         Kind::List(item) => {
-            json!({"type": "list", "element-id": item.id, "element": type_of(&item.kind), "element-required": false})
+            json!({
+                "type": "list",
+                "element-id": item.id,
+                "element": type_of(&item.kind),
+                "element-required": false,
+            })
         }
         Kind::Map(parts) => {
             let [key, value] = &**parts;
             let key_type = type_of(&key.kind);
             let value_type = type_of(&value.kind);
-            json!({"type": "map", "key-id": key.id, "key": key_type, "value-id": value.id, "value": value_type, "value-required": false})
+            json!({
+                "type": "map",
+                "key-id": key.id,
+                "key": key_type,
+                "value-id": value.id,
+                "value": value_type,
+                "value-required": false,
+            })
         }
         primitive => primitive.text().into(),
     }
@@ -167,7 +187,12 @@ impl Metadata {
     }
 
     fn add_spec(&mut self, name: &str, transform: &str, source_id: i32) {
-        let field = json!({"name": name, "transform": transform, "source-id": source_id, "field-id": PARTITION_FIELD_ID});
+        let field = json!({
+            "name": name,
+            "transform": transform,
+            "source-id": source_id,
+            "field-id": PARTITION_FIELD_ID,
+        });
         self.partition_specs.push(json!({"spec-id": 1, "fields": [field]}));
         self.default_spec_id = 1;
         self.last_partition_id = PARTITION_FIELD_ID;
@@ -211,7 +236,7 @@ impl Metadata {
         Ok((namer.next(file_type, chronik_types::crc32c(&bytes), 0), bytes.into()))
     }
 
-    /// `None` in format 1.
+    /// The generation of the first commit in format 2; `None` in format 1.
     fn format_since(&self) -> Option<u64> {
         self.properties.get(FORMAT_SINCE)?.parse().ok()
     }
@@ -251,7 +276,9 @@ impl Metadata {
     /// The URI of a file of the table. It keeps its store, because delete files name their data files by it.
     #[must_use]
     pub fn uri(&self, name: &str) -> String {
-        format!("{}/{}", self.location, name.splitn(4, '/').last().unwrap_or_default())
+        // The location already ends with `tables/TOPIC/TABLE_ID`.
+        let within_table = name.splitn(4, '/').last().unwrap_or_default();
+        format!("{}/{within_table}", self.location)
     }
 
     /// The names of the manifest lists of all snapshots; the last is that of the current one.
@@ -295,7 +322,11 @@ impl Metadata {
 
         let is_new = self.schemas.last().and_then(schema_id) != Some(self.current_schema_id.into());
         if is_new {
-            self.schemas.push(json!({"type": "struct", "schema-id": self.current_schema_id, "fields": struct_fields(columns.top().iter())}));
+            self.schemas.push(json!({
+                "type": "struct",
+                "schema-id": self.current_schema_id,
+                "fields": struct_fields(columns.top().iter()),
+            }));
         }
         Ok(is_new)
     }
@@ -314,17 +345,15 @@ impl Metadata {
                 metadata_file: self.uri(name),
             });
         }
-        self.last_updated_ms =
-            now_ms - if mutations::date_snapshots_now() { 0 } else { DATED_BACK_MS };
-        // After a clock was ahead. Spark and Trino refuse a history that is not sorted.
-        date_before(
-            self.last_updated_ms,
-            self.snapshots.iter_mut().map(|one| &mut one.timestamp_ms),
-        );
-        date_before(
-            self.last_updated_ms,
-            self.metadata_log.iter_mut().map(|one| &mut one.timestamp_ms),
-        );
+
+        let dated_back_ms = if mutations::date_snapshots_now() { 0 } else { DATED_BACK_MS };
+        self.last_updated_ms = now_ms - dated_back_ms;
+
+        // Earlier commits have later times if a clock was ahead. Spark and Trino refuse a history that is not sorted.
+        let snapshot_times = self.snapshots.iter_mut().map(|snapshot| &mut snapshot.timestamp_ms);
+        date_before(self.last_updated_ms, snapshot_times);
+        let file_times = self.metadata_log.iter_mut().map(|earlier| &mut earlier.timestamp_ms);
+        date_before(self.last_updated_ms, file_times);
     }
 
     /// Whether DuckDB ignores the current snapshot, because a clock was ahead.
@@ -355,8 +384,9 @@ impl Metadata {
         self.refs = json!({"main": {"snapshot-id": snapshot_id, "type": "branch"}});
     }
 
-    /// The number of snapshots that are too old.
+    /// The number of snapshots that are too old, or beyond the limit.
     pub(crate) fn expired(&self, now_ms: i64, history_ms: i64) -> usize {
+        // A snapshot ages from the commit of its successor, so the current one never expires.
         let replaced = self
             .snapshots
             .iter()
@@ -369,18 +399,25 @@ impl Metadata {
 
     /// The length of the history, if [`SNAPSHOTS_MAX`] shortens it.
     pub(crate) fn limited_history_ms(&self) -> Option<i64> {
-        let oldest = self.snapshots.first().filter(|_| self.snapshots.len() >= SNAPSHOTS_MAX)?;
+        if self.snapshots.len() < SNAPSHOTS_MAX {
+            return None;
+        }
+        let oldest = self.snapshots.first()?;
         Some(self.last_updated_ms - oldest.timestamp_ms)
     }
 
-    /// Removes these snapshots, with the schemas and metadata files that only they need.
+    /// Removes the expired snapshots, with the schemas and metadata files that only they need.
+    /// Running queries keep their files, which the collector deletes only after the delete delay.
     pub(super) fn expire(&mut self, now_ms: i64, history_ms: i64) {
         self.snapshots.drain(..self.expired(now_ms, history_ms));
+
+        // Schema IDs only grow, so no snapshot has a lower one than the first.
         let (first_ms, first_schema) =
             self.snapshots.first().map_or((0, 0), |first| (first.timestamp_ms, first.schema_id));
         self.schemas.retain(|schema| schema_id(schema) >= Some(first_schema.into()));
         self.metadata_log.retain(|earlier| earlier.timestamp_ms >= first_ms);
         self.metadata_log.drain(..self.metadata_log.len().saturating_sub(EARLIER_FILES_MAX));
+
         let entry = |snapshot: &Snapshot| LoggedSnapshot {
             timestamp_ms: snapshot.timestamp_ms,
             snapshot_id: snapshot.snapshot_id,

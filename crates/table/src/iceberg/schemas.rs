@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 
-fn field(id: i32, name: &str, of: Value) -> Value {
-    json!({"name": name, "type": of, "field-id": id})
+fn field(id: i32, name: &str, avro_type: Value) -> Value {
+    json!({"name": name, "type": avro_type, "field-id": id})
 }
 
-fn optional(id: i32, name: &str, of: Value) -> Value {
-    json!({"name": name, "type": ["null", of], "default": null, "field-id": id})
+fn optional(id: i32, name: &str, avro_type: Value) -> Value {
+    json!({"name": name, "type": ["null", avro_type], "default": null, "field-id": id})
 }
 
 fn record(name: &str, fields: Vec<Value>) -> Value {
@@ -15,31 +15,30 @@ fn record(name: &str, fields: Vec<Value>) -> Value {
 }
 
 /// A map by the ID of a column.
-fn by_column(id: i32, name: &str, key_id: i32, of: &str) -> Value {
-    let parts = vec![field(key_id, "key", json!("int")), field(key_id + 1, "value", json!(of))];
-    optional(
-        id,
-        name,
-        json!({"type": "array", "logicalType": "map", "items": record(&format!("k{key_id}_v{}", key_id + 1), parts)}),
-    )
+fn by_column(id: i32, name: &str, key_id: i32, avro_type: &str) -> Value {
+    let parts =
+        vec![field(key_id, "key", json!("int")), field(key_id + 1, "value", json!(avro_type))];
+    let entry = record(&format!("k{key_id}_v{}", key_id + 1), parts);
+    optional(id, name, json!({"type": "array", "logicalType": "map", "items": entry}))
 }
 
 /// `partition_type` is the Avro type of the field of the spec, if it has one.
 pub(super) fn entry_schema(spec: &Value, partition_type: &str) -> Value {
-    let partition = spec.as_array().into_iter().flatten().map(|one| {
-        let is_date =
-            partition_type == "int" && one.get("transform").is_some_and(|name| name != "hour");
-        let of = if is_date {
+    let partition = spec.as_array().into_iter().flatten().map(|spec_field| {
+        let is_date = partition_type == "int"
+            && spec_field.get("transform").is_some_and(|name| name != "hour");
+        let avro_type = if is_date {
             json!({"type": "int", "logicalType": "date"})
         } else {
             json!(partition_type)
         };
         optional(
             super::metadata::PARTITION_FIELD_ID,
-            one.get("name").and_then(Value::as_str).unwrap_or_default(),
-            of,
+            spec_field.get("name").and_then(Value::as_str).unwrap_or_default(),
+            avro_type,
         )
     });
+
     let file = vec![
         field(134, "content", json!("int")),
         field(100, "file_path", json!("string")),
@@ -52,6 +51,7 @@ pub(super) fn entry_schema(spec: &Value, partition_type: &str) -> Value {
         by_column(125, "lower_bounds", 126, "bytes"),
         by_column(128, "upper_bounds", 129, "bytes"),
     ];
+
     let fields = vec![
         field(0, "status", json!("int")),
         optional(1, "snapshot_id", json!("long")),
@@ -78,6 +78,7 @@ pub(super) fn list_schema() -> Value {
         (513, "existing_rows_count", "long"),
         (514, "deleted_rows_count", "long"),
     ];
+
     let summary = vec![
         field(509, "contains_null", json!("boolean")),
         optional(510, "lower_bound", json!("bytes")),
@@ -92,7 +93,7 @@ pub(super) fn list_schema() -> Value {
         "manifest_file",
         required
             .into_iter()
-            .map(|(id, name, of)| field(id, name, json!(of)))
+            .map(|(id, name, avro_type)| field(id, name, json!(avro_type)))
             .chain([partitions])
             .collect(),
     )

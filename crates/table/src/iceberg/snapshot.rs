@@ -30,13 +30,17 @@ impl State {
         let added = changes.added.into_iter().filter(|file| !is_removed(file));
         let added: Vec<_> = added.map(|file| DataFile { snapshot_id, sequence, ..file }).collect();
 
-        // A manifest without entries names the files that the previous snapshot has removed.
+        // A manifest without entries only names the files that the previous snapshot has removed.
         self.manifests.retain(|manifest| !manifest.entries.is_empty());
+
+        // Manifests are immutable. The other files of one that loses a file move to a new manifest.
         let touched =
             self.manifests.extract_if(.., |manifest| manifest.entries.iter().any(is_removed));
         let (mut removed, mut kept): (Vec<_>, Vec<_>) =
             touched.flat_map(|manifest| manifest.entries.clone()).partition(is_removed);
-        removed.iter_mut().for_each(|file| file.snapshot_id = snapshot_id);
+        for file in &mut removed {
+            file.snapshot_id = snapshot_id;
+        }
         kept.extend(self.take_small_manifests());
 
         // A Spark stream counts the entries of the new manifests, and stops at the number of added files. So those come first.
@@ -44,10 +48,10 @@ impl State {
             in_manifests(&added).chain(in_manifests(&kept)).map(|entries| (entries, Vec::new()));
         // Release 0.11.0 would take the entry of a removed file for a live one.
         let listed = if namer.format >= TableFormat::V2 { &removed[..] } else { &[] };
+        let of_removed = in_manifests(listed).map(|removed| (Vec::new(), removed));
+
         let mut files = Vec::new();
-        for (entries, removed) in
-            live.chain(in_manifests(listed).map(|removed| (Vec::new(), removed)))
-        {
+        for (entries, removed) in live.chain(of_removed) {
             let (manifest, bytes) =
                 Manifest::write(entries, removed, &self.metadata, snapshot_id, namer);
             files.push((manifest.file.name.clone(), bytes.into()));
@@ -139,11 +143,12 @@ pub(super) struct Totals {
 
 impl Totals {
     pub fn of<'f>(files: impl Iterator<Item = &'f DataFile>) -> Self {
-        let add = |sum: Self, file: &DataFile| Self {
-            files: sum.files + 1,
-            rows: sum.rows + file.rows,
-            bytes: sum.bytes + file.bytes,
-        };
-        files.fold(Self { files: 0, rows: 0, bytes: 0 }, add)
+        let mut totals = Self { files: 0, rows: 0, bytes: 0 };
+        for file in files {
+            totals.files += 1;
+            totals.rows += file.rows;
+            totals.bytes += file.bytes;
+        }
+        totals
     }
 }

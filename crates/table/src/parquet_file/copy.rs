@@ -95,7 +95,10 @@ fn row_groups<'f>(inputs: &'f [KeptRows<'_>]) -> Vec<Vec<SourceGroup<'f>>> {
             }
         }
     }
-    full.extend((!current.is_empty()).then_some(current));
+
+    if !current.is_empty() {
+        full.push(current);
+    }
     full
 }
 
@@ -224,10 +227,11 @@ impl SourceGroup<'_> {
             let mut values = step.values.into_iter();
             let mut is_kept = false;
             for (definition, repetition) in step.definitions.into_iter().zip(step.repetitions) {
+                // A row begins at repetition level 0.
                 if repetition == 0 {
                     is_kept = *flags.next().ok_or(Error::Malformed)?;
                 }
-                let value = (definition == level_of_value).then(|| values.next()).flatten();
+                let value = if definition == level_of_value { values.next() } else { None };
                 if is_kept {
                     kept.definitions.push(definition);
                     kept.repetitions.push(repetition);

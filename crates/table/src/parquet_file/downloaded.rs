@@ -13,7 +13,7 @@ pub struct Downloaded(Vec<Placed>);
 impl Downloaded {
     /// Adds the bytes at this position.
     pub fn add(&mut self, start: u64, bytes: Bytes) {
-        self.0.push(Placed(start, bytes));
+        self.0.push(Placed { start, bytes });
     }
 
     /// `None` unless one part has the whole range.
@@ -24,21 +24,29 @@ impl Downloaded {
 }
 
 /// Bytes of a file, with the position of the first.
-pub(super) struct Placed(pub u64, pub Bytes);
+pub(super) struct Placed {
+    pub start: u64,
+    pub bytes: Bytes,
+}
 
 impl Placed {
     fn slice(&self, range: &Range<u64>) -> Option<Bytes> {
-        let start = range
-            .start
-            .checked_sub(self.0)
-            .filter(|_| range.start <= range.end && range.end <= self.len())?;
-        Some(self.1.slice(start as usize..(range.end - self.0) as usize))
+        let is_inside =
+            self.start <= range.start && range.start <= range.end && range.end <= self.len();
+        if !is_inside {
+            return None;
+        }
+        Some(
+            self.bytes
+                .slice((range.start - self.start) as usize..(range.end - self.start) as usize),
+        )
     }
 }
 
 impl Length for Placed {
+    /// The position after the last byte, because readers use the positions in the whole file.
     fn len(&self) -> u64 {
-        self.0 + self.1.len() as u64
+        self.start + self.bytes.len() as u64
     }
 }
 

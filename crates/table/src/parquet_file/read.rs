@@ -11,7 +11,7 @@ use parquet::file::serialized_reader::SerializedPageReader;
 use parquet::schema::types::{SchemaDescriptor, Type};
 
 use super::downloaded::{Downloaded, Placed};
-use super::{CHECKSUMS, KEY_INDEX, POSITION_ID, STEP_ROWS};
+use super::{CHECKSUMS, CRC_DIGITS, KEY_INDEX, POSITION_ID, STEP_ROWS};
 use crate::keys::{IndexLocation, KeyIndex};
 use crate::{Error, Result, names};
 
@@ -23,6 +23,12 @@ const END_BYTES: usize = 8;
 pub fn footer_bytes(tail: &[u8]) -> Option<u64> {
     let length = tail.strip_suffix(b"PAR1")?.last_chunk()?;
     Some(u64::from(u32::from_le_bytes(*length)) + END_BYTES as u64)
+}
+
+/// The footer with the bytes after it, which the CRC in the name of a file covers.
+pub(super) fn footer_of(tail: &[u8]) -> Option<&[u8]> {
+    let start = tail.len().checked_sub(footer_bytes(tail)? as usize)?;
+    tail.get(start..)
 }
 
 pub(super) fn range_of(chunk: &ColumnChunkMetaData) -> Range<u64> {
@@ -46,9 +52,7 @@ impl Stored {
     /// # Errors
     /// If it lacks the footer, or that is damaged.
     pub fn open(name: &str, size: u64, tail: Bytes) -> Result<Self> {
-        let footer = footer_bytes(&tail)
-            .and_then(|length| tail.get(tail.len().checked_sub(length as usize)?..));
-        let footer = footer.ok_or(Error::Checksum)?;
+        let footer = footer_of(&tail).ok_or(Error::Checksum)?;
         names::check(name, footer)?;
         let metadata =
             ParquetMetaDataReader::decode_metadata(footer.split_at(footer.len() - END_BYTES).0)?;
@@ -103,23 +107,26 @@ impl Stored {
             }
         }
 
-        let columns = self.schema().num_columns();
-        (0..self.metadata.num_row_groups()).try_for_each(|group| {
-            (0..columns).try_for_each(|column| self.checked_chunk(group, column).map(drop))
-        })
+        for group in 0..self.metadata.num_row_groups() {
+            for column in 0..self.schema().num_columns() {
+                self.checked_chunk(group, column)?;
+            }
+        }
+        Ok(())
     }
 
     fn checked_chunk(&self, group: usize, column: usize) -> Result<(&ColumnChunkMetaData, Placed)> {
         let of_group = self.metadata.row_groups().get(group).ok_or(Error::Malformed)?;
         let chunk = of_group.columns().get(column).ok_or(Error::Malformed)?;
         let range = range_of(chunk);
-        let at = 8 * (group * of_group.num_columns() + column);
         let bytes = self.parts.get(&range).ok_or(Error::Checksum)?;
-        if self.checksums.get(at..at + 8) != Some(&format!("{:08x}", chronik_types::crc32c(&bytes)))
-        {
+
+        let crc = format!("{:0CRC_DIGITS$x}", chronik_types::crc32c(&bytes));
+        let crc_start = CRC_DIGITS * (group * of_group.num_columns() + column);
+        if self.checksums.get(crc_start..crc_start + CRC_DIGITS) != Some(crc.as_str()) {
             return Err(Error::Checksum);
         }
-        Ok((chunk, Placed(range.start, bytes)))
+        Ok((chunk, Placed { start: range.start, bytes }))
     }
 
     pub(super) fn reader<T: DataType>(

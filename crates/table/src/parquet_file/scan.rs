@@ -164,12 +164,8 @@ impl Stored {
             let mut reader = self.reader::<T>(group, probe.leaf)?;
             while let Some(step) = Step::read(&mut reader)? {
                 for (levels, position) in step.rows().zip(&mut positions) {
-                    let has_value = step
-                        .definitions
-                        .get(levels)
-                        .into_iter()
-                        .flatten()
-                        .any(|level| *level >= probe.level);
+                    let definitions = step.definitions.get(levels).unwrap_or_default();
+                    let has_value = definitions.iter().any(|level| *level >= probe.level);
                     count += u64::from(has_value && deleted.binary_search(&position).is_err());
                 }
             }
@@ -194,8 +190,8 @@ impl Stored {
 /// The column with this ID inside a group, and its depth. Each step adds a definition level, but for the key of a map.
 fn find(group: &Type, id: i32) -> Option<(&Type, i16)> {
     group.get_fields().iter().find_map(|column| match id_of(column) {
-        Some(own) if own == id => Some((&**column, 1)),
-        _ if column.is_group() => find(column, id).map(|(found, depth)| (found, depth + 1)),
+        Some(column_id) if column_id == id => Some((&**column, 1)),
+        _ if column.is_group() => find(column, id).map(|(inner, depth)| (inner, depth + 1)),
         _ => None,
     })
 }
@@ -251,6 +247,8 @@ impl<T: DataType> Cursor<T> {
             self.definitions = step.definitions.into_iter();
             self.values = step.values.into_iter();
         }
-        Ok(self.definitions.next().filter(|level| *level > 0).and_then(|_| self.values.next()))
+
+        let has_value = self.definitions.next().is_some_and(|level| level > 0);
+        Ok(if has_value { self.values.next() } else { None })
     }
 }

@@ -1,5 +1,6 @@
 //! Writes rows as row groups, and ends a file with its checksums and statistics.
 
+use std::cmp::Ordering;
 use std::io::Write;
 use std::sync::Arc;
 
@@ -14,7 +15,8 @@ use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use parquet::file::writer::{SerializedColumnWriter, SerializedFileWriter};
 use parquet::schema::types::{Type, TypePtr};
 
-use super::{CHECKSUMS, FILE_PATH_ID, KEY_INDEX, POSITION_ID, STEP_ROWS, footer_bytes};
+use super::read::footer_of;
+use super::{CHECKSUMS, CRC_DIGITS, FILE_PATH_ID, KEY_INDEX, POSITION_ID, STEP_ROWS};
 use crate::columns::{Column, Kind, id};
 use crate::iceberg::ColumnStats;
 use crate::keys::index::{IndexEntry, IndexLocation};
@@ -23,6 +25,8 @@ use crate::{Error, Result};
 
 /// Manifests have statistics for the columns of the record, and for this many others.
 const STATISTICS_MAX: usize = 32;
+/// A column with a longer lowest or highest value has no bounds in a manifest.
+const BOUND_BYTES_MAX: usize = 64;
 /// A column with more distinct values gains little from a dictionary.
 const DICTIONARY_BYTES_MAX: usize = 64 << 10;
 
@@ -61,6 +65,7 @@ pub(super) fn parquet_type(column: &Column, repetition: Repetition) -> Result<Ty
             .with_id(Some(column.id))
             .with_logical_type(logical)
     };
+
     let built = match &column.kind {
         Kind::Boolean => leaf(Physical::BOOLEAN, None).build(),
         Kind::Int => leaf(Physical::INT32, None).build(),
@@ -154,6 +159,7 @@ pub(super) fn write_leaf(
         .0
         .iter()
         .map(|[high, low]| i128::from(*high) << 64 | i128::from(low.cast_unsigned()));
+
     match kind {
         Kind::Boolean => write_values::<BoolType>(column, levels, numbers.map(|flag| flag != 0)),
         Kind::Int | Kind::Date => {
@@ -196,24 +202,29 @@ fn write_values<T: DataType>(
     mut values: impl Iterator<Item = T::T>,
 ) -> Result<()> {
     let column = column.typed::<T>();
-    let full = column.get_descriptor().max_def_level();
+    let level_of_value = column.get_descriptor().max_def_level();
     let mut definitions = Vec::new();
     let mut repetitions = Vec::new();
     let mut present = Vec::new();
+
     while !levels.is_empty() {
-        // A step ends with a row.
+        // A step has whole rows, and a row begins at repetition level 0.
         let end = levels
             .iter()
             .skip(STEP_ROWS)
             .position(|level| level.repetition == 0)
             .map_or(levels.len(), |later| STEP_ROWS + later);
         let step = levels.split_off(..end).unwrap_or_default();
+
         definitions.extend(step.iter().map(|level| level.definition));
         repetitions.extend(step.iter().map(|level| level.repetition));
         present.extend(
-            values.by_ref().take(step.iter().filter(|level| level.definition == full).count()),
+            values
+                .by_ref()
+                .take(step.iter().filter(|level| level.definition == level_of_value).count()),
         );
         column.write_batch(&present, Some(&definitions), Some(&repetitions))?;
+
         definitions.clear();
         repetitions.clear();
         present.clear();
@@ -223,15 +234,19 @@ fn write_values<T: DataType>(
 
 /// A file with the deleted rows of the data file at `path`, in order.
 pub(crate) fn delete_file(path: &str, positions: &[u64]) -> Result<Finished> {
+    debug_assert!(positions.is_sorted(), "Iceberg requires sorted positions in a delete file");
+
     let column = Column::new;
     let columns =
         [column(FILE_PATH_ID, "file_path", Kind::String), column(POSITION_ID, "pos", Kind::Long)];
     let mut file = open_with(Vec::new(), root(&columns, Repetition::REQUIRED)?)?;
     let levels = vec![Level::default(); positions.len()];
     let mut group = file.next_row_group()?;
+
     let mut paths = group.next_column()?.ok_or(Error::Malformed)?;
     write_values::<ByteArrayType>(&mut paths, &levels, std::iter::repeat(ByteArray::from(path)))?;
     paths.close()?;
+
     let mut numbers = group.next_column()?.ok_or(Error::Malformed)?;
     write_values::<Int64Type>(
         &mut numbers,
@@ -240,6 +255,8 @@ pub(crate) fn delete_file(path: &str, positions: &[u64]) -> Result<Finished> {
     )?;
     numbers.close()?;
     group.close()?;
+
+    // The manifest names the data file only by these bounds, so they have the whole path.
     let bounds = Some((path.as_bytes().to_vec(), path.as_bytes().to_vec()));
     let stats = vec![ColumnStats { id: FILE_PATH_ID, nulls: 0, bounds }];
     Ok(Finished { stats, ..finish(file, Vec::new())? })
@@ -264,7 +281,7 @@ pub(crate) fn finish(
         let (start, length) = chunk.byte_range();
         let bytes =
             file.inner().get(start as usize..(start + length) as usize).ok_or(Error::Malformed)?;
-        checksums += &format!("{:08x}", chronik_types::crc32c(bytes));
+        checksums += &format!("{:0CRC_DIGITS$x}", chronik_types::crc32c(bytes));
     }
 
     let rows = groups.iter().map(|group| group.num_rows().cast_unsigned()).sum();
@@ -278,9 +295,7 @@ pub(crate) fn finish(
     file.append_key_value_metadata(KeyValue::new(CHECKSUMS.to_owned(), checksums));
     let mut bytes = file.into_inner()?;
     bytes.shrink_to_fit();
-    let footer = footer_bytes(&bytes)
-        .and_then(|length| bytes.get(bytes.len().checked_sub(length as usize)?..));
-    let crc = chronik_types::crc32c(footer.ok_or(Error::Malformed)?);
+    let crc = chronik_types::crc32c(footer_of(&bytes).ok_or(Error::Malformed)?);
     Ok(Finished { bytes: bytes.into(), crc, rows, stats })
 }
 
@@ -291,49 +306,62 @@ fn statistics(chunks: Vec<&ColumnChunkMetaData>) -> Option<ColumnStats> {
     if column.path().parts().len() > 1 {
         return None;
     }
+
+    let physical = column.physical_type();
+    let is_float = matches!(physical, Physical::FLOAT | Physical::DOUBLE);
+    let is_decimal = column.type_precision() > 0;
+    let mut has_bounds = !is_decimal && id != id::VALUE;
     let mut nulls = 0;
-    let mut lowest = Vec::new();
-    let mut highest = Vec::new();
-    let mut has_bounds = column.type_precision() <= 0 && id != id::VALUE;
+    let mut minima: Vec<&[u8]> = Vec::new();
+    let mut maxima: Vec<&[u8]> = Vec::new();
     for chunk in &chunks {
-        let own = chunk.statistics()?;
-        nulls += own.null_count_opt()?;
-        if own.null_count_opt()? < chunk.num_values().cast_unsigned() {
-            let is_float = matches!(column.physical_type(), Physical::FLOAT | Physical::DOUBLE);
-            has_bounds &= own.min_bytes_opt().is_some()
-                && own.max_bytes_opt().is_some()
-                && (!is_float || own.nan_count_opt() == Some(0));
-            lowest.extend(own.min_bytes_opt());
-            highest.extend(own.max_bytes_opt());
+        let stats = chunk.statistics()?;
+        let chunk_nulls = stats.null_count_opt()?;
+        nulls += chunk_nulls;
+
+        // Readers skip files by their bounds, so these must cover each chunk with a value.
+        if chunk_nulls < chunk.num_values().cast_unsigned() {
+            has_bounds &= stats.min_bytes_opt().is_some()
+                && stats.max_bytes_opt().is_some()
+                && (!is_float || stats.nan_count_opt() == Some(0));
+            minima.extend(stats.min_bytes_opt());
+            maxima.extend(stats.max_bytes_opt());
         }
     }
-    let order = |one: &&[u8], other: &&[u8]| {
-        let integer = |bytes: &[u8]| {
-            bytes
-                .try_into()
-                .map(i64::from_le_bytes)
-                .or(bytes.try_into().map(|bytes| i32::from_le_bytes(bytes).into()))
-                .ok()
-        };
-        let float = |bytes: &[u8]| {
-            bytes
-                .try_into()
-                .map(f64::from_le_bytes)
-                .or(bytes.try_into().map(|bytes| f32::from_le_bytes(bytes).into()))
-                .unwrap_or(0.0)
-        };
-        match column.physical_type() {
-            Physical::INT32 | Physical::INT64 => integer(one).cmp(&integer(other)),
-            Physical::FLOAT | Physical::DOUBLE => float(one).total_cmp(&float(other)),
-            _ => one.cmp(other),
-        }
-    };
-    let bounds = lowest.into_iter().min_by(order).zip(highest.into_iter().max_by(order));
-    let bounds =
-        bounds.filter(|(lowest, highest)| has_bounds && lowest.len().max(highest.len()) <= 64);
-    Some(ColumnStats {
-        id,
-        nulls,
-        bounds: bounds.map(|(lowest, highest)| (lowest.to_vec(), highest.to_vec())),
-    })
+
+    let order = |left: &&[u8], right: &&[u8]| compare_values(physical, left, right);
+    let mut bounds = None;
+    if has_bounds
+        && let Some(lowest) = minima.into_iter().min_by(order)
+        && let Some(highest) = maxima.into_iter().max_by(order)
+        && lowest.len().max(highest.len()) <= BOUND_BYTES_MAX
+    {
+        bounds = Some((lowest.to_vec(), highest.to_vec()));
+    }
+    Some(ColumnStats { id, nulls, bounds })
+}
+
+/// Compares two values in the encoding of Parquet's statistics.
+fn compare_values(physical: Physical, left: &[u8], right: &[u8]) -> Ordering {
+    match physical {
+        Physical::INT32 | Physical::INT64 => integer_of(left).cmp(&integer_of(right)),
+        Physical::FLOAT | Physical::DOUBLE => float_of(left).total_cmp(&float_of(right)),
+        _ => left.cmp(right),
+    }
+}
+
+/// Decodes an integer of 8 or 4 bytes.
+fn integer_of(bytes: &[u8]) -> Option<i64> {
+    if let Ok(long) = bytes.try_into() {
+        return Some(i64::from_le_bytes(long));
+    }
+    Some(i32::from_le_bytes(bytes.try_into().ok()?).into())
+}
+
+/// Decodes a floating-point number of 8 or 4 bytes.
+fn float_of(bytes: &[u8]) -> f64 {
+    if let Ok(double) = bytes.try_into() {
+        return f64::from_le_bytes(double);
+    }
+    bytes.try_into().map_or(0.0, |float| f64::from(f32::from_le_bytes(float)))
 }
