@@ -91,7 +91,7 @@ pub struct Encoded {
     pub keys: Keys,
     /// The remembered removals, with the truncations of the batch.
     pub removals: Removals,
-    /// The deletions that they must also get.
+    /// The deletions of the batch that the table must remember too.
     pub removal_file: Option<NewFile>,
     /// The number of rows with an error.
     pub error_rows: u64,
@@ -101,13 +101,14 @@ pub struct Encoded {
 pub struct Batch {
     decoder: Decoder,
     options: BatchOptions,
-    /// The counter of the columns at the start.
+    /// The number of retired column IDs at the start. It grows when a column is widened.
     retired_ids: i32,
     partitions: KnownPartitions,
     /// `None` has the rows without a partition.
     targets: BTreeMap<Option<Partition>, Target>,
     keys: Keys,
     removals: Removals,
+    /// The deletions for [`Encoded::removal_file`].
     deletions: Target,
     /// The key and the partition of the last record, if that was a deletion.
     last_deletion: Option<(KeyHash, i32)>,
@@ -190,6 +191,7 @@ impl Batch {
         Ok(())
     }
 
+    /// Adds a record of a keyed table.
     fn add_change(&mut self, record: &Record<'_>, decoded: Decoded<'_>) {
         let source = decoded.source.as_ref().and_then(|text| Source::parse(text.as_bytes()));
         let event = Event {
@@ -214,17 +216,20 @@ impl Batch {
                 let hash = self.set_key(record, &decoded, event, None);
                 self.last_deletion = hash.map(|hash| (hash, record.partition));
 
+                // The deletion is remembered if another partition can have an older event of its key.
                 // Events in partitions that are added later are newer than this one.
                 let has_rivals =
                     self.decoder.columns.source_id.is_some() && self.options.topic_partitions > 1;
-                let is_its_tombstone = source.is_none() && last_deletion == self.last_deletion;
-                if has_rivals && !is_its_tombstone {
+                let is_tombstone_of_deletion =
+                    source.is_none() && last_deletion == self.last_deletion;
+                if has_rivals && !is_tombstone_of_deletion {
                     self.write(&Record { value: None, headers: &[], ..*record }, decoded, hash);
                 }
             }
         }
     }
 
+    /// Notes that the key of a record now has this row of the batch, or none. Returns the hash of the key.
     fn set_key(
         &mut self,
         record: &Record<'_>,
@@ -259,12 +264,15 @@ impl Batch {
     fn write(&mut self, record: &Record<'_>, mut decoded: Decoded<'_>, hash: Option<KeyHash>) {
         let is_row = decoded.effect == Effect::Row;
         let target = if is_row {
-            let partition = decoded.partition.take().filter(|own| self.partitions.admit(own));
+            let partition =
+                decoded.partition.take().filter(|partition| self.partitions.admit(partition));
             self.targets.entry(partition).or_default()
         } else {
             &mut self.deletions
         };
-        if let Some(hash) = hash.filter(|_| self.options.format >= TableFormat::V2) {
+        if let Some(hash) = hash
+            && self.options.format >= TableFormat::V2
+        {
             target.index_next(hash, record.partition);
         }
 
@@ -299,8 +307,8 @@ impl Batch {
     /// files. The batch itself lacks the earlier values of that column, so its records are then read again.
     #[must_use]
     pub fn widened_columns(&self) -> Option<&Columns> {
-        Some(&self.decoder.columns)
-            .filter(|columns| columns.counters.retired_ids != self.retired_ids)
+        let columns = &self.decoder.columns;
+        (columns.counters.retired_ids != self.retired_ids).then_some(columns)
     }
 
     /// Ends the files.
@@ -320,14 +328,14 @@ impl Batch {
 
         let mut keys = self.keys;
         let mut outdated = keys.resolve();
-        let mut first_row = 0;
-        for new in files.iter().filter(|_| keys.needs_scan()) {
-            outdated.extend(
-                keys.truncated_rows(&new.stored()?)?
-                    .into_iter()
-                    .map(|position| first_row + position),
-            );
-            first_row += new.file.rows;
+        if keys.needs_scan() {
+            // A truncation also removes the earlier rows of this batch.
+            let mut first_row: u64 = 0;
+            for new in &files {
+                let truncated = keys.truncated_rows(&new.stored()?)?;
+                outdated.extend(truncated.into_iter().map(|position| first_row + position));
+                first_row += new.file.rows;
+            }
         }
 
         let mut columns = self.decoder.columns;
@@ -348,14 +356,18 @@ impl Batch {
 /// Turns numbers of rows in a batch into positions in each of its files.
 #[must_use]
 pub fn positions_by_file(files: &[DataFile], rows: &[u64]) -> Vec<Vec<u64>> {
-    let mut own = 0..0;
-    let positions = |file: &DataFile| {
-        own = own.end..own.end + file.rows;
-        rows.iter().filter(|row| own.contains(*row)).map(|row| row - own.start).collect()
-    };
-    files.iter().map(positions).collect()
+    let mut by_file = Vec::with_capacity(files.len());
+    let mut first_row: u64 = 0;
+    for file in files {
+        let file_rows = first_row..first_row + file.rows;
+        let in_file = rows.iter().filter(|row| file_rows.contains(*row));
+        by_file.push(in_file.map(|row| row - first_row).collect());
+        first_row = file_rows.end;
+    }
+    by_file
 }
 
+/// Whether this many rows fill a row group, even if most of their values are null.
 pub(crate) fn is_large(rows: u64, columns: &Columns) -> bool {
     rows * u64::from(columns.counters.in_use().unsigned_abs()) >= GROUP_CELLS_MAX
 }

@@ -27,8 +27,10 @@ use crate::keys::KeyShapes;
 const COLUMNS_MAX: i32 = 1_000;
 /// The limit of the fields of a struct to which a field without a schema is added.
 const UNDECLARED_MAX: usize = 200;
-/// Characters of the name of a column, and bytes of that of a field.
-const NAME_MAX: (usize, usize) = (128, 1024);
+/// The name of a column is cut to this length.
+const COLUMN_NAME_CHARACTERS_MAX: usize = 128;
+/// A field with a longer name gets no column.
+const FIELD_NAME_BYTES_MAX: usize = 1024;
 /// The names that a field is known by.
 const ALIASES_MAX: usize = 16;
 /// The column with the position of a change event in its database.
@@ -190,6 +192,7 @@ impl Columns {
         let parts =
             parts.map(|part| Field { names: Vec::new(), number: None, columns: vec![part] });
         let header = column(id::HEADER, "element", Kind::Struct(parts.to_vec().into()));
+
         let of_record = [
             column(id::PARTITION, "_kafka_partition", Kind::Int),
             column(id::OFFSET, "_kafka_offset", Kind::Long),
@@ -289,14 +292,17 @@ impl Fields {
 
     /// Frees the former name of a field if a struct has it beside a newer one: it is then that of another field.
     pub fn free_reused_names(&mut self, members: &[Member<'_>]) {
+        // Usually, no field has several names.
         if self.by_name.len() <= self.all.len() {
             return;
         }
+
         for field in self.all.iter_mut().filter(|field| field.names.len() > 1) {
-            let mut is_found = false;
+            let mut has_newer_name = false;
             field.names.retain(|name| {
-                let is_reused = members.iter().any(|member| member.name == *name)
-                    && std::mem::replace(&mut is_found, true);
+                let is_present = members.iter().any(|member| member.name == *name);
+                let is_reused = is_present && has_newer_name;
+                has_newer_name |= is_present;
                 if is_reused {
                     self.by_name.remove(name);
                 }
@@ -305,33 +311,50 @@ impl Fields {
         }
     }
 
+    /// The index of the field of a member. `probable` is tried first, because most records have their fields in one order.
     fn find(&self, member: &Member<'_>, probable: usize) -> Option<usize> {
         let named = |name: &str| self.by_name.get(name).copied();
+        let has_newest_name = |field: &Field| {
+            field.number.is_none() && field.names.first().is_some_and(|name| *name == member.name)
+        };
+
         match member.origin {
             Origin::Numbered(message, number) => {
-                let has_number = |field: &Field| {
-                    field.number.as_ref().is_some_and(|own| own.1 == number && own.0 == message)
-                };
-                let has_other =
-                    |field: &Field| field.number.as_ref().is_some_and(|own| own.0 == message);
-                let numbered =
-                    Some(probable).filter(|index| self.all.get(*index).is_some_and(has_number));
-                let by_name = || {
-                    named(&member.name).filter(|index| !self.all.get(*index).is_some_and(has_other))
-                };
-                numbered.or_else(|| self.all.iter().position(has_number)).or_else(by_name)
+                self.find_numbered(message, number, &member.name, probable)
             }
-            _ if self.all.get(probable).is_some_and(|field| {
-                field.number.is_none()
-                    && field.names.first().is_some_and(|name| *name == member.name)
-            }) =>
-            {
-                Some(probable)
-            }
+            _ if self.all.get(probable).is_some_and(has_newest_name) => Some(probable),
             Origin::Declared(aliases) => {
                 named(&member.name).or_else(|| aliases.iter().find_map(|alias| named(alias)))
             }
             Origin::Undeclared => named(&member.name),
+        }
+    }
+
+    /// Finds a field of Protobuf by its message and number, or else by its name.
+    fn find_numbered(
+        &self,
+        message: &str,
+        number: u32,
+        name: &str,
+        probable: usize,
+    ) -> Option<usize> {
+        let has_number = |field: &Field| {
+            field.number.as_ref().is_some_and(|(known_message, known_number)| {
+                *known_number == number && known_message == message
+            })
+        };
+        if self.all.get(probable).is_some_and(has_number) {
+            return Some(probable);
+        }
+        if let Some(index) = self.all.iter().position(has_number) {
+            return Some(index);
+        }
+
+        // Within one message, another number means another field, even if it has the same name.
+        let index = *self.by_name.get(name)?;
+        match &self.all.get(index)?.number {
+            Some((known_message, _)) if known_message == message => None,
+            _ => Some(index),
         }
     }
 
@@ -346,32 +369,36 @@ impl Fields {
                 let is_new = !self.by_name.contains_key(&*member.name);
                 for name in aliases.iter().map(String::as_str).chain([&*member.name]) {
                     if field.names.len() < ALIASES_MAX
-                        && name.len() <= NAME_MAX.1
+                        && name.len() <= FIELD_NAME_BYTES_MAX
                         && !self.by_name.contains_key(name)
                     {
                         field.names.push(name.to_owned());
                         self.by_name.insert(name.to_owned(), index);
                     }
                 }
+
                 // The name is also the newest if the field was renamed back to it.
                 let is_newest =
                     is_new || field.names.first().is_some_and(|first| aliases.contains(first));
-                let place = field.names.iter().position(|name| is_newest && *name == member.name);
-                field
-                    .names
-                    .get_mut(..=place.unwrap_or(0))
-                    .into_iter()
-                    .for_each(|names| names.rotate_right(1));
+                if is_newest
+                    && let Some(place) = field.names.iter().position(|name| *name == member.name)
+                {
+                    let newest = field.names.remove(place);
+                    field.names.insert(0, newest);
+                }
             }
             _ => {}
         }
     }
 
+    /// Adds a field without columns. Returns its index; `None` at a limit, or for a value without a type.
     fn add(&mut self, member: &Member<'_>, counters: &Counters) -> Option<usize> {
         let is_full = member.origin == Origin::Undeclared && self.all.len() >= UNDECLARED_MAX;
-        if is_full || member.name.len() > NAME_MAX.1 || !counters.has_room(&member.value) {
+        if is_full || member.name.len() > FIELD_NAME_BYTES_MAX || !counters.has_room(&member.value)
+        {
             return None;
         }
+
         self.by_name.insert(member.name.to_string(), self.all.len());
         self.all.push(Field {
             names: vec![member.name.to_string()],
@@ -381,6 +408,7 @@ impl Fields {
         Some(self.all.len() - 1)
     }
 
+    /// Adds a column for a value to the field with this index. Returns its place among the columns of the field.
     fn add_column(
         &mut self,
         index: usize,
@@ -390,28 +418,23 @@ impl Fields {
         if !counters.has_room(&member.value) {
             return None;
         }
+
         let mut column = counters.new_column("", &member.value);
-        // A list whose items have several types.
+        // No column holds a list whose items have several types.
         let is_mixed = !column.kind.holds(&member.value) && !column.change_type_for(&member.value);
         let field = self.all.get(index)?;
         if is_mixed {
+            // The IDs of the discarded column are free again.
             counters.last_id = column.id - 1;
             return None;
         }
+
         let wanted = match field.columns.first() {
             Some(first) => format!("{}__{}", first.name, column.kind.suffix()),
             None => column_name(&member.name),
         };
-        let is_taken = |name: &String| {
-            let mut names =
-                self.all.iter().flat_map(|field| &field.columns).map(|column| &column.name);
-            RESERVED.contains(&name.as_str())
-                || Columns::default().top().iter().any(|own| own.name == *name)
-                || names.any(|own| own == name)
-        };
-        let numbered = (2..=COLUMNS_MAX + 2).map(|number| format!("{wanted}_{number}"));
-        column.name =
-            std::iter::once(wanted.clone()).chain(numbered).find(|name| !is_taken(name))?;
+        column.name = self.free_name(&wanted)?;
+
         counters.version += 1;
         let columns = &mut self.all.get_mut(index)?.columns;
         column.is_last_resort = !columns.is_empty();
@@ -419,12 +442,26 @@ impl Fields {
         columns.push(column);
         Some(columns.len() - 1)
     }
+
+    /// The first of `wanted`, `wanted_2`, `wanted_3` and so on that is neither reserved nor in use.
+    fn free_name(&self, wanted: &str) -> Option<String> {
+        let record_columns = Columns::default().top();
+        let is_taken = |name: &str| {
+            let mut columns =
+                self.all.iter().flat_map(|field| &field.columns).chain(&record_columns);
+            RESERVED.contains(&name) || columns.any(|column| column.name == name)
+        };
+
+        let numbered = (2..=COLUMNS_MAX + 2).map(|number| format!("{wanted}_{number}"));
+        std::iter::once(wanted.to_owned()).chain(numbered).find(|name| !is_taken(name))
+    }
 }
 
 /// A name that all readers accept. A dot would collide with the path of a nested column.
 fn column_name(field: &str) -> String {
     let plain = |character: char| if character.is_alphanumeric() { character } else { '_' };
-    let name: String = field.to_lowercase().chars().take(NAME_MAX.0).map(plain).collect();
+    let name: String =
+        field.to_lowercase().chars().take(COLUMN_NAME_CHARACTERS_MAX).map(plain).collect();
     if name.is_empty() { "_".to_owned() } else { name }
 }
 

@@ -93,8 +93,8 @@ impl Decoder {
         let implied = implied_schema(&settings.value_format, latest.as_ref())?;
         let uses_schemas =
             !matches!(settings.value_format, TableValueFormat::Text | TableValueFormat::Binary);
-        let first_schema =
-            latest.filter(|_| uses_schemas && columns.fields.columns().next().is_none());
+        let is_first = uses_schemas && columns.fields.columns().next().is_none();
+        let first_schema = if is_first { latest } else { None };
         let plain = match settings.mode {
             TableMode::Debezium => JsonLayout::of_change_events(),
             TableMode::Append | TableMode::Latest => JsonLayout::default(),
@@ -154,7 +154,10 @@ impl Decoder {
     ) -> bool {
         let slot = rows.count;
         let unfit = rows.set_fields(&mut self.columns, &decoded.members).map(|name| {
-            format!("the field {name} occurs twice, has items of several types, or is beyond the limit of columns")
+            format!(
+                "the field {name} occurs twice, has items of several types, or is beyond the \
+                 limit of columns"
+            )
         });
         let mut error = unfit.or(decoded.error);
 
@@ -166,15 +169,22 @@ impl Decoder {
             error =
                 Some(format!("the timestamp {} is outside the years 1 to 9999", record.timestamp));
         }
-        record.key.and_then(|key| rows.set_bytes(id::KEY, slot, key));
-        decoded.key_json.and_then(|text| rows.set_bytes(id::KEY_JSON, slot, text.as_bytes()));
+
+        if let Some(key) = record.key {
+            rows.set_bytes(id::KEY, slot, key);
+        }
+        if let Some(text) = decoded.key_json {
+            rows.set_bytes(id::KEY_JSON, slot, text.as_bytes());
+        }
         rows.set_headers(record.headers);
         if let Some((source_id, source)) = self.columns.source_id.zip(decoded.source) {
             rows.set_bytes(source_id, slot, source.as_bytes());
         }
 
         if let Some(error) = &error {
-            record.value.and_then(|value| rows.set_bytes(id::VALUE, slot, value));
+            if let Some(value) = record.value {
+                rows.set_bytes(id::VALUE, slot, value);
+            }
             rows.set_bytes(id::ERROR, slot, error.as_bytes());
         }
         rows.count += 1;

@@ -16,8 +16,14 @@ const EXPORT_GROUP_BYTES: usize = 64 << 20;
 pub struct Export<W: Write + Send> {
     decoder: Decoder,
     rows: Rows,
-    /// With the version of its columns.
-    file: Option<(u32, SerializedFileWriter<W>)>,
+    /// `None` in the first pass.
+    file: Option<OpenFile<W>>,
+}
+
+struct OpenFile<W: Write + Send> {
+    /// The version of the columns in its schema.
+    version: u32,
+    writer: SerializedFileWriter<W>,
 }
 
 impl<W: Write + Send> Export<W> {
@@ -34,7 +40,8 @@ impl<W: Write + Send> Export<W> {
     pub fn write_to(&mut self, out: W) -> Result<()> {
         let columns = &self.decoder.columns;
         self.rows = Rows::default();
-        self.file = Some((columns.counters.version, parquet_file::open(out, &columns.top())?));
+        let writer = parquet_file::open(out, &columns.top())?;
+        self.file = Some(OpenFile { version: columns.counters.version, writer });
         Ok(())
     }
 
@@ -59,9 +66,9 @@ impl<W: Write + Send> Export<W> {
         let rows = std::mem::take(&mut self.rows);
         let columns = &self.decoder.columns;
         match &mut self.file {
-            Some((version, _)) if *version != columns.counters.version => Err(Error::NewColumn),
-            Some((_, file)) if rows.count > 0 => {
-                parquet_file::write_rows(file, &columns.top(), rows)
+            Some(file) if file.version != columns.counters.version => Err(Error::NewColumn),
+            Some(file) if rows.count > 0 => {
+                parquet_file::write_rows(&mut file.writer, &columns.top(), rows)
             }
             _ => Ok(()),
         }
@@ -73,6 +80,6 @@ impl<W: Write + Send> Export<W> {
     /// As [`Self::add`].
     pub fn finish(mut self) -> Result<W> {
         self.flush()?;
-        Ok(self.file.ok_or(Error::Malformed)?.1.into_inner()?)
+        Ok(self.file.ok_or(Error::Malformed)?.writer.into_inner()?)
     }
 }

@@ -46,6 +46,7 @@ impl Base<'_> {
             .map(|table| &*table.pointer)
             .filter(|pointer| name.is_of(pointer));
 
+        // A file is decided if no commit after the base can add it to a table.
         let is_decided = match pointer {
             // No commit of this cluster adds a file with another ID.
             _ if self.taken_over.contains(&name.cluster) => true,
@@ -56,9 +57,13 @@ impl Base<'_> {
             // A table is created before its first file. So a later catalog lacks it only because it was dropped.
             None => name.catalog < self.number,
         };
+        if !is_decided {
+            return Verdict::Keep;
+        }
+
         match pointer {
-            _ if !is_decided => Verdict::Keep,
             Some(pointer) if !pointer.metadata_file.is_empty() => Verdict::DeleteIfUnused(pointer),
+            // The table is dropped, or no commit has added a file to it.
             _ => Verdict::Delete,
         }
     }

@@ -95,6 +95,8 @@ impl Keys {
     /// Finds the last change of each key. Returns the rows of the other changes.
     pub(crate) fn resolve(&mut self) -> Vec<u64> {
         let mut outdated = Vec::new();
+
+        // Within a partition, the change that was read last wins.
         self.changes
             .sort_unstable_by_key(|change| (change.hash, change.event.partition, change.sequence));
         self.changes.dedup_by(|later, kept| {
@@ -111,7 +113,8 @@ impl Keys {
             true
         });
 
-        for of_key in self.changes.chunk_by_mut(|one, other| one.hash == other.hash) {
+        // Between partitions, the order of the events decides. The winner moves to the front.
+        for of_key in self.changes.chunk_by_mut(|left, right| left.hash == right.hash) {
             let Some((winner, others)) = of_key.split_first_mut() else { continue };
             for other in others {
                 if other.follows(&winner.event) {
@@ -128,7 +131,9 @@ impl Keys {
         let mut truncated = Vec::new();
         if !self.truncations.is_empty() {
             file.visit_keys(self.source_id, &Selection::All, |row| {
-                truncated.extend(self.is_truncated(&row.event).then_some(row.position));
+                if self.is_truncated(&row.event) {
+                    truncated.push(row.position);
+                }
             })?;
         }
         Ok(truncated)
@@ -169,7 +174,8 @@ impl Keys {
             for entry in block.entries(&bytes)? {
                 match changes_of(candidates, entry.hash()) {
                     [] => {}
-                    own if has_partition(own, entry.partition()) => {
+                    // A partition is read in order, so its change is later than the stored row.
+                    changes if has_partition(changes, entry.partition()) => {
                         matches.replaced.push(entry.row())
                     }
                     _ => matches.undecided.push(entry.row()),
@@ -195,15 +201,16 @@ impl Keys {
         let mut matches = Matches::default();
         file.visit_keys(self.source_id, selection, |row| {
             let event = &row.event;
-            let own = row
+            let changes = row
                 .hash(&mut hasher)
                 .map(|hash| changes_of(&self.changes, hash))
                 .unwrap_or_default();
-            let is_replaced = match own.first() {
+            let is_replaced = match changes.first() {
                 None => false,
-                Some(winner) if has_partition(own, event.partition) || winner.follows(event) => {
-                    true
-                }
+                // A partition is read in order, so its change is later than the stored row.
+                Some(_) if has_partition(changes, event.partition) => true,
+                Some(winner) if winner.follows(event) => true,
+                // The stored row is later than all changes, so the new row is deleted instead.
                 Some(winner) => {
                     matches.outdated.extend(winner.row.map(u64::from));
                     false
@@ -237,7 +244,7 @@ impl Change {
     /// inserted at one position.
     fn follows(&self, other: &Event) -> bool {
         let order = self.event.order(other);
-        order.is_gt() || order.is_eq() && self.row.is_some()
+        order.is_gt() || (order.is_eq() && self.row.is_some())
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use chronik_config_keys::{TableMode, TablePartitioning};
 
-use crate::partitions::KnownPartitions;
+use crate::partitions::{KnownPartitions, Partition};
 use crate::rewrite::{KEYED_ROW_BYTES, Purpose};
 use crate::{Changes, Content, DataFile, State};
 
@@ -21,7 +21,7 @@ const REWRITE_RATIO: u64 = 5;
 const REWRITE_AFTER_MS: i64 = 86_400_000;
 /// Few records arrive this long after the end of their day or hour.
 const LATE_MS: i64 = 3_600_000;
-/// A row stays for at most one of these parts of the retention time longer.
+/// An expired row stays for about the retention time divided by this number, at most.
 const RETENTION_PARTS: i64 = 4;
 /// With a short retention, a file is split at most this often.
 const SPLIT_INTERVAL_MS: i64 = 60_000;
@@ -92,6 +92,8 @@ pub fn next(state: &mut State, rules: &Rules) -> Option<Task> {
     let remembered = state.removals.files.len();
     state.removals.expire(rules.current_ms);
 
+    // Retention removes a file only when its newest row has expired. It applies only to the mode
+    // `append`, which has no delete files.
     let expired = state.files(Content::Data).filter(|file| rules.is_expired(file));
     let changes =
         Changes { removed: expired.map(|file| file.name.clone()).collect(), ..Changes::default() };
@@ -116,10 +118,10 @@ fn rewrites(state: &State, rules: &Rules) -> Vec<Job> {
         !KnownPartitions::of(state, rules.partitioning.transform(), rules.now_ms).is_full();
     let mut single = Vec::new();
     let mut others = Vec::new();
-    for files in state.data_files() {
-        match own_purpose(files, state, rules, can_sort) {
-            Some(purpose) => single.push((vec![files], purpose)),
-            None => others.push(files),
+    for (data, deletes) in state.data_files() {
+        match own_purpose(data, deletes, state, rules, can_sort) {
+            Some(purpose) => single.push((vec![(data, deletes)], purpose)),
+            None => others.push((data, deletes)),
         }
     }
     let merges = merges(others, rules).into_iter().map(|files| (files, Purpose::Merge));
@@ -138,7 +140,8 @@ fn rewrites(state: &State, rules: &Rules) -> Vec<Job> {
 
 /// The reason to rewrite a file alone.
 fn own_purpose(
-    (data, deletes): WithDeletes<'_>,
+    data: &DataFile,
+    deletes: Option<&DataFile>,
     state: &State,
     rules: &Rules,
     can_sort: bool,
@@ -170,6 +173,25 @@ fn own_purpose(
     }
 }
 
+/// What the files of one merge share.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct MergeGroup<'s> {
+    partition: Option<&'s Partition>,
+    schema_id: u64,
+    age: Option<i64>,
+    size: SizeClass,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum SizeClass {
+    /// The day or hour is finished, so its files of all sizes are merged.
+    Any,
+    /// Below [`SMALLEST_CLASS_BYTES`].
+    Smallest,
+    /// From that size times this power of [`MERGED_AT_ONCE`] on.
+    Power(u32),
+}
+
 /// The sets of small files that are due.
 fn merges<'s>(mut files: Vec<WithDeletes<'s>>, rules: &Rules) -> Vec<Vec<WithDeletes<'s>>> {
     files.retain(|(data, _)| rules.weight(data) <= rules.merge_bytes / 2);
@@ -177,17 +199,20 @@ fn merges<'s>(mut files: Vec<WithDeletes<'s>>, rules: &Rules) -> Vec<Vec<WithDel
 
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (data, deletes) in files {
-        let class = (data.bytes / SMALLEST_CLASS_BYTES).checked_ilog(MERGED_AT_ONCE as u64);
-        let class = (!rules.is_finished(data)).then_some(class);
-        groups
-            .entry((&data.partition, data.tag(), rules.age(data), class))
-            .or_default()
-            .push((data, deletes));
+        let group = MergeGroup {
+            partition: data.partition.as_ref(),
+            schema_id: data.tag(),
+            age: rules.age(data),
+            size: rules.size_class(data),
+        };
+        groups.entry(group).or_default().push((data, deletes));
     }
-    groups.retain(|(.., class), files| {
-        files.len() >= if class.is_some() { MERGED_AT_ONCE } else { 2 }
+    groups.retain(|group, files| {
+        let files_min = if group.size == SizeClass::Any { 2 } else { MERGED_AT_ONCE };
+        files.len() >= files_min
     });
 
+    // Each merge takes the smallest files of its group that fit into its limits.
     for files in groups.values_mut() {
         let mut bytes = 0;
         files.truncate(FILES_MAX);
@@ -195,6 +220,7 @@ fn merges<'s>(mut files: Vec<WithDeletes<'s>>, rules: &Rules) -> Vec<Vec<WithDel
             bytes += rules.weight(data);
             bytes <= rules.merge_bytes
         });
+        debug_assert!(files.len() >= 2, "a merge of one file would be repeated without end");
     }
     groups.into_values().collect()
 }
@@ -223,6 +249,15 @@ impl Rules {
         (newest_ms - self.now_ms < part_ms).then_some(newest_ms / part_ms)
     }
 
+    fn size_class(&self, file: &DataFile) -> SizeClass {
+        if self.is_finished(file) {
+            return SizeClass::Any;
+        }
+        let power = (file.bytes / SMALLEST_CLASS_BYTES).checked_ilog(MERGED_AT_ONCE as u64);
+        power.map_or(SizeClass::Smallest, SizeClass::Power)
+    }
+
+    /// Whether the day or hour of a file expects no further rows.
     /// With partitions by a column, a past day can get rows at any time. So the records must be old too.
     fn is_finished(&self, file: &DataFile) -> bool {
         let end_ms = || file.partition.as_ref()?.end_ms(self.partitioning.transform()?);

@@ -77,6 +77,10 @@ impl KnownPartitions {
             return true;
         }
         let is_recent = self.recent.as_ref().is_some_and(|recent| recent.contains(partition));
-        (is_recent || !self.is_full()) && self.all.insert(partition.clone())
+        if self.is_full() && !is_recent {
+            return false;
+        }
+        self.all.insert(partition.clone());
+        true
     }
 }

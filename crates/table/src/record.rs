@@ -43,9 +43,10 @@ impl<'a> Record<'a> {
             .iter()
             .rfind(|(key, _)| *key == name.as_bytes())
             .and_then(|(_, value)| *value);
-        // An error has a text, which costs more than the whole row.
+
+        // This check avoids the error of a failed read, whose text costs more than the whole row.
         let has_id = header.is_some() || matches!(data.first(), Some(0 | 1));
-        has_id.then(|| Framed::read(header, data).ok()).flatten()
+        if has_id { Framed::read(header, data).ok() } else { None }
     }
 
     /// Its timestamp in microseconds, if it has one that readers can show.

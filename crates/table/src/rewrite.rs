@@ -23,7 +23,7 @@ const NO_OUTPUT: u8 = u8::MAX;
 pub enum Purpose {
     /// Gives as few files as possible.
     Merge,
-    /// The same, with wider columns.
+    /// Merges, and converts the numbers of widened columns.
     Widen(Widening),
     /// Sorts the rows of a file without a partition into the days or hours of their timestamps.
     Sort(PartitionTransform),
@@ -59,8 +59,10 @@ impl RewriteInput {
     #[must_use]
     pub fn new(file: Stored, deleted: &[u64]) -> Self {
         let mut outputs = vec![0; file.rows() as usize];
-        for position in deleted.iter().filter(|_| !mutations::merge_ignores_deletes()) {
-            if let Some(output) = outputs.get_mut(*position as usize) {
+        for position in deleted {
+            if !mutations::merge_ignores_deletes()
+                && let Some(output) = outputs.get_mut(*position as usize)
+            {
                 *output = NO_OUTPUT;
             }
         }
@@ -97,19 +99,24 @@ impl Rewrite {
             widening: Widening::default(),
             options,
         };
-        let own = first.partition.clone();
+
+        let partition = first.partition.clone();
         rewrite.partitions = match purpose {
-            Purpose::Merge => vec![own; rewrite.assign_by_count()],
+            Purpose::Merge => vec![partition; rewrite.assign_by_count()],
             Purpose::Widen(widening) => {
                 rewrite.widening = widening;
-                vec![own; rewrite.assign_by_count()]
+                vec![partition; rewrite.assign_by_count()]
             }
             Purpose::Sort(transform) => rewrite.assign_to_partitions(transform)?,
             Purpose::SplitAt(limit_ms) => {
                 rewrite.assign_by_time(|time_ms| u8::from(time_ms < limit_ms))?;
-                vec![own; 2]
+                vec![partition; 2]
             }
         };
+        debug_assert!(
+            rewrite.partitions.len() <= OUTPUTS_MAX,
+            "the number of a new file must differ from the mark of a deleted row"
+        );
         Ok(rewrite)
     }
 
@@ -161,11 +168,11 @@ impl Rewrite {
     ) -> Result<Vec<Option<Partition>>> {
         let mut partitions = vec![None];
         self.assign_by_time(|time_ms| {
-            let own = Partition::of_time(time_ms, transform);
-            if partitions.len() < OUTPUTS_MAX && !partitions.contains(&own) {
-                partitions.push(own.clone());
+            let partition = Partition::of_time(time_ms, transform);
+            if partitions.len() < OUTPUTS_MAX && !partitions.contains(&partition) {
+                partitions.push(partition.clone());
             }
-            partitions.iter().position(|known| *known == own).unwrap_or(0) as u8
+            partitions.iter().position(|known| *known == partition).unwrap_or(0) as u8
         })?;
         Ok(partitions)
     }
@@ -190,10 +197,9 @@ impl Rewrite {
         for KeptRows { file, is_kept } in inputs {
             file.visit_keys(None, &Selection::All, |row| {
                 if is_kept.get(row.position as usize) == Some(&true) {
-                    let hash = row.hash(&mut hasher);
-                    entries.extend(
-                        hash.map(|hash| IndexEntry::new(hash, row.event.partition, new_position)),
-                    );
+                    if let Some(hash) = row.hash(&mut hasher) {
+                        entries.push(IndexEntry::new(hash, row.event.partition, new_position));
+                    }
                     new_position += 1;
                 }
             })?;

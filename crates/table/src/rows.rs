@@ -7,6 +7,11 @@ use chronik_schema::typed::{Datum, Member};
 use crate::columns::numbers::{Cell, Number};
 use crate::columns::{Column, Columns, Counters, Fields, Kind, id};
 
+/// The approximate memory of a value without its bytes: a slot and a number.
+const VALUE_BYTES: usize = 12;
+/// An error names a field with at most this many characters.
+const UNFIT_NAME_CHARACTERS_MAX: usize = 100;
+
 /// The values of one column.
 #[derive(Default)]
 pub(crate) struct Values {
@@ -58,10 +63,10 @@ impl Rows {
         self.columns.get_mut(index)
     }
 
-    /// Adds a value without content. Returns its index; `None` if the slot has one.
+    /// Adds a value without content. Returns its index; `None` if the slot has a value already.
     #[inline]
     fn begin(&mut self, id: i32, slot: u32) -> Option<(u32, &mut Values)> {
-        self.bytes += 12;
+        self.bytes += VALUE_BYTES;
         let values = self.values(id).filter(|values| values.slots.last() != Some(&slot))?;
         values.slots.push(slot);
         Some((values.slots.len() as u32 - 1, values))
@@ -84,7 +89,7 @@ impl Rows {
     /// Adds a list or map with this number of items. Returns the slot of the first.
     fn set_items(&mut self, id: i32, slot: u32, count: usize) -> Option<u32> {
         // A null item takes memory when its levels are computed.
-        self.bytes += 4 * count;
+        self.bytes += size_of::<Level>() * count;
         let (_, values) = self.begin(id, slot)?;
         let first = values.ends.last().copied().unwrap_or(0);
         values.ends.push(first + count as u32);
@@ -96,7 +101,9 @@ impl Rows {
         for ((key, value), slot) in headers.iter().zip(first..) {
             self.begin(id::HEADER, slot);
             self.set_bytes(id::HEADER_KEY, slot, String::from_utf8_lossy(key).as_bytes());
-            value.and_then(|value| self.set_bytes(id::HEADER_VALUE, slot, value));
+            if let Some(value) = value {
+                self.set_bytes(id::HEADER_VALUE, slot, value);
+            }
         }
     }
 
@@ -120,20 +127,19 @@ impl Rows {
                 next += 1;
                 continue;
             }
-            let column = fields.column_for(member, &mut next, counters);
-            // No column exists while no item has shown its type.
-            if column.is_none() && is_empty(&member.value) {
-                continue;
-            }
-            if column.and_then(|column| self.set(column, slot, &member.value, counters)).is_none()
-                && self.unfit.is_none()
-            {
-                self.unfit = Some(member.name.chars().take(100).collect());
+
+            let fits = match fields.column_for(member, &mut next, counters) {
+                Some(column) => self.set(column, slot, &member.value, counters).is_some(),
+                // A list or map has no column until an item shows its type. That is no error.
+                None => is_empty(&member.value),
+            };
+            if !fits && self.unfit.is_none() {
+                self.unfit = Some(member.name.chars().take(UNFIT_NAME_CHARACTERS_MAX).collect());
             }
         }
     }
 
-    /// Sets a value that the column holds; `None` if the slot has one.
+    /// Sets a value that the column holds; `None` if the slot has a value already.
     fn set(
         &mut self,
         column: &mut Column,
@@ -168,7 +174,7 @@ impl Rows {
                 return items
                     .iter()
                     .zip(first..)
-                    .try_for_each(|(one, slot)| self.set(item, slot, one, counters));
+                    .try_for_each(|(value, slot)| self.set(item, slot, value, counters));
             }
             (Kind::Map(parts), Datum::Map(entries)) => {
                 let [key, value] = &mut **parts;
@@ -193,7 +199,10 @@ impl Rows {
         top.iter().try_for_each(|column| self.descend(column, &rows, Level::default(), true, write))
     }
 
-    /// `outer` has the entries of the parent. Those with the definition level of `full` are its slots.
+    /// Computes the levels of a column, and writes the leaves in it.
+    ///
+    /// `outer` has the entries of the parent. `full` has the highest levels that these can have: an
+    /// entry with that definition level is not null, and so is a slot of this column.
     fn descend<E>(
         &mut self,
         column: &Column,
@@ -205,13 +214,15 @@ impl Rows {
         let values = self.values(column.id).map(std::mem::take).unwrap_or_default();
         let mut levels = outer.to_vec();
         if is_optional {
+            // Each slot with a value gains a definition level.
             let mut present = values.slots.iter().peekable();
-            let slots = levels.iter_mut().filter(|one| one.definition == full.definition);
+            let slots = levels.iter_mut().filter(|level| level.definition == full.definition);
             for (level, slot) in slots.zip(0..) {
-                level.definition += i16::from(present.next_if(|own| **own == slot).is_some());
+                level.definition += i16::from(present.next_if(|filled| **filled == slot).is_some());
             }
             full.definition += 1;
         }
+
         let parts: &[Column] = match &column.kind {
             Kind::Struct(fields) => {
                 return fields
@@ -222,31 +233,40 @@ impl Rows {
             Kind::Map(parts) => &**parts,
             leaf => return write(leaf, &levels, values),
         };
+
         let inner = Level { definition: full.definition + 1, repetition: full.repetition + 1 };
-        let mut items = Vec::with_capacity(levels.len());
-        let mut ends = values.ends.iter();
-        let mut start = 0;
-        for level in levels {
-            let end = if level.definition == full.definition {
-                ends.next().copied().unwrap_or(start)
-            } else {
-                start
-            };
-            items.push(if end > start {
-                Level { definition: inner.definition, ..level }
-            } else {
-                level
-            });
-            items.extend((start + 1..end).map(|_| inner));
-            start = end;
+        let items = item_levels(levels, &values.ends, full, inner);
+        for (index, part) in parts.iter().enumerate() {
+            // The key of a map is required.
+            let is_key = matches!(column.kind, Kind::Map(_)) && index == 0;
+            self.descend(part, &items, inner, !is_key, write)?;
         }
-        // The key of a map is required.
-        let is_key = |index: usize| parts.len() == 2 && index == 0;
-        parts
-            .iter()
-            .enumerate()
-            .try_for_each(|(index, part)| self.descend(part, &items, inner, !is_key(index), write))
+        Ok(())
     }
+}
+
+/// Expands the entries of lists or maps to one for each item. A null or empty list keeps its entry.
+///
+/// `full` has the levels of a list that is not null, and `ends` the end of the items of each such
+/// list. `inner` has the levels of an item.
+fn item_levels(lists: Vec<Level>, ends: &[u32], full: Level, inner: Level) -> Vec<Level> {
+    let mut items = Vec::with_capacity(lists.len());
+    let mut ends = ends.iter();
+    let mut start = 0;
+    for list in lists {
+        let is_null = list.definition != full.definition;
+        let end = if is_null { start } else { ends.next().copied().unwrap_or(start) };
+
+        if end > start {
+            // The first item begins the list, so it has the repetition level of the list.
+            items.push(Level { definition: inner.definition, ..list });
+            items.extend((start + 1..end).map(|_| inner));
+        } else {
+            items.push(list);
+        }
+        start = end;
+    }
+    items
 }
 
 fn is_empty(value: &Datum<'_>) -> bool {

@@ -109,10 +109,8 @@ impl FileQuestion {
         if self.column_ids.contains(&id::ERROR) {
             file.visit_values::<ByteArrayType>(id::ERROR, |position, text| {
                 if deleted.binary_search(&position).is_err() {
-                    *counts
-                        .errors
-                        .entry(ErrorCause::of(text.as_utf8().unwrap_or_default()))
-                        .or_default() += 1;
+                    let cause = ErrorCause::of(text.as_utf8().unwrap_or_default());
+                    *counts.errors.entry(cause).or_default() += 1;
                 }
             })?;
         }
@@ -123,8 +121,22 @@ impl FileQuestion {
 /// The counted files of one table.
 #[derive(Default)]
 pub struct Survey {
-    /// By the name of the data file, with the number of its deleted rows at that time.
-    counted: BTreeMap<String, (u64, FileCounts)>,
+    /// By the name of the data file.
+    counted: BTreeMap<String, CountedFile>,
+}
+
+struct CountedFile {
+    /// The number of its deleted rows when it was counted.
+    deleted_rows: u64,
+    counts: FileCounts,
+}
+
+impl CountedFile {
+    /// Whether the count of a column is still right. Further deletions cannot change a count of zero.
+    fn is_current(&self, column_id: i32, deleted_rows: u64) -> bool {
+        let count = self.counts.by_column.get(&column_id);
+        count.is_some_and(|rows| *rows == 0 || self.deleted_rows == deleted_rows)
+    }
 }
 
 impl Survey {
@@ -142,16 +154,14 @@ impl Survey {
                 .filter(|column| applies(column, data))
                 .map(|column| column.id)
                 .collect();
-            column_ids
-                .extend((can_have_too_many_errors && data.error_rows() > 0).then_some(id::ERROR));
+            if can_have_too_many_errors && data.error_rows() > 0 {
+                column_ids.push(id::ERROR);
+            }
 
             let known = earlier.remove_entry(&data.name);
             let is_known = |id: &i32| {
-                let Some((_, (deleted, counts))) = &known else { return false };
-                counts
-                    .by_column
-                    .get(id)
-                    .is_some_and(|rows| *rows == 0 || *deleted == deleted_rows(deletes))
+                let Some((_, counted)) = &known else { return false };
+                counted.is_current(*id, deleted_rows(deletes))
             };
             if !column_ids.iter().all(is_known) {
                 questions.push(FileQuestion {
@@ -162,13 +172,15 @@ impl Survey {
             }
             self.counted.extend(known);
         }
+
         questions.sort_by_key(|question| Reverse(question.data.sequence));
         questions
     }
 
     /// Adds the result of [`FileQuestion::count`].
     pub fn record(&mut self, question: FileQuestion, counts: FileCounts) {
-        self.counted.insert(question.data.name, (deleted_rows(question.deletes.as_ref()), counts));
+        let deleted_rows = deleted_rows(question.deletes.as_ref());
+        self.counted.insert(question.data.name, CountedFile { deleted_rows, counts });
     }
 
     /// The result for the state of the last [`Self::questions`].
@@ -202,22 +214,23 @@ impl Survey {
                 .filter(|errors| errors.percent > tolerance.error_percent_max),
             columns,
             unpartitioned: unpartitioned(state, partitioning)
-                .filter(|found| !tolerance.accepts(&found.column)),
+                .filter(|rows| !tolerance.accepts(&rows.column)),
             limited_history_ms: state.metadata.limited_history_ms(),
         }
     }
 
     fn rows_with(&self, id: i32, file: &DataFile) -> u64 {
-        let counts = self.counted.get(&file.name).map(|(_, counts)| counts);
+        let counts = self.counted.get(&file.name).map(|counted| &counted.counts);
         counts.and_then(|counts| counts.by_column.get(&id)).copied().unwrap_or(0)
     }
 
     fn error_rows(&self, state: &State) -> Option<ErrorRows> {
         let mut by_cause: BTreeMap<ErrorCause, u64> = BTreeMap::new();
-        for (cause, rows) in self.counted.values().flat_map(|(_, counts)| &counts.errors) {
+        for (cause, rows) in self.counted.values().flat_map(|counted| &counted.counts.errors) {
             *by_cause.entry(*cause).or_default() += rows;
         }
         let (cause, _) = by_cause.iter().max_by_key(|(_, rows)| **rows)?;
+
         let percent = error_percent(state, |file| self.rows_with(id::ERROR, file));
         let rows = by_cause.values().sum();
         let live: u64 = state
@@ -253,21 +266,23 @@ fn deleted_rows(deletes: Option<&DataFile>) -> u64 {
     deletes.map_or(0, |file| file.rows)
 }
 
-/// See [`ErrorRows::percent`].
+/// The share of error rows among all rows or among the newest ones, whichever is higher.
 fn error_percent(state: &State, errors_in: impl Fn(&DataFile) -> u64) -> f64 {
     let mut files = state.data_files();
     files.sort_by_key(|(data, _)| Reverse(data.times_ms().map(|times| *times.end())));
 
     let mut errors = 0;
     let mut rows = 0;
-    let mut among_all = 0.0;
-    let mut among_newest = None;
+    let mut among_all: f64 = 0.0;
+    let mut among_newest: Option<f64> = None;
     for (data, deletes) in files {
         let live = data.rows.saturating_sub(deleted_rows(deletes));
         errors += errors_in(data).min(live);
         rows += live;
         among_all = 100.0 * errors as f64 / rows.max(1) as f64;
-        among_newest = among_newest.or((rows >= NEWEST_ROWS).then_some(among_all));
+        if among_newest.is_none() && rows >= NEWEST_ROWS {
+            among_newest = Some(among_all);
+        }
     }
     among_all.max(among_newest.unwrap_or(0.0))
 }

@@ -6,7 +6,7 @@ use chronik_schema::typed::Member;
 
 use super::{Column, Columns, Fields, Kind, id};
 
-/// Such a column.
+/// A column whose values a query can miss or misread.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FallbackColumn {
     pub(crate) id: i32,
@@ -43,7 +43,8 @@ pub enum FallbackReason {
 }
 
 impl Columns {
-    /// Looks for a renamed column, after the columns of a schema of Debezium were added. `last_id` is that before them.
+    /// Looks for a renamed column, after the columns of a schema of Debezium were added.
+    /// `last_id` is the highest column ID from before that.
     pub(crate) fn note_renames(&mut self, row: &[Member<'_>], last_id: i32) {
         let firsts = self.fields.all.iter().filter_map(|field| field.columns.first());
         let mut added: Vec<_> = firsts.filter(|column| column.id > last_id).cloned().collect();
@@ -66,7 +67,8 @@ impl Columns {
     pub(crate) fn can_be_renamed(&self, old: &str, new: &str) -> bool {
         let column =
             |name: &str| self.fields.all.get(*self.fields.by_name.get(name)?)?.columns.first();
-        let precedes = |one: &Column, other: &Column| one.successor.as_ref() == Some(&other.name);
+        let precedes =
+            |earlier: &Column, later: &Column| earlier.successor.as_ref() == Some(&later.name);
         column(old)
             .zip(column(new))
             .is_none_or(|(old, new)| precedes(old, new) || precedes(new, old))
@@ -80,21 +82,21 @@ impl Columns {
     }
 
     pub(crate) fn fallbacks(&self) -> Vec<FallbackColumn> {
-        let mut found = Vec::new();
-        self.fields.find_fallbacks("", &mut found);
+        let mut fallbacks = Vec::new();
+        self.fields.find_fallbacks("", &mut fallbacks);
 
         for old in self.fields.columns() {
-            let successor = old
-                .successor
-                .as_ref()
-                .and_then(|name| self.fields.columns().find(|new| new.name == *name));
-            for (own, other) in successor.into_iter().flat_map(|new| [(old, new), (new, old)]) {
+            let Some(successor) = &old.successor else { continue };
+            let Some(new) = self.fields.columns().find(|new| new.name == *successor) else {
+                continue;
+            };
+            for (column, other) in [(old, new), (new, old)] {
                 let reason = FallbackReason::Renamed { other: other.name.clone() };
-                found.push(FallbackColumn { id: own.id, path: own.name.clone(), reason });
+                fallbacks.push(FallbackColumn { id: column.id, path: column.name.clone(), reason });
             }
         }
         if self.key_shapes.has_changed {
-            found.push(FallbackColumn {
+            fallbacks.push(FallbackColumn {
                 id: id::PARTITION,
                 path: "_kafka_key".to_owned(),
                 reason: FallbackReason::KeyChanged,
@@ -104,22 +106,22 @@ impl Columns {
         let schema = self.fields.columns().find(|column| column.name == "schema");
         if let Some((schema, typed_from)) = schema.zip(self.envelope_version) {
             // A row with a schema has an envelope, whatever the type of its payload.
-            found.push(FallbackColumn {
+            fallbacks.push(FallbackColumn {
                 id: schema.id,
                 path: "payload".to_owned(),
                 reason: FallbackReason::Envelope { typed_from },
             });
         }
-        found
+        fallbacks
     }
 }
 
 impl Fields {
-    fn find_fallbacks(&self, prefix: &str, found: &mut Vec<FallbackColumn>) {
+    fn find_fallbacks(&self, prefix: &str, fallbacks: &mut Vec<FallbackColumn>) {
         let path = |column: &Column| format!("{prefix}{}", column.name);
         for (first, further) in self.all.iter().filter_map(|field| field.columns.split_first()) {
-            first.find_fallbacks(&path(first), found);
-            found.extend(further.iter().map(|column| FallbackColumn {
+            first.find_fallbacks(&path(first), fallbacks);
+            fallbacks.extend(further.iter().map(|column| FallbackColumn {
                 id: column.id,
                 path: path(column),
                 reason: FallbackReason::Split {
@@ -132,18 +134,18 @@ impl Fields {
 }
 
 impl Column {
-    fn find_fallbacks(&self, path: &str, found: &mut Vec<FallbackColumn>) {
+    fn find_fallbacks(&self, path: &str, fallbacks: &mut Vec<FallbackColumn>) {
         if self.has_plain_forms {
-            found.push(FallbackColumn {
+            fallbacks.push(FallbackColumn {
                 id: self.id,
                 path: path.to_owned(),
                 reason: FallbackReason::Plain,
             });
         }
         match &self.kind {
-            Kind::Struct(fields) => fields.find_fallbacks(&format!("{path}."), found),
+            Kind::Struct(fields) => fields.find_fallbacks(&format!("{path}."), fallbacks),
             other => {
-                other.children().into_iter().for_each(|inner| inner.find_fallbacks(path, found))
+                other.children().into_iter().for_each(|inner| inner.find_fallbacks(path, fallbacks))
             }
         }
     }

@@ -43,7 +43,9 @@ impl Kind {
     /// Whether it holds the value exactly, if necessary after a promotion that Iceberg allows in place.
     pub(super) fn holds(&self, value: &Datum<'_>) -> bool {
         match (self, self.form_of(value)) {
-            (Self::List(item), Datum::List(items)) => items.iter().all(|one| item.kind.holds(one)),
+            (Self::List(item), Datum::List(items)) => {
+                items.iter().all(|value| item.kind.holds(value))
+            }
             (Self::Map(parts), Datum::Map(entries)) => {
                 let [key, value] = &**parts;
                 entries.iter().all(|entry| key.kind.holds(&entry.0) && value.kind.holds(&entry.1))
@@ -112,7 +114,7 @@ impl Kind {
             Self::Struct(fields) => {
                 let fields: Vec<_> = fields
                     .columns()
-                    .map(|one| format!("{}: {}", one.name, one.kind.text()))
+                    .map(|column| format!("{}: {}", column.name, column.kind.text()))
                     .collect();
                 return format!("struct<{}>", fields.join(", "));
             }

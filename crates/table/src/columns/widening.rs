@@ -11,7 +11,7 @@ use super::numbers::{Extent, Number};
 use super::{Column, Columns, Counters, Fields, Kind};
 use crate::parquet_file::Stored;
 
-/// The columns that replace others, by the IDs of those.
+/// The widened columns, by their former IDs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Widening(BTreeMap<i32, Column>);
 
@@ -49,7 +49,9 @@ impl Widening {
 
     fn compare_fields(&mut self, old: &Fields, new: &Fields) {
         for (old, new) in old.all.iter().zip(&new.all) {
-            old.columns.iter().zip(&new.columns).for_each(|(old, new)| self.compare(old, new));
+            for (old, new) in old.columns.iter().zip(&new.columns) {
+                self.compare(old, new);
+            }
         }
     }
 
@@ -59,11 +61,11 @@ impl Widening {
         }
         match (&old.kind, &new.kind) {
             (Kind::Struct(old), Kind::Struct(new)) => self.compare_fields(old, new),
-            (old, new) => old
-                .children()
-                .into_iter()
-                .zip(new.children())
-                .for_each(|(old, new)| self.compare(old, new)),
+            (old, new) => {
+                for (old, new) in old.children().into_iter().zip(new.children()) {
+                    self.compare(old, new);
+                }
+            }
         }
     }
 }
@@ -100,7 +102,7 @@ impl Column {
         true
     }
 
-    /// The same with the old ID, which is enough for a column without values.
+    /// Widens the type for these numbers but keeps the ID, which is enough for a column without values.
     pub(super) fn change_type_for(&mut self, value: &Datum<'_>) -> bool {
         let mut numbers = Vec::new();
         if !self.kind.collect_numbers(value, &mut numbers) {
@@ -155,7 +157,7 @@ impl Kind {
         match (self, value.typed()) {
             (_, Datum::Null) => true,
             (Self::List(item), Datum::List(items)) => {
-                items.iter().all(|one| item.kind.collect_numbers(one, numbers))
+                items.iter().all(|value| item.kind.collect_numbers(value, numbers))
             }
             (Self::Map(parts), Datum::Map(entries)) => {
                 let [key, value] = &**parts;

@@ -68,6 +68,7 @@ impl IndexLocation {
             directory.extend(chronik_types::crc32c(&bytes).to_be_bytes());
             out(&bytes)?;
         }
+
         out(&directory)?;
         Ok(Self {
             start,
@@ -105,7 +106,14 @@ impl IndexLocation {
 #[derive(Debug)]
 pub struct KeyIndex {
     location: IndexLocation,
-    directory: Vec<(u64, u32)>,
+    directory: Vec<DirectoryEntry>,
+}
+
+#[derive(Debug)]
+struct DirectoryEntry {
+    /// [`KeyHash::high`] of the first entry of the block.
+    first_hash: u64,
+    crc: u32,
 }
 
 /// A block, as the directory describes it.
@@ -125,11 +133,12 @@ impl KeyIndex {
         if chronik_types::crc32c(bytes) != location.directory_crc {
             return Err(Error::Checksum);
         }
+
         let entry = |bytes: &[u8]| {
-            Some((
-                u64::from_be_bytes(*bytes.first_chunk()?),
-                u32::from_be_bytes(*bytes.last_chunk()?),
-            ))
+            Some(DirectoryEntry {
+                first_hash: u64::from_be_bytes(*bytes.first_chunk()?),
+                crc: u32::from_be_bytes(*bytes.last_chunk()?),
+            })
         };
         let directory = bytes.chunks(DIRECTORY_ENTRY_BYTES).map(entry).collect::<Option<_>>();
         Ok(Self { location, directory: directory.ok_or(Error::Malformed)? })
@@ -137,15 +146,18 @@ impl KeyIndex {
 
     pub(crate) fn blocks(&self) -> impl Iterator<Item = Block> {
         let all = self.location.blocks();
-        self.directory.iter().enumerate().map(move |(number, &(first, crc))| {
-            let start = all.start + (number * BLOCK_BYTES) as u64;
-            let last = self.directory.get(number + 1).map_or(u64::MAX, |(next, _)| *next);
-            Block {
-                bytes: start..all.end.min(start + BLOCK_BYTES as u64),
-                hashes: first..=last,
-                crc,
-            }
-        })
+        self.directory.iter().enumerate().map(
+            move |(number, &DirectoryEntry { first_hash, crc })| {
+                let start = all.start + (number * BLOCK_BYTES) as u64;
+                let last_hash =
+                    self.directory.get(number + 1).map_or(u64::MAX, |next| next.first_hash);
+                Block {
+                    bytes: start..all.end.min(start + BLOCK_BYTES as u64),
+                    hashes: first_hash..=last_hash,
+                    crc,
+                }
+            },
+        )
     }
 }
 

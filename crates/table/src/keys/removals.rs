@@ -61,7 +61,8 @@ impl Removals {
     /// Whether a truncation that was read earlier removes the row of this event.
     pub(crate) fn is_truncated(&self, event: &Event) -> bool {
         // Its own partition is read in order, and can repeat offsets after a restore.
-        let mut of_others = self.truncations.iter().filter(|one| one.partition != event.partition);
+        let mut of_others =
+            self.truncations.iter().filter(|truncation| truncation.partition != event.partition);
         of_others.any(|truncation| truncation.truncates(event))
     }
 }

@@ -158,8 +158,8 @@ fn avro_has_structs_lists_and_maps_and_recursion_is_text() {
 
 #[test]
 fn a_new_avro_field_with_the_former_name_of_another_has_its_own_column() {
-    let (name, login) =
-        (r#"{"name":"name","type":"int"}"#, r#"{"name":"login","type":["null","int"]}"#);
+    let name = r#"{"name":"name","type":"int"}"#;
+    let login = r#"{"name":"login","type":["null","int"]}"#;
     let renamed = (r#"{"name":"login","type":"int","aliases":["name"]}"#, r#"{"login":2}"#);
     let both = format!("{name},{login}");
     let table = evolved(
