@@ -46,15 +46,21 @@ use prometheus_client::encoding::DescriptorEncoder;
 
 use crate::queues::driver::ShareDriver;
 
-/// See the module.
+/// The share sessions and the loaded share partitions of this broker.
 pub struct Queues {
     core: Arc<Core>,
     coordinators: Arc<Coordinators>,
     pub sessions: Mutex<ShareSessions>,
     pub drivers: RwLock<BTreeMap<SharePartitionKey, Arc<ShareDriver>>>,
     totals: Mutex<Counts>,
-    /// The number of sessions that were refused because of a limit, and the time of the last one.
-    refusals: Mutex<(u64, Option<Monotonic>)>,
+    refusals: Mutex<Refusals>,
+}
+
+/// The sessions that were refused because of a limit.
+#[derive(Clone, Copy, Default)]
+struct Refusals {
+    count: u64,
+    last_at: Option<Monotonic>,
 }
 
 /// The settings with which a group reads its partitions.
@@ -129,15 +135,19 @@ impl Queues {
             }
             return Ok(driver);
         }
+
         let partition = self.core.partitions.by_id(tp).map_err(|error| error.code)?;
         if partition.has_ended() {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
+
+        // Another request can have started a driver since the lookup above.
         let key = SharePartitionKey { group: Arc::clone(group), tp };
         let mut drivers = self.drivers.write();
         if let Some(other) = drivers.get(&key).filter(|other| !other.partition.has_ended()) {
             return Ok(Arc::clone(other));
         }
+
         let driver =
             Arc::new(ShareDriver::new(key.clone(), partition, self.coordinators.clock.now()));
         drivers.insert(key, Arc::clone(&driver));
@@ -145,6 +155,7 @@ impl Queues {
         Ok(driver)
     }
 
+    /// Removes a driver that ends, unless the driver of a later role term has replaced it.
     fn remove(&self, driver: &Arc<ShareDriver>) {
         let mut drivers = self.drivers.write();
         if drivers.get(&driver.key).is_some_and(|current| Arc::ptr_eq(current, driver)) {

@@ -37,6 +37,8 @@ impl ShareConfig {
         if self.is_last_retry(count) {
             return Some(1);
         }
+
+        // Once half of the attempts have failed, each failure halves the number of records.
         let from = (self.delivery_limit - self.delivery_limit / 2).max(2);
         let halvings = u32::try_from(i32::from(count) - i32::from(from)).ok()? + 1;
         Some(batch_len.checked_shr(halvings).unwrap_or(0).max(1))

@@ -27,7 +27,7 @@ use chronik_types::{Monotonic, Offset};
 use crate::ranges::{DeadLetterCause, Delivery, Ranges, RecordState, Span, WriteStatus, len};
 use crate::{Counts, ShareConfig};
 
-/// See the module.
+/// The state machine that decides which records of a partition are delivered to the members of one group.
 #[derive(Debug)]
 pub struct SharePartition {
     ranges: Ranges,
@@ -80,8 +80,11 @@ impl SharePartition {
         if self.next_deadline.is_none_or(|deadline| deadline > now) {
             return;
         }
+
         self.change(self.ranges.all(), |counts, records, delivery| {
-            delivery.deadline().filter(|deadline| *deadline <= now)?;
+            if delivery.deadline()? > now {
+                return None;
+            }
             Some(match delivery.state {
                 RecordState::Acquired(_) => {
                     counts.expired += records;
@@ -102,7 +105,7 @@ impl SharePartition {
         });
     }
 
-    /// The records whose dead letters can be written, because their state is.
+    /// The records whose dead letters can be written, because the state store has them as archiving.
     pub fn dead_letters(&self) -> impl Iterator<Item = DeadLetters> {
         self.ranges.iter().filter_map(|(offsets, delivery)| match delivery.state {
             RecordState::Archiving(cause) if delivery.write == WriteStatus::Written => {
@@ -129,9 +132,11 @@ impl SharePartition {
     #[must_use]
     pub fn can_unload(&self, config: &ShareConfig) -> bool {
         self.ranges.iter().all(|(_, delivery)| {
-            let is_undelayed = || config.delay_after(delivery.count).is_zero();
-            delivery.write == WriteStatus::Written
-                && (delivery.is_complete() || delivery.is_acquirable() && is_undelayed())
+            if delivery.write != WriteStatus::Written {
+                return false;
+            }
+            delivery.is_complete()
+                || (delivery.is_acquirable() && config.delay_after(delivery.count).is_zero())
         })
     }
 
@@ -141,6 +146,7 @@ impl SharePartition {
         let start = self.ranges.start();
         let is_window_full = self.room(config) <= 0;
         let mut summary = Summary { start, is_window_full, ..Summary::default() };
+
         for (span, delivery) in self.ranges.iter() {
             let records = len(&span).unsigned_abs();
             let failures = match delivery.state {
@@ -162,7 +168,9 @@ impl SharePartition {
                     0
                 }
             };
-            summary.retried += if failures > 0 { records } else { 0 };
+            if failures > 0 {
+                summary.retried += records;
+            }
         }
         summary
     }
@@ -180,6 +188,7 @@ impl SharePartition {
         if config.retry_delay.is_zero() {
             return config.record_locks_max - len(&window);
         }
+
         // A delayed record must not stop the others. Completed ranges count once, which bounds the state.
         let used =
             |(span, state): (Span, &Delivery)| if state.is_complete() { 1 } else { len(&span) };
@@ -197,6 +206,7 @@ impl SharePartition {
             let next = transition(&mut self.counts, len(&span).unsigned_abs(), delivery)?;
             Some((span, next))
         });
+
         for (span, delivery) in changes.collect::<Vec<_>>() {
             self.next_deadline = self.next_deadline.into_iter().chain(delivery.deadline()).min();
             self.has_unwritten |= delivery.write == WriteStatus::Unwritten;
@@ -232,6 +242,7 @@ fn available_after(count: i16, now: Monotonic, config: &ShareConfig) -> RecordSt
     if delay.is_zero() { RecordState::Available } else { RecordState::Delayed(now.after(delay)) }
 }
 
+/// The state of a record that is not delivered again, although no member has accepted it.
 fn dead(cause: DeadLetterCause, config: &ShareConfig) -> RecordState {
     if config.has_dead_letters { RecordState::Archiving(cause) } else { RecordState::Archived }
 }

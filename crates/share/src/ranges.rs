@@ -76,9 +76,16 @@ pub(crate) struct Delivery {
     /// The number of records that were acquired together in the first delivery; 0 after the last one.
     pub batch_len: i64,
     pub write: WriteStatus,
-    /// The acknowledgement that has led to `state` and is not written yet, and the lock that applies again if the
-    /// write fails.
-    pub pending: Option<(Outcome, Lock)>,
+    /// The acknowledgement that has led to `state`, until it is written.
+    pub pending: Option<PendingOutcome>,
+}
+
+/// An acknowledgement that the state store does not have yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PendingOutcome {
+    pub outcome: Outcome,
+    /// The lock that applies again if the write fails.
+    pub lock: Lock,
 }
 
 impl Delivery {
@@ -129,7 +136,7 @@ impl Delivery {
     }
 }
 
-/// See the module.
+/// The delivery state of each offset in the window of a share partition.
 #[derive(Debug)]
 pub(crate) struct Ranges {
     start: Offset,
@@ -185,12 +192,16 @@ impl Ranges {
             return;
         }
         debug_assert!(self.start <= span.start && span.start <= self.end(), "a gap in the ranges");
+
         self.split_at(span.start);
         self.split_at(span.end);
         let inside = (Excluded(span.start), Included(span.end));
         while let Some(end) = self.by_end.range(inside).next().map(|(end, _)| *end) {
             self.by_end.remove(&end);
         }
+
+        // Neighbors must have different states, so an equal one on either side is joined with the new
+        // range.
         if let Some((first, before)) = self.by_end.get(&span.start)
             && *before == delivery
         {

@@ -53,7 +53,6 @@ pub struct SessionHandle {
     pub group: Arc<str>,
     /// The member ID.
     pub member: Arc<str>,
-    /// The connection, and a number that is unique on this broker.
     key: SessionKey,
 }
 
@@ -86,8 +85,13 @@ struct Session {
     partitions: BTreeMap<TopicPartition, bool>,
 }
 
-/// The connection of a session, and its number.
-type SessionKey = (u64, u64);
+/// Ordered by connection first, so that the sessions of a connection are neighbors.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct SessionKey {
+    connection: u64,
+    /// Unique on this broker.
+    number: u64,
+}
 
 /// The sessions of a broker.
 #[derive(Debug)]
@@ -143,27 +147,34 @@ impl ShareSessions {
         update: SessionUpdate<'_>,
     ) -> Result<(SessionHandle, Vec<SessionPartition>), ErrorCode> {
         let is_initial = request.epoch == INITIAL_EPOCH;
-        let handle = match is_initial {
-            true if update.has_acknowledgements => return Err(ErrorCode::InvalidRequest),
-            true => self.open(request, update.connection)?,
-            false => self.begin_acknowledge(request)?,
+        if is_initial && update.has_acknowledgements {
+            return Err(ErrorCode::InvalidRequest);
+        }
+        let handle = if is_initial {
+            self.open(request, update.connection)?
+        } else {
+            self.begin_acknowledge(request)?
         };
         if request.epoch == FINAL_EPOCH {
             return Ok((handle, Vec::new()));
         }
+
         let session = self.sessions.get_mut(&handle.key).ok_or(ErrorCode::ShareSessionNotFound)?;
         self.partitions -= session.partitions.len();
         for tp in update.added {
             session.partitions.entry(*tp).or_default();
         }
-        for tp in update.forgotten.iter().filter(|_| !is_initial) {
-            session.partitions.remove(tp);
+        if !is_initial {
+            for tp in update.forgotten {
+                session.partitions.remove(tp);
+            }
         }
         self.partitions += session.partitions.len();
         if session.partitions.len() > SESSION_PARTITIONS_MAX || self.partitions > PARTITIONS_MAX {
             self.close(&handle);
             return Err(ErrorCode::ShareSessionLimitReached);
         }
+
         let partitions = session.partitions.iter();
         let mut partitions: Vec<_> =
             partitions.map(|(&tp, &is_confirmed)| SessionPartition { tp, is_confirmed }).collect();
@@ -205,6 +216,7 @@ impl ShareSessions {
     pub fn close(&mut self, handle: &SessionHandle) -> Option<ClosedSession> {
         let Session { handle, partitions, .. } = self.sessions.remove(&handle.key)?;
         self.partitions -= partitions.len();
+
         let members = self.members.get_mut(&handle.group)?;
         members.remove(&handle.member);
         if members.is_empty() {
@@ -215,7 +227,9 @@ impl ShareSessions {
 
     /// Ends the sessions of a connection.
     pub fn close_connection(&mut self, connection: u64) -> Vec<ClosedSession> {
-        let sessions = self.sessions.range((connection, 0)..=(connection, u64::MAX));
+        let first = SessionKey { connection, number: 0 };
+        let last = SessionKey { connection, number: u64::MAX };
+        let sessions = self.sessions.range(first..=last);
         let handles: Vec<_> = sessions.map(|(_, session)| session.handle.clone()).collect();
         handles.iter().filter_map(|handle| self.close(handle)).collect()
     }
@@ -232,18 +246,21 @@ impl ShareSessions {
         if let Some(previous) = self.find(request).map(|session| session.handle.clone()) {
             self.close(&previous);
             if mutations::close_session_of_new_connection() {
-                connection = previous.key.0;
+                connection = previous.key.connection;
             }
         }
         if self.sessions.len() >= self.limit {
             return Err(ErrorCode::ShareSessionLimitReached);
         }
+
         self.opened += 1;
-        let key = (connection, self.opened);
+        let key = SessionKey { connection, number: self.opened };
         let handle =
             SessionHandle { group: request.group.into(), member: request.member.into(), key };
         let members = self.members.entry(Arc::clone(&handle.group)).or_default();
-        members.insert(Arc::clone(&handle.member), key);
+        let replaced = members.insert(Arc::clone(&handle.member), key);
+        debug_assert!(replaced.is_none(), "a member has at most one session");
+
         let partitions = BTreeMap::new();
         self.sessions
             .insert(key, Session { handle: handle.clone(), epoch: 1, fetches: 0, partitions });

@@ -85,6 +85,7 @@ impl LogBatch {
         }
     }
 
+    /// Decodes the batch to find the offsets that still have a record.
     async fn read_offsets(&mut self, queues: &Queues) {
         let options = &queues.core.options;
         let batch = self.bytes.clone().unwrap_or_default();
@@ -100,6 +101,7 @@ impl LogBatch {
             read,
             |read| read.as_ref().is_err_and(|error| error.is_over_limit()),
         );
+
         // Records that cannot be read may exist.
         self.present = offsets.await.ok().flatten().map_or(Present::All, Present::Only);
     }
@@ -148,12 +150,10 @@ impl ReadBatches {
             batches: VecDeque::new(),
             download: None,
         };
-        let (mut fetched, source) = match queues
-            .core
-            .reader
-            .read_for_client(log, isolation.visibility(), from, limit)
-            .await
-        {
+
+        let read =
+            queues.core.reader.read_for_client(log, isolation.visibility(), from, limit).await;
+        let (mut fetched, source) = match read {
             Ok(read) => read,
             Err(ReadError::OutOfRange { start, .. }) if from < start => {
                 match remote::read(&queues.core, partition, isolation, from, limit)? {
@@ -174,6 +174,7 @@ impl ReadBatches {
             }
             Err(error) => return Err(read_error_code(&queues.core, partition.tp, &error)),
         };
+
         fetched
             .aborted
             .sort_unstable_by_key(|transaction| (transaction.producer_id, transaction.last_offset));
@@ -195,12 +196,13 @@ impl ReadBatches {
 fn is_delivered(header: &BatchHeader, aborted: &[AbortedTransaction]) -> bool {
     let producer = header.producer_id;
     let offset = header.base_offset;
-    let next =
-        aborted.partition_point(|one| (one.producer_id, one.last_offset) < (producer, offset));
+    let next = aborted.partition_point(|transaction| {
+        (transaction.producer_id, transaction.last_offset) < (producer, offset)
+    });
     let is_aborted = header.attributes.is_transactional()
-        && aborted
-            .get(next)
-            .is_some_and(|one| one.producer_id == producer && one.first_offset <= offset);
+        && aborted.get(next).is_some_and(|transaction| {
+            transaction.producer_id == producer && transaction.first_offset <= offset
+        });
     header.record_count > 0 && !header.attributes.is_control() && !is_aborted
 }
 
@@ -217,7 +219,8 @@ struct Acquisition<'a> {
 }
 
 impl Acquisition<'_> {
-    /// Selects records until a limit is reached.
+    /// Selects records until a limit is reached. `ahead` has the batches that earlier fetches have left. Records
+    /// before them are read separately, so that a repeated delivery does not discard these batches.
     async fn select(&mut self, ahead: &mut ReadBatches) -> Result<(), ErrorCode> {
         let mut retried = ReadBatches::default();
         for _ in 0..READS_MAX {
@@ -228,10 +231,12 @@ impl Acquisition<'_> {
                     ((ahead.read_bytes * 2).clamp(READ_BYTES_MIN, READ_BYTES_MAX), &mut *ahead)
                 }
             };
+            // If the batch was read already, only the offsets of its records are missing.
             if let Some(batch) = batches.advance_to(missing) {
                 batch.read_offsets(self.queues).await;
                 continue;
             }
+
             let limit = ReadLimit { max_bytes, end: self.readable.end, at_least_one: true };
             let partition = &self.driver.partition;
             *batches =
@@ -259,6 +264,7 @@ impl Acquisition<'_> {
                 selection.skip(next..readable.start);
                 continue;
             }
+
             let batches = if next < ahead.from { &mut *retried } else { &mut *ahead };
             let Some(batch) = batches.advance_to(next) else { return Some(next) };
             // Otherwise each offset that compaction has emptied would get a delivery of its own.
@@ -269,22 +275,27 @@ impl Acquisition<'_> {
                     continue;
                 }
             }
+
             let LogBatch { offsets, bytes, source, .. } = batch;
-            match bytes {
-                _ if next < offsets.start => selection.skip(next..offsets.start),
-                None => selection.skip(next..offsets.end),
-                Some(bytes) => {
-                    let is_first = budget.is_empty && result.bytes == 0;
-                    if result.bytes + bytes.len() > budget.max_bytes && !is_first {
-                        return None;
-                    }
-                    share.select(selection, next..offsets.end);
-                    result.bytes += bytes.len();
-                    result.segment_bytes +=
-                        if *source == Source::Segment { bytes.len() } else { 0 };
-                    result.batches.push(bytes.clone());
-                }
+            if next < offsets.start {
+                selection.skip(next..offsets.start);
+                continue;
             }
+            let Some(bytes) = bytes else {
+                selection.skip(next..offsets.end);
+                continue;
+            };
+
+            let is_first = budget.is_empty && result.bytes == 0;
+            if result.bytes + bytes.len() > budget.max_bytes && !is_first {
+                return None;
+            }
+            share.select(selection, next..offsets.end);
+            result.bytes += bytes.len();
+            if *source == Source::Segment {
+                result.segment_bytes += bytes.len();
+            }
+            result.batches.push(bytes.clone());
         };
         driver.read(select).flatten()
     }
@@ -308,6 +319,7 @@ impl ShareDriver {
         if ahead.isolation != Some(isolation) {
             ahead.clear();
         }
+
         let Some(mut selection) = self.read(|share| share.begin_selection(budget.limits, &config))
         else {
             return Ok(AcquiredBatches::default());
@@ -315,6 +327,7 @@ impl ShareDriver {
         if !budget.is_empty {
             selection.follow_other_records();
         }
+
         let result = AcquiredBatches::default();
         let mut acquisition = Acquisition {
             queues,
@@ -328,16 +341,19 @@ impl ShareDriver {
         let read = acquisition.select(&mut ahead).await;
         let Acquisition { selection, mut result, .. } = acquisition;
         let is_alone = selection.is_alone();
+
         // After the end of the term, the log can have the records of another leader.
-        let acquire =
-            || self.update(queues, &config, |share, now| share.acquire(selection, member, now));
-        result.ranges = (!self.partition.has_ended()).then(acquire).flatten().unwrap_or_default();
-        if result.ranges.is_empty() {
-            return read.map(|()| AcquiredBatches {
-                download: result.download,
-                ..AcquiredBatches::default()
-            });
+        if !self.partition.has_ended() {
+            let ranges =
+                self.update(queues, &config, |share, now| share.acquire(selection, member, now));
+            result.ranges = ranges.unwrap_or_default();
         }
+        if result.ranges.is_empty() {
+            // A failed read is reported only if no records were acquired before it.
+            read?;
+            return Ok(AcquiredBatches { download: result.download, ..AcquiredBatches::default() });
+        }
+
         let left = budget.limits.max_records - result.records();
         budget.limits.max_records = if is_alone { 0 } else { left };
         budget.max_bytes = budget.max_bytes.saturating_sub(result.bytes);

@@ -66,6 +66,7 @@ fn led_partition(core: &Core, &(topic_id, partition): &(TopicId, i32)) -> Target
 
 /// The reason why letters were not written.
 enum LetterError {
+    /// A later attempt can succeed, so the records keep waiting.
     Temporary(String),
     /// The topic accepts no letters.
     Permanent(String),
@@ -95,6 +96,7 @@ pub(super) async fn run(queues: &Arc<Queues>, driver: &ShareDriver) {
         if mutations::archive_before_dead_letter() {
             archive(queues, driver, &letters);
         }
+
         let mut counts = Counts::default();
         // Boxed, because most share partitions have no dead letters.
         match Box::pin(write(queues, driver, &mut letters)).await {
@@ -104,7 +106,7 @@ pub(super) async fn run(queues: &Arc<Queues>, driver: &ShareDriver) {
                 driver.dead_letter_error.lock().take_if(|failure| failure.until <= now);
                 limit = (limit * 2).min(LETTERS_MAX);
             }
-            // One letter must not cost the others theirs.
+            // The batch is halved until the refused letter is alone, so that only this letter is dropped.
             Err(LetterError::Refused(_)) if letters.len() > 1 => {
                 limit = letters.len() / 2;
                 continue;
@@ -113,21 +115,25 @@ pub(super) async fn run(queues: &Arc<Queues>, driver: &ShareDriver) {
                 counts.dead_letters_dropped = 1;
                 let offset = letters.first().map_or(Offset::UNKNOWN, |letter| letter.offset);
                 let effect = format!("are dropped, such as that of offset {offset}");
-                report(queues, driver, Severity::Bad, (&effect, reason), REFUSAL_MEMORY);
+                report(queues, driver, Severity::Bad, &effect, reason, REFUSAL_MEMORY);
             }
             Err(LetterError::Permanent(reason)) => {
                 counts.dead_letters_dropped = letters.len() as u64;
-                report(queues, driver, Severity::Bad, ("are dropped", reason), Duration::ZERO);
+                report(queues, driver, Severity::Bad, "are dropped", reason, Duration::ZERO);
             }
             Err(LetterError::Temporary(reason)) => {
-                // A change of the leader takes less time.
+                // The first failures are not reported, because each change of a leader causes some.
                 if backoff.is_longest() {
-                    report(queues, driver, Severity::Warn, ("wait", reason), Duration::ZERO);
+                    report(queues, driver, Severity::Warn, "wait", reason, Duration::ZERO);
                 }
                 tokio::time::sleep(backoff.step()).await;
                 continue;
             }
         }
+
+        // The records can be archived: their letters are replicated, or no retry could write them and the
+        // loss has been reported. `write` has removed the letters that it has not tried.
+        debug_assert!(!letters.is_empty(), "each round completes at least its first letter");
         backoff.reset();
         queues.count(&counts);
         archive(queues, driver, &letters);
@@ -146,7 +152,8 @@ fn report(
     queues: &Queues,
     driver: &ShareDriver,
     severity: Severity,
-    (effect, reason): (&str, String),
+    effect: &str,
+    reason: String,
     memory: Duration,
 ) {
     let group = &driver.key.group;
@@ -154,6 +161,7 @@ fn report(
     let index = driver.key.tp.partition;
     let problem = format!("{effect}: {reason}");
     let text = format!("Dead letters of group {group} for {topic}-{index} {problem}.");
+
     let until = queues.core.after(memory);
     let failure = LetterFailure { text: text.clone(), reason: reason.clone(), until };
     let previous = driver.dead_letter_error.lock().replace(failure);
@@ -173,10 +181,12 @@ async fn write(
     let Some(config) = group_config(queues, &driver.key.group).dead_letters() else {
         return Err(LetterError::Permanent("the group no longer has a dead-letter topic".into()));
     };
-    let (target, max_bytes) = target(queues, &config, driver.key.tp.partition).await?;
+    let Destination { tp: target, max_bytes } =
+        destination(queues, &config, driver.key.tp.partition).await?;
     let originals = read_originals(queues, driver, letters)
         .await
         .map_err(|code| LetterError::Temporary(format!("their records cannot be read ({code})")))?;
+
     let source = LetterSource {
         group: Arc::clone(&driver.key.group),
         topic: Arc::clone(&driver.partition.topic),
@@ -190,13 +200,11 @@ async fn write(
     let all = letters.clone();
     let bytes_max = queues.core.options.decompressed_batch_max_bytes;
     let build = move |limit| source.build(&all, limit);
-    let built = queues
-        .core
-        .options
-        .decompression
-        .run(read_bytes, bytes_max, build, |built| built.is_over_limit);
-    let built = built.await;
+    let decompression = &queues.core.options.decompression;
+    let built = decompression.run(read_bytes, bytes_max, build, |built| built.is_over_limit).await;
+    // If not even the first letter fits, it stays in the list and counts as refused.
     letters.truncate((built.letters + built.without_record).max(1));
+
     let appended = match built.batch {
         Some(batch) => {
             let leader = queues.core.image().partition(target).map(|state| state.leader);
@@ -207,6 +215,7 @@ async fn write(
         None if built.without_record > 0 => Ok(()),
         None => Err(ErrorCode::MessageTooLarge),
     };
+
     let name = format!("{}-{}", config.topic, target.partition);
     appended.map(|()| built.letters).map_err(|code| match code {
         ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge | ErrorCode::InvalidRecord => {
@@ -218,13 +227,19 @@ async fn write(
     })
 }
 
-/// The partition for the letters of a source partition, and the size limit of its batches. Creates the topic if that
-/// is enabled.
-async fn target(
+/// A partition of a dead-letter topic.
+struct Destination {
+    tp: TopicPartition,
+    /// The size limit of its batches.
+    max_bytes: usize,
+}
+
+/// The partition for the letters of a source partition. Creates the topic if that is enabled.
+async fn destination(
     queues: &Arc<Queues>,
     config: &DeadLetterConfig,
     source: i32,
-) -> Result<(TopicPartition, usize), LetterError> {
+) -> Result<Destination, LetterError> {
     let DeadLetterConfig { topic: name, topic_prefix, creates_topic, .. } = config;
     let unusable = |reason: &str| Err(LetterError::Permanent(format!("topic {name} {reason}")));
     if name.starts_with("__") {
@@ -235,6 +250,7 @@ async fn target(
             "must begin with {topic_prefix} (errors.deadletterqueue.topic.name.prefix)"
         ));
     }
+
     if *creates_topic && !queues.core.exists(name, 0) {
         auto_create::create_topic(&queues.core, name, (ENABLE_KEY, "true")).await;
     }
@@ -245,17 +261,19 @@ async fn target(
             false => unusable(&format!("does not exist; create it with {ENABLE_KEY}=true")),
         };
     };
+
     let options = queues.core.options.controller();
     let effective =
         options.with_layers(&image, &topic.configs, |layers| TopicConfig::resolve(&layers));
     if !effective.errors_deadletterqueue_group_enable {
         return unusable(&format!("needs {ENABLE_KEY}=true"));
     }
+
     let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     let tp =
         TopicPartition { topic_id: topic.id, partition: source.checked_rem(count).unwrap_or(0) };
     let max_bytes = effective.max_message_bytes.min(effective.segment_bytes);
-    Ok((tp, usize::try_from(max_bytes).unwrap_or(0)))
+    Ok(Destination { tp, max_bytes: usize::try_from(max_bytes).unwrap_or(0) })
 }
 
 /// Reads the batches with the records of the first letters, and removes the other letters. Records that are deleted
@@ -284,6 +302,8 @@ async fn read_originals(
             code => return Err(code),
         },
     };
+
+    // The first letter always stays, so that a record that cannot be read does not block the later ones.
     letters.retain(|letter| letter.offset == from || letter.offset < end);
     Ok(chunks)
 }

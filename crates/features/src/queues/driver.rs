@@ -25,7 +25,7 @@ use crate::queues::report::SharePartitionReport;
 /// The time for which batches that were read wait for other fetches. They use the memory budget of all consumers.
 const KEEP_BATCHES: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// One share partition on its leader, shared by the requests of the members and by its task.
 pub struct ShareDriver {
     pub key: SharePartitionKey,
     pub partition: Arc<Partition>,
@@ -50,6 +50,7 @@ struct DriverState {
     last_fetch: Monotonic,
     /// The time at which [`ShareDriver::batches`] are dropped.
     batches_until: Option<Monotonic>,
+    /// The number of records that were rejected or had no attempt left, since the load.
     dead: u64,
 }
 
@@ -90,7 +91,7 @@ pub enum Readiness {
     At(Offset),
     /// Wait, because the state is not loaded or the window is full.
     Blocked,
-    /// As [`DriverPhase::Ended`].
+    /// Fail with this error, because the driver has ended. With `None`, load the share partition again.
     Ended(Option<ErrorCode>),
 }
 
@@ -151,7 +152,10 @@ impl ShareDriver {
     pub fn watch(&self, queues: &Queues, config: &ShareConfig, latch: &Arc<Latch>) -> Readiness {
         let mut state = self.state.lock();
         state.last_fetch = queues.coordinators.clock.now();
+        // The empty call stores the current settings, on which the readiness depends.
         state.call(config, |_| ());
+
+        // Fetches that have ended are removed only when the list would have to grow.
         if state.waiters.len() == state.waiters.capacity() {
             state.waiters.retain(|waiter| waiter.strong_count() > 0);
         }
@@ -179,11 +183,13 @@ impl ShareDriver {
                 .call(config, |share| share.acknowledge(member, acknowledgements, now, config));
             let result = result.ok_or(ErrorCode::InvalidRecordState)?;
             let needs_write = result.map_err(|e| RequestError::with_message(e.code, e.message))?;
-            Ok(needs_write.then(|| {
-                let (sender, receiver) = oneshot::channel();
-                state.unwritten.push(sender);
-                PendingWrite(receiver)
-            }))
+            if !needs_write {
+                return Ok(None);
+            }
+
+            let (sender, receiver) = oneshot::channel();
+            state.unwritten.push(sender);
+            Ok(Some(PendingWrite(receiver)))
         })
     }
 
@@ -205,6 +211,8 @@ impl ShareDriver {
         }
     }
 
+    /// Changes the state under its lock, and wakes the fetches, the timer and the writer if they have new
+    /// work.
     fn change<T>(
         &self,
         queues: &Queues,
@@ -213,11 +221,13 @@ impl ShareDriver {
         let mut state = self.state.lock();
         let before = state.readiness();
         let result = change(&mut state, queues.coordinators.clock.now());
+
         let wakes_fetches = match (before, state.readiness()) {
             (Readiness::At(before), Readiness::At(after)) => after < before,
             (_, after) => after != Readiness::Blocked,
         };
         let woken = if wakes_fetches { std::mem::take(&mut state.waiters) } else { Vec::new() };
+
         if state.next_timer().is_some_and(|next| next < state.timer) {
             self.timer_changed.notify_one();
         }
@@ -229,6 +239,7 @@ impl ShareDriver {
             state.dead += counts.rejected + counts.out_of_attempts;
             queues.count(&counts);
         }
+
         drop(state);
         woken.iter().filter_map(Weak::upgrade).for_each(|latch| latch.count_down());
         result
@@ -259,11 +270,17 @@ impl ShareDriver {
     pub(super) fn begin_write(&self) -> Option<(StateChange, WriteInFlight)> {
         let state = &mut *self.state.lock();
         let DriverPhase::Active(share, _) = &mut state.phase else { return None };
-        let change = match share.has_unwritten() {
-            true => share.begin_write(),
-            false if state.check == EpochCheck::Due => StateChange::default(),
-            false => return None,
+        debug_assert_ne!(state.check, EpochCheck::InFlight, "at most one write is in flight");
+
+        let change = if share.has_unwritten() {
+            share.begin_write()
+        } else if state.check == EpochCheck::Due {
+            // The state store checks the epoch of an empty write, too.
+            StateChange::default()
+        } else {
+            return None;
         };
+
         if state.check == EpochCheck::Due {
             state.check = EpochCheck::InFlight;
         }
@@ -286,6 +303,7 @@ impl ShareDriver {
                 state.check = if result.is_ok() { EpochCheck::Done } else { EpochCheck::Due };
             }
         });
+
         for waiter in write.0 {
             let _ = waiter.send(result);
         }
@@ -302,21 +320,33 @@ impl ShareDriver {
         let has_sessions = queues.sessions.lock().has_group(&self.key.group);
         self.change(queues, |state, now| {
             state.call(config, |share| share.expire(now, config));
+
             if state.batches_until.is_some_and(|until| until <= now) {
-                let cleared = self.batches.try_lock().map(|mut batches| batches.clear());
-                state.batches_until = cleared.is_err().then(|| now.after(KEEP_BATCHES));
+                match self.batches.try_lock() {
+                    Ok(mut batches) => {
+                        batches.clear();
+                        state.batches_until = None;
+                    }
+                    // A fetch is using them.
+                    Err(_) => state.batches_until = Some(now.after(KEEP_BATCHES)),
+                }
             }
+
             if now.since(state.last_fetch) >= idle_after && !has_sessions {
                 if state.call(config, |share| share.can_unload(config)).unwrap_or(true) {
                     state.phase = DriverPhase::Ended(None);
                 }
-                // Otherwise the driver ends if the group was deleted.
+                // A driver that cannot be unloaded still ends if the check finds its group deleted.
                 state.check = EpochCheck::Due;
                 self.write_due.notify_one();
             }
+
             let idle = now.after(idle_after);
             state.timer = state.next_timer().map_or(idle, |next| next.min(idle));
-            (!matches!(state.phase, DriverPhase::Ended(_))).then(|| state.timer.since(now))
+            match state.phase {
+                DriverPhase::Ended(_) => None,
+                DriverPhase::Loading | DriverPhase::Active(..) => Some(state.timer.since(now)),
+            }
         })
     }
 
@@ -329,7 +359,8 @@ impl ShareDriver {
     }
 
     pub(super) fn report(&self) -> Option<SharePartitionReport> {
-        let dead_letter_error = self.dead_letter_error.lock().as_ref().map(|it| it.text.clone());
+        let dead_letter_error =
+            self.dead_letter_error.lock().as_ref().map(|failure| failure.text.clone());
         let state = self.state.lock();
         let DriverPhase::Active(share, config) = &state.phase else { return None };
         let group = Arc::clone(&self.key.group);

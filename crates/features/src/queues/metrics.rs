@@ -36,6 +36,7 @@ pub(super) fn encode(queues: &Queues, encoder: &mut DescriptorEncoder<'_>) -> fm
     ] {
         metric(encoder, (name, help), &ConstCounter::new(value))?;
     }
+
     let labelled = |label| move |(name, value)| ([(label, Label::Text(name))], value);
     let types = [
         ("accept", totals.accepted),
@@ -45,11 +46,13 @@ pub(super) fn encode(queues: &Queues, encoder: &mut DescriptorEncoder<'_>) -> fm
     ];
     let help = "Records by their acknowledgement; the end of a session is a release";
     counters(encoder, ("share_acknowledgements", help), types.into_iter().map(labelled("type")))?;
+
     let results =
         [("written", totals.dead_letters_written), ("dropped", totals.dead_letters_dropped)];
     let help =
         "Dead letters that were written, or dropped because their topic is missing or unsuitable";
     counters(encoder, ("share_dead_letters", help), results.into_iter().map(labelled("result")))?;
+
     metric(
         encoder,
         ("share_sessions", "Share sessions at this node"),

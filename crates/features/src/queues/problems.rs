@@ -32,10 +32,11 @@ fn dead_letters(queues: &Queues) -> Option<Problem> {
     failing.retain(|report| report.dead_letter_error.is_some());
     let first = failing.first()?;
     let node = queues.core.options.node_id;
+
     // Clients choose the name, and terminals show the sentence.
     let group: String = first.group.escape_debug().take(NAME_CHARS_MAX).collect();
-    let others = match failing.iter().map(|report| &report.group).collect::<BTreeSet<_>>().len() - 1
-    {
+    let groups: BTreeSet<_> = failing.iter().map(|report| &report.group).collect();
+    let others = match groups.len() - 1 {
         0 => String::new(),
         count => {
             format!(" The same applies to {count} other {}.", by_count(count, "group", "groups"))
@@ -45,6 +46,7 @@ fn dead_letters(queues: &Queues) -> Option<Problem> {
     let reason = reason.replace(char::is_control, " ");
     let text =
         format!("Node {node} cannot write the dead letters of group {group}: {reason}.{others}");
+
     let image = queues.core.image();
     let topics = failing.iter().filter_map(|report| Some(&*image.topic(report.tp.topic_id)?.name));
     Some(Problem::new(&DEAD_LETTERS_FAILING, text).subject(node).topics(topics))
@@ -54,9 +56,13 @@ fn sessions(queues: &Queues) -> Option<Problem> {
     let node = queues.core.options.node_id;
     let sessions = queues.session_report();
     let age = queues.core.now().since(sessions.last_refusal?);
+    if age >= REFUSAL_AGE_MAX {
+        return None;
+    }
+
     let limit = sessions.limit;
-    let noun = by_count(sessions.limit, "session", "sessions");
+    let noun = by_count(limit, "session", "sessions");
     let text =
         format!("Node {node} refuses members of share groups at its limit of {limit} {noun}.");
-    (age < REFUSAL_AGE_MAX).then(|| Problem::new(&SHARE_SESSIONS_FULL, text).subject(node))
+    Some(Problem::new(&SHARE_SESSIONS_FULL, text).subject(node))
 }

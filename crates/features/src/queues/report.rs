@@ -45,8 +45,8 @@ impl Queues {
 
     pub fn session_report(&self) -> SessionReport {
         let (open, limit) = self.sessions.lock().usage();
-        let (refused, last_refusal) = *self.refusals.lock();
-        SessionReport { open, limit, refused, last_refusal }
+        let refusals = *self.refusals.lock();
+        SessionReport { open, limit, refused: refusals.count, last_refusal: refusals.last_at }
     }
 
     pub fn count(&self, counts: &Counts) {
@@ -57,6 +57,7 @@ impl Queues {
 
     pub fn count_refusal(&self, now: Monotonic) {
         let mut refusals = self.refusals.lock();
-        *refusals = (refusals.0 + 1, Some(now));
+        refusals.count += 1;
+        refusals.last_at = Some(now);
     }
 }

@@ -39,6 +39,7 @@ pub(super) async fn run(queues: Arc<Queues>, driver: Arc<ShareDriver>) {
         () = timer(&queues, &driver) => None,
         () = dead_letters::run(&queues, &driver) => None,
     };
+
     let group = &driver.key.group;
     let tp = driver.key.tp;
     tracing::debug!(?group, %tp, ?error, "share partition unloaded");
@@ -48,7 +49,8 @@ pub(super) async fn run(queues: Arc<Queues>, driver: Arc<ShareDriver>) {
 
 async fn term_ended(partition: &Partition) {
     let latch = Arc::new(Latch::new(1));
-    // No produce request waits in this queue.
+    // The offset is never reached, so only the end of the term opens the latch. Produce requests do not wait for
+    // the last stable offset, so this waiter is not in their queue.
     if partition.notify(AckCondition::Stable(Offset(i64::MAX)), &latch) {
         latch.opened().await;
     }
@@ -75,6 +77,7 @@ async fn store(queues: &Arc<Queues>, driver: &ShareDriver) -> ErrorCode {
             Err(error) => return error,
         }
     };
+
     loop {
         let Some((change, write)) = driver.begin_write() else {
             retry.succeeded();
@@ -101,6 +104,7 @@ async fn load(queues: &Arc<Queues>, driver: &ShareDriver) -> Result<StateEpoch, 
     let group = &driver.key.group;
     let partition = &driver.partition;
     let stored = share_state::open(&queues.coordinators, group, partition).await?;
+
     let start = match stored.start {
         Some(start) => start,
         None => {
@@ -113,6 +117,7 @@ async fn load(queues: &Arc<Queues>, driver: &ShareDriver) -> Result<StateEpoch, 
             start
         }
     };
+
     let config = ShareSettings::of(queues, group).config;
     let now = queues.coordinators.clock.now();
     driver.activate(queues, SharePartition::load(start, &stored.ranges, now, &config), config);
@@ -127,7 +132,7 @@ async fn initial_offset(
 ) -> Result<Offset, ErrorCode> {
     let is_current = partition.is_high_watermark_current();
     let end = partition.log.high_watermark();
-    let found = match reset {
+    let chosen = match reset {
         OffsetReset::Earliest => Some(partition.log_start()),
         OffsetReset::Latest => None,
         OffsetReset::ByDuration(age) => {
@@ -138,5 +143,11 @@ async fn initial_offset(
                 .map(|record| record.offset)
         }
     };
-    found.or(is_current.then_some(end)).ok_or(ErrorCode::OffsetNotAvailable)
+
+    match chosen {
+        Some(offset) => Ok(offset),
+        None if is_current => Ok(end),
+        // The high watermark of a new leader can be too low, so that the group would receive older records.
+        None => Err(ErrorCode::OffsetNotAvailable),
+    }
 }

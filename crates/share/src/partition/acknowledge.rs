@@ -8,9 +8,14 @@ use chronik_types::{ErrorCode, Monotonic, Offset};
 
 use super::{SharePartition, after_failure, dead};
 use crate::ShareConfig;
-use crate::ranges::{DeadLetterCause, Delivery, Lock, Outcome, RecordState, Span};
+use crate::ranges::{DeadLetterCause, Delivery, Lock, Outcome, PendingOutcome, RecordState, Span};
 
-/// The type of acknowledgement that renews a lock (KIP-1222).
+// Kafka's numbers for the types of acknowledgements.
+const GAP: i8 = 0;
+const ACCEPT: i8 = 1;
+const RELEASE: i8 = 2;
+const REJECT: i8 = 3;
+/// Extends the lock, and does not end the delivery (KIP-1222).
 const RENEW: i8 = 4;
 
 /// One batch of acknowledgements, as in the request.
@@ -29,9 +34,11 @@ impl Acknowledgement<'_> {
     fn runs(&self, start: Offset) -> impl Iterator<Item = (Span, i8)> {
         let mut next = self.first;
         let runs = self.types.chunk_by(|a, b| a == b).filter_map(move |run| {
-            let is_all = self.types.len() == 1;
-            let end = if is_all { self.last.next() } else { next.after_records(run.len()) };
-            Some((std::mem::replace(&mut next, end).max(start)..end, *run.first()?))
+            let has_one_type = self.types.len() == 1;
+            let end = if has_one_type { self.last.next() } else { next.after_records(run.len()) };
+            let span = next.max(start)..end;
+            next = end;
+            Some((span, *run.first()?))
         });
         runs.filter(|(span, _)| !span.is_empty())
     }
@@ -46,7 +53,7 @@ impl<'a> Acknowledgements<'a> {
     /// `is_renewal` is the flag of the request that permits the type renew.
     #[must_use]
     pub fn new(batches: Vec<Acknowledgement<'a>>, is_renewal: bool) -> Option<Self> {
-        let known = 0..=if is_renewal { RENEW } else { RENEW - 1 };
+        let known = if is_renewal { GAP..=RENEW } else { GAP..=REJECT };
         let mut previous = Offset::UNKNOWN;
         for Acknowledgement { first, last, types } in &batches {
             let has_type_for_each =
@@ -82,7 +89,8 @@ pub struct AcknowledgeError {
 
 const NOT_ACQUIRED: AcknowledgeError = AcknowledgeError {
     code: ErrorCode::InvalidRecordState,
-    message: "A record is not acquired by this member: its lock has expired, or it was already acknowledged.",
+    message: "A record is not acquired by this member: its lock has expired, or it was \
+         already acknowledged.",
 };
 const NEVER_DELIVERED: AcknowledgeError = AcknowledgeError {
     code: ErrorCode::InvalidRequest,
@@ -108,6 +116,7 @@ impl SharePartition {
     ) -> Result<bool, AcknowledgeError> {
         self.expire(now, config);
         self.check(member, acknowledgements, config)?;
+
         let start = self.ranges.start();
         let mut needs_write = false;
         for (span, code) in acknowledgements.0.iter().flat_map(|batch| batch.runs(start)) {
@@ -115,11 +124,12 @@ impl SharePartition {
             self.change(span, |counts, records, delivery| {
                 let lock = delivery.lock_of(member)?.clone();
                 let (outcome, state) = match code {
-                    0 => (Outcome::Gap, RecordState::Archived),
-                    1 => (Outcome::Accept, RecordState::Acknowledged),
-                    2 => (Outcome::Release, after_failure(delivery.count, now, config)),
-                    3 => (Outcome::Reject, dead(DeadLetterCause::Rejected, config)),
+                    GAP => (Outcome::Gap, RecordState::Archived),
+                    ACCEPT => (Outcome::Accept, RecordState::Acknowledged),
+                    RELEASE => (Outcome::Release, after_failure(delivery.count, now, config)),
+                    REJECT => (Outcome::Reject, dead(DeadLetterCause::Rejected, config)),
                     _ => {
+                        debug_assert_eq!(code, RENEW, "the constructor refuses unknown types");
                         counts.renewed += records;
                         let deadline = now.after(config.lock_duration);
                         return Some(
@@ -127,26 +137,29 @@ impl SharePartition {
                         );
                     }
                 };
-                Some(Delivery { pending: Some((outcome, lock)), ..delivery.changed_to(state) })
+                let pending = Some(PendingOutcome { outcome, lock });
+                Some(Delivery { pending, ..delivery.changed_to(state) })
             });
         }
         Ok(needs_write)
     }
 
+    /// Checks all batches before the first one is applied, so that an error changes nothing.
     fn check(
         &self,
         member: &str,
         acknowledgements: &Acknowledgements<'_>,
         config: &ShareConfig,
     ) -> Result<(), AcknowledgeError> {
-        let all = self.ranges.all();
+        let window = self.ranges.all();
         // Offsets below this one are no longer acquired after the earlier batches.
-        let mut acknowledged = all.start;
-        for batch in acknowledgements.0.iter().filter(|batch| batch.last >= all.start) {
-            if batch.last >= all.end {
-                return Err(if all.is_empty() { NOT_ACQUIRED } else { NEVER_DELIVERED });
+        let mut acknowledged = window.start;
+        for batch in acknowledgements.0.iter().filter(|batch| batch.last >= window.start) {
+            if batch.last >= window.end {
+                return Err(if window.is_empty() { NOT_ACQUIRED } else { NEVER_DELIVERED });
             }
-            for (span, code) in batch.runs(all.start) {
+
+            for (span, code) in batch.runs(window.start) {
                 let is_owned =
                     |(_, delivery): (Span, &Delivery)| delivery.lock_of(member).is_some();
                 if span.start < acknowledged || !self.ranges.within(span.clone()).all(is_owned) {

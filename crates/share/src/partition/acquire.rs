@@ -102,33 +102,41 @@ impl Selection {
     /// Adds as many offsets as the limits permit. `may_split` is set at the start of a batch. As in Kafka, a range
     /// also ends with the window.
     fn add(&mut self, span: &Span, delivery: &Delivery, window_end: Offset, may_split: bool) {
-        let is_new = span.start >= window_end;
-        if let Some(max) = self.throttle(delivery).filter(|_| self.throttled_count.is_none()) {
+        // The first throttled records lower the limits for the rest of the selection.
+        if self.throttled_count.is_none()
+            && let Some(max) = self.throttle(delivery)
+        {
             self.throttled_count = Some(delivery.count);
             self.limits.max_records = self.limits.max_records.min(max);
             self.limits.is_exact = true;
         }
+
         let AcquireLimits { max_records, is_exact, batch_size } = self.limits;
+        let is_new = span.start >= window_end;
         let max = if is_new { max_records.min(self.room) } else { max_records };
         let records = if is_exact { len(span).min(max) } else { len(span) };
         if records <= 0 {
             return;
         }
+
         // After a part of a batch, later offsets would overtake its rest.
         self.limits.max_records = if records < len(span) { 0 } else { max_records - records };
-        self.room -= if is_new { records } else { 0 };
+        if is_new {
+            self.room -= records;
+        }
+
         let offsets = span.start..Offset(span.start.0 + records);
         let delivery_count = delivery.count.saturating_add(1);
-        match self.selected.last_mut() {
-            Some(last)
-                if (last.offsets.end, last.delivery_count) == (offsets.start, delivery_count)
-                    && span.start != window_end
-                    && (is_exact || !may_split || last.records() < batch_size) =>
-            {
+        if let Some(last) = self.selected.last_mut() {
+            let is_continued =
+                last.offsets.end == offsets.start && last.delivery_count == delivery_count;
+            let is_full = may_split && !is_exact && last.records() >= batch_size;
+            if is_continued && !is_full && span.start != window_end {
                 last.offsets.end = offsets.end;
+                return;
             }
-            _ => self.selected.push(AcquiredRange { offsets, delivery_count }),
         }
+        self.selected.push(AcquiredRange { offsets, delivery_count });
     }
 }
 
@@ -136,9 +144,11 @@ impl SharePartition {
     /// The offset that a request would acquire first; `None` if the window is full and has no available record.
     #[must_use]
     pub fn next_offset(&self, config: &ShareConfig) -> Option<Offset> {
-        let available = self.ranges.iter().find(|(_, delivery)| delivery.is_acquirable());
-        let new = || (self.room(config) > 0).then(|| self.ranges.end());
-        available.map(|(span, _)| span.start).or_else(new)
+        match self.ranges.iter().find(|(_, delivery)| delivery.is_acquirable()) {
+            Some((available, _)) => Some(available.start),
+            None if self.room(config) > 0 => Some(self.ranges.end()),
+            None => None,
+        }
     }
 
     /// An empty selection.
@@ -187,6 +197,7 @@ impl SharePartition {
         let never_delivered = Delivery::NEW;
         let known = self.ranges.within(offsets.clone()).filter(|(_, state)| state.is_acquirable());
         let new = Some(offsets.start.max(end)..offsets.end).filter(|span| !span.is_empty());
+
         for (span, delivery) in known.chain(new.map(|span| (span, &never_delivered))) {
             if !selection.admits(delivery) {
                 selection.limits.max_records = 0;
@@ -204,11 +215,14 @@ impl SharePartition {
         now: Monotonic,
     ) -> Vec<AcquiredRange> {
         self.ranges.extend_to(selection.position);
+
+        // No delivery is lost here: the skipped offsets have no records for the group.
         for span in selection.skipped {
             self.change(span, |_, _, delivery| {
                 delivery.is_acquirable().then(|| delivery.changed_to(RecordState::Archived))
             });
         }
+
         let deadline = now.after(selection.config.lock_duration);
         for range in &selection.selected {
             self.change(range.offsets.clone(), |_, _, delivery| {
@@ -226,7 +240,10 @@ impl SharePartition {
     pub fn unacquire(&mut self, member: &str, acquired: &[AcquiredRange]) {
         for range in acquired {
             self.change(range.offsets.clone(), |_, _, delivery| {
-                delivery.lock_of(member).filter(|_| delivery.count == range.delivery_count)?;
+                // With another count, the lock has ended and the member has acquired the records again.
+                if delivery.lock_of(member).is_none() || delivery.count != range.delivery_count {
+                    return None;
+                }
                 Some(Delivery {
                     count: delivery.count - 1,
                     ..delivery.with(RecordState::Available)

@@ -24,6 +24,7 @@ impl SharePartition {
         let ranges = Ranges::new(start);
         let counts = Counts::default();
         let mut this = Self { ranges, next_deadline: None, has_unwritten: false, counts };
+
         for range in stored {
             let span = range.first..range.last.next();
             let count = range.delivery_count;
@@ -39,11 +40,15 @@ impl SharePartition {
             };
             let loaded =
                 written(&Delivery { state, count, batch_len: len(&span), ..Delivery::NEW });
-            let from = if mutations::complete_gaps() { this.ranges.end() } else { span.start };
+
+            let gap = this.ranges.end()..span.start;
             this.ranges.extend_to(span.end);
-            this.change(from..span.start, |_, _, gap| Some(gap.with(RecordState::Archived)));
+            if mutations::complete_gaps() {
+                this.change(gap, |_, _, delivery| Some(delivery.with(RecordState::Archived)));
+            }
             this.change(span, |_, _, _| Some(loaded.clone()));
         }
+
         this.advance_start();
         this
     }
@@ -58,28 +63,40 @@ impl SharePartition {
     /// before the next call.
     pub fn begin_write(&mut self) -> StateChange {
         let start = self.expected_start();
-        let changed = self.ranges.within(start..self.ranges.end());
-        let changed = changed.filter(|(_, delivery)| delivery.write == WriteStatus::Unwritten);
-        let mut ranges: Vec<StoredRange> = Vec::new();
-        for next in changed.map(|(span, delivery)| stored(&span, delivery)) {
-            let is_continued = |last: &StoredRange| {
-                (last.last.next(), last.state, last.delivery_count)
-                    == (next.first, next.state, next.delivery_count)
-            };
-            match ranges.last_mut().filter(|last| is_continued(last)) {
-                Some(last) => last.last = next.last,
-                None => ranges.push(next),
-            }
-        }
+        let ranges = self.unwritten_from(start);
+
         self.change(self.ranges.all(), |_, _, delivery| {
             let is_included = delivery.write == WriteStatus::Unwritten;
             is_included.then(|| Delivery { write: WriteStatus::Writing, ..delivery.clone() })
         });
         self.has_unwritten = false;
+
         if mutations::advance_start_before_write() {
             self.ranges.remove_below(start);
         }
         StateChange { start: Some(start), ranges }
+    }
+
+    /// The changes from `start` on that are not written. Neighbors with the same stored state are joined.
+    fn unwritten_from(&self, start: Offset) -> Vec<StoredRange> {
+        let mut ranges: Vec<StoredRange> = Vec::new();
+        for (span, delivery) in self.ranges.within(start..self.ranges.end()) {
+            if delivery.write != WriteStatus::Unwritten {
+                continue;
+            }
+
+            let next = stored(&span, delivery);
+            if let Some(previous) = ranges.last_mut()
+                && previous.last.next() == next.first
+                && previous.state == next.state
+                && previous.delivery_count == next.delivery_count
+            {
+                previous.last = next.last;
+            } else {
+                ranges.push(next);
+            }
+        }
+        ranges
     }
 
     /// Applies the result of the write in flight. After a failure, the records of its acknowledgements are acquired
@@ -91,13 +108,13 @@ impl SharePartition {
             }
             Some(match (is_written, &delivery.pending) {
                 (true, None) => written(delivery),
-                (true, Some((outcome, _))) => {
-                    count(counts, records, *outcome, &delivery.state);
+                (true, Some(pending)) => {
+                    count_outcome(counts, records, pending.outcome, &delivery.state);
                     written(delivery)
                 }
                 (false, None) => delivery.changed_to(delivery.state.clone()),
-                (false, Some((_, lock))) => {
-                    let mut lock = lock.clone();
+                (false, Some(pending)) => {
+                    let mut lock = pending.lock.clone();
                     if mutations::lose_lock_after_failed_write() {
                         lock.deadline = Monotonic(Duration::MAX);
                     }
@@ -108,6 +125,8 @@ impl SharePartition {
         self.advance_start();
     }
 
+    /// Forgets the completed records at the start of the window. Their completion must be written, because
+    /// a failed write gives acknowledged records back to their member.
     fn advance_start(&mut self) {
         let is_done = |state: &Delivery| state.is_complete() && state.write == WriteStatus::Written;
         let done = self.ranges.iter().take_while(|(_, delivery)| is_done(delivery)).last();
@@ -137,7 +156,7 @@ fn stored(span: &Span, delivery: &Delivery) -> StoredRange {
     StoredRange { first: span.start, last: Offset(span.end.0 - 1), state, delivery_count }
 }
 
-fn count(counts: &mut Counts, records: u64, outcome: Outcome, state: &RecordState) {
+fn count_outcome(counts: &mut Counts, records: u64, outcome: Outcome, state: &RecordState) {
     match outcome {
         Outcome::Gap => {}
         Outcome::Accept => counts.accepted += records,

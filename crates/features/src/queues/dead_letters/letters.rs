@@ -67,7 +67,9 @@ impl LetterSource {
         let _ = self.add_all(&mut builder, letters, decompressed_max, &mut built);
 
         built.letters = usize::try_from(builder.record_count()).unwrap_or(0);
-        built.batch = builder.build().ok().filter(|_| built.letters > 0);
+        if built.letters > 0 {
+            built.batch = builder.build().ok();
+        }
         built
     }
 
@@ -89,19 +91,22 @@ impl LetterSource {
 
             let has_gaps = header.record_count <= header.last_offset_delta;
             let needs_records = !of_batch.is_empty() && (has_gaps || self.copies_records);
-            match needs_records.then(|| records(bytes, decompressed_max)) {
-                Some(Ok(originals)) => {
-                    for original in originals.iter().flatten() {
-                        built.without_record += take_below(&mut of_batch, original.offset).len();
-                        for letter in take_below(&mut of_batch, original.offset.next()) {
-                            self.add(builder, letter, self.copies_records.then_some(&original))?;
+            if needs_records {
+                match records(bytes, decompressed_max) {
+                    Ok(originals) => {
+                        for original in originals.iter().flatten() {
+                            built.without_record +=
+                                take_below(&mut of_batch, original.offset).len();
+                            for letter in take_below(&mut of_batch, original.offset.next()) {
+                                let content = self.copies_records.then_some(&original);
+                                self.add(builder, letter, content)?;
+                            }
                         }
+                        built.without_record += of_batch.len();
+                        continue;
                     }
-                    built.without_record += of_batch.len();
-                    continue;
+                    Err(error) => built.is_over_limit |= error.is_over_limit(),
                 }
-                Some(Err(error)) => built.is_over_limit |= error.is_over_limit(),
-                None => {}
             }
             of_batch.iter().try_for_each(|letter| self.add(builder, letter, None))?;
         }
@@ -134,8 +139,9 @@ impl LetterSource {
         let header_bytes: usize = headers.iter().map(|(key, value)| key.len() + value.len()).sum();
         let headers = headers
             .map(|(key, value)| Header { key: key.as_bytes(), value: Some(value.as_bytes()) });
-        let (mut key, mut value) =
-            original.map_or((None, None), |record| (record.key, record.value));
+
+        let mut key = original.and_then(|record| record.key);
+        let mut value = original.and_then(|record| record.value);
         let content_bytes = key.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len);
         let bytes = builder.batch_bytes() + FIELD_BYTES + header_bytes + content_bytes;
         if builder.record_count() > 0 && bytes > self.max_bytes.min(BATCH_BYTES) {
