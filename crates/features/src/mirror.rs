@@ -103,31 +103,41 @@ struct Context {
     source: Source,
 }
 
+/// The tasks for one version of a definition. They end when this is dropped.
+struct Started {
+    definition: Arc<record::Mirror>,
+    _tasks: JoinSet<()>,
+}
+
 /// Runs the tasks of each mirror, and starts them again when its definition changes.
 async fn run(mirrors: Arc<Mirrors>) {
     if !mirrors.core.options.cluster.roles.broker {
         return;
     }
+
     let mut committed = mirrors.core.committed.clone();
-    let mut running: BTreeMap<String, (Arc<record::Mirror>, JoinSet<()>)> = BTreeMap::new();
+    let mut running: BTreeMap<String, Started> = BTreeMap::new();
     loop {
         let image = committed.borrow_and_update().image.clone();
         let current = |name: &str| image.mirror(name).map(|mirror| &mirror.definition);
-        running.retain(|name, (old, _)| {
-            current(name).is_some_and(|new| (new.id, new.version) == (old.id, old.version))
+        running.retain(|name, started| {
+            let old = &started.definition;
+            current(name).is_some_and(|new| new.id == old.id && new.version == old.version)
         });
+        // The state outlasts a new version, but not a new mirror with the same name.
         mirrors
             .running
             .lock()
             .retain(|name, state| current(name).is_some_and(|new| state.id == new.id.into()));
+
         for definition in image.mirrors().map(|mirror| &mirror.definition) {
             if !running.contains_key(&definition.name) {
-                running.insert(
-                    definition.name.clone(),
-                    (Arc::clone(definition), start(&mirrors, definition)),
-                );
+                let tasks = start(&mirrors, definition);
+                let started = Started { definition: Arc::clone(definition), _tasks: tasks };
+                running.insert(definition.name.clone(), started);
             }
         }
+
         if committed.changed().await.is_err() {
             return;
         }
@@ -142,6 +152,7 @@ fn start(mirrors: &Arc<Mirrors>, definition: &Arc<record::Mirror>) -> JoinSet<()
         Arc::clone(state.or_insert_with(|| Arc::new(RunningMirror::new(definition))))
     };
     state.clear_causes();
+
     let source = Source::new(&mirrors.core, definition);
     let ctx = Arc::new(Context {
         core: Arc::clone(&mirrors.core),
@@ -150,6 +161,7 @@ fn start(mirrors: &Arc<Mirrors>, definition: &Arc<record::Mirror>) -> JoinSet<()
         state,
         source,
     });
+
     let mut tasks = JoinSet::new();
     tasks.spawn(records::run(Arc::clone(&ctx)));
     tasks.spawn(cutover::fix_final_offsets(Arc::clone(&ctx)));
@@ -202,9 +214,9 @@ impl Context {
     /// Waits for an image that fulfils a condition, for ever if the node stops.
     async fn image_with(&self, mut condition: impl FnMut(&MetadataImage) -> bool) -> MetadataImage {
         let mut committed = self.core.committed.clone();
-        let found =
+        let fulfilled =
             committed.wait_for(|now| self.core.is_registered(&now.image) && condition(&now.image));
-        match found.await.map(|now| now.image.clone()) {
+        match fulfilled.await.map(|now| now.image.clone()) {
             Ok(image) => image,
             Err(_) => std::future::pending().await,
         }
@@ -220,6 +232,7 @@ impl Context {
                 Ok(_) => "unexpected response".to_owned(),
                 Err(error) => error.to_string(),
             };
+
         tracing::debug!(mirror = self.name(), reason, "change of a mirror not stored");
         Err(CauseKind::LocalPartition
             .because(format!("The controller has not stored a change: {reason}.")))
@@ -277,9 +290,10 @@ impl Feature for Mirrors {
     }
 
     fn image_changed(&self, _: &MetadataImage, image: &MetadataImage, changes: &MetadataDelta) {
-        for topic in
-            changes.changed.iter().filter(|it| it.old.mirror_state() != it.new.mirror_state())
-        {
+        for topic in changes.changed.iter() {
+            if topic.old.mirror_state() == topic.new.mirror_state() {
+                continue;
+            }
             for (partition, _) in topic.new.partitions.iter() {
                 self.core
                     .partitions

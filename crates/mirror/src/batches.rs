@@ -30,6 +30,7 @@ pub struct Limits {
 #[derive(Debug)]
 pub struct Appends {
     done: Vec<Bytes>,
+    /// The append that still takes batches.
     open: BytesMut,
     open_batches: usize,
     /// The log end offset after them.
@@ -39,7 +40,7 @@ pub struct Appends {
 }
 
 impl Appends {
-    /// None yet, for a log with this end and last epoch.
+    /// An empty list of appends, for a log with this end and last epoch.
     #[must_use]
     pub fn after(end: Offset, epoch: LeaderEpoch) -> Self {
         let epoch = epoch.max(LeaderEpoch::ZERO);
@@ -72,17 +73,20 @@ impl Appends {
         {
             self.close();
         }
-        if self.open.is_empty() && batch.len() + remaining > limits.append_bytes / 2 {
-            self.open.reserve(
-                (batch.len() + remaining)
-                    .min(limits.append_bytes)
-                    .min(batch.len() * BATCHES_PER_APPEND_MAX),
-            );
+
+        // A large append gets its memory at once, so that it is not copied while it grows.
+        let expected_bytes = batch.len() + remaining;
+        if self.open.is_empty() && expected_bytes > limits.append_bytes / 2 {
+            let append_bytes = limits.append_bytes.min(batch.len() * BATCHES_PER_APPEND_MAX);
+            self.open.reserve(expected_bytes.min(append_bytes));
         }
+
         self.fill(header.base_offset)?;
         let at = self.open.len();
         self.open.extend_from_slice(batch);
-        (self.end, self.epoch) = (header.next_offset(), self.epoch.max(header.leader_epoch));
+        self.end = header.next_offset();
+        // The epochs of a log must not decrease, so a batch with a lower one gets that of its predecessor.
+        self.epoch = self.epoch.max(header.leader_epoch);
         assign_base_offset(self.open.split_at_mut(at).1, header.base_offset, self.epoch);
         self.open_batches += 1;
         Ok(())
@@ -121,13 +125,15 @@ pub(crate) fn next_batch<'r>(
         );
         return Err(CauseKind::OldFormat.because(text));
     }
-    let Some(found) = batches(records).next() else { return Ok(None) };
-    let (header, batch) = found.map_err(|error| corrupt(at, error))?;
+
+    let Some(parsed) = batches(records).next() else { return Ok(None) };
+    let (header, batch) = parsed.map_err(|error| corrupt(at, error))?;
     verify_crc(batch).map_err(|error| corrupt(at, error))?;
     if header.base_offset < Offset::ZERO || header.last_offset_delta < 0 || header.record_count < 0
     {
         return Err(corrupt(at, "its offsets are negative"));
     }
+
     if batch.len() > limits.batch_bytes {
         let text = format!(
             "The batch at offset {} has {} bytes; the journal accepts {}.",

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chronik_types::{Monotonic, Offset};
 
-/// With more, the newest one is replaced, which can only overstate the lag.
+/// Limit of the remembered high watermarks. Beyond it the newest is replaced, which can only overstate the lag.
 const UNREACHED_MAX: usize = 16;
 /// The time over which rates are measured.
 const WINDOW: Duration = Duration::from_secs(10);
@@ -38,37 +38,49 @@ impl Watermarks {
 /// Recent samples of the lag and the copied bytes of a broker.
 #[derive(Debug, Default)]
 pub struct CatchUp {
-    samples: VecDeque<(Monotonic, u64, u64)>,
+    samples: VecDeque<Sample>,
+}
+
+#[derive(Debug)]
+struct Sample {
+    at: Monotonic,
+    lag: u64,
+    bytes: u64,
+}
+
+/// The difference between the oldest and the newest sample.
+struct CopyProgress {
+    seconds: f64,
+    lag_decrease: u64,
+    bytes: u64,
 }
 
 impl CatchUp {
     /// Adds the lag in records, and the bytes that were copied so far.
     pub fn sample(&mut self, now: Monotonic, lag: u64, bytes: u64) {
         // A higher lag, such as that of a new topic, would hide the decrease for the whole window.
-        while self.samples.len() > 1
-            && self
-                .samples
-                .front()
-                .is_some_and(|(at, old, _)| now.since(*at) > WINDOW || *old < lag / 2)
-        {
+        let is_outdated = |old: &Sample| now.since(old.at) > WINDOW || old.lag < lag / 2;
+        while self.samples.len() > 1 && self.samples.front().is_some_and(is_outdated) {
             self.samples.pop_front();
         }
-        self.samples.push_back((now, lag, bytes));
+        self.samples.push_back(Sample { at: now, lag, bytes });
     }
 
-    /// The seconds between the oldest and the newest sample, the decrease of the lag, and the copied bytes.
-    fn change(&self) -> Option<(f64, u64, u64)> {
+    /// `None` until there are samples of two different times.
+    fn progress(&self) -> Option<CopyProgress> {
         let first = self.samples.front()?;
         let last = self.samples.back()?;
-        let seconds = last.0.since(first.0).as_secs_f64();
-        (seconds > 0.0)
-            .then(|| (seconds, first.1.saturating_sub(last.1), last.2.saturating_sub(first.2)))
+        let seconds = last.at.since(first.at).as_secs_f64();
+        let lag_decrease = first.lag.saturating_sub(last.lag);
+        let bytes = last.bytes.saturating_sub(first.bytes);
+        (seconds > 0.0).then_some(CopyProgress { seconds, lag_decrease, bytes })
     }
 
     /// The rate of the copy.
     #[must_use]
     pub fn bytes_per_second(&self) -> u64 {
-        self.change().map_or(0, |(seconds, _, bytes)| (bytes as f64 / seconds) as u64)
+        self.progress()
+            .map_or(0, |CopyProgress { seconds, bytes, .. }| (bytes as f64 / seconds) as u64)
     }
 
     /// The time until `lag` is gone; `None` if it does not decrease.
@@ -77,7 +89,7 @@ impl CatchUp {
         if lag == 0 {
             return Some(Duration::ZERO);
         }
-        let (seconds, decrease, _) = self.change()?;
-        Duration::try_from_secs_f64(lag as f64 * seconds / decrease as f64).ok()
+        let CopyProgress { seconds, lag_decrease, .. } = self.progress()?;
+        Duration::try_from_secs_f64(lag as f64 * seconds / lag_decrease as f64).ok()
     }
 }

@@ -28,8 +28,8 @@ pub use cause::{Cause, CauseKind};
 pub use gap::{OpenTransaction, is_gap_marker};
 pub use lag::CatchUp;
 pub use moved::{Exceptions, Moved};
-pub use partition::{Action, Fetched, LocalLog, PartitionCopy, Step};
-pub use promotion::{PartitionEnds, prevents_promotion};
+pub use partition::{Action, EpochEnd, Fetched, LocalLog, PartitionCopy, Step};
+pub use promotion::{CopyEnds, PartitionEnds, prevents_promotion};
 pub use rate::rate_share;
 pub use selection::{InvalidPattern, Selection, is_broker_topic, is_same_topic};
 pub use settings::{

@@ -49,7 +49,8 @@ impl Moved {
             acl.permission == Permission::Allow
                 && matches!(acl.operation, Operation::Read | Operation::Write | Operation::All)
         });
-        // A right to all groups does not tell who uses one. Each reader of a standby would end the revocations.
+        // A right to all groups does not tell who uses one. If it counted, a single reader of a standby
+        // cluster would make all users with that right moved, and their revocations would no longer be copied.
         let names_group = |acl: &Acl| &*acl.resource != WILDCARD && covers(acl, Group, groups);
         let of_users = grants.clone().filter(|acl| covers(acl, Topic, &topics) || names_group(acl));
         let users = of_users.map(|acl| Arc::clone(&acl.principal)).collect();
@@ -106,14 +107,14 @@ impl Moved {
             }
             // The rights of administrators follow the source.
             ResourceType::Cluster => {
-                may_have_moved
-                    && !matches!(
-                        acl.operation,
-                        Operation::All
-                            | Operation::Alter
-                            | Operation::AlterConfigs
-                            | Operation::ClusterAction
-                    )
+                let is_administration = matches!(
+                    acl.operation,
+                    Operation::All
+                        | Operation::Alter
+                        | Operation::AlterConfigs
+                        | Operation::ClusterAction
+                );
+                may_have_moved && !is_administration
             }
             _ => may_have_moved,
         }
@@ -136,6 +137,7 @@ impl Moved {
         }
     }
 
+    /// Whether an entry applies to a user that has moved.
     fn covers_user(&self, acl: &Acl) -> bool {
         match &*acl.principal {
             EVERY_USER => !self.users.is_empty() || self.has_public_topic,
@@ -171,6 +173,7 @@ fn includes(outer: &Acl, inner: &Acl) -> bool {
     outer.resource_type == inner.resource_type && includes_names
 }
 
+/// Whether an entry applies to at least one of the named resources.
 fn covers(acl: &Acl, resource_type: ResourceType, names: &BTreeSet<String>) -> bool {
     acl.resource_type == resource_type && matching(acl, names).next().is_some()
 }

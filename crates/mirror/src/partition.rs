@@ -60,8 +60,26 @@ pub enum Step {
     FindStart,
     /// Fetch from this offset.
     Fetch(Offset),
-    /// None.
+    /// No request, because the copy has stopped or waits for its next attempt.
     Wait,
+}
+
+/// The response of the source to OffsetForLeaderEpoch.
+#[derive(Clone, Copy, Debug)]
+pub struct EpochEnd {
+    /// The highest epoch of the source that is not above the requested one; negative if it knows none.
+    pub epoch: LeaderEpoch,
+    /// The offset after the last record of that epoch.
+    pub end: Offset,
+}
+
+impl EpochEnd {
+    /// Stands for the response if the source was not asked.
+    pub const UNKNOWN: Self = Self { epoch: LeaderEpoch::NONE, end: Offset::UNKNOWN };
+
+    fn is_known(self) -> bool {
+        self.epoch >= LeaderEpoch::ZERO
+    }
 }
 
 /// A partition in a fetch response. It is no snapshot: `Partition.readRecords` of Kafka reads the high watermark, the
@@ -81,7 +99,7 @@ pub struct Fetched<'r> {
 /// What the driver does with a fetch response.
 #[derive(Debug, Default)]
 pub struct Action {
-    /// Appends them in this order.
+    /// The batches to append, in this order.
     pub appends: Vec<Bytes>,
     /// Asks the controller for a leader epoch above this one.
     pub raise_above: Option<LeaderEpoch>,
@@ -103,7 +121,14 @@ struct SourceOffsets {
     earlier_last_stable: Offset,
 }
 
-/// See the module. It lasts as long as the leadership of the local partition.
+/// At the time `at`, the local log had been behind the source for `duration`.
+#[derive(Clone, Copy, Debug)]
+struct Behind {
+    at: Monotonic,
+    duration: Duration,
+}
+
+/// The state machine that copies one partition. It lasts as long as the leadership of the local partition.
 #[derive(Debug)]
 pub struct PartitionCopy {
     source_epoch: LeaderEpoch,
@@ -113,8 +138,8 @@ pub struct PartitionCopy {
     source: Option<SourceOffsets>,
     watermarks: Watermarks,
     began: Monotonic,
-    /// A time, and for how long the log has been behind then. A later time without lag replaces it.
-    behind: (Monotonic, Duration),
+    /// The starting point of `behind_for`, until the log reaches a high watermark of the source.
+    behind: Behind,
     responded_at: Monotonic,
     retry_at: Monotonic,
     cause: Option<Cause>,
@@ -140,7 +165,7 @@ impl PartitionCopy {
             source: None,
             watermarks: Watermarks::default(),
             began: now,
-            behind: (now, behind),
+            behind: Behind { at: now, duration: behind },
             responded_at: now,
             retry_at: now,
             cause: None,
@@ -173,8 +198,10 @@ impl PartitionCopy {
     /// The next request.
     #[must_use]
     pub fn step(&self, now: Monotonic, local_end: Offset) -> Step {
+        if self.final_cause().is_some() || now < self.retry_at {
+            return Step::Wait;
+        }
         match self.phase {
-            _ if self.final_cause().is_some() || now < self.retry_at => Step::Wait,
             Phase::Validate => Step::Validate,
             Phase::FindStart => Step::FindStart,
             Phase::Fetch => Step::Fetch(local_end.max(self.source_start)),
@@ -191,33 +218,41 @@ impl PartitionCopy {
     }
 
     /// Handles the response to [`Step::Validate`]. `last` is the last local batch that is not a placeholder, and
-    /// `epoch_end` the end of its epoch in the source, with the epoch to which that belongs.
+    /// `epoch_end` the end of its epoch in the source.
     pub fn on_validated(
         &mut self,
         now: Monotonic,
         last: Option<&BatchHeader>,
-        epoch_end: (LeaderEpoch, Offset),
+        epoch_end: EpochEnd,
     ) {
-        self.epoch_end =
-            if epoch_end.0 >= LeaderEpoch::ZERO { epoch_end.1 } else { Offset::UNKNOWN };
-        let differs = last.filter(|last| match epoch_end {
-            (epoch, end) if epoch >= LeaderEpoch::ZERO => {
-                epoch < last.leader_epoch || end < last.next_offset()
-            }
-            // Brokers have no epochs for the logs of old formats, and old ones have none in their metadata.
-            _ => (LeaderEpoch::ZERO..last.leader_epoch).contains(&self.source_epoch),
-        });
-        match differs.filter(|_| !mutations::skip_source_validation()) {
-            Some(last) => {
-                let text = format!(
-                    "The source has lost or replaced records: it no longer has offset {} of leader epoch {}.",
-                    last.last_offset(),
-                    last.leader_epoch
-                );
-                self.stop(now, CauseKind::Diverged.because(text));
-            }
-            None => self.phase = Phase::Fetch,
+        self.epoch_end = if epoch_end.is_known() { epoch_end.end } else { Offset::UNKNOWN };
+
+        if let Some(last) = last
+            && self.source_has_lost(last, epoch_end)
+            && !mutations::skip_source_validation()
+        {
+            // The local log is not truncated, because it can have the only copy of these records.
+            let text = format!(
+                "The source has lost or replaced records: it no longer has offset {} of \
+                 leader epoch {}.",
+                last.last_offset(),
+                last.leader_epoch
+            );
+            self.stop(now, CauseKind::Diverged.because(text));
+        } else {
+            self.phase = Phase::Fetch;
         }
+    }
+
+    /// Whether the epochs of the source show that its log does not contain the copied batch `last`.
+    fn source_has_lost(&self, last: &BatchHeader, epoch_end: EpochEnd) -> bool {
+        if epoch_end.is_known() {
+            return epoch_end.epoch < last.leader_epoch || epoch_end.end < last.next_offset();
+        }
+
+        // Logs of old formats have no epochs, so an unknown epoch proves no loss. A current epoch below that of
+        // the batch does. Old brokers do not report their current epoch either.
+        (LeaderEpoch::ZERO..last.leader_epoch).contains(&self.source_epoch)
     }
 
     /// Handles OFFSET_OUT_OF_RANGE.
@@ -235,18 +270,11 @@ impl PartitionCopy {
     ) {
         let from = local.end.max(self.source_start);
         if start <= from {
-            // A new leader can respond so for a moment. The comparison of the epochs shows a real loss at once.
-            self.refusals = self.refusals.saturating_add(1);
-            let cause = match self.refusals {
-                1 => return self.phase = Phase::Validate,
-                REFUSALS_MAX.. if start.max(self.epoch_end) < from => CauseKind::Diverged.because(
-                    format!("The source has lost records: its log ends before offset {from}."),
-                ),
-                _ => CauseKind::SourcePartition
-                    .because(format!("The source refuses offset {from} as out of range.")),
-            };
-            return self.stop(now, cause);
+            self.on_refusal(now, from, start);
+            return;
         }
+
+        // The source has deleted the next offsets, so the copy continues at its log start.
         if local.end > Offset::ZERO {
             let text = format!(
                 "The source has deleted the offsets {} to {} before they were copied.",
@@ -258,6 +286,26 @@ impl PartitionCopy {
         self.open_before_gap = open;
         self.source_start = start;
         self.phase = Phase::Fetch;
+    }
+
+    /// Handles a source that has refused the offset `from`, although its log `start` is not above that offset.
+    fn on_refusal(&mut self, now: Monotonic, from: Offset, start: Offset) {
+        self.refusals = self.refusals.saturating_add(1);
+        if self.refusals == 1 {
+            // A new leader can respond so for a moment. The comparison of the epochs shows a real loss at once.
+            self.phase = Phase::Validate;
+            return;
+        }
+
+        let is_known_to_reach_offset = start.max(self.epoch_end) >= from;
+        let cause = if self.refusals >= REFUSALS_MAX && !is_known_to_reach_offset {
+            CauseKind::Diverged
+                .because(format!("The source has lost records: its log ends before offset {from}."))
+        } else {
+            CauseKind::SourcePartition
+                .because(format!("The source refuses offset {from} as out of range."))
+        };
+        self.stop(now, cause);
     }
 
     /// Handles a response to [`Step::Fetch`] that does not list the partition, because nothing has changed.
@@ -287,13 +335,15 @@ impl PartitionCopy {
     ) -> Action {
         if local.start == local.end || self.source_start >= local.end {
             // No record remains that a missing tombstone or marker could affect.
-            self.behind = (at, Duration::ZERO);
+            self.behind = Behind { at, duration: Duration::ZERO };
         }
+
         let mut appends = Appends::after(local.end, local.last_epoch);
         let result = self.collect(at, local, limits, fetched, &mut appends);
         if result.as_ref().is_err_and(|cause| cause.kind == CauseKind::Diverged) {
             appends = Appends::after(local.end, local.last_epoch);
         }
+
         if fetched.high_watermark >= Offset::ZERO {
             self.source = Some(SourceOffsets {
                 end: fetched.high_watermark,
@@ -309,11 +359,15 @@ impl PartitionCopy {
         if let Err(cause) = result {
             self.stop(at, cause);
         }
+
+        // Batches keep the epochs of the source, and followers reject epochs above that of their leader.
+        // So the batches are dropped, and fetched again after the controller has raised the local epoch.
         let epoch = appends.epoch.max(self.source_epoch);
         if epoch >= local.leader_epoch {
             self.retry_at = at.after(RETRY);
             return Action { appends: Vec::new(), raise_above: Some(epoch) };
         }
+
         // A higher start is applied only through `on_start`, which notes the open transactions.
         self.source_start = self.source_start.max(fetched.start.min(local.end));
         Action { appends: appends.finish(), raise_above: None }
@@ -328,7 +382,8 @@ impl PartitionCopy {
         fetched: &Fetched<'_>,
         appends: &mut Appends,
     ) -> Result<(), Cause> {
-        let is_stale = local.delete_retention.filter(|limit| self.behind_for(at) > *limit);
+        let exceeded_retention =
+            local.delete_retention.filter(|limit| self.behind_for(at) > *limit);
         let unconfirmed = self.unconfirmed_batch.take();
         let mut rest = fetched.records;
         while let Some((header, batch)) = next_batch(rest, appends.end, limits)? {
@@ -353,6 +408,7 @@ impl PartitionCopy {
                     "The source has replaced records: its batch at offset {} overlaps the copy.",
                     header.base_offset
                 );
+                // Only an overlap with the local log is a divergence. One within the response is damage.
                 let kind = if appends.end == local.end {
                     CauseKind::Diverged
                 } else {
@@ -360,10 +416,13 @@ impl PartitionCopy {
                 };
                 return Err(kind.because(text));
             }
+
+            // Offsets without records show that the source has compacted this part of its log.
             let lacks_records =
                 header.base_offset > appends.end || header.record_count <= header.last_offset_delta;
-            if let Some(limit) =
-                is_stale.filter(|_| lacks_records && !mutations::continue_stale_partition())
+            if let Some(limit) = exceeded_retention
+                && lacks_records
+                && !mutations::continue_stale_partition()
             {
                 return Err(CauseKind::Stale.because(format!(
                     "The copy was behind for longer than delete.retention.ms={}, so the source can have removed \
@@ -372,9 +431,11 @@ impl PartitionCopy {
                     appends.end
                 )));
             }
+
             self.fill_deleted(appends, header.base_offset, limits)?;
             appends.push(&header, batch, rest.len(), limits)?;
         }
+
         // A response without batches proves nothing, unless the source has no records at all.
         let is_empty =
             fetched.start == fetched.high_watermark && fetched.start == self.source_start;
@@ -401,10 +462,15 @@ impl PartitionCopy {
         if self.final_cause().is_some() {
             return None;
         }
+
+        // The records below `start` can be deleted, because the source has deleted them, in an epoch in
+        // which the copy was a prefix of its log. A halted partition, which can be the only copy, never
+        // gets here.
         let start = self.source_start.min(local.high_watermark);
         if start > local.start {
             return Some(start);
         }
+
         // Another leader of this partition can have skipped the marker of a transaction that this replica has.
         if let (Some(source), Some(stable), Phase::Fetch) =
             (self.source, local.last_stable, self.phase)
@@ -413,7 +479,8 @@ impl PartitionCopy {
             && !mutations::continue_stale_partition()
         {
             let text = format!(
-                "The source has removed the end of the transaction that is open here at offset {stable}."
+                "The source has removed the end of the transaction that is open here at \
+                 offset {stable}."
             );
             self.stop(now, CauseKind::Stale.because(text));
         }
@@ -423,10 +490,10 @@ impl PartitionCopy {
     /// The time since the log last had all records of the source, or since it had none.
     #[must_use]
     pub fn behind_for(&self, now: Monotonic) -> Duration {
-        let (at, before) = self.behind;
+        let without_catching_up = now.since(self.behind.at).saturating_add(self.behind.duration);
         let since_reached =
             self.watermarks.reached_at.map_or(Duration::MAX, |reached| now.since(reached));
-        now.since(at).saturating_add(before).min(since_reached)
+        without_catching_up.min(since_reached)
     }
 
     /// The age of the newest response whose high watermark the local one has reached.

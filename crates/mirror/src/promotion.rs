@@ -2,35 +2,56 @@
 
 use std::collections::BTreeSet;
 
+use chronik_types::Offset;
+
 use crate::{Cause, CauseKind};
+
+/// The offsets of a local partition, as its leader reports them.
+#[derive(Clone, Copy, Debug)]
+pub struct CopyEnds {
+    /// The end of the records that all in-sync replicas have.
+    pub high_watermark: Offset,
+    /// The end of the records that the leader has.
+    pub log_end: Offset,
+}
 
 /// The offsets of one partition before a promotion. Those of the source are read last.
 #[derive(Clone, Copy, Debug)]
 pub struct PartitionEnds {
-    /// The high watermark and the log end offset of the copy; `None` if its leader has not reported them.
-    pub copy: Option<(i64, i64)>,
+    /// The offsets of the copy; `None` if its leader has not reported them.
+    pub copy: Option<CopyEnds>,
     /// The last stable offset of the source; `None` if it is unknown, which is an obstacle of its own.
-    pub source_stable: Option<i64>,
+    pub source_stable: Option<Offset>,
     /// The high watermark of the source.
-    pub source: i64,
+    pub source: Offset,
 }
 
 impl PartitionEnds {
     /// `None` if all in-sync replicas have exactly the offsets of the source, and no transaction is open.
     #[must_use]
     pub fn obstacle(self) -> Option<Cause> {
+        let Some(CopyEnds { high_watermark, log_end }) = self.copy else {
+            let text = "The local leader has not begun to copy the partition.";
+            return Some(CauseKind::NotCopied.because(text));
+        };
+
         let end = self.source;
-        Some(match (self.copy, self.source_stable) {
-            (None, _) => CauseKind::NotCopied
-                .because("The local leader has not begun to copy the partition."),
-            (Some((replicated, _)), _) if replicated < end => CauseKind::Lag
-                .because(format!("The copy ends at offset {replicated}, and the source at {end}.")),
-            (Some((_, copied)), _) if copied > end => CauseKind::DifferentRecords
-                .because(format!("The copy ends at offset {copied}, but the source at {end}.")),
-            (_, Some(stable)) if stable < end => CauseKind::OpenTransaction
-                .because(format!("A transaction is open from offset {stable} on.")),
-            _ => return None,
-        })
+        if high_watermark < end {
+            let text =
+                format!("The copy ends at offset {high_watermark}, and the source at {end}.");
+            return Some(CauseKind::Lag.because(text));
+        }
+        if log_end > end {
+            let text = format!("The copy ends at offset {log_end}, but the source at {end}.");
+            return Some(CauseKind::DifferentRecords.because(text));
+        }
+        if let Some(stable) = self.source_stable
+            && stable < end
+        {
+            let text = format!("A transaction is open from offset {stable} on.");
+            return Some(CauseKind::OpenTransaction.because(text));
+        }
+        None
     }
 }
 
@@ -52,8 +73,12 @@ mod tests {
 
     #[test]
     fn only_an_equal_replicated_and_decided_copy_is_promoted() {
-        let kind = |copy, stable| {
-            PartitionEnds { copy, source_stable: Some(stable), source: 10 }
+        let kind = |copy: Option<(i64, i64)>, stable| {
+            let copy = copy.map(|(replicated, copied)| CopyEnds {
+                high_watermark: Offset(replicated),
+                log_end: Offset(copied),
+            });
+            PartitionEnds { copy, source_stable: Some(Offset(stable)), source: Offset(10) }
                 .obstacle()
                 .map(|it| it.kind)
         };

@@ -63,7 +63,7 @@ impl Selection {
     /// Without a pattern in `include`, all topics are included.
     ///
     /// # Errors
-    /// See [`InvalidPattern`].
+    /// If a pattern is not a regular expression, or is too large.
     pub fn new(include: &[String], exclude: &[String]) -> Result<Self, InvalidPattern> {
         let compile = |patterns: &[String]| {
             // Checked alone first: `a)(b` is valid inside a group.

@@ -39,15 +39,16 @@ pub struct SourceSetting {
 /// The values to set on the local topic, so that its effective values in `local` are those of the source.
 #[must_use]
 pub fn settings_to_copy(source: &[SourceSetting], local: &Layers<'_>) -> Vec<(String, String)> {
-    let copied = source.iter().filter(|one| COPIED_KEYS.contains(&one.key.as_str()));
-    let copied = copied.filter(|one| one.is_on_topic || !mutations::skip_broker_defaults());
+    let copied = source.iter().filter(|setting| COPIED_KEYS.contains(&setting.key.as_str()));
+    let copied = copied.filter(|setting| setting.is_on_topic || !mutations::skip_broker_defaults());
+
     let local: Vec<_> = TopicConfig::describe(*local).collect();
-    let differs = |one: &&SourceSetting| {
-        let Some(own) = local.iter().find(|own| own.key.name == one.key) else { return false };
-        let Ok(value) = own.key.parse(&one.value) else { return false };
+    let differs = |setting: &&SourceSetting| {
+        let Some(own) = local.iter().find(|own| own.key.name == setting.key) else { return false };
+        let Ok(value) = own.key.parse(&setting.value) else { return false };
         own.value.as_ref().and_then(|text| own.key.parse(text).ok()) != Some(value)
     };
-    copied.filter(differs).map(|one| (one.key.clone(), one.value.clone())).collect()
+    copied.filter(differs).map(|setting| (setting.key.clone(), setting.value.clone())).collect()
 }
 
 /// Whether this cluster accepts a value of the source. Kafka 3 permits smaller segments, for example.

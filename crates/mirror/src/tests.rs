@@ -43,7 +43,8 @@ fn validated(epoch_end: (i32, i64)) -> PartitionCopy {
     let mut copy = PartitionCopy::new(at(0), Duration::ZERO);
     copy.follow(EPOCH);
     let last = BatchHeader::of(&batch(9, 3)).unwrap();
-    copy.on_validated(at(0), Some(&last), (LeaderEpoch(epoch_end.0), Offset(epoch_end.1)));
+    let epoch_end = EpochEnd { epoch: LeaderEpoch(epoch_end.0), end: Offset(epoch_end.1) };
+    copy.on_validated(at(0), Some(&last), epoch_end);
     copy
 }
 

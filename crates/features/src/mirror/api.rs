@@ -33,6 +33,8 @@ pub const DESCRIBE: ClusterRight = ClusterRight {
 
 /// The time limit of each request to the controller.
 const TIMEOUT_MS: i32 = 15_000;
+/// Limit of the characters of a requested name that an error repeats.
+const NAME_CHARS_MAX: usize = 255;
 
 type Outcome = Result<AlterMirrorResponse<'static>, ApiError>;
 
@@ -62,67 +64,60 @@ pub fn alter<'a>(
     Box::pin(async move {
         let image = mirrors.core.image();
         check_mirrors_level(&image)?;
-        let mirror = match (image.mirror(&request.name), request.action) {
-            (None, AlterMirrorRequest::CREATE) => {
-                // Also with `validate_only`, after which `--replace` deletes topics.
-                check_mirror_name(&request.name)?;
-                let env = &mirrors.core.env;
-                let name = request.name.to_string();
-                let id = env.rng.uuid().into();
-                let created_ms = env.clock.wall().0;
-                return define(
-                    mirrors,
-                    caller,
-                    request,
-                    record::Mirror {
-                        name,
-                        id,
-                        created_ms,
-                        copies_acls: true,
-                        ..Default::default()
-                    },
-                )
-                .await;
-            }
-            (Some(_), AlterMirrorRequest::CREATE) => {
-                let message = format!(
-                    "The mirror {} exists already. Change it with `chronik mirror alter`.",
-                    request.name
-                );
-                return Err(ApiError::new(ErrorCode::DuplicateResource, message));
-            }
-            (None, _) => {
-                let message = "There is no mirror with this name; `chronik mirror list` shows all.";
-                return Err(ApiError::new(ErrorCode::ResourceNotFound, message));
-            }
-            (Some(mirror), _) => mirror,
-        };
-        let command = Command { mirrors, caller, request, mirror, image: &image };
-        let next = next_version(&mirror.definition);
-        match request.action {
-            AlterMirrorRequest::ALTER => return define(mirrors, caller, request, next).await,
-            AlterMirrorRequest::PROMOTE => return command.promote().await,
-            AlterMirrorRequest::FAILOVER => {
-                return command.stop(&command.topics(MirrorState::Stopping)?, true).await;
-            }
-            AlterMirrorRequest::RESYNC => return command.resync().await,
-            AlterMirrorRequest::FOLLOW => return command.follow().await,
-            AlterMirrorRequest::DELETE => return command.delete().await,
-            AlterMirrorRequest::PAUSE | AlterMirrorRequest::RESUME => {
-                let is_paused = request.action == AlterMirrorRequest::PAUSE;
-                if is_paused != next.is_paused {
-                    command.define(record::Mirror { is_paused, ..next }).await?;
-                }
-            }
-            other => {
-                return Err(ApiError::new(
-                    ErrorCode::InvalidRequest,
-                    format!("The action {other} does not exist."),
-                ));
-            }
+        if request.action == AlterMirrorRequest::CREATE {
+            return create(mirrors, caller, request, &image).await;
         }
-        Ok(AlterMirrorResponse::default())
+        let Some(mirror) = image.mirror(&request.name) else {
+            let message = "There is no mirror with this name; `chronik mirror list` shows all.";
+            return Err(ApiError::new(ErrorCode::ResourceNotFound, message));
+        };
+
+        let command = Command { mirrors, caller, request, mirror, image: &image };
+        match request.action {
+            AlterMirrorRequest::ALTER => {
+                define(mirrors, caller, request, next_version(&mirror.definition)).await
+            }
+            AlterMirrorRequest::PROMOTE => command.promote().await,
+            AlterMirrorRequest::FAILOVER => command.fail_over().await,
+            AlterMirrorRequest::RESYNC => command.resync().await,
+            AlterMirrorRequest::FOLLOW => command.follow().await,
+            AlterMirrorRequest::DELETE => command.delete().await,
+            AlterMirrorRequest::PAUSE => command.set_paused(true).await,
+            AlterMirrorRequest::RESUME => command.set_paused(false).await,
+            other => Err(ApiError::new(
+                ErrorCode::InvalidRequest,
+                format!("The action {other} does not exist."),
+            )),
+        }
     })
+}
+
+async fn create(
+    mirrors: &Mirrors,
+    caller: &dyn Caller,
+    request: &AlterMirrorRequest<'_>,
+    image: &MetadataImage,
+) -> Outcome {
+    if image.mirror(&request.name).is_some() {
+        let message = format!(
+            "The mirror {} exists already. Change it with `chronik mirror alter`.",
+            request.name
+        );
+        return Err(ApiError::new(ErrorCode::DuplicateResource, message));
+    }
+    // A request that only validates does not reach the controller. It must still refuse a bad name, because
+    // `--replace` deletes topics after it.
+    check_mirror_name(&request.name)?;
+
+    let env = &mirrors.core.env;
+    let new = record::Mirror {
+        name: request.name.to_string(),
+        id: env.rng.uuid().into(),
+        created_ms: env.clock.wall().0,
+        copies_acls: true,
+        ..Default::default()
+    };
+    define(mirrors, caller, request, new).await
 }
 
 async fn define(
@@ -132,19 +127,23 @@ async fn define(
     mut new: record::Mirror,
 ) -> Outcome {
     definition::apply(&mirrors.core, &mut new, request).await?;
+
     let mut response = AlterMirrorResponse::default();
     let has_secret = request
         .source
         .as_ref()
         .is_some_and(|source| !source.password.is_empty() || !source.keys.is_empty());
     if has_secret && !definition::encrypts(&mirrors.core) {
-        let warning = "The metadata log has the login of the source without encryption, because cluster.secret is not set.";
+        let warning = "The metadata log has the login of the source without encryption, \
+             because cluster.secret is not set.";
         response.warnings.push(warning.into());
     }
+
     send(mirrors, caller, request, &new, MirrorChange::Define(Box::new(new.clone()))).await?;
     Ok(response)
 }
 
+/// Sends a change to the controller, unless the request only validates.
 async fn send(
     mirrors: &Mirrors,
     caller: &dyn Caller,
@@ -162,6 +161,14 @@ async fn send(
             "The controller has not confirmed the change. Repeat the command.",
         )),
     }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cutover {
+    /// The copy was proven to have all records of the source.
+    Promotion,
+    /// The source is not asked, so records can be lost.
+    Failover,
 }
 
 /// A request for an existing mirror.
@@ -182,27 +189,46 @@ impl Command<'_> {
         self.send(MirrorChange::Define(Box::new(new))).await
     }
 
+    async fn set_paused(&self, is_paused: bool) -> Outcome {
+        let definition = &self.mirror.definition;
+        if is_paused != definition.is_paused {
+            self.define(record::Mirror { is_paused, ..next_version(definition) }).await?;
+        }
+        Ok(AlterMirrorResponse::default())
+    }
+
+    /// Ends the copy of new topics and of rights.
+    async fn end(&self) -> Result<(), ApiError> {
+        let ended = record::Mirror { has_ended: true, ..next_version(&self.mirror.definition) };
+        self.define(ended).await
+    }
+
+    /// The topic with this name, which must belong to the mirror.
+    fn topic(&self, topic: &str) -> Result<Arc<Topic>, ApiError> {
+        let name = &self.mirror.definition.name;
+        if let Some(local) = self.image.topic_named(topic)
+            && local.mirror.as_ref().is_some_and(|mirror| mirror.record.mirror == *name)
+        {
+            return Ok(Arc::clone(local));
+        }
+
+        let topic: String = topic.chars().take(NAME_CHARS_MAX).collect();
+        let message = format!(
+            "The mirror {name} has no topic {topic}; `chronik mirror status {name}` shows its \
+             topics."
+        );
+        Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, message))
+    }
+
     /// The named topics, or else all, as far as they have not passed the state `last`.
     fn topics(&self, last: MirrorState) -> Result<Vec<Arc<Topic>>, ApiError> {
-        let name = &self.mirror.definition.name;
-        let mut topics: Vec<_> =
-            self.image.mirrored_topics(name).map(|(topic, _)| Arc::clone(topic)).collect();
-        if !self.request.topics.is_empty() {
-            let find = |topic: &str| {
-                let found = self.image.topic_named(topic).filter(|found| {
-                    found.mirror.as_ref().is_some_and(|of| of.record.mirror == *name)
-                });
-                let topic: String = topic.chars().take(255).collect();
-                let message = format!(
-                    "The mirror {name} has no topic {topic}; `chronik mirror status {name}` shows its topics."
-                );
-                found
-                    .cloned()
-                    .ok_or_else(|| ApiError::new(ErrorCode::UnknownTopicOrPartition, message))
-            };
-            topics =
-                self.request.topics.iter().map(|topic| find(topic)).collect::<Result<_, _>>()?;
-        }
+        let mut topics: Vec<Arc<Topic>> = if self.request.topics.is_empty() {
+            let all = self.image.mirrored_topics(&self.mirror.definition.name);
+            all.map(|(topic, _)| Arc::clone(topic)).collect()
+        } else {
+            self.request.topics.iter().map(|name| self.topic(name)).collect::<Result<_, _>>()?
+        };
+
         topics.retain(|topic| topic.mirror_state() <= Some(last));
         topics.sort_by(|a, b| a.name.cmp(&b.name));
         topics.dedup_by_key(|topic| topic.id);
@@ -215,9 +241,10 @@ impl Command<'_> {
         if topics.is_empty() && (!is_whole || self.mirror.definition.has_ended) {
             return Ok(AlterMirrorResponse::default());
         }
+
         let findings = promotion::prove(self.mirrors, self.mirror, &topics, self.request).await;
         let response = match findings.obstacles.is_empty() {
-            true => self.stop(&topics, false).await?,
+            true => self.stop(&topics, Cutover::Promotion).await?,
             false => AlterMirrorResponse {
                 obstacles: wire_causes(findings.obstacles),
                 ..Default::default()
@@ -229,14 +256,19 @@ impl Command<'_> {
         })
     }
 
-    async fn stop(&self, topics: &[Arc<Topic>], is_failover: bool) -> Outcome {
+    /// Includes the stopping topics, whose promotion can wait for a source that is lost.
+    async fn fail_over(&self) -> Outcome {
+        let topics = self.topics(MirrorState::Stopping)?;
+        self.stop(&topics, Cutover::Failover).await
+    }
+
+    /// Step 1 of the cutover, which cannot be undone: the topics no longer follow the source.
+    async fn stop(&self, topics: &[Arc<Topic>], cutover: Cutover) -> Outcome {
         if self.request.topics.is_empty() && !self.mirror.definition.has_ended {
-            self.define(record::Mirror {
-                has_ended: true,
-                ..next_version(&self.mirror.definition)
-            })
-            .await?;
+            self.end().await?;
         }
+
+        let is_failover = cutover == Cutover::Failover;
         for topics in
             split_by_weight(topics.iter().map(|topic| (topic.id, 1 + topic.partitions.len())))
         {
@@ -257,6 +289,8 @@ impl Command<'_> {
         })
     }
 
+    /// Deletes copies at the request of an operator. No record of a local producer is lost: the controller
+    /// deletes a topic only while this mirror writes it, so a topic that was promoted meanwhile stays.
     async fn delete_topics(&self, topics: &[Arc<Topic>]) -> Outcome {
         for part in split_by_weight(topics.iter().map(|topic| (topic.id, 1))) {
             self.send(MirrorChange::DeleteTopics(part)).await?;
@@ -264,6 +298,7 @@ impl Command<'_> {
         Ok(with_names(topics))
     }
 
+    /// Deletes the named copies, which the mirror then creates and copies again.
     async fn resync(&self) -> Outcome {
         let topics = self.topics(MirrorState::Promoted)?;
         let reject = |message: String| Err(ApiError::new(ErrorCode::InvalidRequest, message));
@@ -284,24 +319,22 @@ impl Command<'_> {
                     .to_owned(),
             );
         }
+
         self.delete_topics(&topics).await
     }
 
     async fn delete(&self) -> Outcome {
         let mut response = AlterMirrorResponse::default();
         if self.request.deletes_topics && !self.request.validate_only {
-            // Otherwise it would create the topics again.
-            self.define(record::Mirror {
-                has_ended: true,
-                ..next_version(&self.mirror.definition)
-            })
-            .await?;
+            // The mirror ends first, because it would otherwise create the topics again.
+            self.end().await?;
             let image = self.mirrors.core.image();
             let topics =
                 image.mirrored_topics(&self.request.name).map(|(topic, _)| Arc::clone(topic));
             let topics: Vec<_> = topics.filter(|topic| topic.written_by().is_some()).collect();
             response = self.delete_topics(&topics).await?;
         }
+
         self.send(MirrorChange::Delete).await?;
         Ok(response)
     }

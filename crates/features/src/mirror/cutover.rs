@@ -36,16 +36,23 @@ fn unfinished<'i>(
     ctx: &Context,
     image: &'i MetadataImage,
 ) -> Vec<(&'i Arc<Topic>, TopicPartition)> {
-    let topics = image
-        .mirrored_topics(ctx.name())
-        .filter(|(_, mirror)| mirror.record.state() == MirrorState::Stopping);
-    let partitions = topics.flat_map(|(topic, mirror)| {
-        let own =
-            topic.partitions.iter().filter(|(_, state)| state.leader == ctx.core.options.node_id);
-        let open = own.filter(|(index, _)| mirror.final_offset(*index).is_none());
-        open.map(move |(partition, _)| (topic, TopicPartition { topic_id: topic.id, partition }))
-    });
-    partitions.filter(|_| ctx.core.is_registered(image)).collect()
+    if !ctx.core.is_registered(image) {
+        return Vec::new();
+    }
+
+    let mut partitions = Vec::new();
+    for (topic, mirror) in image.mirrored_topics(ctx.name()) {
+        if mirror.record.state() != MirrorState::Stopping {
+            continue;
+        }
+        for (partition, state) in topic.partitions.iter() {
+            let is_led = state.leader == ctx.core.options.node_id;
+            if is_led && mirror.final_offset(partition).is_none() {
+                partitions.push((topic, TopicPartition { topic_id: topic.id, partition }));
+            }
+        }
+    }
+    partitions
 }
 
 /// Step 2 of the cutover: aborts the open transactions of each partition, and reports the end of its log.
@@ -59,17 +66,26 @@ pub(super) async fn fix_final_offsets(ctx: Arc<Context>) {
         let mut causes = Vec::new();
         let partitions = unfinished(&ctx, &image);
         for (topic, tp) in &partitions {
-            let known = topic.mirror.as_ref().and_then(|of| of.partitions.get(&tp.partition));
+            let known =
+                topic.mirror.as_ref().and_then(|mirror| mirror.partitions.get(&tp.partition));
             let cutover_epoch = LeaderEpoch(known.map_or(0, |known| known.cutover_epoch));
             match finish(&ctx, *tp, cutover_epoch).await {
                 Ok(report) => reports.push(report),
                 Err(cause) => causes.push(cause.of_partition(&topic.name, tp.partition)),
             }
         }
-        causes.extend(ctx.send_all(&reports, MirrorChange::Report).await.err());
-        began = began.or(Some(clock.monotonic())).filter(|_| !partitions.is_empty());
-        causes.retain(|_| began.is_some_and(|began| clock.monotonic().since(began) >= USUAL_TIME));
+        if let Err(cause) = ctx.send_all(&reports, MirrorChange::Report).await {
+            causes.push(cause);
+        }
+
+        // Each cutover waits for leaders and replicas for a moment, which is no fault.
+        let now = clock.monotonic();
+        began = if partitions.is_empty() { None } else { began.or(Some(now)) };
+        if began.is_none_or(|began| now.since(began) < USUAL_TIME) {
+            causes.clear();
+        }
         ctx.state.set_causes(Task::FinalOffsets, causes);
+
         tokio::time::sleep(RETRY).await;
         if partitions.is_empty() && committed.changed().await.is_err() {
             return;
@@ -77,6 +93,8 @@ pub(super) async fn fix_final_offsets(ctx: Arc<Context>) {
     }
 }
 
+/// Aborts the open transactions of a partition. Returns its final offset once all in-sync replicas end
+/// there.
 async fn finish(
     ctx: &Context,
     tp: TopicPartition,
@@ -88,17 +106,24 @@ async fn finish(
         .map_err(|error| local_error(error.code))?;
     let waits =
         |reason| Err(CauseKind::LocalPartition.because(format!("The cutover waits for {reason}.")));
+
+    // Until the leader has applied the cutover, a fetcher can still append records.
     let leader_epoch = partition.leader_epoch();
     let is_frozen =
         partition.write_mode() == WriteMode::Frozen && partition.log.leader_epoch() >= leader_epoch;
     if !is_frozen && !mutations::fetch_after_stopping() {
         return waits("the leader");
     }
+
     abort_transactions(ctx, &partition, leader_epoch).await?;
     let end = partition.log.end();
-    // Earlier leaders can have written some of the markers.
-    let own = partition.log.epoch_starts().into_iter().find(|(epoch, _)| *epoch >= cutover_epoch);
-    let aborted = own.and_then(|(_, start)| u32::try_from(end.since(start)).ok()).unwrap_or(0);
+    // From the epoch of the cutover on, the log has only abort markers. They are counted there, because earlier
+    // leaders can have written some of them.
+    let first_own_epoch =
+        partition.log.epoch_starts().into_iter().find(|(epoch, _)| *epoch >= cutover_epoch);
+    let aborted =
+        first_own_epoch.and_then(|(_, start)| u32::try_from(end.since(start)).ok()).unwrap_or(0);
+
     // A follower that has not compared its log in this epoch can have more records, and could become the leader.
     let have_compared =
         partition.read_leader(|leader| leader.followers_in_sync().len() + 1 >= leader.isr_len());
@@ -108,12 +133,14 @@ async fn finish(
     {
         return waits("the in-sync replicas");
     }
+
     let source_end = ctx.state.source_end(tp).unwrap_or(Offset::UNKNOWN).0;
     let fact = PartitionFact::Final(FinalOffset { offset: end.0, aborted, source_end });
     Ok(PartitionReport { tp, leader_epoch, fact })
 }
 
-/// No coordinator of this cluster knows the transactions of the source.
+/// Writes an abort marker for each open transaction. Nothing else would end them: no coordinator of this cluster
+/// knows them, and the markers of the source are no longer copied.
 async fn abort_transactions(
     ctx: &Context,
     partition: &Partition,
@@ -123,10 +150,12 @@ async fn abort_transactions(
     let log = Arc::clone(&partition.log);
     let tp = partition.tp;
     let producers = core.reader.run(move || log.producers()).await.map_err(local_error)?;
-    let open = producers
-        .iter()
-        .filter(|one| one.transaction_start.is_some() && !mutations::leave_transactions_open());
-    for producer in open.collect::<Vec<_>>() {
+
+    for producer in &producers {
+        if producer.transaction_start.is_none() || mutations::leave_transactions_open() {
+            continue;
+        }
+
         let marker = TransactionMarker {
             topic_id: tp.topic_id,
             partition: tp.partition,
@@ -139,6 +168,7 @@ async fn abort_transactions(
             prepare_offset: None,
         };
         let batch = marker.batch(core.env.clock.wall()).map_err(local_error)?;
+
         let deadline = core.after(USUAL_TIME);
         let mut permit = partition
             .log
@@ -162,17 +192,19 @@ pub(super) async fn adopt_schemas(ctx: Arc<Context>) {
                 && !topic.configs.contains_key(SCHEMA_REGISTRY_MANAGED)
         })
     };
+
     loop {
         if !is_due(&ctx.image()) {
             ctx.state.set_causes(Task::Adoption, Vec::new());
             ctx.image_with(is_due).await;
         }
-        let failure = adopt(&ctx.mirrors.registry, None, false).await.err().map(|error| {
-            CauseKind::NotCreated
-                .because(format!("The schema registry cannot adopt the topic: {}", error.message))
-                .of_topic(SCHEMAS)
-        });
-        ctx.state.set_causes(Task::Adoption, Vec::from_iter(failure));
+
+        let mut causes = Vec::new();
+        if let Err(error) = adopt(&ctx.mirrors.registry, None, false).await {
+            let text = format!("The schema registry cannot adopt the topic: {}", error.message);
+            causes.push(CauseKind::NotCreated.because(text).of_topic(SCHEMAS));
+        }
+        ctx.state.set_causes(Task::Adoption, causes);
         tokio::time::sleep(USUAL_TIME).await;
     }
 }
@@ -180,7 +212,8 @@ pub(super) async fn adopt_schemas(ctx: Arc<Context>) {
 /// Reports records that the source receives after the cutover. Only the source itself can refuse them.
 pub(super) async fn watch_source(ctx: Arc<Context>) {
     loop {
-        // A source that is shut down is the usual end of a migration, and ends no alarm.
+        // A failed request is no fault, because a migration usually ends with the shutdown of the source.
+        // The writes that were found before stay reported.
         if let Ok(causes) = later_writes(&ctx, &ctx.image()).await {
             ctx.state.set_causes(Task::Watch, causes);
         }
@@ -188,6 +221,7 @@ pub(super) async fn watch_source(ctx: Arc<Context>) {
     }
 }
 
+/// A cause for each promoted partition whose source has grown since the cutover.
 async fn later_writes(ctx: &Context, image: &MetadataImage) -> Result<Vec<Cause>, Cause> {
     let topics = image
         .mirrored_topics(ctx.name())
@@ -196,31 +230,40 @@ async fn later_writes(ctx: &Context, image: &MetadataImage) -> Result<Vec<Cause>
     if topics.is_empty() {
         return Ok(Vec::new());
     }
+
     let client = ctx.source.client().await?;
     let names: Vec<&str> = topics.iter().map(|(topic, _)| &*topic.name).collect();
     let metadata = client.metadata(Topics::Named(&names)).await.map_err(cause)?;
+
     let mut ends = BTreeMap::new();
-    for (topic, mirror) in
-        topics.into_iter().filter(|(topic, _)| original(&metadata, topic).is_ok())
-    {
+    for (topic, mirror) in topics {
+        if original(&metadata, topic).is_err() {
+            continue;
+        }
         for (index, known) in &mirror.partitions {
             let Some(end) = known.final_offset else { continue };
+            // The source lacks the abort markers of the cutover. At a failover, it can have been ahead.
             let copied = end.offset.saturating_sub(end.aborted.into());
             let end = if mirror.record.is_failover { copied.max(end.source_end) } else { copied };
             ends.insert(PartitionName::new(Arc::clone(&topic.name), *index), end);
         }
     }
+
     let request = ends.keys().map(|name| (name.clone(), Position::End)).collect();
-    let found = client.list_offsets(request, Isolation::ReadUncommitted).await.map_err(cause)?;
-    let causes = found.into_iter().filter_map(|(name, found)| {
-        let end = *ends.get(&name)?;
-        let now = found.ok()??.offset;
-        let text = format!(
-            "The source has records from offset {end} on, which it had not at the cutover."
-        );
-        (now > end).then(|| {
-            CauseKind::SourceWritten.because(text).of_partition(&name.topic, name.partition)
-        })
-    });
-    Ok(causes.collect())
+    let current_ends =
+        client.list_offsets(request, Isolation::ReadUncommitted).await.map_err(cause)?;
+    let mut causes = Vec::new();
+    for (name, current) in current_ends {
+        if let Some(&end) = ends.get(&name)
+            && let Ok(Some(current)) = current
+            && current.offset > end
+        {
+            let text = format!(
+                "The source has records from offset {end} on, which it had not at the cutover."
+            );
+            let written = CauseKind::SourceWritten.because(text);
+            causes.push(written.of_partition(&name.topic, name.partition));
+        }
+    }
+    Ok(causes)
 }

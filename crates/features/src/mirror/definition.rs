@@ -24,23 +24,24 @@ const SOURCE_BYTES_MAX: usize = 400 << 10;
 const ADDRESSES_MAX: usize = 100;
 /// Limit of all patterns together.
 const PATTERN_BYTES_MAX: usize = 100 << 10;
+const CLUSTER_ID_BYTES_MAX: usize = 255;
 const RETRY: Duration = Duration::from_secs(10);
 
-/// The secrets of this node, and whether all nodes have one of them.
-fn secrets(core: &Core) -> (&[Secret], bool) {
+/// The values of `cluster.secret` on this node.
+fn secrets(core: &Core) -> &[Secret] {
     match &core.options.node_authentication {
-        NodeAuthentication::Secret { secrets, optional } => (secrets, !optional),
-        _ => (&[], false),
+        NodeAuthentication::Secret { secrets, .. } => secrets,
+        _ => &[],
     }
 }
 
-/// Whether the credentials of mirrors are encrypted.
+/// Whether the credentials of mirrors are encrypted. While the secret is optional, another node may lack it.
 pub(crate) fn encrypts(core: &Core) -> bool {
-    secrets(core).1
+    matches!(core.options.node_authentication, NodeAuthentication::Secret { optional: false, .. })
 }
 
 fn seal(core: &Core, content: &[u8]) -> Option<Vec<u8>> {
-    let secrets = if encrypts(core) { secrets(core).0 } else { &[] };
+    let secrets = if encrypts(core) { secrets(core) } else { &[] };
     envelope::seal(secrets, core.env.rng.bytes(), content)
 }
 
@@ -52,11 +53,12 @@ pub(super) fn client_options(core: &Core, mirror: &record::Mirror) -> Result<Opt
             core.options.node_id
         ))
     };
-    let content = envelope::open(secrets(core).0, &mirror.sealed_source);
+    let content = envelope::open(secrets(core), &mirror.sealed_source);
     let content =
         content.ok_or_else(|| unusable(&"it is encrypted with another cluster.secret"))?;
     let stored: AlterMirrorRequest<'_> =
         decode_versioned(&content).map_err(|error| unusable(&error))?;
+
     let source = stored.source.unwrap_or_default();
     let connection = connection_options(Some(mirror.source_cluster_id.clone()));
     Options::from_source(&source, connection).map_err(|error| unusable(&error))
@@ -64,13 +66,14 @@ pub(super) fn client_options(core: &Core, mirror: &record::Mirror) -> Result<Opt
 
 /// Encrypts the credentials again when `cluster.secret` has changed, which requires a restart.
 pub(super) async fn follow_secrets(ctx: Arc<Context>) {
-    let secrets = secrets(&ctx.core).0;
+    let secrets = secrets(&ctx.core);
     let sealed = &ctx.definition.sealed_source;
-    let is_outdated = encrypts(&ctx.core) && !envelope::is_sealed_for(secrets, sealed);
-    let content = envelope::open(secrets, sealed).filter(|_| is_outdated);
-    let Some(sealed_source) = content.and_then(|content| seal(&ctx.core, &content)) else {
+    if !encrypts(&ctx.core) || envelope::is_sealed_for(secrets, sealed) {
         return;
-    };
+    }
+    let Some(content) = envelope::open(secrets, sealed) else { return };
+    let Some(sealed_source) = seal(&ctx.core, &content) else { return };
+
     let new = record::Mirror { sealed_source, ..next_version(&ctx.definition) };
     let mut retry =
         ctx.core.retry("encrypt the login of a mirror again", Backoff::new(RETRY, RETRY));
@@ -94,7 +97,6 @@ pub(crate) async fn apply(
     mirror: &mut record::Mirror,
     request: &AlterMirrorRequest<'_>,
 ) -> Result<(), ApiError> {
-    let invalid = |message: String| ApiError::new(ErrorCode::InvalidRequest, message);
     for (stored, new) in
         [(&mut mirror.include, &request.include), (&mut mirror.exclude, &request.exclude)]
     {
@@ -102,20 +104,36 @@ pub(crate) async fn apply(
             *stored = patterns.iter().map(|pattern| pattern.to_string()).collect();
         }
     }
-    if mirror.include.iter().chain(&mirror.exclude).map(|pattern| pattern.len() + 1).sum::<usize>()
-        > PATTERN_BYTES_MAX
-    {
+    let patterns = mirror.include.iter().chain(&mirror.exclude);
+    let pattern_bytes: usize = patterns.map(|pattern| pattern.len() + 1).sum();
+    if pattern_bytes > PATTERN_BYTES_MAX {
         return Err(invalid(format!(
             "The patterns have more than {PATTERN_BYTES_MAX} bytes. Use shorter ones."
         )));
     }
     Selection::new(&mirror.include, &mirror.exclude).map_err(|error| invalid(error.to_string()))?;
+
+    // A negative value leaves the setting as it is.
     if request.max_bytes_per_second >= 0 {
         mirror.max_bytes_per_second = request.max_bytes_per_second;
     }
     if request.copies_acls >= 0 {
         mirror.copies_acls = request.copies_acls > 0;
     }
+
+    apply_source(core, mirror, request).await
+}
+
+fn invalid(message: String) -> ApiError {
+    ApiError::new(ErrorCode::InvalidRequest, message)
+}
+
+/// Stores the addresses and the login of a request, after this node has connected with them.
+async fn apply_source(
+    core: &Core,
+    mirror: &mut record::Mirror,
+    request: &AlterMirrorRequest<'_>,
+) -> Result<(), ApiError> {
     let Some(source) = &request.source else {
         let is_new = mirror.sealed_source.is_empty();
         return if is_new {
@@ -127,6 +145,7 @@ pub(crate) async fn apply(
     if !source.token_url.is_empty() || !source.aws_region.is_empty() {
         check_recovery_level(&core.image(), "A login whose tokens are renewed").map_err(invalid)?;
     }
+
     let stored = AlterMirrorRequest { source: Some(source.clone()), ..Default::default() };
     let content = encode_versioned(&stored, 0).map_err(|error| invalid(error.to_string()))?;
     if content.len() > SOURCE_BYTES_MAX || source.bootstrap.len() > ADDRESSES_MAX {
@@ -135,6 +154,8 @@ pub(crate) async fn apply(
              the authority of its brokers."
         )));
     }
+
+    // An existing mirror accepts only addresses of the cluster from which it has copied so far.
     let known = Some(mirror.source_cluster_id.clone()).filter(|id| !id.is_empty());
     let options = Options::from_source(source, connection_options(known));
     let options = options.map_err(|error| invalid(format!("Invalid source: {error}.")))?;
@@ -145,6 +166,7 @@ pub(crate) async fn apply(
             format!("Node {} cannot use the source: {reason}", core.options.node_id),
         )
     })?;
+
     mirror.uses_tls = source.uses_tls;
     mirror.mechanism = source.mechanism.to_string();
     mirror.sealed_source =
@@ -152,27 +174,35 @@ pub(crate) async fn apply(
     Ok(())
 }
 
+/// The reason why a source cannot be used.
+#[derive(Debug, thiserror::Error)]
+enum ProbeError {
+    #[error(
+        "{0}. Check the address, the login and the advertised listeners of the source from \
+         this node."
+    )]
+    Request(#[from] chronik_client::Error),
+    #[error("it has no cluster ID.")]
+    NoClusterId,
+    #[error("it is this cluster. Pass the address of the other one.")]
+    OwnCluster,
+}
+
 /// Connects to all brokers of a source. Returns its cluster ID.
-async fn probe(core: &Core, options: Options) -> Result<String, String> {
-    let failed = |error: chronik_client::Error| {
-        format!(
-            "{error}. Check the address, the login and the advertised listeners of the source from this node."
-        )
-    };
-    let client = Client::connect(&core.env, options).await.map_err(failed)?;
-    let metadata = client.metadata(Topics::None).await.map_err(failed)?;
+async fn probe(core: &Core, options: Options) -> Result<String, ProbeError> {
+    let client = Client::connect(&core.env, options).await?;
+    let metadata = client.metadata(Topics::None).await?;
     let id = metadata
         .cluster_id
-        .filter(|id| (1..=255).contains(&id.len()))
-        .ok_or("it has no cluster ID.")?;
+        .filter(|id| (1..=CLUSTER_ID_BYTES_MAX).contains(&id.len()))
+        .ok_or(ProbeError::NoClusterId)?;
     if id == core.cluster_id.to_string() {
-        return Err("it is this cluster. Pass the address of the other one.".to_owned());
+        return Err(ProbeError::OwnCluster);
     }
-    let attempts: Vec<_> = metadata.brokers.iter().map(|one| client.broker(one.id)).collect();
-    join_all(attempts)
-        .await
-        .into_iter()
-        .try_for_each(|attempt| attempt.map(drop))
-        .map_err(failed)?;
+
+    let attempts: Vec<_> = metadata.brokers.iter().map(|broker| client.broker(broker.id)).collect();
+    for attempt in join_all(attempts).await {
+        attempt?;
+    }
     Ok(id)
 }

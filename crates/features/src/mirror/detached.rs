@@ -17,7 +17,7 @@ use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, PartitionId};
 
 use super::Mirrors;
-use super::groups::{GROUPS_PER_REQUEST, not_stored, own_shards};
+use super::groups::{DELETED_OFFSET, GROUPS_PER_REQUEST, not_stored, own_shards};
 use super::source::{Source, cause, rejected};
 
 /// An offset that was committed in this cluster, beside that of the source.
@@ -28,6 +28,7 @@ struct Compared {
 }
 
 impl Compared {
+    /// A notice if the source has another offset.
     fn notice(&self) -> Option<Cause> {
         let MirroredOffset { group, offset, .. } = &self.own;
         let source = self.source.as_ref()?.offset;
@@ -37,23 +38,26 @@ impl Compared {
             Ordering::Greater => CauseKind::GroupAhead,
         };
         let text = format!(
-            "The group {group} has committed offset {offset} here, and no longer follows the source, where it has {source}."
+            "The group {group} has committed offset {offset} here, and no longer follows the \
+             source, where it has {source}."
         );
         let cause = kind.because(text).of_partition(&self.name.topic, self.name.partition);
         Some(Cause { group: group.to_string(), ..cause })
     }
 
+    /// The change that sets the offset to that of the source, or removes it if the source has none.
     fn replacement(&self) -> CopiedOffset {
         let source = self.source.as_ref();
         CopiedOffset {
             group: Arc::clone(&self.own.group),
             tp: self.own.tp,
-            offset: source.map_or(-1, |source| source.offset),
+            offset: source.map_or(DELETED_OFFSET, |source| source.offset),
             metadata: source.map_or("", |source| &source.metadata).into(),
         }
     }
 
-    fn change(&self) -> String {
+    /// The line that tells an operator how the offset changes.
+    fn describe_change(&self) -> String {
         let new =
             self.source.as_ref().map_or("none".to_owned(), |source| source.offset.to_string());
         format!("{}: {} -> {new}", self.name, self.own.offset)
@@ -76,7 +80,7 @@ pub(super) async fn find(
     let compared = compare(source, &image, own).await?;
     let notices = compared.iter().filter_map(Compared::notice);
     Ok(notices
-        .filter(|one| named.insert((one.kind, one.group.clone(), one.topic.clone())))
+        .filter(|notice| named.insert((notice.kind, notice.group.clone(), notice.topic.clone())))
         .collect())
 }
 
@@ -93,8 +97,8 @@ pub(super) async fn by_shard(
     for (shard, _) in own_shards(&mirrors.core, &image) {
         if let Ok(offsets) = coordinators.groups.copies(coordinators, shard, ListCopies(&ids)).await
         {
-            let moved = offsets.iter().filter(|one| one.has_moved);
-            groups.insert(shard, moved.map(|one| one.group.to_string()).collect());
+            let moved = offsets.iter().filter(|offset| offset.has_moved);
+            groups.insert(shard, moved.map(|offset| offset.group.to_string()).collect());
         }
     }
     groups
@@ -121,8 +125,9 @@ pub(super) async fn follow(
         ApiError::new(ErrorCode::PolicyViolation, format!("{} Nothing was changed.", cause.text))
     })?;
     // The old cluster can have been cleaned up after the group has moved. It would then lose its only offsets.
-    if !compared.is_empty() && compared.iter().all(|one| one.source.is_none()) {
-        let message = "The source has no offsets of this group in these partitions. To remove those of this cluster, use `chronik group forget`.";
+    if !compared.is_empty() && compared.iter().all(|offset| offset.source.is_none()) {
+        let message = "The source has no offsets of this group in these partitions. To remove \
+             those of this cluster, use `chronik group forget`.";
         return Err(ApiError::new(ErrorCode::PolicyViolation, message));
     }
 
@@ -138,7 +143,7 @@ pub(super) async fn follow(
             state.forget_group(group);
         }
     }
-    Ok(compared.iter().map(Compared::change).collect())
+    Ok(compared.iter().map(Compared::describe_change).collect())
 }
 
 fn refusal(code: ErrorCode) -> ApiError {
@@ -158,18 +163,20 @@ async fn own_offsets(
     mirror: &str,
     shard: PartitionId,
 ) -> Result<Vec<MirroredOffset>, ErrorCode> {
-    let copying =
-        image.mirrored_topics(mirror).filter(|(_, of)| of.record.state() == MirrorState::Copying);
-    let copying: BTreeMap<_, _> = copying.map(|(topic, of)| (topic.id, of)).collect();
+    let copying = image
+        .mirrored_topics(mirror)
+        .filter(|(_, mirror)| mirror.record.state() == MirrorState::Copying);
+    let copying: BTreeMap<_, _> = copying.map(|(topic, mirror)| (topic.id, mirror)).collect();
     let ids = copying.keys().copied().collect();
 
     let coordinators = &mirrors.coordinators;
     let mut offsets = coordinators.groups.copies(coordinators, shard, ListCopies(&ids)).await?;
     // The offsets of a diverged source belong to other records.
-    offsets.retain(|one| {
-        let is_halted =
-            copying.get(&one.tp.topic_id).is_some_and(|of| of.halt(one.tp.partition).is_some());
-        !one.is_copied && !is_halted
+    offsets.retain(|offset| {
+        let is_halted = copying
+            .get(&offset.tp.topic_id)
+            .is_some_and(|mirror| mirror.halt(offset.tp.partition).is_some());
+        !offset.is_copied && !is_halted
     });
     Ok(offsets)
 }

@@ -6,12 +6,24 @@ use std::sync::Arc;
 use chronik_protocol::messages::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic};
 use chronik_types::{LeaderEpoch, Offset, Uuid};
 
-/// The name and the ID of a topic in the source, and a partition.
-pub(super) type Key = (Arc<str>, Uuid, i32);
-/// The fetch offset and the leader epoch of each partition.
-pub(super) type Positions = BTreeMap<Key, (Offset, LeaderEpoch)>;
+/// A partition of the source. The order keeps the partitions of a topic together.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct SourcePartition {
+    pub topic: Arc<str>,
+    pub topic_id: Uuid,
+    pub index: i32,
+}
 
-/// See the module.
+/// The offset from which a partition is fetched, and the epoch of its leader in the source.
+#[derive(PartialEq, Eq)]
+pub(super) struct Position {
+    pub offset: Offset,
+    pub epoch: LeaderEpoch,
+}
+
+pub(super) type Positions = BTreeMap<SourcePartition, Position>;
+
+/// What a broker of the source remembers from the earlier fetches of one fetcher.
 #[derive(Default)]
 pub(super) struct FetchSession {
     /// 0 while there is no session.
@@ -20,7 +32,7 @@ pub(super) struct FetchSession {
     epoch: i32,
     /// The positions that the broker knows.
     sent: Positions,
-    /// Rotates the partitions of full requests, because a full response lacks the last ones.
+    /// Rotates the partitions of full requests, because a response at its size limit lacks the last ones.
     full_requests: usize,
 }
 
@@ -34,38 +46,41 @@ impl FetchSession {
         let mut changed: Vec<_> =
             positions.iter().filter(|(key, new)| self.sent.get(*key) != Some(new)).collect();
         if self.epoch == 0 {
+            debug_assert!(self.sent.is_empty(), "a full request names all partitions");
             let shift = self.full_requests % changed.len().max(1);
             changed.rotate_left(shift);
             self.full_requests += 1;
         }
-        let topics = changed.chunk_by(|(a, _), (b, _)| (&a.0, a.1) == (&b.0, b.1)).filter_map(
-            |partitions| {
-                let ((name, topic_id, _), _) = partitions.first()?;
-                let partitions =
-                    partitions.iter().map(|((_, _, partition), (offset, epoch))| FetchPartition {
-                        partition: *partition,
-                        current_leader_epoch: epoch.0,
-                        fetch_offset: offset.0,
-                        partition_max_bytes,
-                        ..Default::default()
-                    });
-                Some(FetchTopic {
-                    topic: name.to_string().into(),
-                    topic_id: *topic_id,
-                    partitions: partitions.collect(),
-                })
-            },
-        );
+
+        let mut topics = Vec::new();
+        for of_topic in
+            changed.chunk_by(|(a, _), (b, _)| a.topic == b.topic && a.topic_id == b.topic_id)
+        {
+            let Some((first, _)) = of_topic.first() else { continue };
+            let partitions = of_topic.iter().map(|(partition, position)| FetchPartition {
+                partition: partition.index,
+                current_leader_epoch: position.epoch.0,
+                fetch_offset: position.offset.0,
+                partition_max_bytes,
+                ..Default::default()
+            });
+            topics.push(FetchTopic {
+                topic: first.topic.to_string().into(),
+                topic_id: first.topic_id,
+                partitions: partitions.collect(),
+            });
+        }
+
         let forgotten = self.sent.keys().filter(|key| !positions.contains_key(*key));
-        let forgotten = forgotten.map(|(name, topic_id, partition)| ForgottenTopic {
-            topic: name.to_string().into(),
-            topic_id: *topic_id,
-            partitions: vec![*partition],
+        let forgotten = forgotten.map(|partition| ForgottenTopic {
+            topic: partition.topic.to_string().into(),
+            topic_id: partition.topic_id,
+            partitions: vec![partition.index],
         });
         FetchRequest {
             session_id: self.id,
             session_epoch: self.epoch,
-            topics: topics.collect(),
+            topics,
             forgotten_topics_data: forgotten.collect(),
             ..Default::default()
         }
@@ -73,13 +88,16 @@ impl FetchSession {
 
     /// Handles a response without an error. Returns whether its missing partitions are unchanged.
     pub fn on_response(&mut self, id: i32, positions: Positions) -> bool {
-        let is_incremental = self.epoch > 0;
         self.id = id;
-        match id {
-            0 => self.reset(),
-            _ => (self.epoch, self.sent) = (self.epoch.checked_add(1).unwrap_or(1), positions),
+        if id == 0 {
+            self.reset();
+            return false;
         }
-        is_incremental && id != 0
+
+        let is_incremental = self.epoch > 0;
+        self.epoch = self.epoch.checked_add(1).unwrap_or(1);
+        self.sent = positions;
+        is_incremental
     }
 
     /// Makes the next request a full one.

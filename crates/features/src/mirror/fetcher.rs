@@ -14,7 +14,9 @@ use std::time::Duration;
 use chronik_client::{Connection, ConnectionOptions, Error, Rejection};
 use chronik_controller::unassigned_producer_ids;
 use chronik_log::ProducerSummary;
-use chronik_mirror::{Cause, CauseKind, Fetched, Limits, OpenTransaction, PartitionCopy, Step};
+use chronik_mirror::{
+    Cause, CauseKind, EpochEnd, Fetched, Limits, OpenTransaction, PartitionCopy, Step,
+};
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{
     FetchPartitionData, FetchRequest, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -25,9 +27,9 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::Context;
-use super::fetch_session::{FetchSession, Positions};
+use super::fetch_session::{FetchSession, Position, Positions, SourcePartition};
 use super::led_copy::{LedCopy, last_batch, local_error};
-use super::source::{cause, rejected};
+use super::source::{FETCH_BY_NAME, cause, rejected};
 
 /// The time for which the source waits for records.
 const WAIT: Duration = Duration::from_millis(500);
@@ -37,11 +39,15 @@ const PAUSE: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_secs(20);
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
 const RESPONSE_BYTES_MIN: usize = 16 << 10;
+/// A timeout divides the size of responses by this number.
+const SHRINK_FACTOR: usize = 8;
+/// A response that arrives within this time doubles the size of the next ones.
+const FAST_RESPONSE: Duration = Duration::from_millis(2_500);
+/// With a maximum rate, the bytes of one second are spread over at least this many responses.
+const RESPONSES_PER_SECOND: f64 = 8.0;
 const APPEND_BYTES_MAX: usize = 1 << 20;
 /// The number of responses whose records need not be replicated before the next fetch.
 const UNREPLICATED_MAX: usize = 2;
-/// The last version of Fetch that identifies topics by name.
-const BY_NAME: i16 = 12;
 /// The replica ID of clients.
 const CLIENT: i32 = -1;
 /// The timestamp for the log start offset.
@@ -85,7 +91,13 @@ pub(super) struct Shared {
     next_fetch: Mutex<Monotonic>,
 }
 
-/// See the module.
+/// The log end offset of a partition after the appends for one response.
+struct Appended {
+    copy: Arc<LedCopy>,
+    end: Offset,
+}
+
+/// The task that copies the partitions which are assigned to one connection.
 pub(super) struct Fetcher {
     ctx: Arc<Context>,
     shared: Arc<Shared>,
@@ -93,25 +105,33 @@ pub(super) struct Fetcher {
     session: FetchSession,
     response_bytes: usize,
     /// The log end offsets after the last responses.
-    unreplicated: VecDeque<Vec<(Arc<LedCopy>, Offset)>>,
+    unreplicated: VecDeque<Vec<Appended>>,
 }
 
 impl Fetcher {
     pub fn new(ctx: Arc<Context>, shared: Arc<Shared>, address: HostPort) -> Self {
-        let (session, unreplicated) = Default::default();
-        Self { ctx, shared, address, session, response_bytes: RESPONSE_BYTES_MAX, unreplicated }
+        Self {
+            ctx,
+            shared,
+            address,
+            session: FetchSession::default(),
+            response_bytes: RESPONSE_BYTES_MAX,
+            unreplicated: VecDeque::new(),
+        }
     }
 
-    pub async fn run(mut self, assigned: watch::Receiver<Arc<[Assigned]>>) {
+    pub async fn run(mut self, assignments: watch::Receiver<Arc<[Assigned]>>) {
         let mut connection = None;
         loop {
-            let assigned = Arc::clone(&assigned.borrow());
-            if let Err(error) = self.round(&mut connection, &assigned).await {
+            let assignments = Arc::clone(&assignments.borrow());
+            if let Err(error) = self.round(&mut connection, &assignments).await {
                 if matches!(error, Error::TimedOut { .. }) {
-                    self.response_bytes = (self.response_bytes / 8).max(RESPONSE_BYTES_MIN);
+                    self.response_bytes =
+                        (self.response_bytes / SHRINK_FACTOR).max(RESPONSE_BYTES_MIN);
                 }
                 let cause = cause(error);
-                assigned.iter().for_each(|one| self.fail(one, cause.clone()));
+                assignments.iter().for_each(|assigned| self.fail(assigned, cause.clone()));
+
                 connection = None;
                 self.session = FetchSession::default();
                 tokio::time::sleep(WAIT).await;
@@ -123,42 +143,56 @@ impl Fetcher {
         self.ctx.core.now()
     }
 
-    fn fail(&self, one: &Assigned, cause: Cause) {
-        let mut state = one.copy.state.lock();
-        if state.source_epoch() == one.epoch {
+    /// Stops the copy of a partition, unless the failure concerns an earlier leader epoch of the source.
+    fn fail(&self, assigned: &Assigned, cause: Cause) {
+        let mut state = assigned.copy.state.lock();
+        if state.source_epoch() == assigned.epoch {
             state.stop(self.now(), cause);
             self.shared.needs_metadata.notify_one();
         }
     }
 
     /// The partitions that need a request, with their steps.
-    fn steps<'a>(&self, assigned: &'a [Assigned]) -> Vec<(&'a Assigned, Step)> {
+    fn steps<'a>(&self, assignments: &'a [Assigned]) -> Vec<(&'a Assigned, Step)> {
         let now = self.now();
-        let steps =
-            assigned.iter().filter(|one| !one.copy.partition.has_ended()).filter_map(|one| {
-                if one.copy.partition.is_under_min_isr() {
-                    let text =
-                        "The local partition has fewer in-sync replicas than min.insync.replicas.";
-                    one.copy.stop(now, CauseKind::LocalPartition.because(text));
-                }
-                let end = one.copy.observe(now).end;
-                let state = one.copy.state.lock();
-                let step = state.step(now, end);
-                (step != Step::Wait && state.source_epoch() == one.epoch).then_some((one, step))
-            });
-        steps.collect()
+        let mut steps = Vec::new();
+        for assigned in assignments {
+            let copy = &assigned.copy;
+            if copy.partition.has_ended() {
+                continue;
+            }
+            if copy.partition.is_under_min_isr() {
+                let text =
+                    "The local partition has fewer in-sync replicas than min.insync.replicas.";
+                copy.stop(now, CauseKind::LocalPartition.because(text));
+            }
+
+            let end = copy.observe(now).end;
+            let state = copy.state.lock();
+            let step = state.step(now, end);
+            if step != Step::Wait && state.source_epoch() == assigned.epoch {
+                steps.push((assigned, step));
+            }
+        }
+        steps
     }
 
+    /// Sends the requests that the partitions need before they can be fetched, and then one fetch.
     async fn round(
         &mut self,
         connection: &mut Option<Connection>,
-        assigned: &[Assigned],
+        assignments: &[Assigned],
     ) -> Result<(), Error> {
-        let mut steps = self.steps(assigned);
-        let Some(options) = self.ctx.source.options().ok().filter(|_| !steps.is_empty()) else {
-            tokio::time::sleep(PAUSE).await;
-            return Ok(());
+        let mut steps = self.steps(assignments);
+        let options = match self.ctx.source.options() {
+            Ok(options) if !steps.is_empty() => options,
+            // The task that reads the metadata of the source reports unusable options.
+            _ => {
+                tokio::time::sleep(PAUSE).await;
+                return Ok(());
+            }
         };
+
         let connection = match connection {
             Some(open) if !open.is_closed() => open,
             closed => {
@@ -168,23 +202,26 @@ impl Fetcher {
                 closed.insert(opened.map_err(|error| Error::of_attempts(vec![error]))?)
             }
         };
-        if steps.iter().any(|(_, step)| !matches!(step, Step::Fetch(_))) {
-            let with = |kind| {
-                steps
-                    .iter()
-                    .filter(|(_, step)| *step == kind)
-                    .map(|(one, _)| *one)
-                    .collect::<Vec<_>>()
-            };
-            let unchecked = with(Step::Validate);
-            let out_of_range = with(Step::FindStart);
+
+        let mut unchecked = Vec::new();
+        let mut out_of_range = Vec::new();
+        for &(assigned, step) in &steps {
+            match step {
+                Step::Validate => unchecked.push(assigned),
+                Step::FindStart => out_of_range.push(assigned),
+                Step::Fetch(_) | Step::Wait => {}
+            }
+        }
+        if !unchecked.is_empty() || !out_of_range.is_empty() {
             self.validate(connection, &unchecked).await?;
             self.find_starts(connection, &out_of_range).await?;
-            steps = self.steps(assigned);
+            steps = self.steps(assignments);
         }
+
         self.fetch(connection, &steps).await
     }
 
+    /// Asks the source whether its log still contains the last copied batch of each partition.
     async fn validate(
         &self,
         connection: &Connection,
@@ -192,56 +229,63 @@ impl Fetcher {
     ) -> Result<(), Error> {
         let mut asked = BTreeMap::new();
         let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-        for one in unchecked {
-            let log = &one.copy.partition.log;
-            let last = match connection.supports::<OffsetForLeaderEpochRequest<'_>>() {
-                true => last_batch(&self.ctx.core, log, log.end()).await,
-                // A shorter log and an overlapping batch still show a loss. See `missing_apis`.
-                false => Ok(None),
+        for assigned in unchecked {
+            let log = &assigned.copy.partition.log;
+            let last = if connection.supports::<OffsetForLeaderEpochRequest<'_>>() {
+                last_batch(&self.ctx.core, log, log.end()).await
+            } else {
+                // Without this API, only a shorter log or an overlapping batch shows a loss.
+                Ok(None)
             };
             match last {
-                Err(cause) => self.fail(one, cause),
+                Err(cause) => self.fail(assigned, cause),
                 Ok(None) => {
-                    let unknown = (LeaderEpoch::NONE, Offset::UNKNOWN);
-                    one.update(self.now(), Step::Validate, |state| {
-                        state.on_validated(self.now(), None, unknown)
+                    assigned.update(self.now(), Step::Validate, |state| {
+                        state.on_validated(self.now(), None, EpochEnd::UNKNOWN)
                     });
                 }
                 Ok(Some(last)) => {
-                    let (topic, partition) = one.key();
+                    let (topic, partition) = assigned.key();
                     let leader_epoch = last.leader_epoch.0;
                     let request = OffsetForLeaderPartition {
                         partition,
-                        current_leader_epoch: one.epoch.0,
+                        current_leader_epoch: assigned.epoch.0,
                         leader_epoch,
                     };
                     topics.entry(topic).or_default().push(request);
-                    asked.insert(one.key(), (one, last));
+                    asked.insert(assigned.key(), (assigned, last));
                 }
             }
         }
         if asked.is_empty() {
             return Ok(());
         }
+
         let topics = topics
             .into_iter()
             .map(|(topic, partitions)| OffsetForLeaderTopic { topic: topic.into(), partitions });
         let reply = connection
             .call(&OffsetForLeaderEpochRequest { replica_id: CLIENT, topics: topics.collect() })
             .await?;
+
         for topic in &reply.decode()?.topics {
-            for found in &topic.partitions {
-                let Some((one, last)) = asked.get(&(&*topic.topic, found.partition)) else {
+            for answer in &topic.partitions {
+                let Some((assigned, last)) = asked.get(&(&*topic.topic, answer.partition)) else {
                     continue;
                 };
-                let epoch_end = (LeaderEpoch(found.leader_epoch), Offset(found.end_offset));
-                match Rejection::check(found.error_code, None) {
+                let epoch_end = EpochEnd {
+                    epoch: LeaderEpoch(answer.leader_epoch),
+                    end: Offset(answer.end_offset),
+                };
+                match Rejection::check(answer.error_code, None) {
                     Ok(()) => {
-                        _ = one.update(self.now(), Step::Validate, |state| {
+                        assigned.update(self.now(), Step::Validate, |state| {
                             state.on_validated(self.now(), Some(last), epoch_end)
-                        })
+                        });
                     }
-                    Err(rejection) => self.fail(one, rejected("compare the partition", rejection)),
+                    Err(rejection) => {
+                        self.fail(assigned, rejected("compare the partition", rejection))
+                    }
                 }
             }
         }
@@ -249,17 +293,19 @@ impl Fetcher {
         Ok(())
     }
 
+    /// Asks for the log start offsets of the partitions whose next offset the source has refused.
     async fn find_starts(
         &self,
         connection: &Connection,
         out_of_range: &[&Assigned],
     ) -> Result<(), Error> {
-        let asked: BTreeMap<_, _> = out_of_range.iter().map(|one| (one.key(), one)).collect();
+        let asked: BTreeMap<_, _> =
+            out_of_range.iter().map(|assigned| (assigned.key(), assigned)).collect();
         let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-        for ((topic, index), one) in &asked {
+        for ((topic, index), assigned) in &asked {
             let request = ListOffsetsPartition {
                 partition_index: *index,
-                current_leader_epoch: one.epoch.0,
+                current_leader_epoch: assigned.epoch.0,
                 timestamp: EARLIEST,
             };
             topics.entry(topic).or_default().push(request);
@@ -267,6 +313,7 @@ impl Fetcher {
         if topics.is_empty() {
             return Ok(());
         }
+
         let topics = topics
             .into_iter()
             .map(|(name, partitions)| ListOffsetsTopic { name: name.into(), partitions });
@@ -276,24 +323,27 @@ impl Fetcher {
             ..Default::default()
         };
         let reply = connection.call(&request).await?;
+
         for topic in &reply.decode()?.topics {
-            for found in &topic.partitions {
-                let Some(one) = asked.get(&(&*topic.name, found.partition_index)) else { continue };
-                let log = Arc::clone(&one.copy.partition.log);
+            for answer in &topic.partitions {
+                let Some(assigned) = asked.get(&(&*topic.name, answer.partition_index)) else {
+                    continue;
+                };
+                let log = Arc::clone(&assigned.copy.partition.log);
                 let producers =
                     self.ctx.core.reader.run(move || log.producers()).await.map_err(local_error);
-                let checked = Rejection::check(found.error_code, None)
+                let checked = Rejection::check(answer.error_code, None)
                     .map_err(|error| rejected("find the first offset", error));
                 match checked.and(producers) {
                     Ok(producers) => {
                         let open = open_transactions(producers);
                         let now = self.now();
-                        let local = one.copy.local();
-                        one.update(now, Step::FindStart, |state| {
-                            state.on_start(now, &local, open, Offset(found.offset))
+                        let local = assigned.copy.local();
+                        assigned.update(now, Step::FindStart, |state| {
+                            state.on_start(now, &local, open, Offset(answer.offset))
                         });
                     }
-                    Err(cause) => self.fail(one, cause),
+                    Err(cause) => self.fail(assigned, cause),
                 }
             }
         }
@@ -307,31 +357,27 @@ impl Fetcher {
         (total > 0).then(|| total as f64 * *self.shared.rate_share.lock())
     }
 
+    /// Sends one fetch if the maximum rate allows it, and appends the records of the response.
     async fn fetch(
         &mut self,
         connection: &Connection,
         steps: &[(&Assigned, Step)],
     ) -> Result<(), Error> {
-        let fetched = steps.iter().filter_map(|(one, step)| {
-            if let Step::Fetch(from) = step { Some((*one, *from)) } else { None }
-        });
-        let fetched: Vec<_> = fetched.collect();
+        let mut fetched = Vec::new();
+        for &(assigned, step) in steps {
+            if let Step::Fetch(from) = step {
+                fetched.push((assigned, from));
+            }
+        }
         if fetched.is_empty() {
             tokio::time::sleep(PAUSE).await;
             return Ok(());
         }
-        let has_ids = fetched.iter().all(|(one, _)| one.copy.source_id != Uuid::ZERO);
-        let version = if has_ids { i16::MAX } else { BY_NAME };
-        let by_id = connection.version::<FetchRequest<'_>>(version) > Some(BY_NAME);
-        let positions: Positions = fetched
-            .iter()
-            .map(|(one, from)| {
-                (
-                    (Arc::clone(&one.copy.partition.topic), one.copy.source_id, one.key().1),
-                    (*from, one.epoch),
-                )
-            })
-            .collect();
+
+        let has_ids = fetched.iter().all(|(assigned, _)| assigned.copy.source_id != Uuid::ZERO);
+        let version = if has_ids { i16::MAX } else { FETCH_BY_NAME };
+        let by_id = connection.version::<FetchRequest<'_>>(version) > Some(FETCH_BY_NAME);
+        let positions = positions_of(&fetched);
 
         let rate = self.rate();
         let next_fetch = *self.shared.next_fetch.lock();
@@ -339,20 +385,13 @@ impl Fetcher {
             tokio::time::sleep(next_fetch.since(self.now()).min(WAIT)).await;
             return Ok(());
         }
-        let bytes = rate
-            .map_or(self.response_bytes, |rate| self.response_bytes.min((rate / 8.0) as usize + 1));
-        let request = FetchRequest {
-            max_wait_ms: i32::try_from(WAIT.as_millis()).unwrap_or(i32::MAX),
-            min_bytes: 1,
-            max_bytes: i32::try_from(bytes).unwrap_or(i32::MAX),
-            ..self
-                .session
-                .request(&positions, i32::try_from(RESPONSE_BYTES_MAX).unwrap_or(i32::MAX))
-        };
+
+        let request = self.fetch_request(&positions, rate);
         let sent = self.now();
         let reply = connection.call_up_to(version, &request, WAIT).await?;
         let response = reply.decode()?;
         let received = self.now();
+
         let throttle = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0))
             .min(TIMEOUT);
         if response.error_code != ErrorCode::None.code() {
@@ -363,38 +402,43 @@ impl Fetcher {
         // A throttled response is empty whatever the partitions have.
         let omits_unchanged =
             self.session.on_response(response.session_id, positions) && throttle.is_zero();
-        if received.since(sent) < TIMEOUT / 8 {
+        if received.since(sent) < FAST_RESPONSE {
             self.response_bytes = (self.response_bytes * 2).min(RESPONSE_BYTES_MAX);
         }
 
         let topic_key = |name, id| if by_id { ("", id) } else { (name, Uuid::ZERO) };
         let mut listed = HashMap::new();
         for topic in &response.responses {
-            listed.extend(topic.partitions.iter().map(|data| {
-                ((topic_key(&*topic.topic, topic.topic_id), data.partition_index), data)
-            }));
+            let key = topic_key(&*topic.topic, topic.topic_id);
+            listed.extend(topic.partitions.iter().map(|data| ((key, data.partition_index), data)));
         }
+
         let limits = self.limits();
+        // The source waits for at most `WAIT`. A slow transfer must not make its state look newer than
+        // that.
         let at = received.min(sent.after(WAIT));
         let mut appended = Vec::new();
-        for (one, from) in fetched {
-            match listed.get(&(topic_key(one.key().0, one.copy.source_id), one.key().1)) {
-                Some(data) => match self.copy(one, from, at, &limits, data).await {
-                    Ok(end) => appended.extend(end.map(|end| (Arc::clone(&one.copy), end))),
-                    Err(cause) => self.fail(one, cause),
+        for (assigned, from) in fetched {
+            let (name, index) = assigned.key();
+            match listed.get(&(topic_key(name, assigned.copy.source_id), index)) {
+                Some(data) => match self.copy(assigned, from, at, &limits, data).await {
+                    Ok(Some(end)) => {
+                        appended.push(Appended { copy: Arc::clone(&assigned.copy), end })
+                    }
+                    Ok(None) => {}
+                    Err(cause) => self.fail(assigned, cause),
                 },
                 None if omits_unchanged => {
-                    _ = one.update(received, Step::Fetch(from), |state| state.on_unchanged(at))
+                    assigned.update(received, Step::Fetch(from), |state| state.on_unchanged(at));
                 }
                 None => {}
             }
         }
+
         if let Some(rate) = rate {
-            let mut next_fetch = self.shared.next_fetch.lock();
-            *next_fetch = sent
-                .max(*next_fetch)
-                .after(Duration::from_secs_f64(reply.frame().len() as f64 / rate));
+            self.delay_next_fetch(sent, reply.frame().len(), rate);
         }
+        // The memory of the response is released before the waits.
         drop(response);
         drop(reply);
         self.wait_for_replication(appended).await;
@@ -402,6 +446,27 @@ impl Fetcher {
             tokio::time::sleep(throttle).await;
         }
         Ok(())
+    }
+
+    fn fetch_request(&mut self, positions: &Positions, rate: Option<f64>) -> FetchRequest<'static> {
+        let mut max_bytes = self.response_bytes;
+        if let Some(rate) = rate {
+            max_bytes = max_bytes.min((rate / RESPONSES_PER_SECOND) as usize + 1);
+        }
+
+        let partition_max_bytes = i32::try_from(RESPONSE_BYTES_MAX).unwrap_or(i32::MAX);
+        FetchRequest {
+            max_wait_ms: i32::try_from(WAIT.as_millis()).unwrap_or(i32::MAX),
+            min_bytes: 1,
+            max_bytes: i32::try_from(max_bytes).unwrap_or(i32::MAX),
+            ..self.session.request(positions, partition_max_bytes)
+        }
+    }
+
+    /// Makes all fetchers of the mirror wait for the time that a response of this size takes at `rate`.
+    fn delay_next_fetch(&self, sent: Monotonic, bytes: usize, rate: f64) {
+        let mut next_fetch = self.shared.next_fetch.lock();
+        *next_fetch = sent.max(*next_fetch).after(Duration::from_secs_f64(bytes as f64 / rate));
     }
 
     fn limits(&self) -> Limits {
@@ -419,7 +484,7 @@ impl Fetcher {
     /// Appends the batches of one partition. Returns the new log end offset, if there were any.
     async fn copy(
         &self,
-        one: &Assigned,
+        assigned: &Assigned,
         from: Offset,
         at: Monotonic,
         limits: &Limits,
@@ -429,33 +494,35 @@ impl Fetcher {
         let step = Step::Fetch(from);
         match Rejection::check(data.error_code, None) {
             Err(rejection) if rejection.code == ErrorCode::OffsetOutOfRange => {
-                one.update(self.now(), step, PartitionCopy::on_out_of_range);
+                assigned.update(self.now(), step, PartitionCopy::on_out_of_range);
                 return Ok(None);
             }
             checked => checked.map_err(|rejection| rejected("read the partition", rejection))?,
         }
+
         let fetched = Fetched {
             start: Offset(data.log_start_offset),
             high_watermark: Offset(data.high_watermark),
             last_stable: Offset(data.last_stable_offset),
             records: if let Records::Borrowed(records) = data.records { records } else { &[] },
         };
-        let action = one.update(self.now(), step, |state| {
-            state.on_fetched(at, &one.copy.local(), limits, &fetched)
+        let action = assigned.update(self.now(), step, |state| {
+            state.on_fetched(at, &assigned.copy.local(), limits, &fetched)
         });
         let action = action.unwrap_or_default();
         if action.raise_above.is_some() {
-            *one.copy.raise_above.lock() = action.raise_above;
+            *assigned.copy.raise_above.lock() = action.raise_above;
             self.shared.has_report.notify_one();
         }
+
         let mut end = None;
         for batches in action.appends {
             let bytes = batches.len();
             let mut permit = core
-                .admit_client(&one.copy.partition, bytes, self.now().after(TIMEOUT))
+                .admit_client(&assigned.copy.partition, bytes, self.now().after(TIMEOUT))
                 .await
                 .map_err(local_error)?;
-            let appended = one.copy.partition.append_copied(&mut permit, batches);
+            let appended = assigned.copy.partition.append_copied(&mut permit, batches);
             end = Some(appended.map_err(|error| {
                 local_error(error.message.as_deref().unwrap_or(error.code.name()))
             })?);
@@ -464,19 +531,36 @@ impl Fetcher {
         Ok(end)
     }
 
-    async fn wait_for_replication(&mut self, appended: Vec<(Arc<LedCopy>, Offset)>) {
+    /// Notes the appends of a response, and waits for those of the oldest one if too many are outstanding.
+    async fn wait_for_replication(&mut self, appended: Vec<Appended>) {
         self.unreplicated.push_back(appended);
-        let oldest =
-            (self.unreplicated.len() > UNREPLICATED_MAX).then(|| self.unreplicated.pop_front());
+        if self.unreplicated.len() <= UNREPLICATED_MAX {
+            return;
+        }
+
+        let oldest = self.unreplicated.pop_front().unwrap_or_default();
         let deadline = self.now().after(WAIT);
-        for (copy, end) in oldest.flatten().unwrap_or_default() {
+        for Appended { copy, end } in oldest {
             // A follower that is too slow leaves the in-sync replicas, as with any producer.
             let _ = self.ctx.core.until_replicated(&copy.partition, end, deadline).await;
         }
     }
 }
 
-/// The oldest first.
+fn positions_of(fetched: &[(&Assigned, Offset)]) -> Positions {
+    let positions = fetched.iter().map(|&(assigned, offset)| {
+        let copy = &assigned.copy;
+        let partition = SourcePartition {
+            topic: Arc::clone(&copy.partition.topic),
+            topic_id: copy.source_id,
+            index: copy.tp().partition,
+        };
+        (partition, Position { offset, epoch: assigned.epoch })
+    });
+    positions.collect()
+}
+
+/// The open transactions of these producers, the oldest first.
 fn open_transactions(mut producers: Vec<ProducerSummary>) -> Vec<OpenTransaction> {
     producers.retain(|producer| producer.transaction_start.is_some());
     producers.sort_by_key(|producer| producer.transaction_start);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_client::{
-    Client, Error, GroupOffsets, GroupType, PartitionName, Results, StableOffsets, Topics,
+    Client, Error, GroupOffsets, GroupType, Metadata, PartitionName, Results, StableOffsets, Topics,
 };
 use chronik_controller::MirrorChange;
 use chronik_coordinator::group::{
@@ -31,7 +31,11 @@ const INTERVAL: Duration = Duration::from_secs(5);
 const STALE_TIME: Duration = Duration::from_secs(30);
 /// The interval of attempts during a cutover.
 const RETRY: Duration = Duration::from_millis(200);
+/// The minimum time between two searches for topics in the image.
+const SEARCH_PAUSE: Duration = Duration::from_millis(50);
 pub(super) const GROUPS_PER_REQUEST: usize = 500;
+/// As the offset of a [`CopiedOffset`], it removes the committed offset.
+pub(super) const DELETED_OFFSET: i64 = -1;
 
 type Shards = Vec<(PartitionId, LeaderEpoch)>;
 /// The number of lowered offsets of each topic.
@@ -58,24 +62,26 @@ async fn image_with_topics(
     loop {
         let mut committed = ctx.core.committed.clone();
         let image = committed.borrow_and_update().image.clone();
-        let found = if ctx.core.is_registered(&image) { topics(&image) } else { Vec::new() };
-        if found.is_empty() {
+        let selected = if ctx.core.is_registered(&image) { topics(&image) } else { Vec::new() };
+        if selected.is_empty() {
             ctx.state.set_causes(task, Vec::new());
             let _ = committed.changed().await;
         } else if image.topic_named(CONSUMER_OFFSETS).is_some() {
-            return (image, found);
+            return (image, selected);
         } else if ctx.core.is_manager(&image) {
             create_internal_topic(&ctx.core, CONSUMER_OFFSETS).await;
             if ctx.image().topic_named(CONSUMER_OFFSETS).is_none() {
-                let text = "This cluster cannot create __consumer_offsets; the log output of its nodes has the reason.";
+                let text = "This cluster cannot create __consumer_offsets; the log output of \
+                     its nodes has the reason.";
                 ctx.state.set_causes(task, vec![CauseKind::LocalPartition.because(text)]);
                 tokio::time::sleep(INTERVAL).await;
             }
         }
-        tokio::time::sleep(RETRY / 4).await;
+        tokio::time::sleep(SEARCH_PAUSE).await;
     }
 }
 
+/// Copies the offsets of the groups of this broker at intervals, and looks for detached groups.
 pub(super) async fn copy(ctx: Arc<Context>) {
     let mut failing_since = None;
     loop {
@@ -85,13 +91,14 @@ pub(super) async fn copy(ctx: Arc<Context>) {
         let began = ctx.core.now();
         let causes =
             copy_offsets(&ctx, &image, &topics, None).await.unwrap_or_else(|cause| vec![cause]);
-        // Elections delay single groups all the time.
+
+        // Elections delay single groups all the time, so a transient cause is reported only if it lasts.
         let (transient, mut lasting): (Vec<_>, Vec<_>) =
             causes.into_iter().partition(|cause| cause.kind.is_transient());
-        failing_since = failing_since.or(Some(began)).filter(|_| !transient.is_empty());
-        if let Some(cause) = transient.first().filter(|_| {
-            failing_since.is_some_and(|since| ctx.core.now().since(since) >= STALE_TIME)
-        }) {
+        failing_since = if transient.is_empty() { None } else { failing_since.or(Some(began)) };
+        if let Some(cause) = transient.first()
+            && failing_since.is_some_and(|since| ctx.core.now().since(since) >= STALE_TIME)
+        {
             lasting.push(match cause.kind {
                 CauseKind::LocalPartition => cause.clone(),
                 _ => CauseKind::GroupOffsets
@@ -99,6 +106,7 @@ pub(super) async fn copy(ctx: Arc<Context>) {
             });
         }
         ctx.state.set_causes(Task::Groups, lasting);
+
         // After an error, which the copy reports too, the last notices stay: a failover must show them.
         if let Ok(notices) = detached::find(&ctx.mirrors, &ctx.source, ctx.name()).await {
             ctx.state.set_causes(Task::Detached, notices);
@@ -117,11 +125,12 @@ async fn source_offsets(
     if is_last {
         return client.stable_offsets(groups).await.map_err(cause);
     }
+
     let known = |offsets: GroupOffsets| {
         offsets.into_iter().map(|(name, offset)| (name, Some(offset))).collect()
     };
-    let found = client.committed_offsets(groups).await.map_err(cause)?;
-    Ok(found.into_iter().map(|(group, offsets)| (group, offsets.map(known))).collect())
+    let in_source = client.committed_offsets(groups).await.map_err(cause)?;
+    Ok(in_source.into_iter().map(|(group, offsets)| (group, offsets.map(known))).collect())
 }
 
 /// Copies the offsets in `topics` for the groups of this broker, and removes the copies of deleted ones. Returns the
@@ -132,61 +141,42 @@ async fn copy_offsets(
     topics: &[Arc<Topic>],
     lowered: Option<&mut Lowered>,
 ) -> Result<Vec<Cause>, Cause> {
-    let own: BTreeSet<_> =
+    let shards: BTreeSet<_> =
         own_shards(&ctx.core, image).into_iter().map(|(index, _)| index).collect();
-    let count = image
+    let shard_count = image
         .topic_named(CONSUMER_OFFSETS)
         .and_then(|topic| i32::try_from(topic.partitions.len()).ok());
-    let Some(count) = count.filter(|_| !own.is_empty() && !topics.is_empty()) else {
+    let Some(shard_count) = shard_count else { return Ok(Vec::new()) };
+    if shards.is_empty() || topics.is_empty() {
         return Ok(Vec::new());
-    };
+    }
+
     let client = ctx.source.client().await?;
     let groups =
         client.list_groups().await.or_else(Error::empty_if_unsupported).map_err(cause)?.into_iter();
     let groups = groups.filter(|group| {
-        group.kind != GroupType::Share && own.contains(&partition_of(&group.id, count))
+        group.kind != GroupType::Share && shards.contains(&partition_of(&group.id, shard_count))
     });
-    let coordinators = &ctx.mirrors.coordinators;
-    let ids = topics.iter().map(|topic| topic.id).collect::<BTreeSet<_>>();
     let mut causes = Vec::new();
-    let mut copies = BTreeMap::<String, Vec<TopicPartition>>::new();
-    for shard in &own {
-        match coordinators.groups.copies(coordinators, *shard, ListCopies(&ids)).await {
-            Ok(found) => found
-                .into_iter()
-                .filter(|one| one.is_copied)
-                .for_each(|one| copies.entry(one.group.to_string()).or_default().push(one.tp)),
-            Err(code) => causes.push(not_stored(code)),
-        }
-    }
+    let mut copies = copied_partitions(ctx, &shards, topics, &mut causes).await;
+
     // A list can lack the groups of a failed broker, so only its coordinator can tell that a group is deleted.
     let groups: BTreeSet<_> = groups.map(|group| group.id).chain(copies.keys().cloned()).collect();
-    let mut found = Vec::new();
+    let mut in_source = Vec::new();
     for part in Vec::from_iter(groups).chunks(GROUPS_PER_REQUEST) {
-        found.extend(source_offsets(client, part, lowered.is_some()).await?);
+        in_source.extend(source_offsets(client, part, lowered.is_some()).await?);
     }
-    if found.is_empty() {
+    if in_source.is_empty() {
         return Ok(causes);
     }
-    // After the offsets, so that none of them belongs to a later topic with the same name.
+
+    // The metadata is read after the offsets, so that none of them belongs to a later topic with the same name.
     let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
     let metadata = client.metadata(Topics::Named(&names)).await.map_err(cause)?;
-    let topics = topics.iter().filter(|topic| {
-        let failure = original(&metadata, topic).err();
-        causes.extend(failure.clone().filter(|cause| cause.kind != CauseKind::SourceTopicDeleted));
-        failure.is_none()
-    });
-    let topics: BTreeMap<&str, _> = topics.map(|topic| (&*topic.name, topic)).collect();
-    // The offsets of a diverged source belong to other records.
-    let followed = |name: &str, partition| {
-        let topic = topics.get(name).filter(|topic| {
-            topic.mirror.as_ref().is_none_or(|mirror| mirror.halt(partition).is_none())
-        })?;
-        Some(TopicPartition { topic_id: topic.id, partition })
-    };
+    let followed = FollowedTopics::new(image, topics, &metadata, &mut causes);
 
     let mut by_shard = BTreeMap::<_, Vec<_>>::new();
-    for (group, offsets) in found {
+    for (group, offsets) in in_source {
         let offsets = match offsets {
             Ok(offsets) => offsets,
             Err(rejection) if rejection.code == ErrorCode::GroupIdNotFound => {
@@ -197,42 +187,14 @@ async fn copy_offsets(
                 continue;
             }
         };
-        let deleted = copies.remove(&group).unwrap_or_default().into_iter().filter(|tp| {
-            image.topic(tp.topic_id).is_some_and(|topic| {
-                followed(&topic.name, tp.partition).is_some()
-                    && !offsets
-                        .contains_key(&PartitionName::new(Arc::clone(&topic.name), tp.partition))
-            })
-        });
-        let mut changes: Vec<_> = deleted.map(|tp| (tp, -1, String::new())).collect();
-        for (name, committed) in offsets {
-            match (followed(&name.topic, name.partition), committed) {
-                (None, _) => {}
-                (Some(tp), Some(committed)) => {
-                    changes.push((tp, committed.offset, committed.metadata))
-                }
-                (Some(_), None) => {
-                    let text =
-                        format!("An open transaction commits an offset of the group {group}.");
-                    causes.push(
-                        CauseKind::OpenTransaction
-                            .because(text)
-                            .of_partition(&name.topic, name.partition),
-                    );
-                }
-            }
-        }
-        let shard = partition_of(&group, count);
-        let group = Arc::<str>::from(group);
-        for (tp, offset, metadata) in changes {
-            by_shard.entry(shard).or_default().push(CopiedOffset {
-                group: Arc::clone(&group),
-                tp,
-                offset,
-                metadata: metadata.into(),
-            });
+        let copied = copies.remove(&group).unwrap_or_default();
+        let shard = partition_of(&group, shard_count);
+        for change in followed.changes(&Arc::from(group), &copied, offsets, &mut causes) {
+            by_shard.entry(shard).or_default().push(change);
         }
     }
+
+    let coordinators = &ctx.mirrors.coordinators;
     let calls: Vec<_> = by_shard
         .iter()
         .map(|(shard, offsets)| {
@@ -243,6 +205,108 @@ async fn copy_offsets(
     let lowered = lowered.unwrap_or(&mut uncounted);
     causes.extend(join_all(calls).await.into_iter().filter_map(|changed| add_up(changed, lowered)));
     Ok(causes)
+}
+
+/// For each group of `shards`, the partitions of `topics` in which its offset is a copy. Adds a cause for each
+/// shard that cannot be read.
+async fn copied_partitions(
+    ctx: &Context,
+    shards: &BTreeSet<PartitionId>,
+    topics: &[Arc<Topic>],
+    causes: &mut Vec<Cause>,
+) -> BTreeMap<String, Vec<TopicPartition>> {
+    let coordinators = &ctx.mirrors.coordinators;
+    let ids: BTreeSet<_> = topics.iter().map(|topic| topic.id).collect();
+
+    let mut by_group = BTreeMap::<String, Vec<TopicPartition>>::new();
+    for shard in shards {
+        match coordinators.groups.copies(coordinators, *shard, ListCopies(&ids)).await {
+            Ok(offsets) => {
+                for offset in offsets.into_iter().filter(|offset| offset.is_copied) {
+                    by_group.entry(offset.group.to_string()).or_default().push(offset.tp);
+                }
+            }
+            Err(code) => causes.push(not_stored(code)),
+        }
+    }
+    by_group
+}
+
+/// The local topics whose originals the source still has. Only their committed offsets follow the source.
+struct FollowedTopics<'t> {
+    image: &'t MetadataImage,
+    by_name: BTreeMap<&'t str, &'t Arc<Topic>>,
+}
+
+impl<'t> FollowedTopics<'t> {
+    /// Adds a cause for each topic that the source cannot describe.
+    fn new(
+        image: &'t MetadataImage,
+        topics: &'t [Arc<Topic>],
+        metadata: &Metadata,
+        causes: &mut Vec<Cause>,
+    ) -> Self {
+        let mut by_name = BTreeMap::new();
+        for topic in topics {
+            match original(metadata, topic) {
+                Ok(_) => {
+                    by_name.insert(&*topic.name, topic);
+                }
+                // The leaders of its partitions report a deleted topic.
+                Err(cause) if cause.kind == CauseKind::SourceTopicDeleted => {}
+                Err(cause) => causes.push(cause),
+            }
+        }
+        Self { image, by_name }
+    }
+
+    /// The local partition for one of the source, if its offsets follow the source.
+    fn local(&self, name: &PartitionName) -> Option<TopicPartition> {
+        let topic = self.by_name.get(&*name.topic)?;
+        // The offsets of a diverged source belong to other records.
+        if topic.mirror.as_ref().is_some_and(|mirror| mirror.halt(name.partition).is_some()) {
+            return None;
+        }
+        Some(TopicPartition { topic_id: topic.id, partition: name.partition })
+    }
+
+    /// The changes that give a group the offsets that it has in the source. `copied` are the partitions in which
+    /// it has a copied offset now. Adds a cause for each offset that an open transaction commits.
+    fn changes(
+        &self,
+        group: &Arc<str>,
+        copied: &[TopicPartition],
+        in_source: StableOffsets,
+        causes: &mut Vec<Cause>,
+    ) -> Vec<CopiedOffset> {
+        let mut changes = Vec::new();
+        let mut change = |tp: TopicPartition, offset: i64, metadata: String| {
+            let group = Arc::clone(group);
+            changes.push(CopiedOffset { group, tp, offset, metadata: metadata.into() });
+        };
+
+        // A copied offset can be removed, because the coordinator of the group in the source has answered without
+        // it. Offsets that were committed in this cluster are not among `copied`.
+        for &tp in copied {
+            let Some(topic) = self.image.topic(tp.topic_id) else { continue };
+            let name = PartitionName::new(Arc::clone(&topic.name), tp.partition);
+            if self.local(&name).is_some() && !in_source.contains_key(&name) {
+                change(tp, DELETED_OFFSET, String::new());
+            }
+        }
+
+        for (name, committed) in in_source {
+            let Some(tp) = self.local(&name) else { continue };
+            if let Some(committed) = committed {
+                change(tp, committed.offset, committed.metadata);
+            } else {
+                let text = format!("An open transaction commits an offset of the group {group}.");
+                let open = CauseKind::OpenTransaction.because(text);
+                causes.push(open.of_partition(&name.topic, name.partition));
+            }
+        }
+        changes
+    }
 }
 
 pub(super) fn not_stored(code: ErrorCode) -> Cause {
@@ -267,15 +331,17 @@ pub(super) async fn settle(ctx: Arc<Context>) {
     let mut lowered = Lowered::new();
     loop {
         let is_unsettled = |image: &MetadataImage, topic: &Topic| {
-            let Some(mirror) = topic.mirror.as_ref().filter(|_| topic.awaits_groups()) else {
+            let Some(mirror) = topic.mirror.as_ref() else { return false };
+            if !topic.awaits_groups() {
                 return false;
-            };
+            }
             image.topic_named(CONSUMER_OFFSETS).is_none()
                 || own_shards(&ctx.core, image)
                     .iter()
                     .any(|(index, _)| !mirror.record.settled_shards.contains(index))
         };
         let (image, mut topics) = image_with_topics(&ctx, Task::Settlement, is_unsettled).await;
+
         // A failover must not wait for the source of other topics.
         let is_failover = |topic: &Arc<Topic>| {
             topic.mirror.as_ref().is_some_and(|mirror| mirror.record.is_failover)
@@ -291,11 +357,14 @@ pub(super) async fn settle(ctx: Arc<Context>) {
             lower_and_report(&ctx, &image, &topics, &mut lowered).await
         };
         let result = attempt.await;
+
         ctx.state.set_causes(Task::Settlement, Vec::from_iter(result.err()));
         tokio::time::sleep(RETRY).await;
     }
 }
 
+/// Lowers the committed offsets that are above a final offset, where a group would skip the records that
+/// are written after the cutover. Then tells the controller that the shards of this broker are done.
 async fn lower_and_report(
     ctx: &Context,
     image: &MetadataImage,
@@ -312,18 +381,23 @@ async fn lower_and_report(
             coordinators.groups.change_offsets(coordinators, *shard, LowerOffsets(&ids))
         })
         .collect();
+    // All results are counted before a failure is returned, because a retry does not lower an offset
+    // again.
     let failures: Vec<_> =
         join_all(calls).await.into_iter().filter_map(|changed| add_up(changed, lowered)).collect();
     if let Some(cause) = failures.into_iter().next() {
         return Err(cause);
     }
+
     for part in topics.chunks(ITEMS_PER_REQUEST) {
         let topics = part
             .iter()
             .map(|topic| (topic.id, lowered.get(&topic.id).copied().unwrap_or(0)))
             .collect();
         ctx.send(MirrorChange::Settle { topics, shards: shards.clone() }).await?;
-        part.iter().for_each(|topic| _ = lowered.remove(&topic.id));
+        for topic in part {
+            lowered.remove(&topic.id);
+        }
     }
     Ok(())
 }

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 /// Limit of the consecutive placeholders that the search for the last batch skips.
 const PLACEHOLDERS_MAX: usize = 64;
 
-/// See the module. It ends with the role term of the partition.
+/// A led partition with the state of its copy. It ends with the role term of the partition.
 pub(crate) struct LedCopy {
     pub partition: Arc<Partition>,
     /// The ID of the topic in the source.
@@ -32,14 +32,15 @@ impl LedCopy {
         let caught_up_ms = mirror.partitions.get(&index).map_or(0, |known| known.caught_up_ms);
         let behind =
             clock.wall().millis_since(Timestamp(caught_up_ms.max(mirror.record.created_ms)));
-        let mut state = PartitionCopy::new(
-            clock.monotonic(),
-            Duration::from_millis(u64::try_from(behind).unwrap_or(0)),
-        );
+        let behind = Duration::from_millis(u64::try_from(behind).unwrap_or(0));
+        let mut state = PartitionCopy::new(clock.monotonic(), behind);
+
+        // The halt of an earlier leader stays, because the source may no longer show its cause.
         if let Some(halt) = mirror.halt(index) {
             let kind = CauseKind::from_name(&halt.kind).unwrap_or(CauseKind::Diverged);
             state.stop(clock.monotonic(), kind.because(&halt.text));
         }
+
         let source_id = mirror.record.source_topic_id.into();
         Self { partition, source_id, state: Mutex::new(state), raise_above: Mutex::default() }
     }
@@ -72,6 +73,7 @@ impl LedCopy {
         let local = self.local();
         let start = self.state.lock().observe(now, &local);
         if let Some(start) = start {
+            // This deletes only records that the source has deleted, and none above the high watermark.
             self.partition.follow_start(start);
         }
         local
@@ -103,6 +105,7 @@ pub(super) async fn last_batch(
         BatchHeader::parse(fetched.chunks.first().map_or(&[][..], |chunk| chunk))
             .map_err(local_error)
     };
+
     let start = log.start().0;
     let mut end = end.0;
     for _ in 0..PLACEHOLDERS_MAX {
@@ -113,14 +116,17 @@ pub(super) async fn last_batch(
         if !last.is_placeholder() && !is_gap_marker(&last) {
             return Ok(Some(last));
         }
+
         // A read returns a placeholder from the requested offset on, so its first offset needs a search.
         let mut low = start;
         end -= 1;
         while low < end {
             let middle = low.midpoint(end);
-            match batch_at(middle).await?.next_offset() == last.next_offset() {
-                true => end = middle,
-                false => low = middle + 1,
+            let is_same_batch = batch_at(middle).await?.next_offset() == last.next_offset();
+            if is_same_batch {
+                end = middle;
+            } else {
+                low = middle + 1;
             }
         }
     }

@@ -8,9 +8,11 @@ use prometheus_client::encoding::DescriptorEncoder;
 use crate::mirror::Mirrors;
 
 pub(super) fn encode(mirrors: &Mirrors, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-    let (mirrors, now) = (mirrors.all(), mirrors.core.now());
-    let totals: Vec<_> = mirrors.iter().map(|mirror| (&mirror.name, mirror.totals(now))).collect();
+    let running = mirrors.all();
+    let now = mirrors.core.now();
+    let totals: Vec<_> = running.iter().map(|mirror| (&mirror.name, mirror.totals(now))).collect();
     let series = || totals.iter().map(|(name, totals)| ([("mirror", Label::Text(name))], totals));
+
     gauges(
         encoder,
         (

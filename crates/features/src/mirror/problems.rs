@@ -25,12 +25,16 @@ pub(super) fn of(mirrors: &Mirrors) -> Vec<Problem> {
         let causes = mirror.causes(&mirrors.core.image(), mirrors.core.now());
         let mut topics: BTreeMap<_, Vec<&str>> = BTreeMap::new();
         for cause in causes.iter().filter(|cause| !cause.kind.is_notice()) {
-            let topic = Some(cause.topic.as_str()).filter(|topic| !topic.is_empty());
-            topics.entry(cause.kind).or_default().extend(topic);
+            let affected = topics.entry(cause.kind).or_default();
+            if !cause.topic.is_empty() {
+                affected.push(cause.topic.as_str());
+            }
         }
+        // Offsets that are not copied are only a consequence of an unreachable source.
         if topics.contains_key(&CauseKind::SourceUnreachable) {
             topics.remove(&CauseKind::GroupOffsets);
         }
+
         for (cause, topics) in topics {
             let (kind, text) = match cause {
                 CauseKind::Skipped => continue,
@@ -51,6 +55,7 @@ pub(super) fn of(mirrors: &Mirrors) -> Vec<Problem> {
                     format!("The mirror {name} does not copy everything ({}).", cause.name()),
                 ),
             };
+
             let mut problem = Problem::new(kind, text).subject(name).subject(cause.name());
             problem.objects.push(format!("mirror/{name}"));
             problem.command = Some(format!("chronik mirror status {name}"));

@@ -7,25 +7,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_client::{
-    Client, Connection, Error, Isolation, PartitionName, Position, Rejection, Results, Topics,
+    Client, Connection, Error, GroupMember, Isolation, PartitionName, Position, Rejection, Results,
+    Topics,
 };
 use chronik_metadata::{MetadataImage, Mirror, Topic};
-use chronik_mirror::{Cause, CauseKind, PartitionEnds, is_write_fence, prevents_promotion};
+use chronik_mirror::{
+    Cause, CauseKind, CopyEnds, PartitionEnds, is_write_fence, prevents_promotion,
+};
 use chronik_protocol::batch::batches;
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{AlterMirrorRequest, FetchPartition, FetchRequest, FetchTopic};
-use chronik_types::{ErrorCode, TopicPartition};
+use chronik_types::{ErrorCode, Offset, TopicPartition};
 
 use super::report::{Depth, Reports};
 use super::rights::list_acls;
-use super::source::{Source, cause, original, rejected};
+use super::source::{FETCH_BY_NAME, Source, cause, original, rejected};
 use super::topics::{conflict, missing};
 use crate::mirror::Mirrors;
 
 /// The time for which the source must not have received a record.
 const QUIET_TIME: Duration = Duration::from_secs(10);
-/// The last version of Fetch that identifies topics by name.
-const BY_NAME: i16 = 12;
 /// The time for the source to get a batch from its object store.
 const DOWNLOAD_WAIT_MS: u16 = 1_000;
 /// The size of a batch that usually shares a response with others.
@@ -33,6 +34,8 @@ const BATCH_BYTES: i32 = 64 << 10;
 const PARTITIONS_PER_FETCH: usize = 256;
 /// Limit of the members that an obstacle names.
 const MEMBERS_MAX: usize = 5;
+/// Limit of the warnings about ACLs that deny all writes.
+const FENCES_MAX: usize = 5;
 
 /// The obstacles and warnings of a promotion.
 #[derive(Default)]
@@ -52,7 +55,7 @@ struct Proof<'p> {
     keeps_offsets: bool,
 }
 
-type Ends = BTreeMap<PartitionName, i64>;
+type Ends = BTreeMap<PartitionName, Offset>;
 
 /// Checks the conditions for `topics`, twice within [`QUIET_TIME`] unless the request only validates.
 pub(crate) async fn prove(
@@ -75,56 +78,56 @@ pub(crate) async fn prove(
             is_whole: request.topics.is_empty(),
             keeps_offsets: request.keeps_offsets,
         };
-        let before = proof.check(false, &mut findings.obstacles).await?;
-        if !request.validate_only && findings.obstacles.is_empty() {
-            tokio::time::sleep(QUIET_TIME).await;
-            let after = proof.check(true, &mut findings.obstacles).await?;
-            findings.obstacles.extend(
-                after.iter().filter(|(name, end)| before.get(*name) != Some(end)).map(
-                    |(name, _)| {
-                        let text = format!(
-                            "The source has received records within {} s.",
-                            QUIET_TIME.as_secs()
-                        );
-                        CauseKind::Writes.because(text).of_partition(&name.topic, name.partition)
-                    },
-                ),
-            );
-        }
-        let fences = list_acls(proof.client)
-            .await
-            .ok()
-            .flatten()
-            .into_iter()
-            .flatten()
-            .filter(is_write_fence);
-        findings.warnings.extend(fences.take(MEMBERS_MAX).map(|acl| {
-            format!(
-                "The source denies Write on {:?} to User:*. This entry is not copied.",
-                acl.resource
-            )
-        }));
-        Ok(())
+        proof.run(request.validate_only, &mut findings).await
     };
-    let failure = proof.await.err();
-    findings.obstacles.extend(failure);
+
+    let result = proof.await;
+    if let Err(cause) = result {
+        findings.obstacles.insert(cause);
+    }
     findings
 }
 
 impl Proof<'_> {
+    /// Adds all findings. An error means that the proof is incomplete, which is an obstacle, too.
+    async fn run(&self, validate_only: bool, findings: &mut Findings) -> Result<(), Cause> {
+        let Findings { obstacles, warnings } = findings;
+        let before = self.check(Depth::Groups, obstacles).await?;
+
+        if !validate_only && obstacles.is_empty() {
+            tokio::time::sleep(QUIET_TIME).await;
+            let after = self.check(Depth::LastBatches, obstacles).await?;
+            for (name, end) in &after {
+                if before.get(name) != Some(end) {
+                    let seconds = QUIET_TIME.as_secs();
+                    let text = format!("The source has received records within {seconds} s.");
+                    let obstacle = CauseKind::Writes.because(text);
+                    obstacles.insert(obstacle.of_partition(&name.topic, name.partition));
+                }
+            }
+        }
+
+        if let Ok(Some(acls)) = list_acls(self.client).await {
+            for fence in acls.into_iter().filter(is_write_fence).take(FENCES_MAX) {
+                warnings.push(format!(
+                    "The source denies Write on {:?} to User:*. This entry is not copied.",
+                    fence.resource
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// Adds the current obstacles. Returns the end offsets of the source, which are read last.
-    async fn check(&self, compares: bool, obstacles: &mut BTreeSet<Cause>) -> Result<Ends, Cause> {
+    async fn check(&self, depth: Depth, obstacles: &mut BTreeSet<Cause>) -> Result<Ends, Cause> {
         let image = self.mirrors.core.image();
         let names: BTreeSet<&str> = self.topics.iter().map(|topic| &*topic.name).collect();
-        let depth = if compares { Depth::LastBatches } else { Depth::Groups };
+
         let reports =
             Reports::collect(self.mirrors, &image, &self.mirror.definition.name, depth).await;
         let concerns = |cause: &&Cause| {
-            prevents_promotion(
-                cause,
-                &names,
-                self.is_whole && image.topic_named(&cause.topic).is_none(),
-            )
+            let is_missing = self.is_whole && image.topic_named(&cause.topic).is_none();
+            prevents_promotion(cause, &names, is_missing)
         };
         obstacles.extend(reports.causes.iter().filter(concerns).cloned());
         if !self.keeps_offsets {
@@ -133,21 +136,27 @@ impl Proof<'_> {
                 reports.notices.iter().filter(|notice| notice.kind == CauseKind::GroupBehind);
             obstacles.extend(behind.filter(concerns).cloned());
         }
+
         let partitions = self.partitions(&image, obstacles).await?;
         self.check_groups(&names, obstacles).await?;
-        if compares {
+        if depth == Depth::LastBatches {
             self.compare_last_batches(&image, &partitions, &reports, obstacles).await?;
         }
+
+        // The ends are read last, so that a record written during the check shows as lag.
         let stable = self.ends(&partitions, Isolation::ReadCommitted, obstacles).await?;
         let ends = self.ends(&partitions, Isolation::ReadUncommitted, obstacles).await?;
         for (name, end) in &ends {
             let status = partitions.get(name).and_then(|tp| reports.partitions.get(tp));
-            let copy = status.map(|local| (local.high_watermark, local.log_end));
+            let copy = status.map(|local| CopyEnds {
+                high_watermark: Offset(local.high_watermark),
+                log_end: Offset(local.log_end),
+            });
             let ends =
                 PartitionEnds { copy, source_stable: stable.get(name).copied(), source: *end };
-            obstacles.extend(
-                ends.obstacle().map(|cause| cause.of_partition(&name.topic, name.partition)),
-            );
+            if let Some(obstacle) = ends.obstacle() {
+                obstacles.insert(obstacle.of_partition(&name.topic, name.partition));
+            }
         }
         Ok(ends)
     }
@@ -159,35 +168,38 @@ impl Proof<'_> {
         obstacles: &mut BTreeSet<Cause>,
     ) -> Result<BTreeMap<PartitionName, TopicPartition>, Cause> {
         let metadata = self.client.metadata(Topics::All).await.map_err(cause)?;
-        for topic in missing(image, self.mirror, &metadata).into_iter().filter(|_| self.is_whole) {
-            let new = || {
-                CauseKind::NotCopied
-                    .because("The mirror has not created the topic.")
-                    .of_topic(&topic.name)
-            };
-            obstacles.insert(conflict(image, &topic.name).unwrap_or_else(new));
+        if self.is_whole {
+            for topic in missing(image, self.mirror, &metadata) {
+                let obstacle = conflict(image, &topic.name).unwrap_or_else(|| {
+                    let text = "The mirror has not created the topic.";
+                    CauseKind::NotCopied.because(text).of_topic(&topic.name)
+                });
+                obstacles.insert(obstacle);
+            }
         }
+
         let mut partitions = BTreeMap::new();
         for topic in self.topics {
-            let obstacle = match original(&metadata, topic) {
-                Ok(found) if found.partitions.len() == topic.partitions.len() => {
-                    partitions.extend(topic.partitions.iter().map(|(partition, _)| {
-                        (
-                            PartitionName::new(Arc::clone(&topic.name), partition),
-                            TopicPartition { topic_id: topic.id, partition },
-                        )
-                    }));
-                    continue;
+            match original(&metadata, topic) {
+                Ok(in_source) if in_source.partitions.len() == topic.partitions.len() => {
+                    for (partition, _) in topic.partitions.iter() {
+                        let name = PartitionName::new(Arc::clone(&topic.name), partition);
+                        partitions.insert(name, TopicPartition { topic_id: topic.id, partition });
+                    }
                 }
-                Ok(found) => CauseKind::NotCopied
-                    .because(format!("The source has {} partitions.", found.partitions.len())),
-                Err(cause) => cause,
-            };
-            obstacles.insert(obstacle.of_topic(&topic.name));
+                Ok(in_source) => {
+                    let text = format!("The source has {} partitions.", in_source.partitions.len());
+                    obstacles.insert(CauseKind::NotCopied.because(text).of_topic(&topic.name));
+                }
+                Err(cause) => {
+                    obstacles.insert(cause.of_topic(&topic.name));
+                }
+            }
         }
         Ok(partitions)
     }
 
+    /// The end offsets in the source. Adds an obstacle for each partition whose end is unknown.
     async fn ends(
         &self,
         partitions: &BTreeMap<PartitionName, TopicPartition>,
@@ -195,33 +207,26 @@ impl Proof<'_> {
         obstacles: &mut BTreeSet<Cause>,
     ) -> Result<Ends, Cause> {
         let request = partitions.keys().map(|name| (name.clone(), Position::End)).collect();
-        let mut found: BTreeMap<_, _> = self
-            .client
-            .list_offsets(request, isolation)
-            .await
-            .map_err(cause)?
-            .into_iter()
-            .collect();
+        let answers = self.client.list_offsets(request, isolation).await.map_err(cause)?;
+        let mut answers: BTreeMap<_, _> = answers.into_iter().collect();
+
         let mut ends = Ends::new();
         for name in partitions.keys() {
-            match found
-                .remove(name)
-                .transpose()
-                .and_then(|end| end.flatten().ok_or(ErrorCode::OffsetNotAvailable.into()))
-            {
-                Ok(end) => _ = ends.insert(name.clone(), end.offset),
-                Err(rejection) => {
-                    _ = obstacles.insert(
-                        rejected("find the end offset", rejection)
-                            .of_partition(&name.topic, name.partition),
-                    )
+            let rejection: Rejection = match answers.remove(name) {
+                Some(Ok(Some(end))) => {
+                    ends.insert(name.clone(), Offset(end.offset));
+                    continue;
                 }
-            }
+                Some(Ok(None)) | None => ErrorCode::OffsetNotAvailable.into(),
+                Some(Err(rejection)) => rejection,
+            };
+            let obstacle = rejected("find the end offset", rejection);
+            obstacles.insert(obstacle.of_partition(&name.topic, name.partition));
         }
         Ok(ends)
     }
 
-    /// A group in a rebalance has no assignment, so its offsets count, too.
+    /// Adds an obstacle for each group that has members in the source and reads one of `topics`.
     async fn check_groups(
         &self,
         topics: &BTreeSet<&str>,
@@ -239,6 +244,7 @@ impl Proof<'_> {
         let active: Vec<_> = active.map(|group| group.id).collect();
         let offsets: BTreeMap<_, _> =
             self.client.committed_offsets(&active).await.map_err(cause)?.into_iter().collect();
+
         for (id, described) in self.client.describe_groups(&active).await.map_err(cause)? {
             let members = match described {
                 Ok(group) => group.members,
@@ -248,34 +254,25 @@ impl Proof<'_> {
                     continue;
                 }
             };
+            if members.is_empty() {
+                continue;
+            }
+
+            // A group in a rebalance has no assignment, so its offsets count, too.
             let committed =
                 offsets.get(&id).into_iter().flatten().flat_map(|offsets| offsets.keys());
-            let assigned = members
-                .iter()
-                .flat_map(|member| &member.partitions)
-                .chain(committed)
-                .map(|name| &*name.topic);
-            let mut read = assigned
-                .chain(members.iter().flat_map(|member| &member.topics).map(String::as_str));
-            if let Some(topic) =
-                read.find(|topic| topics.contains(topic)).filter(|_| !members.is_empty())
-            {
-                let named = members
-                    .iter()
-                    .take(MEMBERS_MAX)
-                    .map(|one| format!("{} ({})", one.client_id, one.host.trim_start_matches('/')));
-                let more = if members.len() > MEMBERS_MAX { " and others" } else { "" };
-                let text = format!(
-                    "The group {id} has members in the source: {}{more}.",
-                    named.collect::<Vec<_>>().join(", ")
-                );
-                obstacles.insert(CauseKind::GroupMembers.because(text).of_topic(topic));
+            let assigned = members.iter().flat_map(|member| &member.partitions);
+            let subscribed = members.iter().flat_map(|member| &member.topics).map(String::as_str);
+            let mut read = assigned.chain(committed).map(|name| &*name.topic).chain(subscribed);
+            if let Some(topic) = read.find(|topic| topics.contains(topic)) {
+                obstacles.insert(members_obstacle(&id, &members).of_topic(topic));
             }
         }
         Ok(())
     }
 
-    /// Equal end offsets do not prove equal records. Each cluster compacts by itself, so such topics are left out.
+    /// Compares the CRC of each last batch with the source, because equal end offsets do not prove equal records.
+    /// Compacted topics are left out, because each cluster rewrites their batches by itself.
     async fn compare_last_batches(
         &self,
         image: &MetadataImage,
@@ -295,14 +292,15 @@ impl Proof<'_> {
         let local: Vec<_> = local
             .filter_map(|(name, tp)| Some((name, reports.partitions.get(tp)?.last_batch?)))
             .collect();
+
         for part in local.chunks(PARTITIONS_PER_FETCH) {
             let expected: BTreeMap<_, _> = part.iter().copied().collect();
             let request =
                 part.iter().map(|(name, last)| ((*name).clone(), last.last_offset)).collect();
-            for (name, found) in
+            for (name, source_crc) in
                 self.client.call_leaders(request, fetch_crcs).await.map_err(cause)?
             {
-                let obstacle = match found {
+                let obstacle = match source_crc {
                     Ok(crc) if crc == expected.get(&name).map(|last| last.crc) => continue,
                     // The retention has just deleted the batch.
                     Err(rejection) if rejection.code == ErrorCode::OffsetOutOfRange => continue,
@@ -319,15 +317,27 @@ impl Proof<'_> {
     }
 }
 
+/// The obstacle that names the members which a group still has in the source.
+fn members_obstacle(group: &str, members: &[GroupMember]) -> Cause {
+    let names: Vec<_> = members
+        .iter()
+        .take(MEMBERS_MAX)
+        .map(|member| format!("{} ({})", member.client_id, member.host.trim_start_matches('/')))
+        .collect();
+    let more = if members.len() > MEMBERS_MAX { " and others" } else { "" };
+    let text = format!("The group {group} has members in the source: {}{more}.", names.join(", "));
+    CauseKind::GroupMembers.because(text)
+}
+
 /// The CRC of the batch at an offset of each partition. A response has the first batch whatever its size, so each
 /// request completes at least one partition.
 async fn fetch_crcs(
     leader: Connection,
-    mut open: Vec<(PartitionName, i64)>,
+    mut remaining: Vec<(PartitionName, i64)>,
 ) -> Result<Results<PartitionName, Option<u32>>, Error> {
     let mut results = BTreeMap::new();
-    while let Some((first, _)) = open.first().cloned() {
-        let topics = open.iter().map(|(name, offset)| {
+    while let Some((first, _)) = remaining.first().cloned() {
+        let topics = remaining.iter().map(|(name, offset)| {
             let partition = FetchPartition {
                 partition: name.partition,
                 fetch_offset: *offset,
@@ -347,8 +357,9 @@ async fn fetch_crcs(
             ..Default::default()
         };
         let wait = Duration::from_millis(DOWNLOAD_WAIT_MS.into());
-        let reply = leader.call_up_to(BY_NAME, &request, wait).await?;
+        let reply = leader.call_up_to(FETCH_BY_NAME, &request, wait).await?;
         let response = reply.decode()?;
+
         for topic in &response.responses {
             for data in &topic.partitions {
                 let records =
@@ -360,13 +371,15 @@ async fn fetch_crcs(
                 }
             }
         }
+
+        // The first partition gets a result even without a batch, so that the loop ends.
         let unread = if response.throttle_time_ms > 0 {
             Err(ErrorCode::ThrottlingQuotaExceeded.into())
         } else {
             Ok(None)
         };
         results.entry(first).or_insert(unread);
-        open.retain(|(name, _)| !results.contains_key(name));
+        remaining.retain(|(name, _)| !results.contains_key(name));
     }
     Ok(results.into_iter().collect())
 }

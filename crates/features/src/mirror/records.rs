@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_client::{LeaderEpochs, Metadata, Topics};
+use chronik_client::{Broker, LeaderEpochs, Metadata, Topics};
 use chronik_controller::{MirrorChange, PartitionFact, PartitionReport};
 use chronik_core::error::RequestError;
 use chronik_core::partition::Partition;
 use chronik_core::tasks::Backoff;
 use chronik_core::tasks::led_partitions::{self, LedPartitions, PartitionTask};
-use chronik_metadata::MetadataImage;
 use chronik_metadata::record::Halt;
+use chronik_metadata::{MetadataImage, Topic};
 use chronik_mirror::{Cause, CauseKind, rate_share};
 use chronik_types::{HostPort, Monotonic, TopicPartition};
 use tokio::sync::watch;
@@ -20,7 +20,7 @@ use tokio::task::JoinSet;
 
 use super::fetcher::{Assigned, Fetcher, Shared};
 use super::led_copy::{LedCopy, local_error};
-use super::report::{Depth, Reports};
+use super::report::{Depth, Reports, millis};
 use super::source::{cause, original};
 use super::state::Task;
 use super::{Context, is_copying};
@@ -40,9 +40,15 @@ const RATE_INTERVAL: Duration = Duration::from_secs(2);
 /// The maximum interval of the reports from which the next leader knows for how long it has been behind.
 const CAUGHT_UP_INTERVAL: Duration = Duration::from_secs(600);
 
-/// The partitions of a running fetcher, and its task.
-type Fetchers = BTreeMap<(HostPort, usize), (watch::Sender<Arc<[Assigned]>>, JoinSet<()>)>;
+/// By the address of a broker of the source, and the number of the connection to it.
+type Fetchers = BTreeMap<(HostPort, usize), RunningFetcher>;
 type SourceMetadata = Option<Arc<(Metadata, LeaderEpochs)>>;
+
+/// A fetcher, which ends when this is dropped.
+struct RunningFetcher {
+    partitions: watch::Sender<Arc<[Assigned]>>,
+    _task: JoinSet<()>,
+}
 
 pub(super) async fn run(ctx: Arc<Context>) {
     let shared = Arc::new(Shared::default());
@@ -62,6 +68,7 @@ pub(super) async fn run(ctx: Arc<Context>) {
     };
     let copies = Arc::new(Copies { ctx: Arc::clone(&ctx), shared: Arc::clone(&shared) });
     let open = led_partitions::run(&ctx.core, copies, (PAUSE, INTERVAL));
+
     // The share is set before the first fetcher begins.
     tokio::join!(biased; share_rate(&ctx, &shared), open, follow, distribute(&ctx, &shared, receiver), report);
 }
@@ -69,11 +76,12 @@ pub(super) async fn run(ctx: Arc<Context>) {
 /// Keeps the share of the maximum rate current. Only a broker with lag asks the others what they leave unused.
 async fn share_rate(ctx: &Context, shared: &Shared) {
     let total = ctx.definition.max_bytes_per_second.unsigned_abs();
-    *shared.rate_share.lock() =
-        1.0 / ctx.image().brokers().filter(|broker| broker.is_active()).count().max(1) as f64;
+    let brokers = ctx.image().brokers().filter(|broker| broker.is_active()).count();
+    *shared.rate_share.lock() = 1.0 / brokers.max(1) as f64;
     if ctx.definition.max_bytes_per_second <= 0 {
         return;
     }
+
     loop {
         tokio::time::sleep(RATE_INTERVAL).await;
         if ctx.state.totals(ctx.core.now()).lag_records > 0 {
@@ -91,24 +99,22 @@ async fn follow_source(ctx: &Context, shared: &Shared, metadata: watch::Sender<S
             ctx.state.copies().iter().map(|copy| Arc::clone(&copy.partition.topic)).collect();
         let names: Vec<&str> = topics.iter().map(|name| &**name).collect();
         let request = async {
-            ctx.source
-                .client()
-                .await?
-                .metadata_with_epochs(Topics::Named(&names))
-                .await
-                .map_err(cause)
+            let client = ctx.source.client().await?;
+            client.metadata_with_epochs(Topics::Named(&names)).await.map_err(cause)
         };
-        let found = if names.is_empty() { Ok(Default::default()) } else { request.await };
-        let pause = if found.is_ok() { METADATA_AGE_MIN } else { INTERVAL };
-        ctx.state.set_causes(Task::Records, Vec::from_iter(found.as_ref().err().cloned()));
-        if let Ok(found) = found {
-            metadata.send_replace(Some(Arc::new(found)));
+        let response = if names.is_empty() { Ok(Default::default()) } else { request.await };
+
+        let pause = if response.is_ok() { METADATA_AGE_MIN } else { INTERVAL };
+        ctx.state.set_causes(Task::Records, Vec::from_iter(response.as_ref().err().cloned()));
+        if let Ok(response) = response {
+            metadata.send_replace(Some(Arc::new(response)));
         }
         tokio::time::sleep(pause).await;
         let _ = tokio::time::timeout(METADATA_AGE_MAX, shared.needs_metadata.notified()).await;
     }
 }
 
+/// Keeps each partition assigned to a fetcher, and samples the progress of the copy.
 async fn distribute(
     ctx: &Arc<Context>,
     shared: &Arc<Shared>,
@@ -119,14 +125,18 @@ async fn distribute(
     loop {
         let source = metadata.borrow_and_update().clone();
         if let Some(source) = source {
-            assign(ctx, shared, &ctx.image(), &source, &mut fetchers);
+            let (cluster, epochs) = &*source;
+            let by_leader = group_by_leader(ctx, shared, &ctx.image(), cluster, epochs);
+            assign(ctx, shared, by_leader, &mut fetchers);
         }
+
         let now = ctx.core.now();
         if now.since(sampled) >= INTERVAL / 2 {
             let totals = ctx.state.totals(now);
             ctx.state.catch_up.lock().sample(now, totals.lag_records, totals.copied_bytes);
             sampled = now;
         }
+
         tokio::time::sleep(PAUSE).await;
         tokio::select! {
             biased;
@@ -152,8 +162,9 @@ impl PartitionTask for Copies {
 
     fn select(&self, image: &MetadataImage) -> Vec<TopicPartition> {
         self.ctx.state.remember_source_ends(image);
-        let topics =
-            image.mirrored_topics(self.ctx.name()).filter(|(_, it)| is_copying(it.record.state()));
+        let topics = image
+            .mirrored_topics(self.ctx.name())
+            .filter(|(_, mirror)| is_copying(mirror.record.state()));
         topics
             .flat_map(|(topic, _)| {
                 topic
@@ -176,10 +187,8 @@ impl PartitionTask for Copies {
     fn updated(&self, unopened: Vec<(TopicPartition, RequestError)>, has_changed: bool) {
         let image = self.ctx.image();
         let cause = |(tp, error): (TopicPartition, RequestError)| {
-            Some(
-                local_error(error.message?)
-                    .of_partition(&image.topic(tp.topic_id)?.name, tp.partition),
-            )
+            let topic = image.topic(tp.topic_id)?;
+            Some(local_error(error.message?).of_partition(&topic.name, tp.partition))
         };
         self.ctx.state.set_causes(Task::Logs, unopened.into_iter().filter_map(cause).collect());
         if has_changed {
@@ -188,31 +197,25 @@ impl PartitionTask for Copies {
     }
 }
 
-/// Passes each partition to a fetcher of its leader in the source.
-fn assign(
-    ctx: &Arc<Context>,
-    shared: &Arc<Shared>,
+/// The partitions by the address of their leader in the source. Tells each copy the epoch of that leader, and
+/// stops those without one.
+fn group_by_leader<'m>(
+    ctx: &Context,
+    shared: &Shared,
     image: &MetadataImage,
-    (metadata, epochs): &(Metadata, LeaderEpochs),
-    fetchers: &mut Fetchers,
-) {
+    metadata: &'m Metadata,
+    epochs: &LeaderEpochs,
+) -> BTreeMap<&'m HostPort, Vec<Assigned>> {
     let now = ctx.core.now();
     let mut by_leader: BTreeMap<&HostPort, Vec<Assigned>> = BTreeMap::new();
     for copy in ctx.state.copies() {
-        // The last request did not name a new topic.
-        let topic =
-            image.topic(copy.tp().topic_id).filter(|topic| metadata.topic(&topic.name).is_some());
-        let Some(topic) = topic else { continue };
-        let leader = original(metadata, topic).and_then(|found| {
-            let partition = usize::try_from(copy.tp().partition)
-                .ok()
-                .and_then(|index| found.partitions.get(index));
-            let leader = partition.and_then(|partition| metadata.broker(partition.leader?));
-            leader.ok_or_else(|| -> Cause {
-                CauseKind::SourcePartition.because("The partition has no leader in the source.")
-            })
-        });
-        match leader {
+        let Some(topic) = image.topic(copy.tp().topic_id) else { continue };
+        if metadata.topic(&topic.name).is_none() {
+            // The topic is newer than the last request for metadata. A deleted topic is listed with an error.
+            continue;
+        }
+
+        match source_leader(metadata, topic, copy.tp().partition) {
             Ok(leader) => {
                 let epoch = epochs.of(&topic.name, copy.tp().partition);
                 copy.state.lock().follow(epoch);
@@ -226,28 +229,51 @@ fn assign(
             }
         }
     }
+    by_leader
+}
+
+/// The broker of the source that leads the original of a local partition.
+fn source_leader<'m>(
+    metadata: &'m Metadata,
+    topic: &Topic,
+    index: i32,
+) -> Result<&'m Broker, Cause> {
+    let partitions = &original(metadata, topic)?.partitions;
+    let partition = usize::try_from(index).ok().and_then(|index| partitions.get(index));
+    let leader = partition.and_then(|partition| metadata.broker(partition.leader?));
+    leader.ok_or_else(|| {
+        CauseKind::SourcePartition.because("The partition has no leader in the source.")
+    })
+}
+
+/// Spreads the partitions of each leader over its fetchers. Starts missing fetchers, and ends unused ones.
+fn assign(
+    ctx: &Arc<Context>,
+    shared: &Arc<Shared>,
+    by_leader: BTreeMap<&HostPort, Vec<Assigned>>,
+    fetchers: &mut Fetchers,
+) {
     let mut old = std::mem::take(fetchers);
     for (address, assigned) in by_leader {
         for lane in 0..CONNECTIONS_MAX.min(assigned.len()) {
             let own: Arc<[Assigned]> =
                 assigned.iter().skip(lane).step_by(CONNECTIONS_MAX).cloned().collect();
             let key = (address.clone(), lane);
-            let (sender, task) = old.remove(&key).unwrap_or_else(|| {
-                let (sender, receiver) = watch::channel(Arc::clone(&own));
+            let running = old.remove(&key).unwrap_or_else(|| {
+                let (partitions, receiver) = watch::channel(Arc::clone(&own));
+                let fetcher = Fetcher::new(Arc::clone(ctx), Arc::clone(shared), address.clone());
                 let mut task = JoinSet::new();
-                task.spawn(
-                    Fetcher::new(Arc::clone(ctx), Arc::clone(shared), address.clone())
-                        .run(receiver),
-                );
-                (sender, task)
+                task.spawn(fetcher.run(receiver));
+                RunningFetcher { partitions, _task: task }
             });
-            sender.send_replace(own);
-            fetchers.insert(key, (sender, task));
+            running.partitions.send_replace(own);
+            fetchers.insert(key, running);
         }
     }
 }
 
-/// Sends what the image does not have yet. After a failure, the next round repeats it.
+/// Sends the controller the facts about led partitions that the image lacks: epochs of the source, halts, and
+/// times without lag. After a failure, the next round finds the same facts again.
 async fn report(ctx: &Context) -> Result<(), Cause> {
     let image = ctx.image();
     let clock = &ctx.core.env.clock;
@@ -258,11 +284,13 @@ async fn report(ctx: &Context) -> Result<(), Cause> {
         let Some(mirror) = image.topic(tp.topic_id).and_then(|topic| topic.mirror.as_ref()) else {
             continue;
         };
+
         let mut add =
             |fact| reports.push(PartitionReport { tp, leader_epoch: local.leader_epoch, fact });
         if let Some(epoch) = copy.raise_above.lock().filter(|epoch| *epoch >= local.leader_epoch) {
             add(PartitionFact::SourceEpoch(epoch));
         }
+
         let state = copy.state.lock();
         if let Some(Cause { kind, text, .. }) = state.final_cause() {
             if mirror.halt(tp.partition).is_none() {
@@ -278,7 +306,7 @@ async fn report(ctx: &Context) -> Result<(), Cause> {
                 }));
             }
         } else if let Some(retention) = local.delete_retention {
-            let millis = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
+            // The next leader of a compacted partition needs this time to tell whether its copy is stale.
             let caught_up_ms =
                 clock.wall().0.saturating_sub(millis(state.behind_for(clock.monotonic())));
             let known = mirror.partitions.get(&tp.partition).map_or(0, |known| known.caught_up_ms);
@@ -289,5 +317,6 @@ async fn report(ctx: &Context) -> Result<(), Cause> {
             }
         }
     }
+
     ctx.send_all(&reports, MirrorChange::Report).await.map(drop)
 }

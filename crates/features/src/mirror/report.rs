@@ -12,14 +12,14 @@ use chronik_peer::Message;
 use chronik_protocol::messages::{
     DescribedMirror, DescribedMirrorPartition, DescribedMirrorTopic, MirrorCause,
 };
-use chronik_types::{BrokerId, TopicPartition};
+use chronik_types::{BrokerId, Monotonic, TopicPartition};
 use futures_util::future::join_all;
 use prost::Message as _;
 
 use super::detached;
-use super::led_copy::last_batch;
+use super::led_copy::{LedCopy, last_batch};
 use super::source::Source;
-use super::state::Task;
+use super::state::{RunningMirror, Task};
 use crate::mirror::Mirrors;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -130,7 +130,7 @@ impl ReportedCause {
             text,
         };
 
-        // The first cause of each kind and topic does not count, because it can prevent the promotion of that topic.
+        // The first cause of each kind and topic is exempt from the limit, because it can prevent a promotion.
         let mut seen = BTreeSet::new();
         let (first, further): (Vec<_>, Vec<_>) =
             causes.into_iter().partition(|cause| seen.insert((cause.kind, cause.topic.clone())));
@@ -146,7 +146,7 @@ impl ReportedCause {
     }
 }
 
-fn millis(time: Duration) -> i64 {
+pub(super) fn millis(time: Duration) -> i64 {
     i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }
 
@@ -157,8 +157,11 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
         true => detached::by_shard(mirrors, &request.mirror).await,
         false => BTreeMap::new(),
     };
+
     let mut failure = None;
-    if let Some(mirror) = image.mirror(&request.mirror).filter(|_| request.compares_groups) {
+    if request.compares_groups
+        && let Some(mirror) = image.mirror(&request.mirror)
+    {
         let source = Source::new(&mirrors.core, &mirror.definition);
         match detached::find(mirrors, &source, &request.mirror).await {
             Ok(notices) => state.set_causes(Task::Detached, notices),
@@ -170,27 +173,9 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
     let now = mirrors.core.now();
     let mut partitions = Vec::new();
     for copy in state.copies().into_iter().filter(|copy| !copy.partition.has_ended()) {
-        let local = copy.observe(now);
-        let last = match request.with_last_batches {
-            true => last_batch(&mirrors.core, &copy.partition.log, local.end).await,
-            false => Ok(None),
-        };
-        // Without a status, the partition is not promoted.
-        let Ok(last) = last else { continue };
-        let source_end = state.source_end(copy.tp());
-        let lag_time = copy.state.lock().lag_time(now);
-        partitions.push(PartitionStatus {
-            topic_id: copy.tp().topic_id.into(),
-            partition: copy.tp().partition,
-            leader_epoch: local.leader_epoch.0,
-            start: local.start.0,
-            high_watermark: local.high_watermark.0,
-            log_end: local.end.0,
-            source_end: source_end.map(|end| end.0),
-            lag_ms: millis(lag_time),
-            last_batch: last
-                .map(|last| LastBatch { last_offset: last.last_offset().0, crc: last.crc }),
-        });
+        if let Some(status) = partition_status(mirrors, &state, &copy, request, now).await {
+            partitions.push(status);
+        }
     }
 
     let current = state.causes(&image, now).into_iter().chain(failure);
@@ -198,7 +183,7 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
     let lag = state.totals(now).lag_records;
     let is_known = partitions.iter().all(|status| status.source_end.is_some());
     let catch_up = state.catch_up.lock();
-    let remaining_ms = catch_up.remaining(lag).filter(|_| is_known).map(millis);
+    let remaining_ms = if is_known { catch_up.remaining(lag).map(millis) } else { None };
     MirrorReport {
         partitions,
         causes: ReportedCause::all(causes),
@@ -208,6 +193,35 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
         bytes_per_second: catch_up.bytes_per_second(),
         remaining_ms,
     }
+}
+
+/// `None` if the requested last batch cannot be read. Without a status, the partition is not promoted.
+async fn partition_status(
+    mirrors: &Mirrors,
+    state: &RunningMirror,
+    copy: &LedCopy,
+    request: &ReportRequest,
+    now: Monotonic,
+) -> Option<PartitionStatus> {
+    let local = copy.observe(now);
+    let last = match request.with_last_batches {
+        true => last_batch(&mirrors.core, &copy.partition.log, local.end).await.ok()?,
+        false => None,
+    };
+
+    let source_end = state.source_end(copy.tp());
+    let lag_time = copy.state.lock().lag_time(now);
+    Some(PartitionStatus {
+        topic_id: copy.tp().topic_id.into(),
+        partition: copy.tp().partition,
+        leader_epoch: local.leader_epoch.0,
+        start: local.start.0,
+        high_watermark: local.high_watermark.0,
+        log_end: local.end.0,
+        source_end: source_end.map(|end| end.0),
+        lag_ms: millis(lag_time),
+        last_batch: last.map(|last| LastBatch { last_offset: last.last_offset().0, crc: last.crc }),
+    })
 }
 
 /// Handles [`kind::DESCRIBE_MIRROR`]; `None` if the message is malformed.
@@ -226,10 +240,14 @@ async fn report_of(
     if node == mirrors.core.options.node_id {
         return Some(own_report(mirrors, request).await);
     }
+
     let deadline = mirrors.core.after(if request.compares_groups { READ_TIMEOUT } else { TIMEOUT });
     let message = |_| Message::new(kind::DESCRIBE_MIRROR, request.encode_to_vec());
     let response = mirrors.core.call_with(node, message, deadline).await.ok()?;
-    MirrorReport::decode(response.body()).ok().filter(|_| response.kind == kind::MIRROR)
+    if response.kind != kind::MIRROR {
+        return None;
+    }
+    MirrorReport::decode(response.body()).ok()
 }
 
 /// The reports of all active brokers.
@@ -262,6 +280,7 @@ impl Reports {
         let nodes: Vec<_> =
             image.brokers().filter(|node| !node.fenced).map(|node| node.id).collect();
         let calls: Vec<_> = nodes.iter().map(|node| report_of(mirrors, *node, &request)).collect();
+
         let mut all = Self {
             partitions: BTreeMap::new(),
             causes: BTreeSet::new(),
@@ -273,53 +292,62 @@ impl Reports {
             remaining_ms: Some(0),
         };
         for (node, report) in nodes.iter().zip(join_all(calls).await) {
-            let has_lag =
-                |status: &PartitionStatus| status.source_end.is_none_or(|end| end > status.log_end);
-            all.loads.push(
-                report
-                    .as_ref()
-                    .filter(|it| !it.partitions.iter().any(has_lag))
-                    .map(|it| it.bytes_per_second),
-            );
-            let Some(report) = report else {
-                all.causes.insert(
-                    CauseKind::LocalPartition.because(format!("Node {node} does not respond.")),
-                );
-                all.remaining_ms = None;
-                continue;
-            };
-            for status in report.partitions {
-                let tp = TopicPartition {
-                    topic_id: status.topic_id.into(),
-                    partition: status.partition,
-                };
-                // A former leader can have records that its successor lacks.
-                if image.partition(tp).is_some_and(|state| {
-                    state.leader == *node && state.leader_epoch.0 <= status.leader_epoch
-                }) {
-                    all.partitions.insert(tp, status);
-                }
-            }
-            all.causes.extend(report.causes.into_iter().map(ReportedCause::into_cause));
-            all.notices.extend(report.notices.into_iter().map(ReportedCause::into_cause));
-            all.groups.extend(report.groups);
-            all.listed_shards.extend(report.listed_shards);
-            all.bytes_per_second = all.bytes_per_second.saturating_add(report.bytes_per_second);
-            all.remaining_ms =
-                all.remaining_ms.zip(report.remaining_ms).map(|(one, other)| one.max(other));
-        }
-        for (topic, _) in
-            image.mirrored_topics(mirror).filter(|(topic, _)| topic.written_by().is_some())
-        {
-            for (index, _) in topic.partitions.iter().filter(|(_, state)| !state.has_leader()) {
-                all.causes.insert(
-                    CauseKind::LocalPartition
-                        .because("The local partition has no leader.")
-                        .of_partition(&topic.name, index),
-                );
+            match report {
+                Some(report) => all.add(image, *node, report),
+                None => all.add_silent_node(*node),
             }
         }
+        all.add_leaderless_partitions(image, mirror);
         all
+    }
+
+    fn add(&mut self, image: &MetadataImage, node: BrokerId, report: MirrorReport) {
+        let has_lag = report
+            .partitions
+            .iter()
+            .any(|status| status.source_end.is_none_or(|end| end > status.log_end));
+        self.loads.push(if has_lag { None } else { Some(report.bytes_per_second) });
+
+        for status in report.partitions {
+            let tp =
+                TopicPartition { topic_id: status.topic_id.into(), partition: status.partition };
+            // A former leader can have records that its successor lacks.
+            let is_leader = image.partition(tp).is_some_and(|state| {
+                state.leader == node && state.leader_epoch.0 <= status.leader_epoch
+            });
+            if is_leader {
+                self.partitions.insert(tp, status);
+            }
+        }
+
+        self.causes.extend(report.causes.into_iter().map(ReportedCause::into_cause));
+        self.notices.extend(report.notices.into_iter().map(ReportedCause::into_cause));
+        self.groups.extend(report.groups);
+        self.listed_shards.extend(report.listed_shards);
+        self.bytes_per_second = self.bytes_per_second.saturating_add(report.bytes_per_second);
+        // The slowest broker decides, so the time is unknown if that of any broker is.
+        self.remaining_ms =
+            self.remaining_ms.zip(report.remaining_ms).map(|(longest, added)| longest.max(added));
+    }
+
+    fn add_silent_node(&mut self, node: BrokerId) {
+        let text = format!("Node {node} does not respond.");
+        self.causes.insert(CauseKind::LocalPartition.because(text));
+        self.loads.push(None);
+        self.remaining_ms = None;
+    }
+
+    /// Adds a cause for each partition without a leader, which no broker reports.
+    fn add_leaderless_partitions(&mut self, image: &MetadataImage, mirror: &str) {
+        for (topic, _) in image.mirrored_topics(mirror) {
+            if topic.written_by().is_none() {
+                continue;
+            }
+            for (index, _) in topic.partitions.iter().filter(|(_, state)| !state.has_leader()) {
+                let cause = CauseKind::LocalPartition.because("The local partition has no leader.");
+                self.causes.insert(cause.of_partition(&topic.name, index));
+            }
+        }
     }
 }
 
@@ -328,6 +356,7 @@ pub(crate) fn wire_causes(causes: BTreeSet<Cause>) -> Vec<MirrorCause<'static>> 
     let causes = Vec::from_iter(causes);
     let kinds: Vec<_> = causes.chunk_by(|a, b| a.kind == b.kind).collect();
     let share = CAUSES_MAX / kinds.len().max(1);
+
     let wire = |cause: &Cause| MirrorCause {
         kind: cause.kind.name().into(),
         topic: cause.topic.clone().into(),
@@ -349,9 +378,10 @@ pub(crate) async fn describe(
     let reports = Reports::collect(mirrors, image, &definition.name, Depth::Known).await;
     let topics = image
         .mirrored_topics(&definition.name)
-        .map(|(topic, of)| describe_topic(topic, of, &reports));
+        .map(|(topic, mirror)| describe_topic(topic, mirror, &reports));
     let mut topics: Vec<_> = topics.collect();
     topics.sort_by(|a, b| a.name.cmp(&b.name));
+
     let texts = |texts: &[String]| texts.iter().map(|text| text.clone().into()).collect();
     let count = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
     DescribedMirror {
@@ -406,6 +436,7 @@ fn describe_topic(
             (None, None) => unknown,
         })
     });
+
     let state = match mirror.record.state() {
         MirrorState::Copying => "copying",
         MirrorState::Stopping => "stopping",

@@ -30,9 +30,11 @@ const BYTES_PER_WEIGHT: usize = 128;
 pub(super) async fn run(ctx: Arc<Context>) {
     loop {
         let causes = match ctx.source.client().await {
-            Ok(client) => [copy_acls(&ctx, client).await, copy_quotas(&ctx, client).await]
-                .map(causes)
-                .concat(),
+            Ok(client) => {
+                let acls = copy_acls(&ctx, client).await;
+                let quotas = copy_quotas(&ctx, client).await;
+                [causes(acls), causes(quotas)].concat()
+            }
             Err(cause) => vec![cause],
         };
         ctx.state.set_causes(Task::Rights, causes);
@@ -44,7 +46,10 @@ fn causes(result: Result<Refusals, Cause>) -> Vec<Cause> {
     let refused = |(what, error)| {
         CauseKind::NotCreated.because(format!("This cluster does not accept {what}: {error}"))
     };
-    result.map_or_else(|cause| vec![cause], |refusals| refusals.into_iter().map(refused).collect())
+    match result {
+        Ok(refusals) => refusals.into_iter().map(refused).collect(),
+        Err(cause) => vec![cause],
+    }
 }
 
 /// The entries of the source that this cluster knows; `None` if it has no authorizer, or no API for them.
@@ -67,6 +72,7 @@ pub(super) async fn list_acls(client: &Client) -> Result<Option<BTreeSet<Acl>>, 
         Err(rejection) if rejection.code == ErrorCode::SecurityDisabled => return Ok(None),
         checked => checked.map_err(|rejection| rejected("list the ACLs", rejection))?,
     }
+
     let acls = response.resources.iter().flat_map(|resource| {
         resource.acls.iter().filter_map(|entry| {
             Some(Acl {
@@ -89,43 +95,61 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
         listed => listed?,
     };
     let image = ctx.image();
-    let (Some(mut listed), Some(mirror)) = (listed, image.mirror(ctx.name())) else {
-        return Ok(Refusals::new());
-    };
+    let Some(mut listed) = listed else { return Ok(Refusals::new()) };
+    let Some(mirror) = image.mirror(ctx.name()) else { return Ok(Refusals::new()) };
     listed.retain(|acl| !is_write_fence(acl));
 
     let moved = moved(ctx, &image, &listed).await;
+    // An entry is removed only if the mirror has copied it and a complete listing lacks it. So neither a
+    // failed request nor the source can remove the entries of a local administrator.
     let deleted = mirror.acls.iter().filter(|acl| !listed.contains(*acl));
-    let (deleted, gone): (Vec<_>, Vec<_>) = deleted.partition(|acl| image.acls().contains(acl));
+    let (deleted, deleted_in_both): (Vec<_>, Vec<_>) =
+        deleted.partition(|acl| image.acls().contains(acl));
     let added: Vec<_> = listed.iter().filter(|acl| !image.acls().contains(acl)).collect();
     let exceptions = moved.exceptions(&deleted, &added);
 
     let mut changes = Vec::new();
     let mut notices = Vec::new();
-    for acl in deleted.into_iter().chain(gone) {
+    for acl in deleted.into_iter().chain(deleted_in_both) {
         match exceptions.kept.contains(acl) {
             true => notices.push(notice("An ACL that the source has deleted stays", acl)),
-            false => changes.push((acl.clone(), false)),
+            false => changes.push(AclChange { acl: acl.clone(), is_added: false }),
         }
     }
     for acl in added {
         match exceptions.withheld.contains(acl) {
             true => notices.push(notice("An ACL of the source is not copied", acl)),
-            false => changes.push((acl.clone(), true)),
+            false => changes.push(AclChange { acl: acl.clone(), is_added: true }),
         }
     }
     ctx.state.set_causes(Task::KeptRights, notices);
 
-    // Between two requests, no client has a right that it has neither before nor after them.
-    changes.sort_by_key(|(acl, is_added)| (acl.permission == Permission::Allow) == *is_added);
-    let weight = |acl: &Acl| {
-        1 + (acl.resource.len() + acl.principal.len() + acl.host.len()) / BYTES_PER_WEIGHT
-    };
-    let mut refusals = Refusals::new();
-    let weighted = changes.into_iter().map(|(acl, is_added)| {
-        let weight = weight(&acl);
-        ((acl, is_added), weight)
+    send_acls(ctx, changes).await
+}
+
+/// The addition or removal of an entry.
+struct AclChange {
+    acl: Acl,
+    is_added: bool,
+}
+
+impl AclChange {
+    /// Whether it adds a grant or removes a denial.
+    fn widens_access(&self) -> bool {
+        (self.acl.permission == Permission::Allow) == self.is_added
+    }
+}
+
+async fn send_acls(ctx: &Context, mut changes: Vec<AclChange>) -> Result<Refusals, Cause> {
+    // Restrictions go first, so that between two requests no client has a right that it has neither before nor
+    // after all of them.
+    changes.sort_by_key(AclChange::widens_access);
+    let weighted = changes.into_iter().map(|AclChange { acl, is_added }| {
+        let bytes = acl.resource.len() + acl.principal.len() + acl.host.len();
+        ((acl, is_added), 1 + bytes / BYTES_PER_WEIGHT)
     });
+
+    let mut refusals = Refusals::new();
     for part in split_by_weight(weighted) {
         refusals.extend(ctx.send(MirrorChange::CopyAcls(part)).await?);
     }
@@ -136,7 +160,7 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
 async fn moved(ctx: &Context, image: &MetadataImage, listed: &BTreeSet<Acl>) -> Moved {
     let cut_over = image
         .mirrored_topics(ctx.name())
-        .filter(|(_, of)| of.record.state() != MirrorState::Copying);
+        .filter(|(_, mirror)| mirror.record.state() != MirrorState::Copying);
     let topics = cut_over.map(|(topic, _)| topic.name.to_string()).collect();
     let acls: Vec<_> = image.acls().iter().collect();
 
@@ -171,25 +195,29 @@ async fn copy_quotas(ctx: &Context, client: &Client) -> Result<Refusals, Cause> 
     let response = reply.decode().map_err(cause)?;
     Rejection::check(response.error_code, response.error_message.as_deref())
         .map_err(|rejection| rejected("list the quotas", rejection))?;
+
     let mut listed = BTreeMap::new();
     for entry in response.entries.iter().flatten() {
         let parts =
             entry.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref()));
         let Ok(entity) = QuotaEntity::from_parts(parts) else { continue };
-        let known = entry
-            .values
-            .iter()
-            .filter_map(|one| Some(((entity.clone(), Quota::from_key(&one.key)?), one.value)));
-        listed.extend(known);
+        for limit in &entry.values {
+            if let Some(quota) = Quota::from_key(&limit.key) {
+                listed.insert((entity.clone(), quota), limit.value);
+            }
+        }
     }
+
     let image = ctx.image();
     let Some(mirror) = image.mirror(ctx.name()) else { return Ok(Refusals::new()) };
+    // Only quotas that the mirror has copied are removed or changed. Those of a local administrator stay.
     let removed =
         mirror.quotas.iter().filter(|key| !listed.contains_key(*key)).map(|key| (key, None));
     let changed = listed.iter().filter(|(key, value)| match image.quotas().get(&key.0, key.1) {
         Some(local) => local != **value && mirror.quotas.contains(*key),
         None => true,
     });
+
     let changes = removed.chain(changed.map(|(key, value)| (key, Some(*value))));
     let changes = changes.map(|((entity, quota), value)| CopiedQuota {
         entity: entity.to_parts(),

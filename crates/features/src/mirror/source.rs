@@ -20,12 +20,15 @@ const CLIENT_ID: &str = "chronik-mirror";
 /// The time limit of a request, except for fetches.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The last version of Fetch that identifies topics by name.
+pub(super) const FETCH_BY_NAME: i16 = 12;
+
 /// The settings of connections, without TLS and login.
 pub(super) fn connection_options(cluster_id: Option<String>) -> ConnectionOptions {
     ConnectionOptions { cluster_id, ..ConnectionOptions::new(CLIENT_ID, TIMEOUT) }
 }
 
-/// See the module.
+/// The cluster from which a mirror copies. Its client connects at the first use.
 pub(super) struct Source {
     env: Env,
     options: Result<Options, Cause>,
@@ -90,18 +93,19 @@ pub(super) fn original<'m>(
     metadata: &'m Metadata,
     topic: &local::Topic,
 ) -> Result<&'m Topic, Cause> {
-    let stored = topic
+    let stored_id = topic
         .mirror
         .as_ref()
         .map(|mirror| mirror.record.source_topic_id.into())
         .unwrap_or_default();
-    let found = metadata
+    let listed = metadata
         .topic(&topic.name)
-        .filter(|found| found.error != ErrorCode::UnknownTopicOrPartition);
-    let cause = match found {
+        .filter(|listed| listed.error != ErrorCode::UnknownTopicOrPartition);
+
+    let cause = match listed {
         None => CauseKind::SourceTopicDeleted.because("The source no longer has the topic."),
-        Some(found) if found.error.is_error() => rejected("describe the topic", found.error),
-        Some(found) if is_same_topic(stored, found.id) => return Ok(found),
+        Some(listed) if listed.error.is_error() => rejected("describe the topic", listed.error),
+        Some(listed) if is_same_topic(stored_id, listed.id) => return Ok(listed),
         Some(_) => CauseKind::SourceTopicDeleted
             .because("The topic was deleted and created again in the source."),
     };

@@ -31,7 +31,7 @@ pub(super) enum Task {
     Secrets,
 }
 
-/// See the module.
+/// What the tasks of one mirror on this broker know about its progress and its faults.
 pub(crate) struct RunningMirror {
     pub name: String,
     pub(super) id: Uuid,
@@ -95,7 +95,7 @@ impl RunningMirror {
     pub(super) fn set_causes(&self, task: Task, causes: Vec<Cause>) {
         let mut all = self.causes.lock();
         let known: BTreeSet<_> = all.values().flatten().collect();
-        // The text about a group changes with each commit.
+        // Only a new cause is logged. The text about a group changes with each commit, so a group is new only once.
         let groups: BTreeSet<_> =
             known.iter().map(|cause| &cause.group).filter(|group| !group.is_empty()).collect();
         let is_new = |cause: &&Cause| !known.contains(cause) && !groups.contains(&cause.group);
@@ -108,6 +108,7 @@ impl RunningMirror {
                 "{text}"
             );
         }
+
         all.insert(task, causes);
     }
 
@@ -128,12 +129,14 @@ impl RunningMirror {
         let is_unreachable = causes.iter().any(|cause| cause.kind == CauseKind::SourceUnreachable);
         for copy in self.copies() {
             let state = copy.state.lock();
-            let own = state
-                .causes(now)
-                .filter(|cause| !(is_unreachable && cause.kind == CauseKind::SourceUnreachable));
-            causes.extend(own.map(|cause| {
-                cause.clone().of_partition(&copy.partition.topic, copy.tp().partition)
-            }));
+            for cause in state.causes(now) {
+                // If the whole source is unreachable, the partitions do not repeat that.
+                if is_unreachable && cause.kind == CauseKind::SourceUnreachable {
+                    continue;
+                }
+                let topic = &copy.partition.topic;
+                causes.insert(cause.clone().of_partition(topic, copy.tp().partition));
+            }
         }
 
         // A task can sleep, or wait for the source, long after a cutover has ended its cause.
@@ -159,8 +162,9 @@ impl RunningMirror {
             let lag = state.source_end().map_or(0, |end| end.since(high_watermark));
             totals.lag_records = totals.lag_records.saturating_add(u64::try_from(lag).unwrap_or(0));
             totals.lag_time = totals.lag_time.max(state.lag_time(now));
-            totals.stopped +=
-                u64::from(state.causes(now).any(|cause| cause.kind != CauseKind::Skipped));
+            if state.causes(now).any(|cause| cause.kind != CauseKind::Skipped) {
+                totals.stopped += 1;
+            }
         }
         totals
     }

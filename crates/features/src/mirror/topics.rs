@@ -26,12 +26,15 @@ const TOPIC: i8 = 2;
 const TOPIC_CONFIG: i8 = 1;
 const TOPICS_PER_REQUEST: usize = 500;
 const REPLICATION_FACTOR: &str = "default.replication.factor";
+/// The replication factor that stands for the default of this cluster.
+const DEFAULT_REPLICAS: i16 = -1;
 
 pub(super) async fn run(ctx: Arc<Context>) {
     let count = |image: &MetadataImage| image.mirror(ctx.name()).map_or(0, Mirror::topic_count);
     loop {
         let causes = copy(&ctx).await.unwrap_or_else(|cause| vec![cause]);
         ctx.state.set_causes(Task::Topics, causes);
+
         // A deleted topic is copied again at once.
         let copied = count(&ctx.image());
         let _ = tokio::time::timeout(INTERVAL, ctx.image_with(|image| count(image) < copied)).await;
@@ -45,10 +48,13 @@ pub(super) fn missing<'m>(
     metadata: &'m Metadata,
 ) -> Vec<&'m Topic> {
     let definition = &mirror.definition;
-    let selection = Selection::new(&definition.include, &definition.exclude)
-        .ok()
-        .filter(|_| !definition.has_ended);
-    let Some(selection) = selection else { return Vec::new() };
+    if definition.has_ended {
+        return Vec::new();
+    }
+    let Ok(selection) = Selection::new(&definition.include, &definition.exclude) else {
+        return Vec::new();
+    };
+
     let is_missing = |topic: &&Topic| {
         let local = image.topic_named(&topic.name).and_then(|local| local.mirror.as_ref());
         !topic.is_internal
@@ -65,6 +71,8 @@ pub(super) fn conflict(image: &MetadataImage, name: &str) -> Option<Cause> {
     image.topic_named(name).map(|_| CauseKind::Conflict.because(text).of_topic(name))
 }
 
+/// Creates missing topics, and updates the partitions and settings of the copies. Returns the causes for
+/// what it has left out.
 async fn copy(ctx: &Context) -> Result<Vec<Cause>, Cause> {
     let is_copying = |mirror: &TopicMirror| mirror.record.state() == MirrorState::Copying;
     if ctx.definition.has_ended
@@ -72,11 +80,13 @@ async fn copy(ctx: &Context) -> Result<Vec<Cause>, Cause> {
     {
         return Ok(Vec::new());
     }
+
     let client = ctx.source.client().await?;
     let broker = client.any().await.map_err(cause)?;
     let (metadata, epochs) = client.metadata_with_epochs(Topics::All).await.map_err(cause)?;
     let image = ctx.image();
     let Some(mirror) = image.mirror(ctx.name()) else { return Ok(Vec::new()) };
+
     let mut causes = missing_apis::notices(&broker, ctx.definition.copies_acls);
     let mut topics = Vec::new();
     for topic in missing(&image, mirror, &metadata) {
@@ -87,14 +97,7 @@ async fn copy(ctx: &Context) -> Result<Vec<Cause>, Cause> {
             None => topics.push(topic),
         }
     }
-    // Leaders that have all records on their disks end the tier of such a topic within a second.
-    let is_stuck = |topic: &chronik_metadata::Topic| {
-        topic.written_by().is_some() && is_compacted(&topic.configs) && image.has_tier(topic.id)
-    };
-    causes.extend(image.mirrored_topics(ctx.name()).filter(|(topic, _)| is_stuck(topic)).map(|(topic, _)| {
-        let text = "The source now compacts the topic, but older records of the copy are only in the object store, where deleted keys would remain.";
-        CauseKind::Stale.because(text).of_topic(&topic.name)
-    }));
+    causes.extend(compacted_with_tier(&image, ctx.name()));
     // The leaders report a topic that the source no longer has.
     let copies = image.mirrored_topics(ctx.name()).filter(|(_, mirror)| is_copying(mirror));
     topics.extend(copies.filter_map(|(topic, _)| original(&metadata, topic).ok()));
@@ -115,6 +118,7 @@ async fn copy(ctx: &Context) -> Result<Vec<Cause>, Cause> {
             }
         }
     }
+
     for part in split_by_weight(changes) {
         for (topic, error) in ctx.send(MirrorChange::CopyTopics(part)).await? {
             let text = format!("This cluster does not accept the topic: {error}");
@@ -124,6 +128,22 @@ async fn copy(ctx: &Context) -> Result<Vec<Cause>, Cause> {
     Ok(causes)
 }
 
+/// A cause for each copy that has become compacted while it has a tier. Leaders that have all records on their
+/// disks end such a tier within a second.
+fn compacted_with_tier(image: &MetadataImage, mirror: &str) -> Vec<Cause> {
+    let text = "The source now compacts the topic, but older records of the copy are only in \
+         the object store, where deleted keys would remain.";
+    let mut causes = Vec::new();
+    for (topic, _) in image.mirrored_topics(mirror) {
+        if topic.written_by().is_some() && is_compacted(&topic.configs) && image.has_tier(topic.id)
+        {
+            causes.push(CauseKind::Stale.because(text).of_topic(&topic.name));
+        }
+    }
+    causes
+}
+
+/// The settings in the source, by the name of the topic.
 type Settings = BTreeMap<String, Result<Vec<SourceSetting>, Rejection>>;
 
 async fn describe_settings(client: &Client, topics: &[&Topic]) -> Result<Settings, Cause> {
@@ -142,11 +162,12 @@ async fn describe_settings(client: &Client, topics: &[&Topic]) -> Result<Setting
         }
         reply => reply.map_err(cause)?,
     };
+
     let results = reply.decode().map_err(cause)?.results.into_iter().map(|result| {
-        let settings = result.configs.iter().filter_map(|one| {
-            let key = one.name.to_string();
-            let value = one.value.as_ref()?.to_string();
-            Some(SourceSetting { key, value, is_on_topic: one.config_source == TOPIC_CONFIG })
+        let settings = result.configs.iter().filter_map(|config| {
+            let key = config.name.to_string();
+            let value = config.value.as_ref()?.to_string();
+            Some(SourceSetting { key, value, is_on_topic: config.config_source == TOPIC_CONFIG })
         });
         let checked = Rejection::check(result.error_code, result.error_message.as_deref());
         (result.resource_name.to_string(), checked.map(|()| settings.collect()))
@@ -179,20 +200,26 @@ fn change(
     let options = core.options.controller();
     let own = local.map_or(&empty, |local| &local.configs);
     let configs = options.with_layers(image, own, |layers| settings_to_copy(settings, &layers));
+
     let existing = local.map_or(0, |local| local.partitions.len());
     let added =
         topic.partitions.len().saturating_sub(existing).min(options.partitions_per_request_max);
     if added == 0 && configs.is_empty() {
         return None;
     }
-    // Kafka's default is one replica, which few topics of a cluster have.
+
+    // Unless an operator has set a default, a new copy gets as many replicas as its original. The built-in
+    // default is a single replica, which few topics of a cluster have.
     let replicas =
         topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(1);
     let replication_factor = match local {
         Some(_) => 0,
-        None if core.options.static_configs.contains_key(REPLICATION_FACTOR) => -1,
-        None => i16::try_from(replicas.min(image.brokers().count()).max(1)).unwrap_or(-1),
+        None if core.options.static_configs.contains_key(REPLICATION_FACTOR) => DEFAULT_REPLICAS,
+        None => {
+            i16::try_from(replicas.min(image.brokers().count()).max(1)).unwrap_or(DEFAULT_REPLICAS)
+        }
     };
+
     let weight = 2 + added + configs.len();
     let epochs = topic.partitions.iter().map(|partition| epochs.of(&topic.name, partition.index).0);
     let copied = CopiedTopic {

@@ -107,7 +107,8 @@ impl Model {
                 let asked = last.map_or(-1, |last| last.leader_epoch.0);
                 let end = self.history.partition_point(|epoch| *epoch <= asked);
                 let epoch = end.checked_sub(1).map_or(asked, |last| self.history[last]);
-                self.copy.on_validated(now, last, (LeaderEpoch(epoch), Offset(end as i64)));
+                let epoch_end = EpochEnd { epoch: LeaderEpoch(epoch), end: Offset(end as i64) };
+                self.copy.on_validated(now, last, epoch_end);
             }
             Step::FindStart => {
                 self.copy.on_start(now, &self.local, Vec::new(), Offset(self.source_start))
