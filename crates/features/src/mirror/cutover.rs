@@ -21,6 +21,7 @@ use chronik_types::{LeaderEpoch, Offset, TopicPartition, TransactionProtocol};
 
 use super::Context;
 use super::led_copy::local_error;
+use super::rounds::Rounds;
 use super::source::{cause, original};
 use super::state::Task;
 use super::topics::INTERVAL;
@@ -59,6 +60,7 @@ fn unfinished<'i>(
 pub(super) async fn fix_final_offsets(ctx: Arc<Context>) {
     let mut committed = ctx.core.committed.clone();
     let clock = &ctx.core.env.clock;
+    let mut rounds = Rounds::new(&ctx, Task::FinalOffsets, "end the copy of a partition", RETRY);
     let mut began = None;
     loop {
         let image = committed.borrow_and_update().image.clone();
@@ -84,9 +86,9 @@ pub(super) async fn fix_final_offsets(ctx: Arc<Context>) {
         if began.is_none_or(|began| now.since(began) < USUAL_TIME) {
             causes.clear();
         }
-        ctx.state.set_causes(Task::FinalOffsets, causes);
+        rounds.report(causes);
 
-        tokio::time::sleep(RETRY).await;
+        rounds.pause().await;
         if partitions.is_empty() && committed.changed().await.is_err() {
             return;
         }
@@ -193,9 +195,10 @@ pub(super) async fn adopt_schemas(ctx: Arc<Context>) {
         })
     };
 
+    let mut rounds = Rounds::new(&ctx, Task::Adoption, "adopt the schemas of a mirror", USUAL_TIME);
     loop {
         if !is_due(&ctx.image()) {
-            ctx.state.set_causes(Task::Adoption, Vec::new());
+            rounds.report(Vec::new());
             ctx.image_with(is_due).await;
         }
 
@@ -204,8 +207,8 @@ pub(super) async fn adopt_schemas(ctx: Arc<Context>) {
             let text = format!("The schema registry cannot adopt the topic: {}", error.message);
             causes.push(CauseKind::NotCreated.because(text).of_topic(SCHEMAS));
         }
-        ctx.state.set_causes(Task::Adoption, causes);
-        tokio::time::sleep(USUAL_TIME).await;
+        rounds.report(causes);
+        rounds.pause().await;
     }
 }
 

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use chronik_client::{Connection, ConnectionOptions, Error, Rejection};
 use chronik_controller::unassigned_producer_ids;
+use chronik_core::tasks::Backoff;
 use chronik_log::ProducerSummary;
 use chronik_mirror::{
     Cause, CauseKind, EpochEnd, Fetched, Limits, OpenTransaction, PartitionCopy, Step,
@@ -121,21 +122,25 @@ impl Fetcher {
     }
 
     pub async fn run(mut self, assignments: watch::Receiver<Arc<[Assigned]>>) {
+        let core = Arc::clone(&self.ctx.core);
+        let mut retry = core.retry("fetch from the source of a mirror", Backoff::new(WAIT, WAIT));
         let mut connection = None;
         loop {
             let assignments = Arc::clone(&assignments.borrow());
-            if let Err(error) = self.round(&mut connection, &assignments).await {
-                if matches!(error, Error::TimedOut { .. }) {
-                    self.response_bytes =
-                        (self.response_bytes / SHRINK_FACTOR).max(RESPONSE_BYTES_MIN);
-                }
-                let cause = cause(error);
-                assignments.iter().for_each(|assigned| self.fail(assigned, cause.clone()));
+            let Err(error) = self.round(&mut connection, &assignments).await else {
+                retry.succeeded();
+                continue;
+            };
 
-                connection = None;
-                self.session = FetchSession::default();
-                tokio::time::sleep(WAIT).await;
+            if matches!(error, Error::TimedOut { .. }) {
+                self.response_bytes = (self.response_bytes / SHRINK_FACTOR).max(RESPONSE_BYTES_MIN);
             }
+            let cause = cause(error);
+            assignments.iter().for_each(|assigned| self.fail(assigned, cause.clone()));
+
+            connection = None;
+            self.session = FetchSession::default();
+            retry.failed(cause.text).await;
         }
     }
 

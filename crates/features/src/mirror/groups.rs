@@ -22,6 +22,7 @@ use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicPartition};
 use futures_util::future::join_all;
 
+use super::rounds::Rounds;
 use super::source::{cause, original, rejected};
 use super::state::Task;
 use super::{Context, detached};
@@ -52,7 +53,7 @@ pub(super) fn own_shards(core: &Core, image: &MetadataImage) -> Shards {
 /// Waits for an image with `__consumer_offsets` and with topics that fulfil a condition. Returns these.
 async fn image_with_topics(
     ctx: &Context,
-    task: Task,
+    rounds: &mut Rounds<'_>,
     condition: impl Fn(&MetadataImage, &Topic) -> bool,
 ) -> (MetadataImage, Vec<Arc<Topic>>) {
     let topics = |image: &MetadataImage| {
@@ -64,7 +65,7 @@ async fn image_with_topics(
         let image = committed.borrow_and_update().image.clone();
         let selected = if ctx.core.is_registered(&image) { topics(&image) } else { Vec::new() };
         if selected.is_empty() {
-            ctx.state.set_causes(task, Vec::new());
+            rounds.report(Vec::new());
             let _ = committed.changed().await;
         } else if image.topic_named(CONSUMER_OFFSETS).is_some() {
             return (image, selected);
@@ -73,7 +74,7 @@ async fn image_with_topics(
             if ctx.image().topic_named(CONSUMER_OFFSETS).is_none() {
                 let text = "This cluster cannot create __consumer_offsets; the log output of \
                      its nodes has the reason.";
-                ctx.state.set_causes(task, vec![CauseKind::LocalPartition.because(text)]);
+                rounds.report(vec![CauseKind::LocalPartition.because(text)]);
                 tokio::time::sleep(INTERVAL).await;
             }
         }
@@ -83,11 +84,12 @@ async fn image_with_topics(
 
 /// Copies the offsets of the groups of this broker at intervals, and looks for detached groups.
 pub(super) async fn copy(ctx: Arc<Context>) {
+    let mut rounds = Rounds::new(&ctx, Task::Groups, "copy the offsets of groups", INTERVAL);
     let mut failing_since = None;
     loop {
         let is_copying =
             |_: &MetadataImage, topic: &Topic| topic.mirror_state() == Some(MirrorState::Copying);
-        let (image, topics) = image_with_topics(&ctx, Task::Groups, is_copying).await;
+        let (image, topics) = image_with_topics(&ctx, &mut rounds, is_copying).await;
         let began = ctx.core.now();
         let causes =
             copy_offsets(&ctx, &image, &topics, None).await.unwrap_or_else(|cause| vec![cause]);
@@ -105,13 +107,13 @@ pub(super) async fn copy(ctx: Arc<Context>) {
                     .because(format!("The offsets of groups are not copied. {}", cause.text)),
             });
         }
-        ctx.state.set_causes(Task::Groups, lasting);
+        rounds.report(lasting);
 
         // After an error, which the copy reports too, the last notices stay: a failover must show them.
         if let Ok(notices) = detached::find(&ctx.mirrors, &ctx.source, ctx.name()).await {
             ctx.state.set_causes(Task::Detached, notices);
         }
-        tokio::time::sleep(INTERVAL).await;
+        rounds.pause().await;
     }
 }
 
@@ -328,6 +330,7 @@ fn add_up(changed: OffsetsChanged, lowered: &mut Lowered) -> Option<Cause> {
 /// Step 3 of the cutover: copies the offsets once more unless the source is lost, lowers those above a final offset,
 /// and reports this.
 pub(super) async fn settle(ctx: Arc<Context>) {
+    let mut rounds = Rounds::new(&ctx, Task::Settlement, "cut over the offsets of groups", RETRY);
     let mut lowered = Lowered::new();
     loop {
         let is_unsettled = |image: &MetadataImage, topic: &Topic| {
@@ -340,7 +343,7 @@ pub(super) async fn settle(ctx: Arc<Context>) {
                     .iter()
                     .any(|(index, _)| !mirror.record.settled_shards.contains(index))
         };
-        let (image, mut topics) = image_with_topics(&ctx, Task::Settlement, is_unsettled).await;
+        let (image, mut topics) = image_with_topics(&ctx, &mut rounds, is_unsettled).await;
 
         // A failover must not wait for the source of other topics.
         let is_failover = |topic: &Arc<Topic>| {
@@ -358,8 +361,8 @@ pub(super) async fn settle(ctx: Arc<Context>) {
         };
         let result = attempt.await;
 
-        ctx.state.set_causes(Task::Settlement, Vec::from_iter(result.err()));
-        tokio::time::sleep(RETRY).await;
+        rounds.report(Vec::from_iter(result.err()));
+        rounds.pause().await;
     }
 }
 

@@ -94,6 +94,8 @@ async fn share_rate(ctx: &Context, shared: &Shared) {
 
 /// Keeps the metadata of the source current.
 async fn follow_source(ctx: &Context, shared: &Shared, metadata: watch::Sender<SourceMetadata>) {
+    let backoff = Backoff::new(INTERVAL, INTERVAL);
+    let mut retry = ctx.core.retry("read the metadata of the source of a mirror", backoff);
     loop {
         let topics: BTreeSet<_> =
             ctx.state.copies().iter().map(|copy| Arc::clone(&copy.partition.topic)).collect();
@@ -102,14 +104,21 @@ async fn follow_source(ctx: &Context, shared: &Shared, metadata: watch::Sender<S
             let client = ctx.source.client().await?;
             client.metadata_with_epochs(Topics::Named(&names)).await.map_err(cause)
         };
-        let response = if names.is_empty() { Ok(Default::default()) } else { request.await };
+        let response: Result<_, Cause> =
+            if names.is_empty() { Ok(Default::default()) } else { request.await };
 
-        let pause = if response.is_ok() { METADATA_AGE_MIN } else { INTERVAL };
-        ctx.state.set_causes(Task::Records, Vec::from_iter(response.as_ref().err().cloned()));
-        if let Ok(response) = response {
-            metadata.send_replace(Some(Arc::new(response)));
+        match response {
+            Ok(response) => {
+                ctx.state.set_causes(Task::Records, Vec::new());
+                metadata.send_replace(Some(Arc::new(response)));
+                retry.succeeded();
+                tokio::time::sleep(METADATA_AGE_MIN).await;
+            }
+            Err(cause) => {
+                ctx.state.set_causes(Task::Records, vec![cause.clone()]);
+                retry.failed(cause.text).await;
+            }
         }
-        tokio::time::sleep(pause).await;
         let _ = tokio::time::timeout(METADATA_AGE_MAX, shared.needs_metadata.notified()).await;
     }
 }

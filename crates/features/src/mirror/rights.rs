@@ -17,6 +17,7 @@ use chronik_types::internal_topics::CONSUMER_OFFSETS;
 
 use super::Context;
 use super::report::{Depth, Reports};
+use super::rounds::Rounds;
 use super::source::{cause, rejected};
 use super::state::Task;
 use super::topics::INTERVAL;
@@ -28,6 +29,7 @@ const ANY: i8 = 1;
 const BYTES_PER_WEIGHT: usize = 128;
 
 pub(super) async fn run(ctx: Arc<Context>) {
+    let mut rounds = Rounds::new(&ctx, Task::Rights, "copy ACLs and quotas", INTERVAL);
     loop {
         let causes = match ctx.source.client().await {
             Ok(client) => {
@@ -37,8 +39,8 @@ pub(super) async fn run(ctx: Arc<Context>) {
             }
             Err(cause) => vec![cause],
         };
-        ctx.state.set_causes(Task::Rights, causes);
-        tokio::time::sleep(INTERVAL).await;
+        rounds.report(causes);
+        rounds.pause().await;
     }
 }
 
