@@ -7,6 +7,7 @@ use chronik_peer::Message;
 
 /// Decodes a forwarded controller request or its response.
 pub fn forwarded(message: &Message) {
+    chronik_features::controller_requests::register();
     let _ = forwarding::decode_request(message).is_ok();
     let _ = forwarding::decode_outcome(message);
 }

@@ -2,7 +2,8 @@
 //!
 //! The types of each request are in the file of its handler, in `handlers`. To add a request: write that
 //! file, then add a variant to [`Request`] and [`Response`]; the compiler then reports the other places
-//! to change.
+//! to change, except the tags for forwarding: `control` in `chronik-core`, or `controller_requests` in
+//! `chronik-features`.
 
 use chronik_metadata::ProducerIdBlock;
 use chronik_security::acl::Acl;

@@ -10,6 +10,7 @@
 //! users), connections (`chronik-peer`).
 
 pub mod detour;
+pub mod feature_requests;
 pub mod protobuf;
 mod schema;
 pub mod version_1;

@@ -2,8 +2,8 @@
 //!
 //! **Invariants**
 //! - A feature has the core and the handles that [`Features::new`] gives it, never the whole broker.
-//! - Its tasks, own APIs, rights, messages, problems and metrics are in its module. The core and monitoring know only
-//!   [`chronik_core::feature::Feature`].
+//! - Its tasks, own APIs, rights, messages, problems and metrics are in its module, and the tags of its requests to the
+//!   controller in [`controller_requests`]. The core and monitoring know only [`chronik_core::feature::Feature`].
 //!
 //! **Not here:** decisions and formats (`chronik-tier`, `chronik-table`, `chronik-mirror`, `chronik-share`, `chronik-registry`).
 
@@ -13,6 +13,7 @@
 )]
 
 mod committed;
+pub mod controller_requests;
 pub mod mirror;
 mod mutations;
 pub mod queues;
@@ -61,6 +62,9 @@ impl Features {
         coordinators: &Arc<Coordinators>,
         options: FeatureOptions,
     ) -> Self {
+        // Each node gets here before it handles a forwarded request, also one that is only a controller.
+        controller_requests::register();
+
         let store = Arc::new(Store::new(core, options.store));
 
         let repairs = Arc::new(Repairs::new(coordinators));
@@ -69,7 +73,8 @@ impl Features {
         let mirrors = Arc::new(Mirrors::new(coordinators, &registry));
         let tier = Arc::new(Tier::new(coordinators, &store, &registry, options.tier));
         let tables = Arc::new(Tables::new(core, &store, &registry, options.tables));
-        // The write mode of a restore replaces that of a mirror.
+
+        // The tier follows the mirrors, so that the write mode of a restore replaces that of a mirror.
         core.features.set(&[
             Arc::clone(&repairs) as _,
             Arc::clone(&registry) as _,

@@ -73,6 +73,8 @@ fn schema_samples(version: u32) -> [Sample; 3] {
 
 /// A sample of each kind of message, request and response. Each has its own values from `g`.
 fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
+    chronik_features::controller_requests::register();
+
     let mut all = vec![
         sample(kind::ADD_PARTITIONS, "", &samples::add_partitions(&mut g()), version),
         sample(kind::ADDED_PARTITIONS, "", &samples::added_partitions(&mut g()), version),
@@ -484,6 +486,21 @@ fn a_request_with_an_unknown_variant_or_a_further_field_does_not_decode() {
         head.splice(1..3, [head[1] + 1, 0xFA, 0x01]);
     }));
     assert!(!decodes_after(2, |head| head.extend([2 << 3, 1])));
+}
+
+#[test]
+fn a_request_of_a_feature_has_only_its_tag_in_version_1_and_is_rejected() {
+    use chronik_controller::{AlterMirror, MirrorChange};
+    chronik_features::controller_requests::register();
+    let request = Request::AlterMirror(AlterMirror {
+        name: "m".to_owned(),
+        id: chronik_types::Uuid::ZERO,
+        change: MirrorChange::Delete,
+    });
+
+    let message = encode(kind::FORWARD, &request, 1);
+    assert_eq!(message.head.to_vec(), [27_u8]);
+    assert!(decode_request::<Request>(kind::FORWARD, &message).is_err());
 }
 
 #[test]

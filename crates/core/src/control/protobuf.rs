@@ -45,21 +45,31 @@ pub trait Protobuf: Sized {
 
     /// Appends the value as a field of a message.
     fn put_field(&self, tag: u32, out: &mut Vec<u8>) {
-        let start = out.len();
-        self.put(tag, out);
-        if out.iter().skip(start + key_len(tag)).all(|byte| *byte == 0) {
-            out.truncate(start);
-        }
+        put_unless_zero(tag, out, |out| self.put(tag, out));
     }
 
     /// Decodes a field of a message.
     fn get_field(message: &[u8], tag: u32) -> Result<Self, DecodeError> {
-        Self::get(last(message, &[tag])?.and_then(|(_, value)| value))
+        Self::get(field(message, tag)?)
     }
 }
 
+/// Appends the field that `write` appends, unless its value is zero or empty.
+pub fn put_unless_zero(tag: u32, out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
+    let start = out.len();
+    write(out);
+    if out.iter().skip(start + key_len(tag)).all(|byte| *byte == 0) {
+        out.truncate(start);
+    }
+}
+
+/// The value of a field that is not repeated.
+pub fn field(message: &[u8], tag: u32) -> Result<Value<'_>, DecodeError> {
+    Ok(last(message, &[tag])?.and_then(|(_, value)| value))
+}
+
 /// The fields of a message that have one of `tags`.
-fn fields<'a>(
+pub fn fields<'a>(
     mut message: &'a [u8],
     tags: &[u32],
 ) -> impl Iterator<Item = Result<(u32, Value<'a>), DecodeError>> {
@@ -102,64 +112,74 @@ pub fn delimited(value: Value<'_>) -> Result<&[u8], DecodeError> {
 }
 
 /// Implements [`Protobuf`] for structs and enums, from the tags of all their fields and variants.
+///
+/// A first line `impl Trait;` selects another trait with the same methods. A last line `_ => TABLE` in an enum leaves
+/// its other variants to a table of `feature_requests`.
 #[macro_export]
 macro_rules! messages {
+    (impl $encoding:ident; $($keyword:ident $name:ident $tags:tt)+) => {
+        $($crate::message!($encoding, $keyword $name $tags);)+
+    };
     ($($keyword:ident $name:ident $tags:tt)+) => {
-        $($crate::message!($keyword $name $tags);)+
+        $($crate::message!($crate::control::protobuf::Protobuf, $keyword $name $tags);)+
     };
 }
 
 #[doc(hidden)]
 #[macro_export]
 macro_rules! message {
-    (struct $name:ident { $($tag:literal = $field:ident),+ $(,)? }) => {
+    ($encoding:path, struct $name:ident { $($tag:literal = $field:ident),+ $(,)? }) => {
         const _: () = {
         use $crate::control::{DecodeError, protobuf::*};
 
-        impl Protobuf for $name {
+        impl $encoding for $name {
             fn put(&self, tag: u32, out: &mut Vec<u8>) {
                 let Self { $($field),+ } = self;
-                put_delimited(tag, out, |out| { $($field.put_field($tag, out);)+ });
+                put_delimited(tag, out, |out| { $(<_ as $encoding>::put_field($field, $tag, out);)+ });
             }
 
             fn get(value: Value<'_>) -> Result<Self, DecodeError> {
                 let message = delimited(value)?;
-                Ok(Self { $($field: Protobuf::get_field(message, $tag)?),+ })
+                Ok(Self { $($field: <_ as $encoding>::get_field(message, $tag)?),+ })
             }
         }
         };
     };
-    (enum $name:ident {$(
+    ($encoding:path, enum $name:ident {$(
         $tag:literal = $variant:ident $(($value:ident))? $({ $first:ident, $second:ident })?
-    ),+ $(,)? }) => {
+    ),+ $(,)? $(_ => $registered:ident)? }) => {
         const _: () = {
         use $crate::control::{DecodeError, protobuf::*};
 
-        impl Protobuf for $name {
+        impl $encoding for $name {
             fn put(&self, tag: u32, out: &mut Vec<u8>) {
                 put_delimited(tag, out, |out| match self {
                     $(Self::$variant $(($value))? $({ $first, $second })? => {
-                        $crate::message!(@put $tag, out, $($value)? $($first $second)?)
+                        $crate::message!(@put $encoding, $tag, out, $($value)? $($first $second)?)
                     })+
+                    $(other => $registered.put_variant(other, out),)?
                 });
             }
 
             fn get(value: Value<'_>) -> Result<Self, DecodeError> {
                 match last(delimited(value)?, &[$($tag),+])? {
                     $(Some(($tag, _value)) => {
-                        $(let $value = Protobuf::get(_value)?;)?
+                        $(let $value = <_ as $encoding>::get(_value)?;)?
                         $(let ($first, $second) = Protobuf::get(_value)?;)?
                         Ok(Self::$variant $(($value))? $({ $first, $second })?)
                     })+
+                    $(None => $registered.get_variant(delimited(value)?),)?
                     _ => Err(DecodeError),
                 }
             }
         }
         };
     };
-    (@put $tag:literal, $out:ident,) => { ().put($tag, $out) };
-    (@put $tag:literal, $out:ident, $value:ident) => { $value.put($tag, $out) };
-    (@put $tag:literal, $out:ident, $first:ident $second:ident) => {
+    (@put $encoding:path, $tag:literal, $out:ident,) => { <() as $encoding>::put(&(), $tag, $out) };
+    (@put $encoding:path, $tag:literal, $out:ident, $value:ident) => {
+        <_ as $encoding>::put($value, $tag, $out)
+    };
+    (@put $encoding:path, $tag:literal, $out:ident, $first:ident $second:ident) => {
         $crate::control::protobuf::put_pair($tag, $out, $first, $second)
     };
 }

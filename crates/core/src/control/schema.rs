@@ -1,7 +1,8 @@
 //! Schema of the control messages: the tags of their fields and variants. Other crates define those of their own types.
 //!
 //! **Invariant:** a tag is never reused, and never gets another type. A field or variant without a tag is
-//! a compile error.
+//! a compile error, except in `Request` and `Response`: features register further variants of these, with tags from
+//! the same range (`controller_requests` in `chronik-features`).
 
 use chronik_controller::unclean_recovery::LogExtent;
 use chronik_controller::*;
@@ -10,10 +11,7 @@ use chronik_coordinator::share_state::{
     SharePartitionKey, StateChange, StateEpoch, StateRequest, StateSummary, StoredDelivery,
     StoredRange, StoredState, Write,
 };
-use chronik_metadata::record::{
-    FinalOffset, Halt, Mirror, TableCommit, TablePosition, TableTokenKey, TierCatalog, TierPointer,
-    TierRestore,
-};
+use chronik_metadata::record::TablePosition;
 use chronik_metadata::{FeatureRange, InternalEndpoint, Listener, ProducerIdBlock, StorageHealth};
 use chronik_security::acl::{
     Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType,
@@ -26,6 +24,7 @@ use chronik_types::{
 
 use super::DecodeError;
 use super::detour::Detour;
+use super::feature_requests::{FEATURE_REQUESTS, FEATURE_RESPONSES};
 use super::protobuf::{Protobuf, Value, converted, delimited, last};
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
 use crate::controller::unclean_recovery::logs::LogExtents;
@@ -61,10 +60,8 @@ messages! {
         16 = CreateAcls(request),
         17 = DeleteAcls(request),
         18 = AlterClientQuotas(request),
-        27 = AlterMirror(request),
-        28 = AlterTier(request),
         29 = AlterOfflineReplicas(request),
-        30 = AlterTable(request),
+        _ => FEATURE_REQUESTS
     }
     enum Response {
         1 = Bootstrap,
@@ -86,60 +83,16 @@ messages! {
         16 = CreateAcls(results),
         17 = DeleteAcls(results),
         18 = AlterClientQuotas(results),
-        27 = AlterMirror(result),
-        28 = AlterTier(result),
         29 = AlterOfflineReplicas(result),
-        30 = AlterTable(result),
         19 = Throttled { response, throttle_time_ms },
+        _ => FEATURE_RESPONSES
     }
     struct AllocateProducerIds { 1 = broker_id, 2 = broker_epoch }
     struct AlterClientQuotas { 1 = entities, 2 = validate_only }
     struct QuotaChanges { 1 = entity, 2 = quotas }
-    struct AlterMirror { 1 = name, 2 = id, 3 = change }
-    enum MirrorChange {
-        1 = Define(definition),
-        2 = Delete,
-        3 = CopyTopics(topics),
-        4 = DeleteTopics(topics),
-        5 = CopyAcls(acls),
-        6 = CopyQuotas(quotas),
-        7 = Report(reports),
-        8 = Stop { topics, is_failover },
-        9 = Settle { topics, shards },
-    }
-    struct CopiedTopic {
-        1 = name, 2 = topic_id, 3 = source_id, 4 = partitions, 5 = replication_factor,
-        6 = leader_epoch, 7 = configs, 8 = time_ms,
-    }
-    struct CopiedQuota { 1 = entity, 2 = key, 3 = value }
-    struct PartitionReport { 1 = tp, 2 = leader_epoch, 3 = fact }
-    enum PartitionFact { 1 = SourceEpoch(epoch), 2 = CaughtUp(time), 3 = Halted(halt), 4 = Final(end) }
-    struct Halt { 1 = kind, 2 = text }
-    struct FinalOffset { 1 = offset, 2 = aborted, 3 = source_end }
-    struct AlterTable { 1 = broker_id, 2 = broker_epoch, 3 = change }
-    enum TableChange { 1 = Commit(commit), 2 = Restore(commit), 3 = Drop { name, table_id }, 4 = TokenKey(key) }
-    struct TableTokenKey { 1 = key }
     struct TablePosition {
         1 = partition, 2 = offset, 3 = epoch, 4 = purged_end, 5 = replica, 6 = has_own_rows, 7 = given_up_start, 8 = given_up_end,
         9 = unchecked,
-    }
-    struct AlterTier { 1 = broker_id, 2 = broker_epoch, 3 = change }
-    enum TierChange {
-        1 = Pointers(updates),
-        2 = Catalog(catalog),
-        3 = Forget(number),
-        4 = Claim(number),
-        5 = BeginRestore(restore),
-        6 = Restore(parts),
-        7 = EndCreation,
-        8 = Settle(shards),
-    }
-    struct PointerUpdate { 1 = tp, 2 = leader_epoch, 3 = change }
-    enum PointerChange { 1 = Replace(pointer), 2 = Start(offset) }
-    struct TierCatalog { 1 = number, 2 = time_ms, 3 = random }
-    struct RestoredPartitions {
-        1 = name, 2 = topic_id, 3 = configs, 4 = replication_factor, 5 = first, 6 = count,
-        7 = leader_epoch, 8 = pointers,
     }
     struct ResourceName { 1 = resource_type, 2 = name }
     struct AlterConfigs { 1 = resources, 2 = validate_only }
@@ -237,11 +190,6 @@ messages! {
 }
 
 converted! {
-    Box<Mirror> as Vec<u8>: |mirror| prost::Message::encode_to_vec(mirror), |bytes| prost::Message::decode(&*bytes).ok();
-    Box<TierPointer> as TierPointer: |pointer| TierPointer::clone(pointer), |pointer| Some(Self::new(pointer));
-    TierPointer as Vec<u8>: prost::Message::encode_to_vec, |bytes| prost::Message::decode(&*bytes).ok();
-    Box<TableCommit> as Vec<u8>: prost::Message::encode_to_vec, |bytes| prost::Message::decode(&*bytes).ok();
-    Box<TierRestore> as Vec<u8>: prost::Message::encode_to_vec, |bytes| prost::Message::decode(&*bytes).ok();
     BrokerEpoch as i64: |epoch| epoch.0, |epoch| Some(Self(epoch));
     BrokerId as i32: |id| id.0, |id| Some(Self(id));
     DirectoryId as Uuid: |id| id.0, |id| Some(Self(id));

@@ -35,6 +35,7 @@ use chronik_types::{
 
 use super::DecodeError;
 use super::detour::Detour;
+use super::feature_requests::{FEATURE_REQUESTS, FEATURE_RESPONSES};
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
 use crate::controller::unclean_recovery::logs::LogExtents;
 use crate::node::outdated_image::NewerImage;
@@ -100,6 +101,7 @@ macro_rules! layout {
     };
     (enum $name:ident {
         $($number:literal = $variant:ident $(($value:ident))? $({ $($field:ident),+ })?),+ $(,)?
+        $(_ => $registered:ident)?
     }) => {
         const _: () = {
         use $crate::control::{DecodeError, version_1::Positional};
@@ -112,6 +114,7 @@ macro_rules! layout {
                         $(Positional::encode($value, out);)?
                         $($(Positional::encode($field, out);)+)?
                     })+
+                    $(other => $registered.put_in_version_1(other, out),)?
                 }
             }
 
@@ -164,10 +167,8 @@ layouts! {
         16 = CreateAcls(request),
         17 = DeleteAcls(request),
         18 = AlterClientQuotas(request),
-        27 = AlterMirror(request),
-        28 = AlterTier(request),
         29 = AlterOfflineReplicas(request),
-        30 = AlterTable(request),
+        _ => FEATURE_REQUESTS
     }
     enum Response {
         1 = Bootstrap,
@@ -189,11 +190,9 @@ layouts! {
         16 = CreateAcls(results),
         17 = DeleteAcls(results),
         18 = AlterClientQuotas(results),
-        27 = AlterMirror(result),
-        28 = AlterTier(result),
         29 = AlterOfflineReplicas(result),
-        30 = AlterTable(result),
         19 = Throttled { response, throttle_time_ms },
+        _ => FEATURE_RESPONSES
     }
     struct AllocateProducerIds { broker_id, broker_epoch }
     struct AlterClientQuotas { entities, validate_only }
@@ -270,14 +269,7 @@ macro_rules! later_versions {
     )+};
 }
 
-later_versions!(
-    StateRequest,
-    StateOutcome,
-    AlterMirror,
-    AlterTier,
-    AlterOfflineReplicas,
-    AlterTable
-);
+later_versions!(StateRequest, StateOutcome, AlterOfflineReplicas);
 later_versions!(chronik_types::TopicPartition, LogExtents, NewerImage, Detour);
 
 /// The number of fields of [`CreatedTopic`].
