@@ -75,8 +75,10 @@ impl RebalanceState {
 #[derive(Debug, Default)]
 pub(crate) struct AutoRebalance {
     check_at: Monotonic,
-    /// The active brokers at the last check, and the time since which they are the same.
-    active: (BTreeSet<BrokerId>, Monotonic),
+    /// The active brokers at the last check.
+    active: BTreeSet<BrokerId>,
+    /// The time at which that set last changed.
+    active_changed_at: Monotonic,
     inactive_since: BTreeMap<BrokerId, Monotonic>,
     /// The last search for replacements.
     replaced_at: Option<Monotonic>,
@@ -114,30 +116,35 @@ impl AutoRebalance {
             return false;
         }
         self.check_at = now.after(CHECK_INTERVAL);
+
         self.observe(update.image(), now);
-        if finish(update) {
+        if finish_moves(update) {
             return true;
         }
         if !is_enabled(options, update.image()) {
             return false;
         }
-        let time = |key| {
+
+        let configured_time = |key| {
             let millis = options.dynamic_number(update.image(), key)?;
             u64::try_from(millis).ok().map(Duration::from_millis)
         };
-        let delay = time("auto.partition.rebalance.delay.ms").unwrap_or_default();
-        let dead_after = time("auto.partition.rebalance.dead.broker.ms").unwrap_or(Duration::MAX);
+        let delay = configured_time("auto.partition.rebalance.delay.ms").unwrap_or_default();
+        let dead_after =
+            configured_time("auto.partition.rebalance.dead.broker.ms").unwrap_or(Duration::MAX);
+
         let dead = self.inactive_since.iter().filter(|(_, since)| now.since(**since) >= dead_after);
         let dead: BTreeSet<BrokerId> = dead.map(|(id, _)| *id).collect();
         // The loss of half of the brokers is more likely a fault of the network, and would overload the others.
-        let has_majority = self.active.0.len() > self.inactive_since.len();
+        let has_majority = self.active.len() > self.inactive_since.len();
         let is_due = self.replaced_at.is_none_or(|at| now.since(at) >= delay);
         if !dead.is_empty() && has_majority && is_due {
             self.replaced_at = Some(now);
-            replace(options, update, &dead);
+            replace_dead_brokers(options, update, &dead);
         }
-        if now.since(self.active.1) >= delay {
-            fill(options, update);
+
+        if now.since(self.active_changed_at) >= delay {
+            fill_waiting_brokers(options, update);
         }
         false
     }
@@ -145,9 +152,11 @@ impl AutoRebalance {
     fn observe(&mut self, image: &MetadataImage, now: Monotonic) {
         let (active, inactive): (BTreeSet<_>, BTreeSet<_>) =
             image.brokers().map(|broker| broker.id).partition(|id| image.is_active(*id));
-        if active != self.active.0 {
-            self.active = (active, now);
+        if active != self.active {
+            self.active = active;
+            self.active_changed_at = now;
         }
+
         self.inactive_since.retain(|id, _| inactive.contains(id));
         for id in inactive {
             self.inactive_since.entry(id).or_insert(now);
@@ -156,7 +165,7 @@ impl AutoRebalance {
 }
 
 /// Removes the throttle when all moves have ended. Returns whether it did.
-fn finish(update: &mut MetadataUpdate) -> bool {
+fn finish_moves(update: &mut MetadataUpdate) -> bool {
     let image = update.image();
     let state = |id| Some((id, RebalanceState::of(image, id)?));
     let mut busy: Vec<_> = image.brokers().filter_map(|broker| state(broker.id)).collect();
@@ -164,22 +173,25 @@ fn finish(update: &mut MetadataUpdate) -> bool {
     if busy.is_empty() || image.partitions().any(|(_, _, partition)| partition.is_reassigning()) {
         return false;
     }
+
     let image = image.clone();
     for (id, state) in busy {
         let has_share = state == RebalanceState::Moving && image.is_active(id);
-        set_state(update, id, (!has_share).then_some(RebalanceState::Waiting));
+        let next = if has_share { None } else { Some(RebalanceState::Waiting) };
+        set_state(update, id, next);
     }
+
     for topic in image.topics().filter(|topic| topic.configs.contains_key(THROTTLED_REPLICAS)) {
-        set(update, &ConfigResource::Topic(topic.name.clone()), THROTTLED_REPLICAS, None);
+        set_config(update, &ConfigResource::Topic(topic.name.clone()), THROTTLED_REPLICAS, None);
     }
     for broker in image.brokers() {
-        set(update, &ConfigResource::Broker(broker.id), THROTTLED_RATE, None);
+        set_config(update, &ConfigResource::Broker(broker.id), THROTTLED_RATE, None);
     }
     true
 }
 
 /// Gives the waiting brokers their share, when nothing else moves and all brokers with replicas are active and have space.
-fn fill(options: &Options, update: &mut MetadataUpdate) {
+fn fill_waiting_brokers(options: &Options, update: &mut MetadataUpdate) {
     let image = update.image();
     let is_waiting = |id: &BrokerId| {
         image.is_active(*id)
@@ -190,6 +202,7 @@ fn fill(options: &Options, update: &mut MetadataUpdate) {
     if waiting.is_empty() {
         return;
     }
+
     let mut used = BTreeSet::from_iter(waiting.iter().copied());
     for (_, _, partition) in image.partitions() {
         if partition.is_reassigning() {
@@ -200,6 +213,7 @@ fn fill(options: &Options, update: &mut MetadataUpdate) {
     if !used.iter().all(|id| image.accepts_records(*id)) {
         return;
     }
+
     let state = |id| {
         if used.contains(&id) && !image.is_cordoned(id) { State::Active } else { State::Absent }
     };
@@ -209,11 +223,13 @@ fn fill(options: &Options, update: &mut MetadataUpdate) {
         1..=MOVES_MAX => Some(RebalanceState::Moving),
         _ => Some(RebalanceState::PartlyMoving),
     };
-    start(options, update, moves);
-    waiting.into_iter().for_each(|id| set_state(update, id, state));
+    start_moves(options, update, moves);
+    for id in waiting {
+        set_state(update, id, state);
+    }
 }
 
-fn replace(options: &Options, update: &mut MetadataUpdate, dead: &BTreeSet<BrokerId>) {
+fn replace_dead_brokers(options: &Options, update: &mut MetadataUpdate, dead: &BTreeSet<BrokerId>) {
     let image = update.image().clone();
     let state = |id| match image.accepts_records(id) && !image.is_cordoned(id) {
         true => State::Active,
@@ -224,10 +240,11 @@ fn replace(options: &Options, update: &mut MetadataUpdate, dead: &BTreeSet<Broke
     if moves.is_empty() {
         return;
     }
-    start(options, update, moves);
+    start_moves(options, update, moves);
+
     let all = update.image().partitions();
     let removed: BTreeSet<_> =
-        all.flat_map(|(_, _, one)| one.removing_replicas().to_vec()).collect();
+        all.flat_map(|(_, _, partition)| partition.removing_replicas().to_vec()).collect();
     for id in dead.intersection(&removed) {
         set_state(update, *id, Some(RebalanceState::Replacing));
     }
@@ -245,67 +262,97 @@ fn plan(
         rack: broker.rack.clone(),
         state: state(broker.id),
     });
+
     let mut names = Vec::new();
     let mut partitions = Vec::new();
     for (number, topic) in image.topics_by_name().enumerate() {
         let min_in_sync = TopicRules::of(options, image, topic).min_insync_replicas;
         for (index, partition) in
-            topic.partitions.iter().filter(|(_, one)| image.is_active(one.leader))
+            topic.partitions.iter().filter(|(_, partition)| image.is_active(partition.leader))
         {
             let mut replicas = partition.replicas.to_wire();
             replicas.retain(|id| !partition.removing_replicas().contains(&BrokerId(*id)));
             names.push((&topic.name, index, replicas.len()));
-            // With too few replicas, it would reject records until the new one is in sync.
+            // With too few replicas, the partition would reject records until the new replica is in sync.
             let is_fixed = partition.is_reassigning() || replicas.len() < min_in_sync;
             partitions.push(Partition { topic: number, replicas, is_fixed, ..Default::default() });
         }
     }
     let moves = chronik_planner::plan(&brokers.collect::<Vec<_>>(), &partitions, goal);
-    let request = |one: chronik_planner::Move| {
-        let (topic, partition, count) = *names.get(one.partition)?;
-        (one.replicas.len() == count).then(|| ReassignPartition {
-            topic: topic.to_string(),
-            partition,
-            replicas: Some(one.replicas.into_iter().map(BrokerId).collect()),
-        })
-    };
-    moves.into_iter().filter_map(request).collect()
+
+    let mut reassignments = Vec::new();
+    for planned in moves {
+        let Some(&(topic, partition, replica_count)) = names.get(planned.partition) else {
+            continue;
+        };
+        // Each replica that a move removes must have a replacement.
+        if planned.replicas.len() == replica_count {
+            reassignments.push(ReassignPartition {
+                topic: topic.to_string(),
+                partition,
+                replicas: Some(planned.replicas.into_iter().map(BrokerId).collect()),
+            });
+        }
+    }
+    reassignments
 }
 
 /// Starts moves, and throttles all new replicas.
-fn start(options: &Options, update: &mut MetadataUpdate, mut partitions: Vec<ReassignPartition>) {
+fn start_moves(
+    options: &Options,
+    update: &mut MetadataUpdate,
+    mut partitions: Vec<ReassignPartition>,
+) {
     if partitions.is_empty() {
         return;
     }
+
     partitions.truncate(MOVES_MAX);
     let request =
         AlterPartitionReassignments { partitions, allow_replication_factor_change: false };
     reassign_all(options, update, &request);
+
     let image = update.image().clone();
     let mut receivers = BTreeSet::new();
     for topic in image.topics() {
-        let new = topic.partitions.iter().flat_map(|(index, partition)| {
+        let new_replicas = topic.partitions.iter().flat_map(|(index, partition)| {
             partition.adding_replicas().iter().map(move |id| (index, id.0))
         });
-        let new: Vec<_> = new.collect();
-        if !new.is_empty() {
-            receivers.extend(new.iter().map(|(_, id)| BrokerId(*id)));
-            let list = chronik_planner::throttled_replicas(&new);
-            set(update, &ConfigResource::Topic(topic.name.clone()), THROTTLED_REPLICAS, Some(list));
+        let new_replicas: Vec<_> = new_replicas.collect();
+        if !new_replicas.is_empty() {
+            receivers.extend(new_replicas.iter().map(|(_, id)| BrokerId(*id)));
+            let list = chronik_planner::throttled_replicas(&new_replicas);
+            set_config(
+                update,
+                &ConfigResource::Topic(topic.name.clone()),
+                THROTTLED_REPLICAS,
+                Some(list),
+            );
         }
     }
+
     let rate = options.dynamic_number(&image, "auto.partition.rebalance.throttled.rate");
     for id in receivers {
-        set(update, &ConfigResource::Broker(id), THROTTLED_RATE, rate.map(|rate| rate.to_string()));
+        set_config(
+            update,
+            &ConfigResource::Broker(id),
+            THROTTLED_RATE,
+            rate.map(|rate| rate.to_string()),
+        );
     }
 }
 
 fn set_state(update: &mut MetadataUpdate, id: BrokerId, state: Option<RebalanceState>) {
     let name = state.map(|state| state.name().to_owned());
-    set(update, &ConfigResource::Broker(id), REBALANCE_STATE, name);
+    set_config(update, &ConfigResource::Broker(id), REBALANCE_STATE, name);
 }
 
-fn set(update: &mut MetadataUpdate, resource: &ConfigResource, key: &str, value: Option<String>) {
+fn set_config(
+    update: &mut MetadataUpdate,
+    resource: &ConfigResource,
+    key: &str,
+    value: Option<String>,
+) {
     if update.image().configs(resource).get(key) != value.as_ref() {
         update.push(config_record(resource, key, value.as_ref()));
     }

@@ -27,7 +27,8 @@ use crate::mutations;
 use crate::options::Options;
 use crate::partition_change::TopicRules;
 
-/// Lets a stall that the `committed` image does not show yet only keep the broker out of further in-sync sets.
+/// Treats a stall that the `committed` image does not show yet as one that has just ended. The broker then joins no
+/// further in-sync set, but leaves none.
 pub(crate) fn defer_new_stall(committed: &MetadataImage, heartbeat: &mut BrokerHeartbeat) {
     if committed.broker(heartbeat.broker_id).is_none_or(|broker| !broker.disk_stalled) {
         heartbeat.disk_was_stalled |= std::mem::take(&mut heartbeat.disk_stalled);
@@ -46,6 +47,7 @@ pub fn disks_allow_in_isr(
     let Some((topic, partition)) = image.topic(tp.topic_id).zip(image.partition(tp)) else {
         return false;
     };
+
     let is_too_small = || {
         let minimum = TopicRules::of(options, image, topic).min_insync_replicas;
         partition.isr.len() < minimum.min(partition.replicas.len())
@@ -62,8 +64,14 @@ pub fn disks_allow_in_isr(
 pub(crate) struct DiskChecks {
     /// The last batch of the committed image.
     pub(crate) committed: BatchId,
-    /// That batch at the visit, and whether the disk was full.
-    last: BTreeMap<BrokerId, (BatchId, bool)>,
+    last: BTreeMap<BrokerId, Visit>,
+}
+
+/// The state at a visit of all partitions. The visit is repeated only when this state changes.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Visit {
+    committed: BatchId,
+    is_full: bool,
 }
 
 /// Applies the state of the disks from a heartbeat.
@@ -80,18 +88,26 @@ pub(crate) fn apply(
         && level >= Some(RECOVERY_LEVEL)
         && !mutations::ignore_stalled_disks();
     let cordoned = heartbeat.cordoned && level >= Some(CORDON_LEVEL);
+
     let Some(known) = update.image().broker(id) else { return };
     if (known.disk_full, known.disk_stalled, known.cordoned) != (full, stalled, cordoned) {
         let broker = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: known.epoch.0 };
         update.push(Change::BrokerDisk(BrokerDisk { broker, full, stalled, cordoned }));
     }
+
     if !full && !heartbeat.disk_stalled {
         checks.last.remove(&id);
         return;
     }
-    if checks.last.insert(id, (checks.committed, full)) == Some((checks.committed, full)) {
-        return;
+    let visit = Visit { committed: checks.committed, is_full: full };
+    if checks.last.insert(id, visit) != Some(visit) {
+        hand_over_partitions(options, update, id, full);
     }
+}
+
+/// Moves leaderships away from the broker `id`, and removes it from in-sync sets. No acknowledged record is lost,
+/// because a partition changes only if another in-sync replica accepts records.
+fn hand_over_partitions(options: &Options, update: &mut MetadataUpdate, id: BrokerId, full: bool) {
     let image = update.image().clone();
     let accepts_records = |member: &BrokerId| image.accepts_records(*member);
     let is_affected = |_: &Topic, partition: &Partition| {

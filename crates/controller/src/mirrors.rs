@@ -14,6 +14,8 @@ use crate::error::ApiError;
 use crate::features::{MIRRORS_LEVEL, RECORD_VERSION};
 use crate::metadata_update::MetadataUpdate;
 
+const NAME_BYTES_MAX: usize = 64;
+
 /// Checks that all nodes know mirrors.
 ///
 /// # Errors
@@ -35,13 +37,17 @@ pub fn check_mirrors_level(image: &MetadataImage) -> Result<(), ApiError> {
 /// The rule.
 pub fn check_mirror_name(name: &str) -> Result<(), ApiError> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    if (1..=64).contains(&name.len())
+    if (1..=NAME_BYTES_MAX).contains(&name.len())
         && name.bytes().all(is_allowed)
         && !name.starts_with(['.', '-'])
     {
         return Ok(());
     }
-    let message = "The name of a mirror has 1 to 64 letters, digits, '.', '_' and '-', and begins with neither '.' nor '-'.";
+
+    let message = format!(
+        "The name of a mirror has 1 to {NAME_BYTES_MAX} letters, digits, '.', '_' and '-', and \
+         begins with neither '.' nor '-'."
+    );
     Err(ApiError::new(ErrorCode::InvalidRequest, message))
 }
 
@@ -56,9 +62,8 @@ pub fn read_only_message(mirror: &str, topic: &str, part: &str) -> String {
 
 /// Rejects a change of a topic that is not promoted.
 pub(crate) fn check_writable(topic: &Topic, part: &str) -> Result<(), ApiError> {
-    topic.written_by().map_or(Ok(()), |mirror| {
-        Err(ApiError::new(ErrorCode::PolicyViolation, read_only_message(mirror, &topic.name, part)))
-    })
+    let Some(mirror) = topic.written_by() else { return Ok(()) };
+    Err(ApiError::new(ErrorCode::PolicyViolation, read_only_message(mirror, &topic.name, part)))
 }
 
 /// Rejects new values for the keys that a mirror owns.
@@ -86,14 +91,10 @@ pub(crate) fn mark(mirror: &str, marked: Marked, is_set: bool) -> Change {
 /// Keeps the mirror from copying a topic again that is deleted after its cutover. Applications delete and create their
 /// topics, and could not write to a new copy.
 pub(crate) fn remember_deletion(update: &mut MetadataUpdate, topic: &Topic) {
-    if let Some(mirror) =
-        topic.mirror.as_ref().filter(|of| of.record.state() != MirrorState::Copying)
-    {
-        update.push(mark(
-            &mirror.record.mirror,
-            Marked::DeletedTopic(topic.name.to_string()),
-            true,
-        ));
+    let Some(mirror) = &topic.mirror else { return };
+    if mirror.record.state() != MirrorState::Copying {
+        let deleted = Marked::DeletedTopic(topic.name.to_string());
+        update.push(mark(&mirror.record.mirror, deleted, true));
     }
 }
 

@@ -46,14 +46,18 @@ pub fn overridden_settings(options: &Options, image: &MetadataImage) -> Vec<Over
     };
     let number = |text: Option<&String>| text?.trim().parse::<i64>().ok();
     let count = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
-    let mut found = Vec::new();
-    if options.static_config.contains_key(MIN_INSYNC_REPLICAS) {
-        let stored = number(image.configs(&ConfigResource::DefaultBroker).get(MIN_INSYNC_REPLICAS));
-        let stored = stored.map(|stored| setting(MIN_INSYNC_REPLICAS, stored, StoredIn::Cluster));
-        found.extend(stored.filter(|one| one.stored != one.configured));
+    let mut overridden = Vec::new();
+
+    if options.static_config.contains_key(MIN_INSYNC_REPLICAS)
+        && let Some(stored) =
+            number(image.configs(&ConfigResource::DefaultBroker).get(MIN_INSYNC_REPLICAS))
+        && stored != options.number(MIN_INSYNC_REPLICAS)
+    {
+        overridden.push(setting(MIN_INSYNC_REPLICAS, stored, StoredIn::Cluster));
     }
-    let is_too_low = |one: &OverriddenSetting, possible| {
-        one.stored < one.configured && one.configured <= possible
+
+    let is_too_low = |setting: &OverriddenSetting, possible| {
+        setting.stored < setting.configured && setting.configured <= possible
     };
     for (name, key) in [
         (CONSUMER_OFFSETS, "offsets.topic.replication.factor"),
@@ -66,16 +70,21 @@ pub fn overridden_settings(options: &Options, image: &MetadataImage) -> Vec<Over
         let partitions = (0..).map_while(|index| topic.partitions.get(index));
         let replicas =
             count(partitions.map(|partition| partition.replicas.len()).min().unwrap_or(0));
-        let factor = Some(setting(key, replicas, StoredIn::Replicas(name)));
-        found.extend(factor.filter(|one| is_too_low(one, count(image.brokers().count()))));
+        let factor = setting(key, replicas, StoredIn::Replicas(name));
+        if is_too_low(&factor, count(image.brokers().count())) {
+            overridden.push(factor);
+        }
+
         let key = match name {
             TRANSACTION_STATE => "transaction.state.log.min.isr",
             SHARE_GROUP_STATE => "share.coordinator.state.topic.min.isr",
             _ => continue,
         };
-        let stored = number(topic.configs.get(MIN_INSYNC_REPLICAS));
-        let stored = stored.map(|stored| setting(key, stored, StoredIn::MinIsr(name)));
-        found.extend(stored.filter(|one| is_too_low(one, replicas)));
+        let Some(stored) = number(topic.configs.get(MIN_INSYNC_REPLICAS)) else { continue };
+        let min_isr = setting(key, stored, StoredIn::MinIsr(name));
+        if is_too_low(&min_isr, replicas) {
+            overridden.push(min_isr);
+        }
     }
-    found
+    overridden
 }

@@ -53,8 +53,11 @@ pub fn recover_image(
         let level = OPERATIONS_LEVEL.into();
         update.push(Change::FeatureLevel(FeatureLevel { name, level }));
     }
+
     let earlier = image.quorum_recovery().into_iter().flat_map(|earlier| earlier.lost.clone());
-    let nodes = lost.iter().map(|(id, at)| LostNode { node_id: id.0, directory: (*at).into() });
+    let nodes = lost
+        .iter()
+        .map(|(id, directory)| LostNode { node_id: id.0, directory: (*directory).into() });
     update.push(Change::QuorumRecovery(QuorumRecovery {
         term,
         lost: earlier.chain(nodes).collect(),
@@ -63,6 +66,7 @@ pub fn recover_image(
         next_broker_epoch: image.next_broker_epoch().saturating_add(COUNTER_STEP),
         next_producer_id: image.next_producer_id().0.saturating_add(COUNTER_STEP),
     }));
+
     let survives = |replica: &i32| lost.iter().all(|(id, _)| id.0 != *replica);
     let mut incomplete = Vec::new();
     let mut without_replica = Vec::new();
@@ -77,9 +81,11 @@ pub fn recover_image(
         }
         update.push(Change::Partition(next));
     }
+
     for (id, _) in lost {
         fence(options, &mut update, &[*id]);
     }
+
     incomplete.sort();
     without_replica.sort();
     RecoveredImage { image: update.into_parts().0, incomplete, without_replica, finishes_upgrade }
@@ -100,14 +106,17 @@ fn keep_survivors(
         list.retain(&survives);
     }
     let is_complete = !partition.isr.is_empty() || !partition.elr.is_empty();
+
     let survivors = partition.replicas.iter().filter(|replica| survives(replica)).count();
     if survivors > 1 && unclean_recovery::is_enabled(image) {
+        // The in-sync set can be stale. Without any claim, unclean recovery compares the logs of the survivors.
         partition.isr.clear();
         partition.elr.clear();
     } else if survivors == partition.replicas.len() {
         return true;
     } else if !is_complete {
-        // The last leader has the most records, and a replica that is being added the fewest.
+        // No survivor has a claim, so this election can lose records, which the caller reports. The last leader has
+        // the most records, and a replica that is being added the fewest.
         let candidates = partition.last_known_elr.iter().chain(&partition.replicas).copied();
         let best =
             candidates.filter(&survives).min_by_key(|id| partition.adding_replicas.contains(id));
@@ -115,6 +124,7 @@ fn keep_survivors(
         partition.last_known_elr.clear();
         partition.recovering = true;
     }
+
     if !partition.isr.contains(&partition.leader) {
         let active = partition
             .isr
@@ -122,6 +132,10 @@ fn keep_survivors(
             .find(|id| image.is_active(BrokerId(**id)) && !partition.offline.contains(id));
         partition.leader = active.copied().unwrap_or(BrokerId::NONE.0);
     }
+    debug_assert!(
+        partition.isr.iter().chain(&partition.elr).all(&survives),
+        "a lost node keeps a claim to a partition with a surviving replica"
+    );
     is_complete
 }
 

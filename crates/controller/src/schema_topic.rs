@@ -28,10 +28,6 @@ pub fn is_managed(topic: &Topic) -> bool {
 /// Whether this value of `schema.registry.managed` makes a topic managed.
 #[must_use]
 pub fn is_managed_by(value: Option<&str>) -> bool {
-    is_true(value)
-}
-
-fn is_true(value: Option<&str>) -> bool {
     value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
@@ -75,17 +71,21 @@ pub(crate) fn check_configs(
             check(image, key).map_err(invalid)?;
         }
     }
+
     let value = |key| configs.get(key).map(String::as_str);
     let managed = value(SCHEMA_REGISTRY_MANAGED);
     if let (Some(topic), None) = (current, managed) {
         let change = format!("lose the key {SCHEMA_REGISTRY_MANAGED}");
         return check_unmanaged(topic, &change);
     }
-    let policies = split_list(value("cleanup.policy").unwrap_or_default());
-    let reason = if !is_managed_by(managed) {
+    if !is_managed_by(managed) {
         return Ok(());
-    } else if name != SCHEMAS {
-        "it applies only to the topic _schemas. MirrorMaker omits the key with config.properties.exclude"
+    }
+
+    let policies = split_list(value("cleanup.policy").unwrap_or_default());
+    let reason = if name != SCHEMAS {
+        "it applies only to the topic _schemas. MirrorMaker omits the key with \
+         config.properties.exclude"
     } else if partitions != 1 {
         "the topic must have exactly one partition"
     } else if policies.is_empty() || policies.iter().any(|policy| policy != "compact") {

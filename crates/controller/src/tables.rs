@@ -39,16 +39,17 @@ pub(crate) fn check_configs(
     configs: &ConfigMap,
 ) -> Result<(), ApiError> {
     let topic = image.topic_named(name);
-    let own = |configs: &ConfigMap| -> ConfigMap {
+    let table_keys = |configs: &ConfigMap| -> ConfigMap {
         configs
             .iter()
             .filter(|(key, _)| is_table_key(key))
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect()
     };
-    if own(configs) == topic.map(|topic| own(&topic.configs)).unwrap_or_default() {
+    if table_keys(configs) == topic.map(|topic| table_keys(&topic.configs)).unwrap_or_default() {
         return Ok(());
     }
+
     let invalid = |message: String| ApiError::new(ErrorCode::InvalidConfig, message);
     check_recovery_level(image, "A table").map_err(invalid)?;
     if is_enabled(configs) && !topic.is_some_and(|topic| has_running_table(topic)) {
@@ -62,7 +63,8 @@ pub(crate) fn check_configs(
     let partition_by = configs.get(PARTITION_BY).map(|value| value.trim());
     if mode.is_keyed() && (new.retention_ms >= 0 || partition_by.is_some_and(|by| by != "none")) {
         return Err(invalid(format!(
-            "table.retention.ms and {PARTITION_BY} need table.mode=append; the mode of this table is {}.",
+            "table.retention.ms and {PARTITION_BY} need table.mode=append; the mode of this \
+             table is {}.",
             mode.name()
         )));
     }
@@ -85,8 +87,8 @@ pub(crate) fn check_configs(
     for (key, fixed, wanted) in fixed_settings {
         if wanted.is_some_and(|wanted| wanted != *fixed) {
             return Err(invalid(format!(
-                "The table {name} has {key}={fixed}, which cannot change. To build it again from the topic, set \
-                 table.enable=false, and run `chronik table drop {name}`."
+                "The table {name} has {key}={fixed}, which cannot change. To build it again from \
+                 the topic, set table.enable=false, and run `chronik table drop {name}`."
             )));
         }
     }
@@ -110,16 +112,20 @@ fn check_start(options: &Options, image: &MetadataImage, name: &str) -> Result<(
     if is_internal(name) || name == SCHEMAS {
         return Err(format!("The internal topic {name} cannot have a table."));
     }
+
     let is_own = image.topic_named(name).is_some_and(|topic| image.table_of(topic).is_some());
     if image.table(name).is_some() && !is_own {
         return Err(format!(
-            "The table {name} is that of a deleted topic. `chronik table drop {name}` deletes it with its rows."
+            "The table {name} is that of a deleted topic. `chronik table drop {name}` \
+             deletes it with its rows."
         ));
     }
+
     if image.brokers().count() > 1 && !options.static_config.contains_key("remote.log.storage.url")
     {
-        return Err("With several brokers, a table needs an object store. Set remote.log.storage.url on all nodes, \
-                    including controllers.".to_owned());
+        let message = "With several brokers, a table needs an object store. Set \
+                       remote.log.storage.url on all nodes, including controllers.";
+        return Err(message.to_owned());
     }
     Ok(())
 }

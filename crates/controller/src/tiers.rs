@@ -61,12 +61,12 @@ fn check_enabled(image: &MetadataImage, name: &str, configs: &ConfigMap) -> Resu
     }
     check_tier_level(image)
         .map_err(|error| ApiError { code: ErrorCode::InvalidConfig, ..error })?;
-    match is_internal(name) {
-        true => Err(invalid(format!(
+    if is_internal(name) {
+        return Err(invalid(format!(
             "The internal topic {name} cannot be tiered. Use remote.log.backup.enable."
-        ))),
-        false => Ok(()),
+        )));
     }
+    Ok(())
 }
 
 /// Checks a topic that a client creates.
@@ -78,7 +78,8 @@ pub(crate) fn check_new_topic(
     let is_creating =
         image.running_restore().is_some_and(|restore| restore.state() == RestoreState::Creating);
     if is_creating && !is_internal_log(name) {
-        let message = "A restore creates the topics of this cluster; `chronik tier status` shows its progress.";
+        let message = "A restore creates the topics of this cluster; `chronik tier status` \
+                       shows its progress.";
         return Err(ApiError::new(ErrorCode::LeaderNotAvailable, message));
     }
     check_enabled(image, name, configs)
@@ -95,13 +96,15 @@ fn check_backup(
     if configs.get(KEY).is_none_or(|new| image.configs(resource).get(KEY) == Some(new)) {
         return Ok(());
     }
+
     check_recovery_level(image, &format!("A dynamic value of {KEY}")).map_err(invalid)?;
-    match options.static_config.contains_key("remote.log.storage.url") {
-        true => Ok(()),
-        false => Err(invalid(format!(
-            "{KEY} needs an object store. Set remote.log.storage.url on all nodes, including controllers."
-        ))),
+    if !options.static_config.contains_key("remote.log.storage.url") {
+        return Err(invalid(format!(
+            "{KEY} needs an object store. Set remote.log.storage.url on all nodes, including \
+             controllers."
+        )));
     }
+    Ok(())
 }
 
 /// Checks the new configuration of a resource, and gives up the objects of a topic if it requests that.
@@ -111,16 +114,19 @@ pub(crate) fn change_configs(
     resource: &ConfigResource,
     configs: &ConfigMap,
 ) -> Result<(), ApiError> {
-    let (image, ConfigResource::Topic(name)) = (update.image(), resource) else {
-        return check_backup(options, update.image(), resource, configs);
+    let image = update.image();
+    let ConfigResource::Topic(name) = resource else {
+        return check_backup(options, image, resource, configs);
     };
     let Some(topic) = image.topic_named(name) else { return Ok(()) };
     check_enabled(image, name, configs)?;
+
     let has_tier = image.has_tier(topic.id);
     let was_enabled = is_enabled(&topic.configs) == Some(true);
     if !has_tier && !was_enabled {
         return Ok(());
     }
+
     let new = options.with_layers(image, configs, |layers| TopicConfig::resolve(&layers));
     // A changed default of the brokers only ends the uploads.
     let disables = !new.remote_storage_enable && (was_enabled || is_enabled(configs).is_some());
@@ -132,7 +138,9 @@ pub(crate) fn change_configs(
              `remote.storage.enable=false,remote.log.delete.on.disable=true`.",
         ));
     }
+
     if has_tier && disables {
+        // The check above has ensured `remote.log.delete.on.disable`, by which the operator gives up these records.
         update.push(Change::ClearTier(ClearTier { topic_id: topic.id.into() }));
     } else if has_tier && is_compacted(configs) && !is_compacted(&topic.configs) {
         check_compactable(image, topic, &new)?;

@@ -73,18 +73,22 @@ pub fn pending(options: &Options, image: &MetadataImage) -> Vec<(TopicPartition,
     let mut pending = Vec::new();
     for topic in image.topics() {
         let mut rules = None;
-        for (number, partition) in topic.partitions.iter().filter(|(_, it)| !it.has_leader()) {
+        for (number, partition) in topic.partitions.iter().filter(|(_, state)| !state.has_leader())
+        {
             let rules = *rules.get_or_insert_with(|| TopicRules::of(options, image, topic));
-            let required = if !rules.compares_logs_of(&partition.replicas) {
+            if !rules.compares_logs_of(&partition.replicas) {
                 continue;
-            } else if rules.unclean_election || active_claimants(image, partition).next().is_some()
-            {
-                Required::Responding
-            } else if partition.isr.is_empty() && partition.elr().is_empty() {
-                Required::All
-            } else {
-                continue;
-            };
+            }
+
+            let required =
+                if rules.unclean_election || active_claimants(image, partition).next().is_some() {
+                    Required::Responding
+                } else if partition.isr.is_empty() && partition.elr().is_empty() {
+                    Required::All
+                } else {
+                    // A replica with a claim is unavailable, and the partition waits for it.
+                    continue;
+                };
             pending.push((TopicPartition { topic_id: topic.id, partition: number }, required));
         }
     }
@@ -126,17 +130,23 @@ pub fn choose(
     let partition = image.partition(tp)?;
     let claimants: Vec<_> = active_claimants(image, partition).collect();
     let claimed = best(logs.iter().filter(|(id, _)| claimants.contains(id)));
+
     let broker_id = match (claimants.first(), claimed) {
+        // No active replica has a claim. The best log can still lack records, so the election is unclean.
         (None, _) => best(logs.iter())?.0,
+        // No claimant has reported its log, so nothing refutes the claims.
         (Some(first), None) => *first,
-        (Some(_), Some((claimant, own))) => {
+        // A log that continues that of the claimant has all its records, so either election is clean.
+        (Some(_), Some((claimant, claimed_log))) => {
             // After a loss, a log can lack records within its extent.
             let is_intact =
-                |id| image.broker(id).is_some_and(|it| it.storage == StorageHealth::Intact);
-            let longer = logs.iter().filter(|(id, log)| log.continues(own) && is_intact(*id));
+                |id| image.broker(id).is_some_and(|broker| broker.storage == StorageHealth::Intact);
+            let longer =
+                logs.iter().filter(|(id, log)| log.continues(claimed_log) && is_intact(*id));
             best(longer).map_or(*claimant, |(id, _)| *id)
         }
     };
+
     Some(BestReplica {
         tp,
         leader_epoch: partition.leader_epoch,

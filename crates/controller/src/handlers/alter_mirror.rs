@@ -141,18 +141,20 @@ pub(super) fn handle(
     if let MirrorChange::Define(definition) = change {
         return define(update, definition).map(|()| Refusals::new());
     }
-    let found = update.image().mirror(&name).map(|mirror| &mirror.definition);
-    let Some(definition) = found.filter(|definition| Uuid::from(definition.id) == id) else {
+
+    let stored = update.image().mirror(&name).map(|mirror| &mirror.definition);
+    let Some(definition) = stored.filter(|definition| Uuid::from(definition.id) == id) else {
         let is_repeated = matches!(change, MirrorChange::Delete);
         return if is_repeated { Ok(Refusals::new()) } else { Err(not_found(&name)) };
     };
-    let copies = !definition.is_paused;
+
+    let is_running = !definition.is_paused;
     let copies_acls = definition.copies_acls;
-    let copies_new = copies && !definition.has_ended;
+    let copies_new = is_running && !definition.has_ended;
     match change {
         MirrorChange::Delete => delete(update, &name)?,
-        MirrorChange::CopyTopics(topics) if copies => {
-            return Ok(creation.copy_all(update, (&name, copies_new), &topics));
+        MirrorChange::CopyTopics(topics) if is_running => {
+            return Ok(creation.copy_all(update, &name, copies_new, &topics));
         }
         MirrorChange::CopyAcls(acls) if copies_new && copies_acls => {
             return Ok(rights::copy_acls(update, &name, &acls));
@@ -161,6 +163,7 @@ pub(super) fn handle(
             return Ok(rights::copy_quotas(update, &name, quotas));
         }
         MirrorChange::DeleteTopics(ids) => {
+            // A topic that this mirror still writes has only copied records. Promoted topics are skipped.
             for id in ids {
                 if update.image().topic(id).and_then(|topic| topic.written_by()) == Some(&name) {
                     update.push(Change::RemoveTopic(RemoveTopic { topic_id: id.into() }));
@@ -168,10 +171,14 @@ pub(super) fn handle(
             }
         }
         MirrorChange::Report(reports) => {
-            reports.into_iter().for_each(|report| cutover::report(update, &name, report));
+            for report in reports {
+                cutover::report(update, &name, report);
+            }
         }
         MirrorChange::Stop { topics, is_failover } => {
-            topics.into_iter().for_each(|id| cutover::stop(update, &name, id, is_failover));
+            for id in topics {
+                cutover::stop(update, &name, id, is_failover);
+            }
         }
         MirrorChange::Settle { topics, shards } => cutover::settle(update, &name, &topics, &shards),
         MirrorChange::Define(_)
@@ -191,6 +198,7 @@ fn define(update: &mut MetadataUpdate, new: Box<record::Mirror>) -> Result<(), A
     let name = &new.name;
     let reject = |code, message: String| Err(ApiError::new(code, message));
     match image.mirror(name).map(|mirror| &*mirror.definition) {
+        // A repetition after an unknown outcome.
         Some(old) if *old == *new => return Ok(()),
         Some(old) if old.id == new.id && old.version + 1 == new.version => {}
         Some(_) if new.version == 0 => {
@@ -210,6 +218,7 @@ fn define(update: &mut MetadataUpdate, new: Box<record::Mirror>) -> Result<(), A
         }
         None => check_mirror_name(name)?,
     }
+
     update.push(Change::Mirror(new));
     Ok(())
 }
@@ -226,6 +235,8 @@ fn delete(update: &mut MetadataUpdate, name: &str) -> Result<(), ApiError> {
         );
         return Err(ApiError::new(ErrorCode::PolicyViolation, message));
     }
+
+    // The remaining topics are promoted. They keep their records, and lose only their link to the mirror.
     update.push(Change::RemoveMirror(RemoveMirror { name: name.to_owned() }));
     Ok(())
 }

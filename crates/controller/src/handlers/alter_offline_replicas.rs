@@ -49,6 +49,7 @@ pub(super) fn handle(
         {
             continue;
         }
+
         // Without a leader, the others can be waiting for a comparison of their logs.
         let is_acceptable =
             |replica| image.is_active(replica) && (partition.has_leader() || replica == id);

@@ -51,6 +51,7 @@ pub(super) fn handle(update: &mut MetadataUpdate, request: AlterTable) -> Result
     check_recovery_level(image, "A table")
         .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
     check_epoch(image, request.broker_id, request.broker_epoch)?;
+
     let change = match request.change {
         TableChange::Commit(commit) => {
             is_next(image, &commit).then_some(Change::TableCommit(commit))
@@ -64,6 +65,7 @@ pub(super) fn handle(update: &mut MetadataUpdate, request: AlterTable) -> Result
             (is_creating && is_free).then_some(Change::TableCommit(commit))
         }
         TableChange::Drop { name, table_id } => {
+            // The ID keeps a late or repeated request from dropping a newer table with this name.
             let is_meant =
                 image.table(&name).is_some_and(|old| old.pointer.table_id == table_id.into());
             is_meant.then_some(Change::RemoveTable(RemoveTable { name }))
@@ -76,18 +78,18 @@ pub(super) fn handle(update: &mut MetadataUpdate, request: AlterTable) -> Result
     Ok(())
 }
 
+/// Whether a commit creates the table of its topic, or directly follows the last commit.
 fn is_next(image: &MetadataImage, TableCommit { pointer, .. }: &TableCommit) -> bool {
-    let is_running =
-        image.topic(pointer.topic_id.into()).is_some_and(|topic| has_running_table(topic));
-    image.running_restore().is_none()
-        && match image.table(&pointer.name) {
-            None => is_running && pointer.generation == 0,
-            Some(old) => {
-                let is_next = old.pointer.generation.checked_add(1) == Some(pointer.generation);
-                old.pointer.table_id == pointer.table_id
-                    && (is_next || mutations::ignore_table_generation())
-            }
-        }
+    if image.running_restore().is_some() {
+        return false;
+    }
+
+    let Some(old) = image.table(&pointer.name) else {
+        let topic = image.topic(pointer.topic_id.into());
+        return pointer.generation == 0 && topic.is_some_and(|topic| has_running_table(topic));
+    };
+    let is_next = old.pointer.generation.checked_add(1) == Some(pointer.generation);
+    old.pointer.table_id == pointer.table_id && (is_next || mutations::ignore_table_generation())
 }
 
 #[cfg(test)]

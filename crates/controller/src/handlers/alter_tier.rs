@@ -88,10 +88,11 @@ pub(super) fn handle(
     if !mutations::accept_pointer_of_old_incarnation() {
         check_epoch(update.image(), request.broker_id, request.broker_epoch)?;
     }
+
     match request.change {
         TierChange::Pointers(updates) => {
-            for one in updates {
-                let changed = changed_pointer(update.image(), request.broker_id, one);
+            for pointer_update in updates {
+                let changed = changed_pointer(update.image(), request.broker_id, pointer_update);
                 update.push_all(changed.map(Box::new).map(Change::TierPointer));
             }
         }
@@ -99,6 +100,7 @@ pub(super) fn handle(
             update.push(Change::TierCatalog(new));
         }
         TierChange::Catalog(_) => {}
+        // The base exists and stays, so the image never loses its last catalog.
         TierChange::Forget(base) if update.image().catalog(base).is_some() => {
             change_state(update, |state| state.first_catalog = base);
         }
@@ -111,6 +113,7 @@ pub(super) fn handle(
         TierChange::EndCreation => restore::end_creation(update),
         TierChange::Settle(shards) => restore::settle(update, &shards),
     }
+
     restore::end_if_complete(update);
     Ok(())
 }
@@ -123,6 +126,7 @@ fn change_state(update: &mut MetadataUpdate, change: impl FnOnce(&mut TierState)
     }
 }
 
+/// The new pointer; `None` if the update is outdated or not allowed.
 fn changed_pointer(
     image: &MetadataImage,
     sender: BrokerId,
@@ -135,40 +139,48 @@ fn changed_pointer(
     {
         return None;
     }
+
     let old = image.pointer(tp);
     let generation = old.map_or(0, |old| old.generation).checked_add(1)?;
     let tier = old.filter(|old| old.kind() == TierKind::Tiered);
-    let new = match (change, tier) {
-        (PointerChange::Replace(new), _)
-            if new.tp() != tp || TierKind::try_from(new.kind).is_err() =>
-        {
-            return None;
+    let new = match change {
+        PointerChange::Replace(new) => {
+            if new.tp() != tp || TierKind::try_from(new.kind).is_err() {
+                return None;
+            }
+            if new.generation != generation && !mutations::ignore_pointer_generation() {
+                return None;
+            }
+            match tier {
+                Some(old) => replaced_tier(image, old, *new)?,
+                None => *new,
+            }
         }
-        (PointerChange::Replace(new), _)
-            if new.generation != generation && !mutations::ignore_pointer_generation() =>
-        {
-            return None;
-        }
-        (PointerChange::Replace(new), Some(old)) if new.kind() == TierKind::Tiered => {
-            with_start(&new, old.log_start)
-        }
-        // The topic has become compacted, and the leader has all its records.
-        (PointerChange::Replace(new), Some(_))
-            if new.kind() == TierKind::Backup
-                && is_compacted(&image.topic(tp.topic_id)?.configs) =>
-        {
-            *new
-        }
-        (PointerChange::Replace(_), Some(_)) => return None,
-        (PointerChange::Replace(new), None) => *new,
-        (PointerChange::Start(start), Some(old)) if start.0 <= old.log_start => return None,
-        (PointerChange::Start(start), Some(old)) if start.0 < old.end => with_start(old, start.0),
-        // A running upload does not continue the new end.
-        (PointerChange::Start(start), _) => {
-            TierPointer::empty(tp, TierKind::Tiered, generation, start.0)
-        }
+        PointerChange::Start(start) => match tier {
+            Some(old) if start.0 <= old.log_start => return None,
+            Some(old) if start.0 < old.end => with_start(old, start.0),
+            // No object has records from the new start on. The next generation rejects a running upload,
+            // which would not continue the new end.
+            _ => TierPointer::empty(tp, TierKind::Tiered, generation, start.0),
+        },
     };
+
     let is_allowed =
         new.kind() != TierKind::Tiered || tier.is_some() || allows_tier(image.topic(tp.topic_id)?);
     is_allowed.then_some(new)
+}
+
+/// The successor of a tiered pointer, whose objects can have the only copy of old records.
+fn replaced_tier(
+    image: &MetadataImage,
+    old: &TierPointer,
+    new: TierPointer,
+) -> Option<TierPointer> {
+    match new.kind() {
+        // The log start offset can have advanced during the upload, without a new generation.
+        TierKind::Tiered => Some(with_start(&new, old.log_start)),
+        // The topic has become compacted, and the leader has all its records.
+        TierKind::Backup if is_compacted(&image.topic(new.tp().topic_id)?.configs) => Some(new),
+        TierKind::Backup | TierKind::Off => None,
+    }
 }

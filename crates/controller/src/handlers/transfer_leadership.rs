@@ -41,9 +41,12 @@ pub(super) fn handle(
     if (partition.leader, partition.leader_epoch) != (request.broker_id, request.leader_epoch) {
         return Err(ApiError::bare(ErrorCode::FencedLeaderEpoch));
     }
+
+    // An in-sync replica has every record below the high watermark, so its election is clean.
     if !partition.isr.contains(&request.to) || !image.is_active(request.to) {
         return Err(ApiError::bare(ErrorCode::IneligibleReplica));
     }
+
     let is_acceptable = |replica| replica == request.to;
     let rules = TopicRules::of(options, &image, topic);
     let builder = PartitionChangeBuilder::new(partition, rules, &is_acceptable);

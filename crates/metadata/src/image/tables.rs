@@ -27,12 +27,14 @@ impl Table {
     #[must_use]
     pub fn to_commits(&self) -> Vec<TableCommit> {
         let all: Vec<_> = self.positions.values().copied().collect();
-        let parts = all.chunks(TableCommit::POSITIONS_MAX).chain(all.is_empty().then_some(&[][..]));
         let commit = |part: &[TablePosition]| TableCommit {
             pointer: TablePointer::clone(&self.pointer),
             positions: part.to_vec(),
         };
-        parts.map(commit).collect()
+        if all.is_empty() {
+            return vec![commit(&[])];
+        }
+        all.chunks(TableCommit::POSITIONS_MAX).map(commit).collect()
     }
 }
 

@@ -9,7 +9,7 @@ use super::MetadataImage;
 use crate::record::TierObject;
 use crate::record::{RestoreState, TierCatalog, TierKind, TierPointer, TierRestore, TierState};
 
-/// Cloning is O(1).
+/// What the image knows about the object store. Cloning is O(1).
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Tiers {
     pub topics: OrdMap<TopicId, TopicTier>,
@@ -43,13 +43,10 @@ impl TierPointer {
     /// One entry for all its objects.
     #[must_use]
     pub fn list(&self) -> Option<TierObject> {
-        let first = self.log_start;
-        let bytes = self.bytes;
-        let max_timestamp = self.max_timestamp;
         self.newest.map(|newest| TierObject {
-            first,
-            bytes,
-            max_timestamp,
+            first: self.log_start,
+            bytes: self.bytes,
+            max_timestamp: self.max_timestamp,
             is_list: true,
             ..newest
         })
@@ -84,7 +81,7 @@ impl MetadataImage {
         self.tiers.topics.values().flat_map(|topic| topic.pointers.values())
     }
 
-    /// Whether the pointer of a partition of this topic has its log start offset.
+    /// Whether a partition of this topic has a pointer of the kind [`TierKind::Tiered`].
     #[must_use]
     pub fn has_tier(&self, topic: TopicId) -> bool {
         self.tiers.topics.get(&topic).is_some_and(|topic| topic.tiered > 0)

@@ -38,14 +38,18 @@ impl PartitionChanges {
         let is_valid = self.topics.len() == self.run_lengths.len()
             && total == self.positions.len() as u64
             && self.positions.len() == self.partition_deltas.len()
-            && self.positions.iter().all(|at| (*at as usize) < self.dictionary.len());
+            && self.positions.iter().all(|position| (*position as usize) < self.dictionary.len());
+        if !is_valid {
+            return None;
+        }
+
         let runs = self.topics.iter().zip(&self.run_lengths);
         let topics = runs.flat_map(|(id, length)| std::iter::repeat_n(*id, *length as usize));
         let mut partition: PartitionId = 0;
         let all = topics.zip(&self.partition_deltas).zip(&self.positions);
-        is_valid.then_some(all.filter_map(move |((topic, delta), at)| {
+        Some(all.filter_map(move |((topic, delta), position)| {
             partition = partition.wrapping_add(*delta);
-            Some((topic, partition, self.dictionary.get(*at as usize)?))
+            Some((topic, partition, self.dictionary.get(*position as usize)?))
         }))
     }
 }
@@ -72,8 +76,10 @@ impl PartitionChangesBuilder {
                 record.run_lengths.push(1);
             }
         }
+
         record.partition_deltas.push(partition.wrapping_sub(self.last_partition));
         self.last_partition = partition;
+
         let next = u32::try_from(record.dictionary.len()).unwrap_or(u32::MAX);
         let position = *self.positions.entry(change.encode_to_vec()).or_insert(next);
         if position == next {

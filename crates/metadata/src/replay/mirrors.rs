@@ -38,6 +38,7 @@ impl MetadataImage {
             Some(_) => return Err(ReplayError::NotMirrored(id)),
             None => OrdMap::new(),
         };
+
         self.existing_mirror(&record.mirror)?.topics.insert(id);
         let mirror = TopicMirror { record: record.clone(), partitions };
         self.existing_topic(id)?.mirror = Some(Arc::new(mirror));
@@ -68,6 +69,7 @@ impl MetadataImage {
                 marks.remove(&object);
             }
         }
+
         let mirror = self.existing_mirror(&record.mirror)?;
         match record.marked.as_ref().ok_or(ReplayError::UnknownRecord)? {
             Marked::Acl(entry) => set(&mut mirror.acls, acl(entry)?, record.is_set),

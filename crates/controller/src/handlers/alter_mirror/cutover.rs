@@ -35,11 +35,15 @@ pub(super) fn report(update: &mut MetadataUpdate, mirror: &str, report: Partitio
 fn reported_change(image: &MetadataImage, mirror: &str, report: PartitionReport) -> Option<Change> {
     let PartitionReport { tp, leader_epoch, fact } = report;
     let (topic, mirrored) = copy_of(image, mirror, tp.topic_id)?;
-    topic.partitions.get(tp.partition).filter(|state| state.leader_epoch == leader_epoch)?;
+    if topic.partitions.get(tp.partition)?.leader_epoch != leader_epoch {
+        return None;
+    }
+
     let topic_id = tp.topic_id.into();
     let partition = tp.partition;
     let empty = MirroredPartition { topic_id, partition, ..MirroredPartition::default() };
     let old = mirrored.partitions.get(&partition).unwrap_or(&empty);
+
     let mut new = old.clone();
     match (mirrored.record.state(), fact) {
         (MirrorState::Copying, PartitionFact::SourceEpoch(source)) => {
@@ -51,6 +55,7 @@ fn reported_change(image: &MetadataImage, mirror: &str, report: PartitionReport)
             return is_raised.then_some(Change::PartitionChange(change));
         }
         (MirrorState::Copying, PartitionFact::CaughtUp(time_ms)) => new.caught_up_ms = time_ms,
+        // The first halt and the first final offset stay, whatever later leaders report.
         (_, PartitionFact::Halted(halt)) => _ = new.halt.get_or_insert(halt),
         (MirrorState::Stopping, PartitionFact::Final(end)) => {
             _ = new.final_offset.get_or_insert(end)
@@ -66,18 +71,26 @@ pub(super) fn stop(update: &mut MetadataUpdate, mirror: &str, id: TopicId, is_fa
     let old = &mirrored.record;
     let state = MirrorState::Stopping.into();
     let new = MirroredTopic { state, is_failover: old.is_failover || is_failover, ..old.clone() };
-    let partitions = topic.partitions.iter().filter(|_| old.state() == MirrorState::Copying);
-    let next_epochs = partitions.flat_map(|(partition, state)| {
-        let topic_id = id.into();
-        let cutover_epoch = state.leader_epoch.0.saturating_add(1);
-        let leader_epoch = Some(cutover_epoch);
-        let raised = PartitionChange { topic_id, partition, leader_epoch, ..Default::default() };
-        let known = mirrored.partitions.get(&partition).cloned().unwrap_or_default();
-        let known = MirroredPartition { topic_id, partition, cutover_epoch, ..known };
-        [Change::PartitionChange(raised), Change::MirroredPartition(Box::new(known))]
-    });
-    let changed = (new != *old).then_some(Change::MirroredTopic(new));
-    let changes: Vec<_> = changed.into_iter().chain(next_epochs).collect();
+    let mut changes = Vec::new();
+    if new != *old {
+        changes.push(Change::MirroredTopic(new));
+    }
+
+    // A repeated request finds the topic stopping, and keeps the epochs of the first one.
+    if old.state() == MirrorState::Copying {
+        for (partition, state) in topic.partitions.iter() {
+            let topic_id = id.into();
+            let cutover_epoch = state.leader_epoch.0.saturating_add(1);
+            let leader_epoch = Some(cutover_epoch);
+            let raised =
+                PartitionChange { topic_id, partition, leader_epoch, ..Default::default() };
+            changes.push(Change::PartitionChange(raised));
+
+            let reported = mirrored.partitions.get(&partition).cloned().unwrap_or_default();
+            let stopping = MirroredPartition { topic_id, partition, cutover_epoch, ..reported };
+            changes.push(Change::MirroredPartition(Box::new(stopping)));
+        }
+    }
     update.push_all(changes);
 }
 
@@ -94,14 +107,17 @@ pub(super) fn settle(
         offsets.partitions.get(*index).is_some_and(|state| state.leader_epoch == *epoch)
     };
     let reported: BTreeSet<_> = shards.iter().filter(is_current).map(|(index, _)| *index).collect();
+
     for (id, lowered) in topics {
-        let found = copy_of(update.image(), mirror, *id).filter(|(topic, _)| topic.awaits_groups());
-        let Some((_, TopicMirror { record, .. })) = found else { continue };
+        let stopping =
+            copy_of(update.image(), mirror, *id).filter(|(topic, _)| topic.awaits_groups());
+        let Some((_, TopicMirror { record, .. })) = stopping else { continue };
         let mut settled: BTreeSet<_> = record.settled_shards.iter().copied().collect();
         if reported.is_subset(&settled) {
             continue;
         }
         settled.extend(&reported);
+
         let mut new = record.clone();
         new.lowered_offsets = new.lowered_offsets.saturating_add(*lowered);
         new.settled_shards = settled.into_iter().collect();

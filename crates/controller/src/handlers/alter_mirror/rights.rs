@@ -25,6 +25,7 @@ pub(super) fn copy_acls(
                 }
                 Change::CreateAcl(acl.into())
             }
+            // An entry that an administrator has created has no mark, and stays.
             false if is_marked => Change::DeleteAcl(acl.into()),
             _ => continue,
         };
@@ -48,13 +49,17 @@ pub(super) fn copy_quotas(
                 continue;
             }
         };
+
         for (quota, value) in values {
             let image = update.image();
-            let is_marked =
-                image.mirror(mirror).is_some_and(|of| of.quotas.contains(&(entity.clone(), quota)));
+            let is_marked = image
+                .mirror(mirror)
+                .is_some_and(|mirror| mirror.quotas.contains(&(entity.clone(), quota)));
+            // A quota without the mark is not this mirror's to change.
             if !is_marked && image.quotas().get(&entity, quota).is_some() {
                 continue;
             }
+
             alter_client_quotas::set(update, &entity, quota, value);
             if is_marked != value.is_some() {
                 let marked = Marked::Quota(ClientQuota::new(&entity, quota, None));

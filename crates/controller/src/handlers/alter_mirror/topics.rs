@@ -16,6 +16,8 @@ use crate::new_partitions::place_partitions;
 use crate::options::Options;
 use crate::topic_configs::TopicConfigs;
 
+const FILE_NAME_BYTES_MAX: usize = 255;
+
 /// What the creation of a topic needs, except the image.
 pub(crate) struct TopicCreation<'a, 'q> {
     pub options: &'a Options,
@@ -28,22 +30,26 @@ impl TopicCreation<'_, '_> {
     pub(super) fn copy_all(
         mut self,
         update: &mut MetadataUpdate,
-        (mirror, creates): (&str, bool),
+        mirror: &str,
+        may_create: bool,
         topics: &[CopiedTopic],
     ) -> Refusals {
         let mut refusals = Refusals::new();
         for copied in topics {
             self.seed = self.seed.wrapping_add(1);
             let image = update.image();
-            let is_deleted =
-                image.mirror(mirror).is_some_and(|of| of.deleted_topics.contains(&copied.name));
+            let is_deleted = image
+                .mirror(mirror)
+                .is_some_and(|mirror| mirror.deleted_topics.contains(&copied.name));
             let result = match image.topic(copied.topic_id).cloned() {
                 Some(topic) => self.update(update, mirror, &topic, copied),
                 // The sender has no replication factor for a topic that existed in its image.
-                None if !creates || is_deleted || copied.replication_factor == 0 => Ok(()),
+                None if !may_create || is_deleted || copied.replication_factor == 0 => Ok(()),
                 None => self.create(update, mirror, copied),
             };
-            refusals.extend(result.err().map(|error| (copied.name.clone(), error)));
+            if let Err(error) = result {
+                refusals.push((copied.name.clone(), error));
+            }
         }
         refusals
     }
@@ -55,6 +61,7 @@ impl TopicCreation<'_, '_> {
         copied: &CopiedTopic,
     ) -> Result<(), ApiError> {
         self.check_count(0, copied)?;
+
         let configs = copied.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone())));
         let topic = CreatableTopic {
             name: copied.name.clone(),
@@ -74,6 +81,7 @@ impl TopicCreation<'_, '_> {
             &topic,
             epoch,
         )?;
+
         update.push(Change::MirroredTopic(MirroredTopic {
             topic_id: copied.topic_id.into(),
             mirror: mirror.to_owned(),
@@ -95,6 +103,7 @@ impl TopicCreation<'_, '_> {
         {
             return Ok(());
         }
+
         let count = topic.partitions.len();
         let first = i32::try_from(count).unwrap_or(i32::MAX);
         if copied.partitions > first {
@@ -111,6 +120,7 @@ impl TopicCreation<'_, '_> {
             new.check_limit(update.image(), &topic.name)?;
             update.push(new.into_change(topic.id.into(), first, epoch_above(copied.leader_epoch)));
         }
+
         let resource = ConfigResource::Topic(topic.name.clone());
         let mut configs = ConfigMap::clone(&topic.configs);
         configs.extend(copied.configs.iter().cloned());
@@ -122,8 +132,8 @@ impl TopicCreation<'_, '_> {
 
     fn check_count(&self, existing: i32, copied: &CopiedTopic) -> Result<(), ApiError> {
         let added = usize::try_from(copied.partitions.saturating_sub(existing)).unwrap_or(0);
-        // The directory of a partition is named TOPIC-PARTITION, and a file name has at most 255 bytes.
-        let fits = format!("{}-{}", copied.name, copied.partitions.saturating_sub(1)).len() <= 255;
+        let last_directory = format!("{}-{}", copied.name, copied.partitions.saturating_sub(1));
+        let fits = last_directory.len() <= FILE_NAME_BYTES_MAX;
         if fits && (1..=self.options.partitions_per_request_max).contains(&added) {
             return Ok(());
         }

@@ -28,7 +28,7 @@ use crate::options::Options;
 /// The old cluster can have had elections after its catalog, and clients can have seen their epochs.
 const LEADER_EPOCH_STEP: i32 = 1_000;
 
-/// Any question about a group creates them.
+/// Any request about a group creates these topics, so a cluster that has them still counts as empty.
 const GROUP_TOPICS: [&str; 2] = [CONSUMER_OFFSETS, SHARE_GROUP_STATE];
 
 /// Consecutive partitions of a topic in a catalog. None of them exists without its pointer.
@@ -67,14 +67,17 @@ pub fn check_empty(image: &MetadataImage) -> Result<(), ApiError> {
         None if image.tables().next().is_some() => "has a table".to_owned(),
         Some(name) => {
             let message = format!(
-                "A restore needs an empty cluster, but this one has the topic {name}. If a client or setup.file has created it, stop that and delete the topic. Otherwise start a new cluster."
+                "A restore needs an empty cluster, but this one has the topic {name}. If a client \
+                 or setup.file has created it, stop that and delete the topic. \
+             Otherwise start a new cluster."
             );
             return Err(ApiError::new(ErrorCode::PolicyViolation, message));
         }
         None => return Ok(()),
     };
     let message = format!(
-        "A restore needs an empty cluster, but this one {reason}. Start a new cluster without setup.file, and restore before clients connect."
+        "A restore needs an empty cluster, but this one {reason}. Start a new cluster \
+         without setup.file, and restore before clients connect."
     );
     Err(ApiError::new(ErrorCode::PolicyViolation, message))
 }
@@ -85,14 +88,15 @@ pub(super) fn begin(update: &mut MetadataUpdate, new: TierRestore) -> Result<(),
         check_empty(update.image())?;
         // A cluster without topics has no position of a group that could be lost.
         for name in GROUP_TOPICS {
-            let topic_id = update.image().topic_named(name).map(|topic| topic.id.into());
-            update.push_all(topic_id.map(|topic_id| Change::RemoveTopic(RemoveTopic { topic_id })));
+            let Some(topic) = update.image().topic_named(name) else { continue };
+            let topic_id = topic.id.into();
+            update.push(Change::RemoveTopic(RemoveTopic { topic_id }));
         }
 
         let state = RestoreState::Creating.into();
         change_state(update, |all| all.restore = Some(TierRestore { state, ..new }));
     } else if new.skips_missing {
-        change(update, |restore| restore.skips_missing = true);
+        change_restore(update, |restore| restore.skips_missing = true);
     }
     Ok(())
 }
@@ -101,8 +105,12 @@ fn is_in(image: &MetadataImage, state: RestoreState) -> bool {
     image.running_restore().is_some_and(|restore| restore.state() == state)
 }
 
-fn change(update: &mut MetadataUpdate, change: impl FnOnce(&mut TierRestore)) {
-    change_state(update, |state| _ = state.restore.as_mut().map(change));
+fn change_restore(update: &mut MetadataUpdate, change: impl FnOnce(&mut TierRestore)) {
+    change_state(update, |state| {
+        if let Some(restore) = &mut state.restore {
+            change(restore);
+        }
+    });
 }
 
 pub(super) fn create(
@@ -130,6 +138,7 @@ fn create_part(
     let topic_id = part.topic_id.into();
     let existing = image.topic(part.topic_id).map(|topic| &topic.partitions);
     let first = existing.map_or(0, |partitions| partitions.len());
+    // A part that does not continue the existing partitions is repeated or out of order.
     if i32::try_from(first) != Ok(part.first) || part.count < 1 {
         return Ok(());
     }
@@ -139,6 +148,7 @@ fn create_part(
             format!("Topic '{}' already exists.", part.name),
         ));
     }
+
     let key = if is_internal(&part.name) {
         "offsets.topic.replication.factor"
     } else {
@@ -149,25 +159,34 @@ fn create_part(
         existing.and_then(|partitions| i16::try_from(partitions.get(0)?.replicas.len()).ok());
     let factor = factor.unwrap_or_else(|| wanted.min(expected_brokers(options, image)));
     let new = place_partitions(image, seed, first, part.count, factor)?;
+
     if existing.is_none() {
         update.push(Change::Topic(TopicRecord { topic_id, name: part.name.clone() }));
         let resource = ConfigResource::Topic(part.name.into());
         for (key, value) in part.configs {
+            // This cluster can have fewer brokers than the old one.
             let is_too_high = key == MIN_INSYNC_REPLICAS
                 && value.trim().parse().is_ok_and(|min: i32| min > factor.into());
             let value = if is_too_high { factor.to_string() } else { value };
             update.push(config_record(&resource, &key, Some(&value)));
         }
     }
+
     update.push(new.into_change(
         topic_id,
         part.first,
         part.leader_epoch.saturating_add(LEADER_EPOCH_STEP),
     ));
-    for mut pointer in part.pointers {
+    restore_pointers(update, part.pointers);
+    Ok(())
+}
+
+fn restore_pointers(update: &mut MetadataUpdate, pointers: Vec<TierPointer>) {
+    for mut pointer in pointers {
         if update.image().partition(pointer.tp()).is_some()
             && TierKind::try_from(pointer.kind).is_ok()
         {
+            // The leader must still load a backup into its log, or append the markers of open transactions.
             let is_restoring = pointer.kind() == TierKind::Backup || pointer.open_transactions > 0;
             if update.image().feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL) {
                 pointer.restored.extend(pointer.list());
@@ -176,12 +195,11 @@ fn create_part(
             update.push(Change::TierPointer(Box::new(TierPointer { is_restoring, ..pointer })));
         }
     }
-    Ok(())
 }
 
 pub(super) fn end_creation(update: &mut MetadataUpdate) {
     if is_in(update.image(), RestoreState::Creating) {
-        change(update, |restore| restore.set_state(RestoreState::Loading));
+        change_restore(update, |restore| restore.set_state(RestoreState::Loading));
     }
 }
 
@@ -198,7 +216,7 @@ pub fn restored_shards(image: &MetadataImage) -> impl Iterator<Item = (&Topic, P
 
 pub(super) fn settle(update: &mut MetadataUpdate, shards: &[PartitionId]) {
     if is_in(update.image(), RestoreState::Loading) {
-        change(update, |restore| {
+        change_restore(update, |restore| {
             let all: BTreeSet<_> = restore.settled_shards.iter().chain(shards).copied().collect();
             restore.settled_shards = all.into_iter().collect();
         });
@@ -212,10 +230,11 @@ pub(super) fn end_if_complete(update: &mut MetadataUpdate) {
     else {
         return;
     };
+
     if restore.settled_shards.len() >= restored_shards(image).count()
         && !image.pointers().any(|pointer| pointer.is_restoring)
     {
-        change(update, |restore| {
+        change_restore(update, |restore| {
             restore.set_state(RestoreState::Done);
             restore.settled_shards.clear();
         });
