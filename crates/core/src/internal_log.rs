@@ -50,12 +50,14 @@ pub async fn append(core: &Core, topic: &str, batch: Bytes) -> Result<(), ErrorC
     if !core.exists(topic, 0) {
         auto_create::create_internal_topic(core, topic).await;
     }
+
     let topic = topic.to_owned();
     let image = core.image();
     let first =
         image.topic_named(&topic).ok_or(ErrorCode::UnknownTopicOrPartition)?.partitions.get(0);
-    let own = core.is_registered(&image) && led_partition(core, &topic).is_ok();
-    let leader = if own { Some(core.options.node_id) } else { first.map(|state| state.leader) };
+    let leads_any = core.is_registered(&image) && led_partition(core, &topic).is_ok();
+    let leader =
+        if leads_any { Some(core.options.node_id) } else { first.map(|state| state.leader) };
     APPEND.send(core, leader, &topic, batch).await
 }
 
@@ -63,10 +65,10 @@ pub async fn append(core: &Core, topic: &str, batch: Bytes) -> Result<(), ErrorC
 #[allow(clippy::ptr_arg, reason = "only a String can be decoded")]
 fn led_partition(core: &Core, name: &String) -> Target {
     let image = core.image();
-    let topic = image
-        .topic_named(name)
-        .filter(|_| is_internal_log(name))
-        .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    if !is_internal_log(name) {
+        return Err(ErrorCode::UnknownTopicOrPartition);
+    }
+    let topic = image.topic_named(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let led =
         topic.partitions.iter().find_map(|(index, _)| core.partitions.by_name(name, index).ok());
     Ok((led.ok_or(ErrorCode::NotLeaderOrFollower)?, AppendOrigin::Client))

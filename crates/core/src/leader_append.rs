@@ -69,6 +69,7 @@ impl<C: Content + Sync> LeaderAppend<C> {
         }
         let (partition, origin) = (self.target)(core, content)?;
         let settings = partition.settings();
+
         let batch = BytesMut::from(batch);
         let valid = if !self.is_acknowledged {
             let header = BatchHeader::of(&batch).map_err(|_| ErrorCode::CorruptMessage)?;
@@ -84,6 +85,7 @@ impl<C: Content + Sync> LeaderAppend<C> {
             let valid = chronik_env::blocking(move || validate_batch(batch, &rules)).await;
             valid.map_err(|invalid| invalid.error)?
         };
+
         let bytes = valid.batch.len();
         let records = valid.header.record_count.unsigned_abs();
         let deadline = core.after(self.timeout);
@@ -96,9 +98,10 @@ impl<C: Content + Sync> LeaderAppend<C> {
         if !settings.internal && !settings.config.schema_registry_managed {
             core.metrics.traffic.produced(&partition, bytes as u64, records.into());
         }
-        match self.is_acknowledged {
-            true => core.until_replicated(&partition, appended.last_offset.next(), deadline).await,
-            false => Ok(()),
+
+        if self.is_acknowledged {
+            core.until_replicated(&partition, appended.last_offset.next(), deadline).await?;
         }
+        Ok(())
     }
 }

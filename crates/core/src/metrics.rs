@@ -27,7 +27,7 @@ pub const PRODUCERS_KEY: &str = "producer.id.max.count.per.partition";
 /// Counters by the configuration key of a quota or limit.
 type ByKey = Family<[(&'static str, &'static str); 1], Counter>;
 
-/// See the module.
+/// The counters that the core updates, and that monitoring exports.
 pub struct CoreMetrics {
     pub cluster: ClusterMetrics,
     pub traffic: TrafficCounters,
@@ -39,7 +39,9 @@ pub struct CoreMetrics {
 impl CoreMetrics {
     pub fn register(root: &mut Registry) -> Self {
         let cluster = ClusterMetrics::register(root);
-        let [throttled, refusals] = <[ByKey; 2]>::default();
+        let throttled = ByKey::default();
+        let refusals = ByKey::default();
+
         // The counters exist from the start, so that Prometheus also sees the first event. The quota of new
         // connections delays no request.
         let of_clients =
@@ -50,10 +52,12 @@ impl CoreMetrics {
         for limit in [GroupShard::LIMIT_KEY, TransactionShard::LIMIT_KEY, PRODUCERS_KEY] {
             refusals.get_or_create(&[("limit", limit)]).inc_by(0);
         }
+
         let registry = root.sub_registry_with_prefix(PREFIX);
         let help = "Requests and replicas that had to wait because a quota was exceeded, by quota";
         registry.register("throttled", help, throttled.clone());
-        let help = "Requests for a new group, transactional ID or producer that a limit has refused, by its key";
+        let help = "Requests for a new group, transactional ID or producer that a limit has \
+                    refused, by its key";
         registry.register("limit_refusals", help, refusals.clone());
         Self {
             cluster,
@@ -78,7 +82,8 @@ pub fn refused(core: &Core, limit: &'static str, partition: &Partition) {
         tracing::warn!(
             topic = %partition.topic,
             partition = partition.tp.partition,
-            "new ID refused with POLICY_VIOLATION: find the application that creates the IDs, or increase {limit}"
+            "new ID refused with POLICY_VIOLATION: find the application that creates the \
+             IDs, or increase {limit}"
         );
     }
 }

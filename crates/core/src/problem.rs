@@ -122,7 +122,9 @@ impl Problem {
     }
 
     pub fn affected_nodes(&self) -> impl Iterator<Item = BrokerId> {
-        self.objects.iter().filter_map(|one| one.strip_prefix("node/")?.parse().ok().map(BrokerId))
+        self.objects
+            .iter()
+            .filter_map(|object| object.strip_prefix("node/")?.parse().ok().map(BrokerId))
     }
 }
 

@@ -23,7 +23,7 @@ use crate::reader::memory::FetchMemory;
 /// Maximum number of concurrent segment reads. More reads would only queue at the disk and hold buffers.
 const SEGMENT_READS_MAX: usize = 16;
 
-/// See the module.
+/// Reads logs within the node's limits for concurrent segment reads and for the memory of responses.
 pub struct LogReader {
     segments: SegmentReads,
     memory: FetchMemory,
@@ -68,10 +68,8 @@ impl LogReader {
             LogRead::Memory(fetched) => (fetched, Source::Memory),
             LogRead::Segment(read) => {
                 let run = |limit| self.segments.read(read.with_limit(limit));
-                (
-                    self.memory.read(limit, log.config().max_message_bytes, run).await?,
-                    Source::Segment,
-                )
+                let fetched = self.memory.read(limit, log.config().max_message_bytes, run).await?;
+                (fetched, Source::Segment)
             }
         })
     }

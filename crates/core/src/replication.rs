@@ -94,6 +94,7 @@ impl Replication {
         if !has_same_disks && let Some(partition) = core.partitions.opened(tp) {
             partition.update_leader(LeaderPartition::on_follower_active);
         }
+
         let has_same_roles = has_same_disks
             && old.zip(new).is_some_and(|(old, new)| {
                 (old.leader, old.leader_epoch) == (new.leader, new.leader_epoch)
@@ -118,6 +119,7 @@ impl Replication {
             }
             consume_budget().await;
         }
+
         let image = core.image();
         runtime.idle_additions.check(image.topics().map(|topic| topic.id));
     }
@@ -139,6 +141,7 @@ async fn check_lag(core: &Core) {
         let is_unreachable = |follower, lagging_since| {
             can_judge && now.since(lagging_since) >= timeout && runtime.session(follower).is_none()
         };
+
         for tp in due {
             if let Some(partition) = core.partitions.opened(tp) {
                 partition.update_leader(|leader| leader.on_deadline(is_unreachable));

@@ -174,6 +174,7 @@ impl Core {
         if partition.notify(replicated, &latch) {
             self.until(deadline, latch.opened()).await;
         }
+
         match partition.is_released(replicated) {
             true => Ok(()),
             false if partition.has_ended() => Err(ErrorCode::NotLeaderOrFollower),
@@ -199,14 +200,12 @@ impl Core {
         if volume.health() == VolumeHealth::Stalled {
             return Err(AdmitError::Offline);
         }
-        match volume.try_admit(WriteClass::Client, bytes) {
-            Some(permit) => Ok(permit),
-            None => {
-                let admitted =
-                    volume.unless_offline(volume.admit(WriteClass::Client, bytes, deadline));
-                admitted.await.unwrap_or(Err(AdmitError::Offline))
-            }
+
+        if let Some(permit) = volume.try_admit(WriteClass::Client, bytes) {
+            return Ok(permit);
         }
+        let admitted = volume.unless_offline(volume.admit(WriteClass::Client, bytes, deadline));
+        admitted.await.unwrap_or(Err(AdmitError::Offline))
     }
 
     /// Whether this node leads the metadata quorum.

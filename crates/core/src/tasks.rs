@@ -30,7 +30,7 @@ kinds! {
         "Resolve the other problems first, then the cause that this one names. The node repeats the task by itself.";
 }
 
-/// A change of a leader or of the controller takes less time.
+/// Failures become a problem after this time. A change of a leader or of the controller takes less.
 const LASTING: Duration = Duration::from_secs(60);
 
 /// Waits that double from the first to the longest one.
@@ -72,24 +72,28 @@ pub struct Failures {
 struct Failure {
     work: &'static str,
     reason: String,
-    /// The times of the first and the last of the consecutive failures.
-    times: (Monotonic, Monotonic),
+    /// The time of the first of the consecutive failures.
+    first: Monotonic,
+    /// The time of the latest one.
+    last: Monotonic,
 }
 
 impl Failures {
     /// One problem for each kind of work that keeps failing, unless `known` has another one, which is the likely cause.
     pub fn problems(&self, node: BrokerId, known: &[Problem]) -> Vec<Problem> {
-        if known.iter().any(|one| one.severity() != Severity::Notice) {
+        if known.iter().any(|problem| problem.severity() != Severity::Notice) {
             return Vec::new();
         }
+
         let failures = self.by_task.lock();
         let mut by_work = BTreeMap::new();
-        for Failure { work, reason, times: (first, last) } in failures.values() {
+        for Failure { work, reason, first, last } in failures.values() {
             let reason = reason.trim_end_matches('.');
             if last.since(*first) >= LASTING {
                 by_work.entry(*work).or_insert(reason);
             }
         }
+
         let problem = |(work, reason): (&str, &str)| {
             let text =
                 format!("Node {node} cannot {work}: {}.", reason.replace(char::is_control, " "));
@@ -115,15 +119,17 @@ impl Retry<'_> {
             self.succeeded();
             return None;
         };
+
         let work = self.work;
         let reason = reason.to_string();
         let now = self.clock.monotonic();
         tracing::debug!(reason, "cannot {work}; trying again");
+
         let id =
             *self.id.get_or_insert_with(|| self.failures.next_id.fetch_add(1, Ordering::Relaxed));
         let mut failures = self.failures.by_task.lock();
-        let first = failures.get(&id).map_or(now, |earlier| earlier.times.0);
-        failures.insert(id, Failure { work, reason, times: (first, now) });
+        let first = failures.get(&id).map_or(now, |earlier| earlier.first);
+        failures.insert(id, Failure { work, reason, first, last: now });
         Some(self.backoff.step())
     }
 
@@ -175,7 +181,12 @@ impl Core {
         while committed.wait_for(is_due).await.is_ok() {
             tokio::select! {
                 biased;
-                runs = async { committed.wait_for(|now| !is_due(now)).await.is_ok() } => if runs { cancelled() } else { return },
+                is_running = async { committed.wait_for(|now| !is_due(now)).await.is_ok() } => {
+                    if !is_running {
+                        return;
+                    }
+                    cancelled();
+                }
                 () = task() => return,
             }
         }

@@ -60,7 +60,7 @@ impl Core {
         self.controller.peers().call_with(to, Channel::Control, request, deadline).await
     }
 
-    /// The same for a content in the encoding of that version. It takes a detour if necessary and possible.
+    /// Sends a content in the protocol version of the connection. The call takes a detour if necessary and possible.
     pub async fn call(
         &self,
         to: BrokerId,
@@ -71,15 +71,18 @@ impl Core {
         let encode = |version| {
             control::encode(kind, content, version).with_payload(Vec::from_iter(payload.clone()))
         };
-        let way = || self.way_to(to).filter(|_| KINDS.contains(&kind));
+        let way = || if KINDS.contains(&kind) { self.way_to(to) } else { None };
+
         let has_detour = self.detours.0.lock().contains(&to);
-        let Some(controller) = has_detour.then(way).flatten() else {
+        let controller = if has_detour { way() } else { None };
+        let Some(controller) = controller else {
             let result = self.call_with(to, encode, deadline).await;
             if matches!(result, Err(CallError::NotSent(_))) && way().is_some() {
                 self.begin_detour(to);
             }
             return result;
         };
+
         let timeout_ms = u64::try_from(deadline.since(self.now()).as_millis()).unwrap_or(u64::MAX);
         let wrap = |version| {
             let Message { head, payload, .. } = encode(version);
@@ -93,7 +96,7 @@ impl Core {
         }
     }
 
-    /// The same without payloads. Returns the content of a response of the kind `response`.
+    /// As [`Core::call`], without payloads. Returns the content of a response of the kind `response`.
     pub async fn ask<T: Content>(
         &self,
         to: BrokerId,
@@ -127,6 +130,7 @@ impl Core {
             return;
         }
         tracing::info!(node = %to, "cannot reach a broker; calling it through the controller");
+
         let detours = Arc::downgrade(&self.detours.0);
         let peers = self.controller.peers().clone();
         let committed = self.committed.clone();
@@ -149,6 +153,7 @@ pub async fn handle(core: &Core, message: &Message) -> Option<Message> {
     if !KINDS.contains(&kind) {
         return None;
     }
+
     let request = Message::new(kind, head).with_payload(message.payload.clone());
     let timeout = Duration::from_millis(timeout_ms).min(TIMEOUT_MAX);
     let deadline = core.after(timeout);

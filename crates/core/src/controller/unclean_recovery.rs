@@ -31,7 +31,7 @@ const PARTITIONS_MAX: usize = 1_000;
 /// same time.
 const GRACE_TIME: Duration = Duration::from_secs(2);
 
-/// See the module.
+/// The state of unclean recovery that the list of problems shows.
 #[derive(Default)]
 pub struct UncleanRecovery {
     waiting: Mutex<Waiting>,
@@ -47,7 +47,7 @@ pub struct Waiting {
 }
 
 impl UncleanRecovery {
-    /// Nothing, unless this node leads the metadata quorum.
+    /// The waiting partitions. There are none unless this node leads the metadata quorum.
     pub fn waiting(&self) -> Waiting {
         self.waiting.lock().clone()
     }
@@ -66,13 +66,14 @@ pub async fn run(core: Arc<Core>) {
     let metadata = &core.metadata;
     loop {
         let leadership = metadata.leadership();
-        let now = tokio::select! {
+        let next = tokio::select! {
             biased;
-            now = metadata.leadership_changed(leadership) => now,
+            next = metadata.leadership_changed(leadership) => next,
             () = recover_all(&core), if metadata.leads(leadership) => return,
         };
         *core.unclean_recovery.waiting.lock() = Waiting::default();
-        if now == leadership {
+        if next == leadership {
+            // The quorum has stopped on this node.
             return;
         }
     }
@@ -88,6 +89,7 @@ async fn recover_all(core: &Arc<Core>) {
         let scanned = image.clone();
         let pending = chronik_env::blocking(move || rules::pending(&options, &scanned)).await;
         responding = round(core, &image, &pending, &responding).await;
+
         tokio::time::sleep(ROUND_INTERVAL).await;
         if pending.is_empty() && committed.changed().await.is_err() {
             return;
@@ -107,6 +109,7 @@ async fn round(
     for pending in pending.chunks(PARTITIONS_MAX) {
         let partitions: Vec<_> = pending.iter().map(|(tp, _)| *tp).collect();
         let comparisons = compare(core, image, &partitions).await;
+
         let now = core.now();
         let mut decided = Vec::new();
         for (&(tp, required), comparison) in pending.iter().zip(comparisons) {
@@ -115,6 +118,8 @@ async fn round(
             }
             let has_waited =
                 still_responding.get(&tp).is_some_and(|at| now.since(*at) >= GRACE_TIME);
+            // With all logs, no better one exists. The grace time runs only where a replica has a claim, or the topic
+            // allows the loss of records.
             if comparison.missing.is_empty() || has_waited {
                 decided.push(comparison);
             } else if required == Required::All {
@@ -125,6 +130,7 @@ async fn round(
         }
         elect(core, image, &decided).await;
     }
+
     *core.unclean_recovery.waiting.lock() = waiting;
     still_responding
 }
@@ -138,38 +144,49 @@ async fn elect(core: &Core, image: &MetadataImage, decided: &[Comparison]) {
     if named.is_empty() {
         return;
     }
+
     let partitions = named.iter().map(|(topic, best, _)| (topic.clone(), vec![best.tp.partition]));
     let request = Request::ElectLeaders(ElectLeaders {
         election: ElectionType::Unclean,
         partitions: Some(partitions.collect()),
         best: named.iter().map(|(_, best, _)| *best).collect(),
     });
-    // The next round repeats an election that has failed.
+
+    // The controller elects a replica only if its broker epoch and the leader epoch are still those of the compared
+    // log. The next round repeats an election that has failed.
     match core.controller.send(request, core.after(TIMEOUT)).await {
         Ok(Response::ElectLeaders(results)) => {
-            let elected = named.iter().zip(results).filter(|(_, one)| one.result.is_ok());
-            for ((topic, best, Comparison { logs, missing, .. }), _) in elected {
-                let partition = best.tp.partition;
-                let leader = best.broker_id;
-                let has_claim = image.partition(best.tp).is_some_and(|state| {
-                    state.isr.contains(&leader) || state.elr().contains(&leader)
-                });
-                if !best.is_complete {
-                    tracing::warn!(
-                        topic, partition, %leader, ?logs, ?missing,
-                        "no replica was known to be complete; elected the one with the best log"
-                    );
-                } else if !has_claim {
-                    tracing::warn!(
-                        topic, partition, %leader, ?logs, ?missing,
-                        "elected a replica with more records than the last in-sync one has after its crash"
-                    );
+            for ((topic, best, comparison), election) in named.iter().zip(results) {
+                if election.result.is_ok() {
+                    log_election(image, topic, best, comparison);
                 }
             }
         }
         other => {
             tracing::warn!(response = ?other, "failed to elect the replicas with the best logs")
         }
+    }
+}
+
+/// Warns of an elected replica that had no claim in `image`.
+fn log_election(image: &MetadataImage, topic: &str, best: &BestReplica, comparison: &Comparison) {
+    let Comparison { logs, missing, .. } = comparison;
+    let partition = best.tp.partition;
+    let leader = best.broker_id;
+    let has_claim = image
+        .partition(best.tp)
+        .is_some_and(|state| state.isr.contains(&leader) || state.elr().contains(&leader));
+
+    if !best.is_complete {
+        tracing::warn!(
+            topic, partition, %leader, ?logs, ?missing,
+            "no replica was known to be complete; elected the one with the best log"
+        );
+    } else if !has_claim {
+        tracing::warn!(
+            topic, partition, %leader, ?logs, ?missing,
+            "elected a replica with more records than the last in-sync one has after its crash"
+        );
     }
 }
 
@@ -182,26 +199,22 @@ pub async fn best_replicas(
     if !rules::is_enabled(&image) {
         return Vec::new();
     }
-    let mut partitions: Vec<TopicPartition> = match named {
-        Some(named) => {
-            let of_topic = |(name, numbers): &(String, Vec<i32>)| {
-                let topic_id = image.topic_named(name)?.id;
-                Some(
-                    numbers
-                        .clone()
-                        .into_iter()
-                        .map(move |partition| TopicPartition { topic_id, partition }),
-                )
-            };
-            named.iter().filter_map(of_topic).flatten().collect()
+
+    let mut partitions = Vec::new();
+    if let Some(named) = named {
+        for (name, numbers) in named {
+            let Some(topic) = image.topic_named(name) else { continue };
+            for &partition in numbers {
+                partitions.push(TopicPartition { topic_id: topic.id, partition });
+            }
         }
-        None => {
-            let all = image.partitions();
-            all.map(|(topic, partition, _)| TopicPartition { topic_id: topic.id, partition })
-                .collect()
+    } else {
+        for (topic, partition, _) in image.partitions() {
+            partitions.push(TopicPartition { topic_id: topic.id, partition });
         }
-    };
+    }
     partitions.retain(|tp| image.partition(*tp).is_some_and(|state| !state.has_leader()));
+
     let mut best = Vec::new();
     for partitions in partitions.chunks(PARTITIONS_MAX) {
         let comparisons = compare(core, &image, partitions).await;
@@ -222,16 +235,24 @@ async fn compare(
             requests.entry(*replica).or_default().push((tp, state.leader_epoch));
         }
     }
+
     let deadline = core.after(TIMEOUT);
     let calls =
         requests.iter().map(|(node, asked)| logs::request(core, *node, asked.clone(), deadline));
     let responses = join_all(calls).await;
+
     let mut reported = BTreeMap::new();
     for ((node, asked), response) in requests.iter().zip(responses) {
+        let Some(response) = response else { continue };
+        // Another incarnation of the broker can have other logs.
         let epoch = image.broker(*node).map(|registration| registration.epoch);
-        let logs = response.filter(|it| Some(it.broker_epoch) == epoch).map(|it| it.logs);
-        for ((tp, _), log) in asked.iter().zip(logs.unwrap_or_default()) {
-            reported.extend(log.map(|log| ((*tp, *node), log)));
+        if Some(response.broker_epoch) != epoch {
+            continue;
+        }
+        for ((tp, _), log) in asked.iter().zip(response.logs) {
+            if let Some(log) = log {
+                reported.insert((*tp, *node), log);
+            }
         }
     }
     partitions.iter().map(|tp| comparison(image, *tp, &reported)).collect()
@@ -251,6 +272,7 @@ fn comparison(
             None => missing.push(replica),
         }
     }
+
     let best = rules::choose(image, tp, &logs);
     Comparison { logs, missing, best }
 }

@@ -73,7 +73,7 @@ impl TopicCounters {
     }
 }
 
-/// See the module.
+/// The bytes of this node since the last summary, and the totals of each topic.
 #[derive(Default)]
 pub struct TrafficCounters {
     produced: AtomicU64,
@@ -119,6 +119,7 @@ impl TrafficCounters {
         let all: Vec<_> = self.topics.lock().values().cloned().collect();
         let (known, unknown): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|topic| image.topic(topic.id).is_some());
+
         for topic in unknown {
             let mut topics = self.topics.lock();
             // A topic that is newer than the image has a third reference, in a partition.

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_log::DirMoveStep;
-use chronik_types::{PartitionId, TopicPartition};
+use chronik_log::{DirMoveError, DirMoveStep};
+use chronik_types::{ErrorCode, PartitionId, TopicPartition};
 
 use crate::Core;
 use crate::event::Severity;
@@ -21,6 +21,17 @@ const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const JOURNAL_WAIT: Duration = Duration::from_millis(1);
 const BUSY_WAIT: Duration = Duration::from_millis(100);
 
+/// The reason why a replica stays in its data directory.
+#[derive(Debug, thiserror::Error)]
+enum MoveError {
+    #[error("its log cannot be opened ({0:?})")]
+    Open(ErrorCode),
+    #[error(transparent)]
+    Step(#[from] DirMoveError),
+    #[error(transparent)]
+    VolumeList(io::Error),
+}
+
 /// Runs until the node stops. Requests from before the start continue.
 pub async fn move_logs(core: Arc<Core>) {
     loop {
@@ -30,12 +41,13 @@ pub async fn move_logs(core: Arc<Core>) {
                 tracing::error!(
                     topic,
                     partition,
-                    error,
+                    error = error.to_string(),
                     "replica not moved to another data directory"
                 );
                 let text = format!("The move of replica {topic}-{partition} failed: {error}.");
                 core.add_node_event(Severity::Warn, text);
             }
+
             if result.is_err() || replica(&core, &topic, partition).is_none() {
                 let storage = core.storage.clone();
                 let cancel = move || storage.cancel_dir_move(&topic, partition);
@@ -56,18 +68,19 @@ fn replica(core: &Core, topic: &str, partition: PartitionId) -> Option<TopicPart
     is_replica.then_some(TopicPartition { topic_id: topic.id, partition })
 }
 
-async fn move_log(core: &Arc<Core>, topic: &str, partition: PartitionId) -> Result<(), String> {
+async fn move_log(core: &Arc<Core>, topic: &str, partition: PartitionId) -> Result<(), MoveError> {
     let with_log = replica(core, topic, partition).filter(|tp| core.storage.has_log(*tp));
     let Some(tp) = with_log else { return Ok(()) };
     let opening = Arc::clone(core);
     let opened = chronik_env::blocking(move || opening.partitions.replica_by_id(tp)).await;
-    let opened = opened.map_err(|error| format!("its log cannot be opened ({:?})", error.code))?;
+    let opened = opened.map_err(|error| MoveError::Open(error.code))?;
+
     let mut moving = core.storage.begin_dir_move(Arc::clone(&opened.log));
     let quota = &core.replication_quotas.dir_moves;
     loop {
         let step;
         (step, moving) = chronik_env::blocking(move || (moving.step(STEP_BYTES), moving)).await;
-        match step.map_err(|error| error.to_string())? {
+        match step? {
             DirMoveStep::Copied(bytes) => quota.record(bytes, core.now()),
             DirMoveStep::JournalPending => {
                 // Appends wait for this step, so the quota must not delay it.
@@ -81,7 +94,7 @@ async fn move_log(core: &Arc<Core>, topic: &str, partition: PartitionId) -> Resu
                     core.storage
                         .primary()
                         .fail(format!("failed to record the replicas of a failed volume: {error}"));
-                    return Err(error.to_string());
+                    return Err(MoveError::VolumeList(error));
                 }
                 moving.give_up_source();
             }
@@ -92,6 +105,7 @@ async fn move_log(core: &Arc<Core>, topic: &str, partition: PartitionId) -> Resu
             }
             DirMoveStep::Ended => return Ok(()),
         }
+
         while quota.is_limited()
             && let excess = quota.excess(core.now())
             && !excess.is_zero()
@@ -105,7 +119,7 @@ async fn move_log(core: &Arc<Core>, topic: &str, partition: PartitionId) -> Resu
 fn record_logs_of(core: &Core, dir: &Path) -> io::Result<()> {
     let storage = &core.storage;
     let volume = storage.volumes().into_iter().find(|volume| volume.dirs() == [dir]);
-    let found = volume.zip(storage.directory_id(dir));
-    let (volume, id) = found.ok_or_else(|| io::Error::other("it is the primary one"))?;
+    let volume_and_id = volume.zip(storage.directory_id(dir));
+    let (volume, id) = volume_and_id.ok_or_else(|| io::Error::other("it is the primary one"))?;
     core.change_volume_list(id, |known| known.offline = Some(storage.partitions_on(&volume)))
 }

@@ -59,7 +59,8 @@ pub fn describe(disk: &dyn Disk, primary: &Path, id: DirectoryId) -> String {
         return known;
     }
     format!(
-        "{known} Replicas that got their first records in its last {} seconds of use can be there too.",
+        "{known} Replicas that got their first records in its last {} seconds of use \
+         can be there too.",
         INTERVAL.as_secs()
     )
 }
@@ -75,7 +76,7 @@ pub async fn run(core: Arc<Core>) {
         if syncs != recorded_at || core.options.journal_dir.is_some() {
             let own = Arc::clone(&core);
             let recorded = chronik_env::blocking(move || record(&own, false)).await;
-            recorded_at = syncs.filter(|_| recorded.is_ok());
+            recorded_at = if recorded.is_ok() { syncs } else { None };
             retry.record(recorded);
         }
         tokio::time::sleep(INTERVAL).await;
@@ -94,10 +95,8 @@ pub async fn conclude(core: &Arc<Core>) {
 fn record(core: &Core, is_final: bool) -> io::Result<()> {
     let image = core.image();
     let dirs = &core.options.log_dirs;
-    let ([primary, _, ..], Some(own)) = (dirs.as_slice(), image.broker(core.options.node_id))
-    else {
-        return Ok(());
-    };
+    let [primary, _, ..] = dirs.as_slice() else { return Ok(()) };
+    let Some(own) = image.broker(core.options.node_id) else { return Ok(()) };
     // An earlier release would leave the file outdated.
     if image.feature(RECORD_VERSION) < Some(CORDON_LEVEL) {
         return Ok(());
@@ -124,6 +123,7 @@ fn record(core: &Core, is_final: bool) -> io::Result<()> {
             contents.insert(*id, Content { partitions, is_final });
         }
     }
+
     if contents == stored {
         Ok(())
     } else {

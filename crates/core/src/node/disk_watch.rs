@@ -30,14 +30,16 @@ const FLUSH_STALL_TIME: Duration = Duration::from_secs(30);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// A longer time between two checks means that this process was paused.
 const PAUSE: Duration = Duration::from_secs(2);
-/// The shortest and the longest time for which a node waits after a stall.
-const HOLD: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(320));
+/// The time for which a node stays out of in-sync sets after its first stall.
+const HOLD_MIN: Duration = Duration::from_secs(5);
+/// The limit of that time after repeated stalls.
+const HOLD_MAX: Duration = Duration::from_secs(320);
 /// A stall after this time without one is no repetition.
 const REPETITION_TIME: Duration = Duration::from_secs(600);
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const PROBE_FILE: &str = ".write-check";
 
-/// See the module.
+/// The observations from which this node tells whether its disks are stalled.
 #[derive(Default)]
 pub struct DiskWatch {
     detector: Mutex<StallDetector>,
@@ -99,6 +101,7 @@ impl Core {
         let is_flush_stalled = flush >= FLUSH_STALL_TIME && volume.full_disk().is_none();
         let journal = volume.stats().journal.writing_since;
         let probe = self.disk_watch.oldest_probe(volume).map(|(_, probe)| probe.since);
+
         let mut detector = detector.lock();
         let now = self.env.clock.monotonic();
         let flush = is_flush_stalled.then(|| Monotonic(now.0.saturating_sub(flush)));
@@ -110,8 +113,8 @@ impl Core {
 pub async fn run(core: Arc<Core>) {
     let options = &core.options;
     let has_other_disks = options.log_dirs.len() > 1 || options.journal_dir.is_some();
-    let directories = options.log_dirs.iter().filter(|_| has_other_disks);
-    let probes = join_all(directories.map(|directory| probe_regularly(&core, directory)));
+    let directories: &[PathBuf] = if has_other_disks { &options.log_dirs } else { &[] };
+    let probes = join_all(directories.iter().map(|directory| probe_regularly(&core, directory)));
     join(probes, watch_volumes(&core)).await;
 }
 
@@ -120,12 +123,14 @@ async fn watch_volumes(core: &Core) {
     let mut detectors: BTreeMap<usize, Mutex<StallDetector>> = BTreeMap::new();
     loop {
         let node = core.disk_health();
-        for (at, volume) in core.storage.volumes().iter().enumerate().skip(1) {
-            // Its first write can have begun later than that of the other volume.
+        for (index, volume) in core.storage.volumes().iter().enumerate().skip(1) {
+            // A fault of the whole node must not count as one of this volume. The primary volume gets a margin,
+            // because its waiting write can have begun later.
             if node.waited < STALL_TIME / 2 && volume.failure().is_none() {
-                set_health(volume, core.observe(volume, detectors.entry(at).or_default()));
+                set_health(volume, core.observe(volume, detectors.entry(index).or_default()));
             }
         }
+
         let is_stalled = node.is_stalled();
         match (was_stalled, is_stalled) {
             (false, true) => tracing::error!("a disk does not complete writes; handing over"),
@@ -160,17 +165,19 @@ async fn probe_regularly(core: &Core, directory: &Path) {
     while core.storage.failed_dirs().iter().all(|(failed, _)| failed != directory) {
         let pending = PendingProbe { since: core.now(), error: None };
         probes.lock().entry(directory.to_owned()).or_insert(pending);
+
         let disk = Arc::clone(&core.env.disk);
         let file = directory.join(PROBE_FILE);
         let volume = core
             .storage
             .volumes()
             .into_iter()
-            .find(|it| it.dirs().iter().any(|own| own == directory));
+            .find(|volume| volume.dirs().iter().any(|own| own == directory));
         let check = move || {
             volume.iter().try_for_each(Volume::check_mounted).map_err(io::Error::other)?;
             probe(&*disk, &file)
         };
+
         match chronik_env::blocking(check).await {
             Err(error)
                 if !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) =>
@@ -198,8 +205,15 @@ struct StallDetector {
     /// The end of the last pause of this process.
     running_since: Monotonic,
     is_stalled: bool,
-    /// The last time at which a disk was stalled, and the time to wait after it.
-    last_stall: Option<(Monotonic, Duration)>,
+    last_stall: Option<Stall>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Stall {
+    /// The last time at which the disk was stalled.
+    seen_at: Monotonic,
+    /// The time for which the node stays out of in-sync sets after that.
+    hold: Duration,
 }
 
 impl StallDetector {
@@ -209,19 +223,22 @@ impl StallDetector {
             self.running_since = now;
         }
         self.observed = now;
+
         let waited = oldest.map_or(Duration::ZERO, |at| now.since(at.max(self.running_since)));
         let is_stalled = waited >= STALL_TIME;
         if is_stalled {
-            let (shortest, longest) = HOLD;
             let hold = match self.last_stall {
-                Some((_, hold)) if self.is_stalled => hold,
-                Some((at, hold)) if now.since(at) < REPETITION_TIME => (hold * 2).min(longest),
-                _ => shortest,
+                Some(ongoing) if self.is_stalled => ongoing.hold,
+                Some(last) if now.since(last.seen_at) < REPETITION_TIME => {
+                    (last.hold * 2).min(HOLD_MAX)
+                }
+                _ => HOLD_MIN,
             };
-            self.last_stall = Some((now, hold));
+            self.last_stall = Some(Stall { seen_at: now, hold });
         }
         self.is_stalled = is_stalled;
-        let is_held = self.last_stall.is_some_and(|(at, hold)| now.since(at) < hold);
+
+        let is_held = self.last_stall.is_some_and(|last| now.since(last.seen_at) < last.hold);
         DiskHealth { waited, was_stalled: is_held && !is_stalled }
     }
 }

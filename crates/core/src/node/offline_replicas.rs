@@ -11,12 +11,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{AlterOfflineReplicas, Request, Response};
+use chronik_controller::{AlterOfflineReplicas, ApiError, Request, Response};
 use chronik_log::{Volume, VolumeHealth};
 use chronik_metadata::MetadataImage;
 use chronik_types::{BrokerEpoch, Monotonic, TopicPartition};
 
 use crate::Core;
+use crate::controller::ControllerError;
 use crate::tasks::Backoff;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -27,13 +28,24 @@ const FULL_LEADER_DELAY: Duration = Duration::from_millis(1_500);
 /// The replicas in one request.
 const REPLICAS_MAX: usize = 5_000;
 
-/// See the module.
+/// What this broker has reported to the controller about its replicas.
 #[derive(Default)]
 pub struct OfflineReplicas {
     /// The replicas that the controller has as offline, or can still get as such.
     reported: BTreeSet<TopicPartition>,
     /// The time since which a volume is full.
     full_since: Option<Monotonic>,
+}
+
+/// The reason why a report must be repeated.
+#[derive(Debug, thiserror::Error)]
+enum ReportError {
+    #[error(transparent)]
+    NoResponse(#[from] ControllerError),
+    #[error(transparent)]
+    Rejected(#[from] ApiError),
+    #[error("unexpected response")]
+    UnexpectedResponse,
 }
 
 impl OfflineReplicas {
@@ -65,6 +77,7 @@ impl OfflineReplicas {
                 (differences(&own, &mut reported, hands_over), reported)
             })
             .await;
+
             match send(core, &changes).await {
                 Ok(()) => return,
                 Err(reason) => retry.failed(reason).await,
@@ -78,6 +91,7 @@ pub async fn run(core: Arc<Core>) {
     let mut replicas = OfflineReplicas::find(&core);
     let mut checked = None;
     replicas.report(&core).await;
+
     while core.options.log_dirs.len() > 1 {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let volumes = core.storage.volumes();
@@ -88,6 +102,7 @@ pub async fn run(core: Arc<Core>) {
         let has_faults = has_full_volume
             || faults.iter().any(|fault| *fault != (VolumeHealth::Working, None))
             || !core.storage.missing_volumes().is_empty();
+
         let state = Some((faults, has_full_volume, core.committed.borrow().end()));
         // A replica can get its log without a change of the image.
         if has_faults || (!replicas.reported.is_empty() && state != checked) {
@@ -110,7 +125,10 @@ fn offline(core: &Core, image: &MetadataImage, hands_over: bool) -> BTreeSet<Top
     let me = core.options.node_id;
     let missing = storage.missing_volumes().into_iter().filter_map(|missing| missing.partitions);
     let mut offline = BTreeSet::new();
-    missing.for_each(|partitions| offline.extend(partitions.iter()));
+    for partitions in missing {
+        offline.extend(partitions.iter());
+    }
+
     let is_spare = |tp: &TopicPartition| {
         image.topic(tp.topic_id).zip(image.partition(*tp)).is_some_and(|(topic, state)| {
             let needed =
@@ -146,6 +164,7 @@ fn differences(
     let image = core.image();
     let me = core.options.node_id;
     let offline = offline(core, &image, hands_over);
+
     let mut changes = Vec::new();
     reported.extend(&offline);
     reported.retain(|tp| {
@@ -153,30 +172,26 @@ fn differences(
             return false;
         };
         let is_offline = offline.contains(tp);
-        changes.extend(
-            (state.offline_replicas().contains(&me) != is_offline).then_some((*tp, is_offline)),
-        );
+        if state.offline_replicas().contains(&me) != is_offline {
+            changes.push((*tp, is_offline));
+        }
         true
     });
     changes
 }
 
-async fn send(core: &Core, changes: &[(TopicPartition, bool)]) -> Result<(), String> {
+async fn send(core: &Core, changes: &[(TopicPartition, bool)]) -> Result<(), ReportError> {
     for replicas in changes.chunks(REPLICAS_MAX) {
         let request = Request::AlterOfflineReplicas(AlterOfflineReplicas {
             broker_id: core.options.node_id,
             broker_epoch: core.controller.broker_epoch().borrow().unwrap_or(BrokerEpoch::NONE),
             replicas: replicas.to_vec(),
         });
-        match core
-            .controller
-            .send(request, core.after(TIMEOUT))
-            .await
-            .map_err(|error| error.to_string())?
-        {
-            Response::AlterOfflineReplicas(result) => result.map_err(|error| error.to_string())?,
-            _ => return Err("unexpected response".to_owned()),
+        match core.controller.send(request, core.after(TIMEOUT)).await? {
+            Response::AlterOfflineReplicas(result) => result?,
+            _ => return Err(ReportError::UnexpectedResponse),
         }
+
         let offline = replicas.iter().filter(|(_, is_offline)| *is_offline).count();
         tracing::info!(offline, online = replicas.len() - offline, "reported replicas");
     }

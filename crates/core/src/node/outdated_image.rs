@@ -26,7 +26,7 @@ use crate::{Core, mutations};
 /// The time in which a node that is in contact with the controller applies a committed change.
 const APPLY_TIME: Duration = Duration::from_millis(100);
 
-/// See the module.
+/// What this broker knows about newer images on other nodes.
 #[derive(Default)]
 pub struct OutdatedImage {
     /// The time of the last response to a heartbeat, and the end of the controller's image then.
@@ -84,9 +84,9 @@ pub async fn run(core: Arc<Core>) {
     let interval = core.options.cluster.heartbeat_interval;
     loop {
         let pause = tokio::time::sleep(interval / 2);
-        let (at, end) = *state.last_heartbeat.lock();
-        let age = core.now().since(at);
-        let is_behind = age > APPLY_TIME && core.committed.borrow().end() < end;
+        let (answered_at, controller_end) = *state.last_heartbeat.lock();
+        let age = core.now().since(answered_at);
+        let is_behind = age > APPLY_TIME && core.committed.borrow().end() < controller_end;
         if (is_behind || age > 2 * interval || core.is_outdated())
             && core.has_recovery_level()
             && !mutations::lead_with_outdated_image()
@@ -95,34 +95,42 @@ pub async fn run(core: Arc<Core>) {
             let others = members.filter(|node| *node != core.options.node_id);
             join_all(others.map(|node| compare(&core, node, interval))).await;
         }
-        if !core.is_outdated() && state.evidence.send_if_modified(|it| it.take().is_some()) {
+
+        if !core.is_outdated()
+            && state.evidence.send_if_modified(|evidence| evidence.take().is_some())
+        {
             tracing::info!("the metadata image has caught up; serving clients again");
         }
         pause.await;
     }
 }
 
-async fn compare(core: &Core, node: BrokerId, timeout: Duration) -> Option<()> {
-    let newer = core.ask(node, (kind::DESCRIBE_FENCING, &()), kind::FENCING, core.after(timeout));
-    let newer: Option<NewerImage> = newer.await.ok()?;
-    let NewerImage { end, serves_clients } = newer?;
+/// Asks `node` whether this broker is replaced in its image, and keeps that as evidence unless this image follows soon.
+async fn compare(core: &Core, node: BrokerId, timeout: Duration) {
+    let response: Result<Option<NewerImage>, _> =
+        core.ask(node, (kind::DESCRIBE_FENCING, &()), kind::FENCING, core.after(timeout)).await;
+    let Ok(Some(NewerImage { end, serves_clients })) = response else { return };
+
     let mut committed = core.committed.clone();
     let applied = committed.wait_for(|committed| committed.end() >= end);
     if tokio::time::timeout(APPLY_TIME, applied).await.is_ok() {
-        return None;
+        return;
     }
+
     core.outdated_image.evidence.send_modify(|evidence| {
         if evidence.is_none() {
             tracing::warn!(
                 %node,
-                "another node has newer metadata, in which this broker is replaced; sending clients to other brokers"
+                "another node has newer metadata, in which this broker is replaced; \
+                 sending clients to other brokers"
             );
         }
         let evidence = evidence.get_or_insert(Evidence { end, source: None });
         evidence.end = evidence.end.max(end);
-        evidence.source = serves_clients.then_some(node).or(evidence.source);
+        if serves_clients {
+            evidence.source = Some(node);
+        }
     });
-    Some(())
 }
 
 /// Handles [`kind::DESCRIBE_FENCING`].
@@ -130,7 +138,8 @@ pub fn describe(core: &Core, from: BrokerId, version: u32) -> Message {
     let is_current = !core.is_outdated();
     let committed = core.committed.borrow();
     let image = &committed.image;
-    let is_replaced = image.broker(from).is_none_or(|it| !it.is_active() || it.disk_stalled);
+    let is_replaced =
+        image.broker(from).is_none_or(|sender| !sender.is_active() || sender.disk_stalled);
     let serves_clients = is_current && image.is_active(core.options.node_id);
     let newer = is_replaced.then(|| NewerImage { end: committed.end(), serves_clients });
     control::encode(kind::FENCING, &newer, version)

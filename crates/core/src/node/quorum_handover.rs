@@ -36,6 +36,7 @@ pub async fn after_disk_faults(core: Arc<Core>) {
             }
             continue;
         }
+
         tokio::time::sleep(CHECK_INTERVAL).await;
         let fault = if core.storage.is_full() {
             "disk is full"
@@ -44,6 +45,7 @@ pub async fn after_disk_faults(core: Arc<Core>) {
         } else {
             continue;
         };
+
         let deadline = core.after(options.election.election_timeout_max);
         if transfer(metadata, fault, deadline).await {
             tokio::time::sleep(TRANSFER_BACKOFF).await;

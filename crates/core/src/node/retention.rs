@@ -23,10 +23,12 @@ const OPENED_AT_ONCE: usize = 64;
 /// Applies retention, and retries the removal of orphaned logs.
 pub async fn run(core: Arc<Core>, orphaned: Arc<OrphanedLogs>) {
     cleanup_pause::ended(&core).await;
+
     let interval = core.options.retention_check;
     let mut every = tokio::time::interval(interval);
     every.reset_after(interval.min(FIRST_ROUND_DELAY));
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     let mut retry = core.retry("move an orphaned log aside", Backoff::new(interval, interval));
     loop {
         every.tick().await;
@@ -59,11 +61,13 @@ async fn apply(core: &Arc<Core>, volume: Volume) {
     tracing::debug!(?report, "retention applied");
 }
 
-/// A reader that has stopped must not fill the disk, which would stop the producers of all topics.
+/// Keeps retention below the positions of readers, unless the volume is nearly full. A reader that has stopped must not
+/// fill the disk, which would stop the producers of all topics.
 fn hold_for_readers(core: &Core, volume: &Volume) {
     let mut is_nearly_full = None;
     for partition in core.partitions.all_open() {
-        if let Some(position) = partition.reader_position().filter(|_| volume.has_log(partition.tp))
+        if let Some(position) = partition.reader_position()
+            && volume.has_log(partition.tp)
         {
             let is_lifted = *is_nearly_full.get_or_insert_with(|| volume.is_nearly_full());
             partition.log.set_reader_position(if is_lifted { Offset(i64::MAX) } else { position });

@@ -25,9 +25,10 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// # Errors
 /// When the file cannot be read.
 pub fn is_current(disk: &dyn Disk, dir: &Path, known: u64) -> io::Result<bool> {
-    let parse = |key: &str, value: &str| value.parse::<u64>().ok().filter(|_| key == FILE);
+    let parse = |key: &str, value: &str| if key == FILE { value.parse::<u64>().ok() } else { None };
     let own =
         versioned_text::read(disk, &dir.join(VOLUME_JOURNAL).join(FILE), parse)?.pop().unwrap_or(0);
+    // A crash between the two writes leaves the volume one ahead of the list.
     Ok(matches!(own.checked_sub(known), Some(0 | 1)))
 }
 
@@ -63,16 +64,14 @@ async fn advance_all(core: &Arc<Core>) {
 
 async fn advance(core: &Arc<Core>, volume: &Volume) {
     let Some(dir) = volume.dirs().pop() else { return };
-    let (Some(id), core, volume) =
-        (core.storage.directory_id(&dir), Arc::clone(core), volume.clone())
-    else {
-        return;
-    };
+    let Some(id) = core.storage.directory_id(&dir) else { return };
+
+    let core = Arc::clone(core);
+    let volume = volume.clone();
     let advanced = chronik_env::blocking(move || {
         let _advancing = volume.lock_own_files();
-        let (disk, Some(primary)) = (&*core.env.disk, core.options.log_dirs.first()) else {
-            return Ok(());
-        };
+        let Some(primary) = core.options.log_dirs.first() else { return Ok(()) };
+        let disk = &*core.env.disk;
         let known = VolumeList::read(disk, primary)?.0.get(&id).map_or(0, |known| known.generation);
         let generation = increase(disk, &dir, known)?;
         core.change_volume_list(id, |known| known.generation = generation)

@@ -40,9 +40,9 @@ impl Core {
         id: DirectoryId,
         change: impl FnOnce(&mut KnownVolume),
     ) -> io::Result<()> {
-        let (disk, Some(primary)) = (&*self.env.disk, self.options.log_dirs.first()) else {
-            return Ok(());
-        };
+        let Some(primary) = self.options.log_dirs.first() else { return Ok(()) };
+        let disk = &*self.env.disk;
+
         let _changing = self.volume_list.0.lock();
         let mut list = VolumeList::read(disk, primary)?;
         change(list.0.entry(id).or_default());
@@ -74,6 +74,7 @@ impl VolumeList {
             };
             Some((id, line))
         };
+
         let mut list = Self::default();
         for (id, line) in versioned_text::read(disk, &dir.join(FILE), parse)? {
             let volume = list.0.entry(id).or_default();
@@ -101,14 +102,14 @@ impl VolumeList {
             lines.push(("volume", format!("{id} {generation}")));
             let Some(offline) = offline else { continue };
             lines.push(("offline", id.to_string()));
+
             let mut topics: BTreeMap<TopicId, Vec<String>> = BTreeMap::new();
             for tp in offline {
                 topics.entry(tp.topic_id).or_default().push(tp.partition.to_string());
             }
-            let line = |(TopicId(topic), numbers): (TopicId, Vec<String>)| {
-                format!("{id} {topic} {}", numbers.join(" "))
-            };
-            lines.extend(topics.into_iter().map(|topic| ("offline", line(topic))));
+            for (TopicId(topic), numbers) in topics {
+                lines.push(("offline", format!("{id} {topic} {}", numbers.join(" "))));
+            }
         }
         versioned_text::format(lines)
     }

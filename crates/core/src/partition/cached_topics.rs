@@ -23,7 +23,7 @@ const FILE: &str = "cached-topics";
 const KEY: &str = "topic";
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
-/// See the module.
+/// The topics in the file, and those that wait to be added.
 #[derive(Default)]
 pub(crate) struct CachedTopics {
     stored: Mutex<BTreeSet<TopicId>>,
@@ -48,17 +48,15 @@ impl CachedTopics {
 /// # Errors
 /// When the file cannot be read.
 pub fn read(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<TopicId>> {
-    let parse = |key: &str, id: &str| id.parse().ok().filter(|_| key == KEY).map(TopicId);
+    let parse = |key: &str, id: &str| if key == KEY { id.parse().ok().map(TopicId) } else { None };
     versioned_text::read(disk, &dir.join(FILE), parse)
 }
 
 /// Keeps the file current. The broker is registered, so the topics of earlier runs are removed.
 pub async fn run(core: Arc<Core>) {
     let Some(path) = core.options.log_dirs.first().map(|dir| dir.join(FILE)) else { return };
-    let (topics, mut retry) = (
-        core.partitions.cached_topics(),
-        core.retry("record the topics with write.caching", BACKOFF),
-    );
+    let topics = core.partitions.cached_topics();
+    let mut retry = core.retry("record the topics with write.caching", BACKOFF);
     if !core.env.disk.exists(&path) {
         topics.changed.notified().await;
     }
@@ -68,6 +66,7 @@ pub async fn run(core: Arc<Core>) {
         let mut all = topics.stored.lock().clone();
         all.retain(|topic| image.topic(*topic).is_some());
         all.extend(&new);
+
         let disk = Arc::clone(&core.env.disk);
         let path = path.clone();
         let text = format(&all);
@@ -78,8 +77,11 @@ pub async fn run(core: Arc<Core>) {
             continue;
         }
         retry.succeeded();
+
         *topics.stored.lock() = all;
-        new.into_iter().for_each(|topic| reconfigure(&core, topic));
+        for topic in new {
+            reconfigure(&core, topic);
+        }
         topics.changed.notified().await;
     }
 }

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use chronik_types::TopicPartition;
 use parking_lot::{Condvar, Mutex};
 
-/// See the module.
+/// The set of the partitions that are locked.
 #[derive(Default)]
 pub(super) struct PartitionLocks {
     locked: Mutex<HashSet<TopicPartition>>,

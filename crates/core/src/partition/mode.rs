@@ -76,7 +76,7 @@ impl Partition {
         self.mode.read().older.clone()
     }
 
-    /// The offsets that clients read there.
+    /// The offsets that clients read from the older records.
     pub fn older_offsets(&self) -> Option<Range<Offset>> {
         self.mode.read().older.as_ref()?.offsets()
     }
@@ -93,8 +93,10 @@ impl Partition {
 
     /// The same, with a local start that the caller has read.
     pub fn log_start_with(&self, local_start: Offset) -> Offset {
-        let older = self.older_offsets().filter(|_| !mutations::report_local_start());
-        older.map_or(local_start, |older| older.start)
+        match self.older_offsets() {
+            Some(older) if !mutations::report_local_start() => older.start,
+            _ => local_start,
+        }
     }
 
     /// The log start offset of the source of a copy, which the older records follow.
@@ -104,8 +106,12 @@ impl Partition {
 
     /// The end of the older records, if this leader would append at offsets that they have.
     pub(super) fn conflict_with(&self, mode: &PartitionMode) -> Option<Offset> {
-        let older = mode.older.as_ref().filter(|_| self.is_leader())?;
-        Some(older.offsets()?.end).filter(|_| !older.is_continued_by(&self.log))
+        let older = mode.older.as_ref()?;
+        if !self.is_leader() {
+            return None;
+        }
+        let end = older.offsets()?.end;
+        if older.is_continued_by(&self.log) { None } else { Some(end) }
     }
 
     /// Moves a log with such a conflict to that end, before its role term starts. Waits for a running flush.
@@ -113,6 +119,8 @@ impl Partition {
         if self.log.end() > Offset::ZERO {
             tracing::warn!(tp = %self.tp, log_end = %self.log.end(), %end, "the log lacks records of its tier, and continues after them");
         }
+        // The log lacks the last of the older records, so it is behind them or has diverged from them. The older
+        // records are committed, and clients continue to read the offsets below `end` there.
         self.log.reset(end, LeaderEpoch::NONE, Purged::default())
     }
 
@@ -138,6 +146,7 @@ impl Partition {
         if *ended || !self.is_leader() || !self.is_copying() {
             return Err(ErrorCode::NotLeaderOrFollower.into());
         }
+
         let appended = self.log.append_at(permit, batches).map_err(|error| append_error(&error))?;
         let end = appended.last_offset.next();
         if self.is_replicated() {
@@ -152,6 +161,7 @@ impl Partition {
         if *ended || !self.is_leader() || !self.is_copying() {
             return;
         }
+
         if self.has_older_records() {
             self.wanted_start.fetch_max(start.0, Ordering::AcqRel);
         } else {

@@ -50,6 +50,8 @@ impl OrphanedLogs {
             if tp == TopicPartition::METADATA || has_replica {
                 continue;
             }
+
+            // The image can be wrong after a recovery of the quorum, so the log is moved aside and not deleted.
             let storage = core.storage.clone();
             match chronik_env::blocking(move || storage.retire_orphaned_log(tp)).await {
                 Ok(()) => {

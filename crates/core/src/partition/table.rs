@@ -32,7 +32,7 @@ use crate::partition::topic_settings::{SettingsSource, TopicSettings};
 use crate::partition::{CommittedState, Partition};
 use crate::replication::leader::LeaderRuntime;
 
-/// See the module.
+/// The open partitions of this broker, each in its current role term.
 pub struct Partitions {
     node_id: BrokerId,
     storage: Storage,
@@ -57,15 +57,14 @@ impl Partitions {
         settings: SettingsSource,
         leader_runtime: Arc<LeaderRuntime>,
     ) -> Self {
-        let (open, locks) = Default::default();
         Self {
             node_id,
             storage,
             committed,
             settings,
             leader_runtime,
-            open,
-            locks,
+            open: RwLock::default(),
+            locks: PartitionLocks::default(),
             unseen: Mutex::default(),
         }
     }
@@ -139,6 +138,7 @@ impl Partitions {
         let topic = image.topic(tp.topic_id).ok_or(unknown)?;
         let state = topic.partitions.get(tp.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         Role::of(state, self.node_id).ok_or(ErrorCode::NotLeaderOrFollower)?;
+
         let settings = self.settings.of(&image, topic);
         let class = if settings.internal && !is_internal_log(&topic.name) {
             WriteClass::Internal
@@ -149,6 +149,7 @@ impl Partitions {
         let listener = Arc::clone(&events) as Arc<dyn LogListener>;
         let opened =
             self.storage.open_log(tp, &topic.name, Arc::clone(&settings.log), class, listener);
+
         let first_term = |log: &Arc<Log>, role| {
             self.unseen.lock().push(tp);
             let name = Arc::clone(&topic.name);
@@ -171,6 +172,7 @@ impl Partitions {
             Err(error) if self.state(tp).is_some() => return Err(error.into()),
             Err(_) => {}
         }
+
         // The replica was removed while its log was opened. The removal may have found no log, so the
         // log is deleted here, even if it could not be opened.
         match self.storage.delete_log(tp) {
@@ -191,14 +193,17 @@ impl Partitions {
         loop {
             let mut open = self.open.write();
             let is_unchanged = open.get(&tp).map(Arc::as_ptr) == previous.map(Arc::as_ptr);
-            let Some((state, role)) = self.state(tp).filter(|_| is_unchanged) else {
+            let committed = if is_unchanged { self.state(tp) } else { None };
+            let Some((state, role)) = committed else {
                 open.remove(&tp);
                 return Ok(None);
             };
+
             let partition = Arc::new(create(role));
-            if let Some(end) =
-                partition.conflict_with(&state.mode).filter(|end| Some(*end) != continued_at)
+            if let Some(end) = partition.conflict_with(&state.mode)
+                && Some(end) != continued_at
             {
+                // The reset waits for the disk, so the table is unlocked, and the image is read again afterwards.
                 drop(open);
                 partition.continue_at(end).map_err(|error| {
                     self.open.write().remove(&tp);
@@ -207,6 +212,7 @@ impl Partitions {
                 continued_at = Some(end);
                 continue;
             }
+
             partition.apply(&state, &self.leader_runtime);
             open.insert(tp, Arc::clone(&partition));
             if partition.is_leader() {
@@ -253,6 +259,7 @@ impl Partitions {
         unseen.retain(|tp| {
             seen.partition(*tp).is_none_or(|state| !state.replicas.contains(&self.node_id))
         });
+
         let (newer, removed): (Vec<_>, _) =
             unseen.into_iter().partition(|tp| self.state(*tp).is_some());
         self.unseen.lock().extend(newer);
@@ -276,7 +283,7 @@ impl Partitions {
         let Some(topic) = image.topic(topic_id) else { return };
         let settings: Arc<TopicSettings> = self.settings.renew(image, topic);
         let open = self.open.read();
-        for partition in open.values().filter(|p| p.tp.topic_id == topic_id) {
+        for partition in open.values().filter(|partition| partition.tp.topic_id == topic_id) {
             partition.set_settings(Arc::clone(&settings));
         }
     }
@@ -316,10 +323,14 @@ impl Partitions {
     /// replica of it in the image.
     pub fn apply_image(&self, tp: TopicPartition) -> bool {
         // A partition that is being opened reads the image afterwards.
-        let locked = self.opened(tp).map(|_| self.locks.lock(tp));
-        let Some(current) = locked.as_ref().and_then(|_| self.opened(tp)) else {
+        if self.opened(tp).is_none() {
+            return self.state(tp).is_some();
+        }
+        let _locked = self.locks.lock(tp);
+        let Some(current) = self.opened(tp) else {
             return self.state(tp).is_some();
         };
+
         if !current.has_ended() {
             let _table = self.open.write();
             // A sole replica can have been opened with an image that lacked some of its older records.
@@ -331,6 +342,7 @@ impl Partitions {
                 return true;
             }
         }
+
         current.end();
         let next = self.start_term(tp, Some(&current), |role| current.next_term(role));
         matches!(next, Ok(Some(_))) || self.state(tp).is_some()
@@ -342,13 +354,8 @@ impl Partitions {
         let topic = committed.image.topic(tp.topic_id)?;
         let state = topic.partitions.get(tp.partition)?;
         let role = Role::of(state, self.node_id)?;
-        Some((
-            CommittedState {
-                state: state.clone(),
-                mode: self.mode_of(&committed.image, topic, tp),
-            },
-            role,
-        ))
+        let mode = self.mode_of(&committed.image, topic, tp);
+        Some((CommittedState { state: state.clone(), mode }, role))
     }
 
     /// The mode of a partition, which need not be open.
@@ -359,18 +366,14 @@ impl Partitions {
         tp: TopicPartition,
     ) -> PartitionMode {
         let mut mode = PartitionMode::default();
-        self.settings
-            .features
-            .iter()
-            .for_each(|one| one.set_partition_mode(image, topic, tp, &mut mode));
+        for feature in self.settings.features.iter() {
+            feature.set_partition_mode(image, topic, tp, &mut mode);
+        }
         mode
     }
 }
 
 /// The partition, if this broker leads it.
 fn as_leader(partition: Arc<Partition>) -> Result<Arc<Partition>, RequestError> {
-    match partition.is_leader() {
-        true => Ok(partition),
-        false => Err(ErrorCode::NotLeaderOrFollower.into()),
-    }
+    if partition.is_leader() { Ok(partition) } else { Err(ErrorCode::NotLeaderOrFollower.into()) }
 }

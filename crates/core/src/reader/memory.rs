@@ -22,7 +22,7 @@ const SHORT_READ_BYTES: usize = 64 << 10;
 /// not for each of its partitions.
 const WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// See the module.
+/// The memory that all responses share, with one permit for each byte.
 pub(crate) struct FetchMemory {
     free: Arc<Semaphore>,
     bytes_max: usize,
@@ -49,6 +49,8 @@ impl FetchMemory {
     ) -> Result<FetchedBatches, ReadError> {
         let mut reserved = self.reserve_or_shorten(&mut limit);
         let mut fetched = run(ReadLimit { at_least_one: false, ..limit }).await?;
+
+        // The first batch can be larger than the reservation. It is then read alone, with memory of its own.
         if fetched.chunks.is_empty() && limit.at_least_one {
             drop(reserved);
             // A few stalled clients must not block a topic with a high limit.
@@ -57,7 +59,10 @@ impl FetchMemory {
                 fetched = run(ReadLimit { max_bytes: 0, ..limit }).await?;
             }
         }
-        reserved.into_iter().for_each(|reserved| charge(&mut fetched, reserved));
+
+        if let Some(reserved) = reserved {
+            charge(&mut fetched, reserved);
+        }
         Ok(fetched)
     }
 
@@ -81,9 +86,13 @@ impl FetchMemory {
         if self.timed_out.lock().is_some_and(|at| self.clock.monotonic().since(at) < WAIT_MAX) {
             return self.reserve(bytes);
         }
+
         let acquired = Arc::clone(&self.free).acquire_many_owned(u32::try_from(bytes).ok()?);
-        let reserved = tokio::time::timeout(WAIT_MAX, acquired).await;
-        reserved.inspect_err(|_| *self.timed_out.lock() = Some(self.clock.monotonic())).ok()?.ok()
+        let Ok(reserved) = tokio::time::timeout(WAIT_MAX, acquired).await else {
+            *self.timed_out.lock() = Some(self.clock.monotonic());
+            return None;
+        };
+        reserved.ok()
     }
 }
 

@@ -143,11 +143,16 @@ pub fn read(
         Ok(older) => older,
         Err(start) => return Ok(OldRecords::Deleted(start)),
     };
+
     let reserved = core.reader.memory.reserve_or_shorten(&mut limit);
     Ok(match older.read(from, limit)? {
         OlderRead::Ready(mut read) => {
-            reserved.into_iter().for_each(|reserved| super::memory::charge(&mut read, reserved));
-            read.aborted.retain(|_| isolation == IsolationLevel::ReadCommitted);
+            if let Some(reserved) = reserved {
+                super::memory::charge(&mut read, reserved);
+            }
+            if isolation != IsolationLevel::ReadCommitted {
+                read.aborted.clear();
+            }
             OldRecords::Ready(read)
         }
         OlderRead::Pending(download) => OldRecords::Pending(download),

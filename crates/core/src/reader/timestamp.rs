@@ -33,13 +33,13 @@ pub async fn highest(
 ) -> Result<Option<TimestampAndOffset>, ErrorCode> {
     let local = find(core, partition.tp, partition.log.offset_of_max_timestamp(end)).await?;
     let remote = partition.older().map_or(Timestamp::NONE, |older| older.max_timestamp());
-    match remote >= local.map_or(Timestamp(0), |local| local.timestamp) {
-        true => Ok(in_older(core, partition, remote, end).await?.or(local)),
-        false => Ok(local),
+    if remote < local.map_or(Timestamp(0), |local| local.timestamp) {
+        return Ok(local);
     }
+    Ok(in_older(core, partition, remote, end).await?.or(local))
 }
 
-/// The first such record below the local start.
+/// The first record below the local start and below `end` with at least this timestamp.
 async fn in_older(
     core: &Core,
     partition: &Partition,
@@ -50,12 +50,15 @@ async fn in_older(
     let Some(older) = partition.older().filter(|older| older.offsets().is_some()) else {
         return Ok(None);
     };
+
     let image = core.image();
     let timeout =
         core.options.controller().dynamic_number(&image, "remote.list.offsets.request.timeout.ms");
     let timeout = Duration::from_millis(timeout.unwrap_or(0).unsigned_abs());
-    let found = tokio::time::timeout(timeout, older.find(time, local_start)).await;
-    Ok(found.map_err(|_| ErrorCode::RequestTimedOut)??.filter(|record| record.offset < end))
+
+    let search = tokio::time::timeout(timeout, older.find(time, local_start)).await;
+    let record = search.map_err(|_| ErrorCode::RequestTimedOut)??;
+    Ok(record.filter(|record| record.offset < end))
 }
 
 async fn find(
@@ -64,11 +67,11 @@ async fn find(
     lookup: TimestampLookup,
 ) -> Result<Option<TimestampAndOffset>, ErrorCode> {
     let ordinary = lookup.clone();
-    let mut found = core.reader.run(move || ordinary.run_within(LOOKUP_BYTES_MAX)).await;
-    if matches!(&found, Err(ReadError::UnreadableBatch { error, .. }) if error.is_over_limit()) {
+    let mut result = core.reader.run(move || ordinary.run_within(LOOKUP_BYTES_MAX)).await;
+    if matches!(&result, Err(ReadError::UnreadableBatch { error, .. }) if error.is_over_limit()) {
         // A stored batch can exceed the limit for new ones.
         let Options { decompression, decompressed_batch_max_bytes, .. } = &core.options;
-        found = decompression.run_large(*decompressed_batch_max_bytes, move || lookup.run()).await;
+        result = decompression.run_large(*decompressed_batch_max_bytes, move || lookup.run()).await;
     }
-    found.map_err(|error| read_error_code(core, tp, &error))
+    result.map_err(|error| read_error_code(core, tp, &error))
 }

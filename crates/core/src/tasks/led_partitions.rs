@@ -58,8 +58,8 @@ impl<S> LedPartitions<S> {
     }
 }
 
-/// Selects the partitions after each change of the image, with at least the first and at most the second time between
-/// two selections. The tasks end when this future is dropped.
+/// Selects the partitions after each change of the image, with at least `pause` and at most `interval` between two
+/// selections. The tasks end when this future is dropped.
 pub async fn run<T: PartitionTask>(
     core: &Arc<Core>,
     task: Arc<T>,
@@ -74,20 +74,27 @@ pub async fn run<T: PartitionTask>(
         let selecting = Arc::clone(&task);
         let (states, unopened) =
             chronik_env::blocking(move || select(&own, &*selecting, &image)).await;
+
         let mut old = std::mem::take(&mut running);
         let mut has_changed = false;
         task.led().0.lock().clone_from(&states);
         for (tp, (_, state)) in states {
-            let same = old.get(&tp).is_some_and(|(known, _)| Arc::ptr_eq(known, &state));
-            let kept = same.then(|| old.remove(&tp)).flatten();
-            has_changed |= !same;
-            let start =
-                || (Arc::clone(&state), tasks.spawn(Arc::clone(&task).run(Arc::clone(&state))));
-            running.insert(tp, kept.unwrap_or_else(start));
+            let is_same = old.get(&tp).is_some_and(|(known, _)| Arc::ptr_eq(known, &state));
+            if is_same && let Some(kept) = old.remove(&tp) {
+                running.insert(tp, kept);
+            } else {
+                let started = tasks.spawn(Arc::clone(&task).run(Arc::clone(&state)));
+                running.insert(tp, (state, started));
+                has_changed = true;
+            }
         }
-        old.values().for_each(|(_, ended)| ended.abort());
+
+        for (_, ended) in old.values() {
+            ended.abort();
+        }
         task.updated(unopened, has_changed || !old.is_empty());
         drop(old);
+
         tokio::time::sleep(pause).await;
         if let Ok(Err(_)) =
             tokio::time::timeout(interval.saturating_sub(pause), committed.changed()).await
@@ -103,23 +110,31 @@ fn select<T: PartitionTask>(
     task: &T,
     image: &MetadataImage,
 ) -> (States<T::State>, Vec<(TopicPartition, RequestError)>) {
-    let (mut old, mut states, mut unopened) =
-        (task.led().0.lock().clone(), States::new(), Vec::new());
+    let mut old = task.led().0.lock().clone();
     let selected = if core.is_registered(image) { task.select(image) } else { Vec::new() };
     let is_led = |tp: &TopicPartition| {
-        image.partition(*tp).is_some_and(|it| it.leader == core.options.node_id)
+        image.partition(*tp).is_some_and(|state| state.leader == core.options.node_id)
     };
+
+    let mut states = States::new();
+    let mut unopened = Vec::new();
     for tp in BTreeSet::from_iter(selected.into_iter().filter(is_led)) {
-        let entry = match old.remove(&tp).filter(|(partition, _)| !partition.has_ended()) {
-            Some(known) => Ok(Some(known)),
-            None => core.partitions.by_id(tp).map(|partition| {
-                Some((Arc::clone(&partition), Arc::new(task.begin(image, partition)?)))
-            }),
-        };
-        match entry {
-            Ok(entry) => states.extend(entry.map(|entry| (tp, entry))),
+        if let Some((partition, state)) = old.remove(&tp)
+            && !partition.has_ended()
+        {
+            states.insert(tp, (partition, state));
+            continue;
+        }
+
+        match core.partitions.by_id(tp) {
+            Ok(partition) => {
+                if let Some(state) = task.begin(image, Arc::clone(&partition)) {
+                    states.insert(tp, (partition, Arc::new(state)));
+                }
+            }
             // Without a message, the partition has not processed the image yet.
-            Err(error) => unopened.extend(error.message.is_some().then_some((tp, error))),
+            Err(error) if error.message.is_none() => {}
+            Err(error) => unopened.push((tp, error)),
         }
     }
     (states, unopened)

@@ -54,13 +54,16 @@ pub async fn handle(core: &Arc<Core>, message: &Message) -> Option<Message> {
 
 async fn read(core: &Arc<Core>, partitions: LeaderlessPartitions) -> Result<LogExtents, ErrorCode> {
     let image = core.image();
-    let own = image.broker(core.options.node_id).filter(|_| core.is_registered(&image));
+    if !core.is_registered(&image) {
+        return Err(ErrorCode::BrokerIdNotRegistered);
+    }
+    let own = image.broker(core.options.node_id);
     let broker_epoch = own.ok_or(ErrorCode::BrokerIdNotRegistered)?.epoch;
+
     let core = Arc::clone(core);
     let read_all = move || {
         let read_one = |(tp, epoch): (TopicPartition, LeaderEpoch)| {
-            image.partition(tp).filter(|state| state.leader_epoch == epoch)?;
-            extent(&core, tp)
+            if image.partition(tp)?.leader_epoch == epoch { extent(&core, tp) } else { None }
         };
         partitions.into_iter().map(read_one).collect()
     };
@@ -70,6 +73,7 @@ async fn read(core: &Arc<Core>, partitions: LeaderlessPartitions) -> Result<LogE
 fn extent(core: &Core, tp: TopicPartition) -> Option<LogExtent> {
     // Ends the appends and truncations of an earlier epoch.
     core.partitions.apply_image(tp);
+
     let is_marked = |state: &chronik_metadata::Partition| {
         state.offline_replicas().contains(&core.options.node_id)
     };
@@ -79,12 +83,14 @@ fn extent(core: &Core, tp: TopicPartition) -> Option<LogExtent> {
     if !core.storage.is_written(tp) {
         return Some(LogExtent::EMPTY);
     }
+
     let partition = core.partitions.replica_by_id(tp).ok()?;
     let offsets = partition.log.offsets();
     // An epoch without records proves nothing: a broker on a new disk can begin one before its registration.
     let last = if offsets.end > offsets.start { Offset(offsets.end.0 - 1) } else { offsets.end };
     let last_epoch =
         if offsets.end == Offset::ZERO { LeaderEpoch::NONE } else { partition.log.epoch_at(last) };
+
     let mut epoch_starts = partition.log.epoch_starts();
     epoch_starts.drain(..epoch_starts.len().saturating_sub(EPOCHS_MAX));
     Some(LogExtent { start: offsets.start, end: offsets.end, last_epoch, epoch_starts })

@@ -17,7 +17,7 @@ const PAUSE_DIVISOR: u32 = 2;
 /// The longest pause, and the interval of checks in case a log is closed before its sync.
 const WAIT_MAX: Duration = Duration::from_millis(50);
 
-/// See the module.
+/// The current step of one catch-up stream, and the pause after the previous one.
 #[derive(Default)]
 pub(crate) struct CatchUpPace {
     /// The log end offsets after the appends of this step.

@@ -14,7 +14,7 @@ use chronik_types::{BrokerId, TopicId, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// See the module.
+/// The topics that wait for a check, and the proposals whose outcome is not in the image yet.
 #[derive(Default)]
 pub struct IdleAdditions {
     unchecked: Mutex<BTreeSet<TopicId>>,

@@ -30,6 +30,7 @@ pub(crate) async fn run(core: &Core) {
             let mut sessions = runtime.sessions();
             sessions.retain(|session| is_eligible(&image, session));
             let Some(topic) = image.topic(topic_id) else { continue };
+
             for (partition, state) in topic.partitions.iter() {
                 let lacks = |session: &Arc<FollowerSession>| !state.isr.contains(&session.follower);
                 if state.leader == runtime.me && sessions.iter().any(lacks) {
@@ -43,6 +44,7 @@ pub(crate) async fn run(core: &Core) {
             }
             consume_budget().await;
         }
+
         if !proposals.is_empty() {
             send(core, proposals).await;
         }
@@ -52,7 +54,7 @@ pub(crate) async fn run(core: &Core) {
 /// Whether the controller accepts the follower in in-sync sets.
 fn is_eligible(image: &MetadataImage, session: &FollowerSession) -> bool {
     image.accepts_records(session.follower)
-        && image.broker(session.follower).is_some_and(|it| it.epoch == session.broker_epoch)
+        && image.broker(session.follower).is_some_and(|broker| broker.epoch == session.broker_epoch)
 }
 
 /// The proposal for a partition, if it is idle and can get more in-sync replicas.
@@ -62,7 +64,11 @@ fn propose(
     sessions: &[Arc<FollowerSession>],
     tp: TopicPartition,
 ) -> Option<AlterPartitionData> {
-    let state = image.partition(tp).filter(|_| !core.partitions.has_older(image, tp))?;
+    let state = image.partition(tp)?;
+    if core.partitions.has_older(image, tp) {
+        return None;
+    }
+
     let mut new_isr: Vec<_> = state.isr.iter().map(|id| (*id, BrokerEpoch::NONE)).collect();
     for session in sessions {
         let id = session.follower;
@@ -74,8 +80,12 @@ fn propose(
             new_isr.push((id, session.broker_epoch));
         }
     }
+
     // Checked last: a partition that gets its log after this finds the additions.
-    (new_isr.len() > state.isr.len() && !core.storage.has_log(tp)).then_some(AlterPartitionData {
+    if new_isr.len() == state.isr.len() || core.storage.has_log(tp) {
+        return None;
+    }
+    Some(AlterPartitionData {
         topic_id: tp.topic_id,
         partition: tp.partition,
         leader_epoch: state.leader_epoch,
@@ -89,15 +99,17 @@ async fn send(core: &Core, partitions: Vec<AlterPartitionData>) {
     let additions = &core.replication.leader.idle_additions;
     let sent: Vec<_> = partitions.iter().map(Sent::of).collect();
     let results = request(core, partitions).await.unwrap_or_default();
-    let expanded = results.iter().filter(|one| one.result.is_ok()).count();
+    let expanded = results.iter().filter(|partition| partition.result.is_ok()).count();
     tracing::debug!(partitions = sent.len(), expanded, "in-sync sets of idle partitions changed");
     core.metrics.cluster.isr_changed(0, expanded as u64);
+
     let mut committed = core.committed.clone();
-    let is_visible = |now: &CommittedImage| sent.iter().all(|one| one.is_settled(&now.image));
+    let is_visible =
+        |now: &CommittedImage| sent.iter().all(|proposal| proposal.is_settled(&now.image));
     let _ = tokio::time::timeout(RETRY_BACKOFF, committed.wait_for(is_visible)).await;
     additions.settle(&core.partitions.image_of_next_terms());
     if expanded < sent.len() {
-        additions.check(sent.iter().map(|one| one.tp.topic_id));
+        additions.check(sent.iter().map(|proposal| proposal.tp.topic_id));
     }
 }
 
