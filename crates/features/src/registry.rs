@@ -52,6 +52,8 @@ use crate::registry::metrics::SchemaMetrics;
 
 pub use self::catch_up::catch_up;
 
+/// The HTTP status of a request that has succeeded.
+const STATUS_OK: u16 = 200;
 /// The number of requests that parse or compare schemas at the same time.
 const DECISION_THREADS_MAX: usize = 2;
 
@@ -74,13 +76,8 @@ impl SchemaRegistry {
     /// Whether the topic exists, but another registry or a mirror writes it.
     #[must_use]
     pub fn has_foreign_topic(&self) -> bool {
-        self.0
-            .core
-            .committed
-            .borrow()
-            .image
-            .topic_named(SCHEMAS)
-            .is_some_and(|topic| !is_managed(topic))
+        let committed = self.0.core.committed.borrow();
+        committed.image.topic_named(SCHEMAS).is_some_and(|topic| !is_managed(topic))
     }
 }
 
@@ -135,7 +132,7 @@ impl Registry {
     }
 }
 
-/// `schema.registry.max.bytes`.
+/// The limit for the size of all schemas together.
 pub(crate) fn bytes_max(registry: &Registry) -> u64 {
     let image = registry.core.image();
     let bytes =

@@ -17,12 +17,14 @@ use serde::Serialize;
 
 use super::catch_up::{catch_up, log_end};
 use super::requests::{Client, not_current};
-use crate::registry::Registry;
+use crate::registry::{Registry, STATUS_OK};
 
 /// The time limit of each call to the controller or the leader.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Kafka's resource type for topics.
 const TOPIC: i8 = 2;
+/// Kafka's operation that sets the value of a key.
+const SET: i8 = 0;
 /// The settings of an adopted topic.
 const MANAGED: [(&str, &str); 4] = [
     (SCHEMA_REGISTRY_MANAGED, "true"),
@@ -48,12 +50,13 @@ pub(super) async fn serve(client: &Client, is_dry_run: bool) -> Result<Response,
         let message = "Adoption requires the right ALTER_CONFIGS on the cluster.";
         return Err(Error::new(code::DENIED, message));
     }
+
     let author = Arc::clone(client.principal.as_shared());
     let adoption = adopt(&client.registry, Some(author), is_dry_run).await?;
     if !is_dry_run {
         client.audit(Kind::Change, &format!("adopted the topic {SCHEMAS}"));
     }
-    Ok(Response { status: 200, body: serde_json::to_string(&adoption).unwrap_or_default() })
+    Ok(Response { status: STATUS_OK, body: serde_json::to_string(&adoption).unwrap_or_default() })
 }
 
 /// Checks the topic, and makes it managed and compacted. A repetition changes nothing.
@@ -69,20 +72,21 @@ pub(crate) async fn adopt(
     let end = tokio::time::timeout(TIMEOUT, log_end(registry)).await;
     let image = registry.core.image();
     check_schemas_level(&image, "Adoption").map_err(refuse)?;
-    let (Some(end), Some(topic)) =
-        (end.map_err(|_| not_current(registry))?, image.topic_named(SCHEMAS))
-    else {
+    let end = end.map_err(|_| not_current(registry))?;
+    let (Some(end), Some(topic)) = (end, image.topic_named(SCHEMAS)) else {
         return Err(refuse(format!(
             "There is no topic {SCHEMAS} to adopt. Copy it first; a new registry needs no adoption."
         )));
     };
     let replayed = catch_up(registry).await.ok_or_else(|| not_current(registry))?;
+
     let counts = replayed.image.counts();
     let subjects = counts.subjects;
     let versions = counts.versions;
     if is_managed(topic) {
         return Ok(Adoption { managed: true, subjects, versions, warnings: Vec::new() });
     }
+
     if topic.partitions.len() != 1 {
         return Err(refuse(format!(
             "The topic {SCHEMAS} has {} partitions, but its records need one order. Delete it, create it with one \
@@ -96,6 +100,7 @@ pub(crate) async fn adopt(
              try again; `chronik transaction list` shows transactions."
         )));
     }
+
     let mut warnings = replayed.image.check_adoption().map_err(refuse)?;
     if end.log_start > Offset::ZERO {
         warnings.push(format!(
@@ -105,6 +110,7 @@ pub(crate) async fn adopt(
     }
     if !is_dry_run {
         let mut changes = MANAGED.map(|(key, value)| (key, value.to_owned())).to_vec();
+        // After a failover, the source can have assigned IDs that the copy lacks.
         let is_failover = topic.mirror.as_ref().is_some_and(|mirror| mirror.record.is_failover);
         if is_failover && registry.core.has_recovery_level() {
             let first = replayed.image.first_unused_id(first_id_after_loss(&topic.configs));
@@ -143,7 +149,7 @@ async fn configure(
 ) -> Result<(), Error> {
     let set = |(name, value): (&str, String)| ConfigChange {
         name: name.to_owned(),
-        operation: 0,
+        operation: SET,
         value: Some(value),
     };
     let resource = ResourceName { resource_type: TOPIC, name: SCHEMAS.to_owned() };
@@ -153,10 +159,11 @@ async fn configure(
         validate_only: false,
     });
     let request = AuthorizedRequest { request, acls: None, principal: author };
+
     let deadline = registry.core.after(TIMEOUT);
     match registry.core.controller.send_authorized(request, deadline).await {
         Ok(ControllerResponse::IncrementalAlterConfigs(results)) => {
-            let changed = results.into_iter().try_for_each(|one| one.result);
+            let changed = results.into_iter().try_for_each(|resource| resource.result);
             changed.map_err(|error| Error::new(code::NOT_PERMITTED, error.to_string()))
         }
         _ => Err(Error::new(code::TIMEOUT, "The controller did not respond. Try again.")),

@@ -29,8 +29,16 @@ const BACKOFF: Duration = Duration::from_millis(20);
 #[derive(Default)]
 pub(super) struct Questions {
     begun: AtomicU64,
-    /// The number of the last question that succeeded, and its result; `None` if there is no topic.
-    last: Mutex<(u64, Option<SchemaBatches>)>,
+    last: Mutex<Answer>,
+}
+
+/// The result of a question that has succeeded.
+#[derive(Default)]
+struct Answer {
+    /// The number of the question, counted from 1.
+    question: u64,
+    /// `None` if there is no topic.
+    end: Option<SchemaBatches>,
 }
 
 /// A current image; `None` if there is none in time.
@@ -38,6 +46,7 @@ pub async fn catch_up(registry: &Registry) -> Option<Arc<Replayed>> {
     if mutations::skip_schema_catch_up() {
         return Some(registry.replayed());
     }
+
     let current = async {
         let Some(end) = log_end(registry).await else {
             return Arc::new(Replayed::new(TopicId::default()));
@@ -58,14 +67,15 @@ pub(super) async fn log_end(registry: &Registry) -> Option<SchemaBatches> {
     let questions = &registry.questions;
     let earlier = questions.begun.load(Ordering::SeqCst);
     let mut last = questions.last.lock().await;
-    while last.0 <= earlier {
+    // The answer to a question that began before this call can lack records that were committed since.
+    while last.question <= earlier {
         let number = questions.begun.fetch_add(1, Ordering::SeqCst) + 1;
         match ask(registry).await {
-            Ok(end) => *last = (number, end),
+            Ok(end) => *last = Answer { question: number, end },
             Err(_) => tokio::time::sleep(BACKOFF).await,
         }
     }
-    last.1
+    last.end
 }
 
 async fn ask(registry: &Registry) -> Result<Option<SchemaBatches>, ErrorCode> {
@@ -76,6 +86,7 @@ async fn ask(registry: &Registry) -> Result<Option<SchemaBatches>, ErrorCode> {
         let sent = registry.core.controller.send(nothing, registry.core.after(TIMEOUT));
         sent.await.map_err(|_| ErrorCode::RequestTimedOut)?;
     }
+
     let Some(source) = Source::current(registry) else { return Ok(None) };
     let (end, _) = source.read(registry, LogPrefix::empty(source.topic_id), 0, false).await?;
     if end.is_current { Ok(Some(end)) } else { Err(ErrorCode::OffsetNotAvailable) }

@@ -47,6 +47,7 @@ pub(super) async fn read(
     if request.leader_epoch > leader_epoch {
         return Err(ErrorCode::UnknownLeaderEpoch);
     }
+
     let is_diverged = after.end > log.end()
         || (after.end > log.start() && epoch_before(log, after.end) != after.last_epoch);
     if waits
@@ -57,18 +58,19 @@ pub(super) async fn read(
         ReadCommitted.notify_beyond(&partition, after.end, &latch);
         registry.core.until(registry.core.after(WAIT_MAX), latch.opened()).await;
     }
+
     let is_current = partition.is_high_watermark_current();
     let (stable_end, _) = ReadCommitted.readable_end(&registry.core, log).await?;
     let from = after.end.max(log.start());
-    let (committed, end) = match from < stable_end && max_bytes > 0 && !is_diverged {
-        true => {
-            let max_bytes = usize::try_from(max_bytes).unwrap_or(usize::MAX);
-            let limit = ReadLimit { max_bytes, end: stable_end, at_least_one: true };
-            committed_batches(registry, log, from, limit).await?
-        }
-        false => (Bytes::new(), from),
+    let (committed, end) = if from < stable_end && max_bytes > 0 && !is_diverged {
+        let max_bytes = usize::try_from(max_bytes).unwrap_or(usize::MAX);
+        let limit = ReadLimit { max_bytes, end: stable_end, at_least_one: true };
+        committed_batches(registry, log, from, limit).await?
+    } else {
+        (Bytes::new(), from)
     };
     let read = LogPrefix { end, last_epoch: epoch_before(log, end), ..after };
+
     // After the read, so that it includes each removal that has affected the batches.
     let position = log.position();
     if partition.has_ended() {
@@ -78,17 +80,15 @@ pub(super) async fn read(
     if is_diverged {
         return Err(OTHER_RECORDS);
     }
-    let log_start = position.start;
-    let log_end = position.end;
-    let purged_end = position.purged.end;
+
     let state = SchemaBatches {
         read,
         leader_epoch,
-        log_start,
-        log_end,
+        log_start: position.start,
+        log_end: position.end,
         stable_end,
         is_current,
-        purged_end,
+        purged_end: position.purged.end,
     };
     Ok((state, committed))
 }
@@ -106,6 +106,7 @@ async fn committed_batches(
     if fetched.next_offset <= from {
         return Err(ErrorCode::OffsetNotAvailable);
     }
+
     if mutations::apply_aborted_schemas() {
         fetched.aborted.clear();
     }
@@ -121,6 +122,7 @@ fn target(core: &Core, after: &LogPrefix) -> Target {
     if !partition.settings().config.schema_registry_managed {
         return Err(ErrorCode::PolicyViolation);
     }
+
     let origin = match mutations::append_schemas_without_condition() {
         true => AppendOrigin::Client,
         false => AppendOrigin::Conditional { end: after.end, last_epoch: after.last_epoch },

@@ -83,7 +83,8 @@ impl Source {
         let state = topic.partitions.get(0)?;
         let has_registry =
             |feature: &FeatureRange| feature.name == RECORD_VERSION && feature.max >= SCHEMAS_LEVEL;
-        let leader = image.broker(state.leader).filter(|one| one.features.iter().any(has_registry));
+        let leader =
+            image.broker(state.leader).filter(|broker| broker.features.iter().any(has_registry));
         let leader = leader.map(|leader| leader.id);
         Some(Self { topic_id: topic.id, leader, leader_epoch: state.leader_epoch })
     }
@@ -105,6 +106,7 @@ impl Source {
         if self.leader == Some(registry.core.options.node_id) {
             return leader::read(registry, request).await;
         }
+
         let core = &registry.core;
         let leader = self.leader.ok_or(ErrorCode::LeaderNotAvailable)?;
         let response =
@@ -126,6 +128,7 @@ pub(crate) async fn handle(registry: &Registry, message: &Message) -> Option<Mes
         };
         return Some(control::encode(kind::SCHEMAS, &state, message.version).with_payload(payload));
     }
+
     let response = leader::APPEND.handle(&registry.core, message).await?;
     if control::decode_response(kind::APPENDED, &response) == Ok(Err::<(), _>(OTHER_RECORDS)) {
         registry.is_contended.store(true, Ordering::Relaxed);

@@ -39,6 +39,7 @@ pub(super) fn encode(registry: &Registry, encoder: &mut DescriptorEncoder<'_>) -
     metric(encoder, ("schema_conflicts", help), &own.conflicts)?;
     let help = "Batches with invalid records that topics with schema validation have rejected";
     metric(encoder, ("schema_rejected_batches", help), &own.rejected_batches)?;
+
     let replayed = registry.replayed();
     let counts = replayed.image.counts();
     for (name, help, value) in [

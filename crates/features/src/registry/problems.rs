@@ -27,17 +27,18 @@ kinds! {
          all schemas in memory.";
 }
 
-/// A change of the leader or a repair takes less time.
+/// Failed reads become a problem after this time. A change of the leader or a repair takes less.
 const FAILURE_AGE_MIN: Duration = Duration::from_secs(30);
 
 pub(crate) fn of(registry: &Registry) -> Vec<Problem> {
     let counts = registry.replayed().image.counts();
-    let mut found = Vec::from_iter(unreadable(registry));
-    found.extend(skipped(&counts));
+    let mut problems = Vec::from_iter(unreadable(registry));
+    problems.extend(skipped(&counts));
     if counts.schemas > 0 {
-        found.extend([expiring(registry), nearly_full(registry, &counts)].into_iter().flatten());
+        problems.extend(expiring(registry));
+        problems.extend(nearly_full(registry, &counts));
     }
-    found.into_iter().map(|problem| problem.topics([SCHEMAS])).collect()
+    problems.into_iter().map(|problem| problem.topics([SCHEMAS])).collect()
 }
 
 fn unreadable(registry: &Registry) -> Option<Problem> {
@@ -76,7 +77,8 @@ fn expiring(registry: &Registry) -> Option<Problem> {
 fn nearly_full(registry: &Registry, counts: &Counts) -> Option<Problem> {
     let max = bytes_max(registry);
     let text = format!(
-        "The schemas have more than 90 % of schema.registry.max.bytes={max}, at which registrations fail."
+        "The schemas have more than 90 % of schema.registry.max.bytes={max}, at which \
+         registrations fail."
     );
     (counts.bytes > max / 10 * 9).then(|| Problem::new(&SCHEMAS_NEARLY_FULL, text))
 }

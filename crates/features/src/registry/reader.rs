@@ -40,11 +40,13 @@ impl Replayed {
         Self { image, prefix, leader: None, is_loaded: topic_id.is_zero() }
     }
 
-    /// Whether the batches of a response give the image of a new reader.
+    /// Whether this image and the batches of a response give the same image as a replay of the whole log.
     fn is_continued_by(&self, next: &SchemaBatches) -> bool {
-        let Some(last) = self.leader.filter(|_| self.prefix.end > Offset::ZERO) else {
+        let Some(last) = self.leader else { return true };
+        if self.prefix.end <= Offset::ZERO {
             return true;
-        };
+        }
+
         // Each replica removes tombstones at its own time, and has removed their values long before.
         let is_same_log =
             (last.leader_epoch, last.purged_end) == (next.leader_epoch, next.purged_end);
@@ -77,12 +79,14 @@ async fn follow(registry: &Registry, source: Option<Source>) {
     let Some(source) = source.filter(|source| source.leader.is_some()) else {
         return std::future::pending().await;
     };
+
     let mut backoff = BACKOFF;
     loop {
         match read(registry, source, &registry.replayed()).await {
             Ok(next) => {
                 registry.replayed.send_replace(Arc::new(next));
-                (*registry.failure.lock(), backoff) = (None, BACKOFF);
+                *registry.failure.lock() = None;
+                backoff.reset();
             }
             Err(error) => {
                 tracing::debug!(%error, "failed to read the topic of the schema registry");
@@ -107,6 +111,7 @@ async fn read(registry: &Registry, source: Source, last: &Replayed) -> Result<Re
             return Ok(Replayed::new(source.topic_id));
         }
     };
+
     let mut image = last.image.clone();
     if !batches.is_empty() {
         let bytes = batches.len();
@@ -119,6 +124,7 @@ async fn read(registry: &Registry, source: Source, last: &Replayed) -> Result<Re
         // A batch is never skipped: its IDs would be assigned again.
         image = replayed.map_err(|_| ErrorCode::CorruptMessage)?;
     }
+
     let is_loaded = last.is_loaded || (leader.is_current && leader.read.end >= leader.stable_end);
     Ok(Replayed { image, prefix: leader.read, leader: Some(leader), is_loaded })
 }

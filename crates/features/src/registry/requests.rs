@@ -34,6 +34,7 @@ impl Client {
         if let Some(is_dry_run) = request.adoption() {
             return Box::pin(adoption::serve(self, is_dry_run)).await;
         }
+
         let request = Arc::new(request);
         let replayed = self.registry.replayed();
         let is_local =
@@ -48,6 +49,7 @@ impl Client {
                 None => self.decide_outdated(&request).await?,
             }
         };
+
         if let Some(right) = &decision.denied {
             self.audit_denial(right);
         }
@@ -73,6 +75,7 @@ impl Client {
         if !request.is_costly() {
             return self.decision(request, &replayed, is_current);
         }
+
         let slot = Arc::clone(&self.registry.decision_slots).acquire_owned().await;
         let client = self.clone();
         let request = Arc::clone(request);
@@ -116,6 +119,7 @@ impl Client {
     pub fn report(&self, change: &Change) {
         let text = describe(change);
         self.audit(Kind::Change, &text);
+
         // An import would displace all other events.
         if change.right.topic.is_none() && !change.subject.is_empty() {
             return;
@@ -162,17 +166,21 @@ pub(super) fn not_current(registry: &Registry) -> Error {
 
 fn read_only_reason(registry: &Registry) -> Option<String> {
     let committed = registry.core.committed.borrow();
-    match committed.image.topic_named(SCHEMAS) {
-        Some(topic) if is_managed(topic) => None,
-        topic => check_schemas_level(&committed.image, "Writing to the schema registry").err().or_else(|| {
-            topic.map(|_| {
-                format!(
-                    "The schema registry is read-only, because clients write the topic {SCHEMAS}. Stop the mirror or \
-                     the other registry, and run `chronik schema adopt`."
-                )
-            })
-        }),
+    let topic = committed.image.topic_named(SCHEMAS);
+    if topic.is_some_and(|topic| is_managed(topic)) {
+        return None;
     }
+    if let Err(reason) = check_schemas_level(&committed.image, "Writing to the schema registry") {
+        return Some(reason);
+    }
+
+    // Without a topic, the first write creates a managed one.
+    topic.is_some().then(|| {
+        format!(
+            "The schema registry is read-only, because clients write the topic {SCHEMAS}. Stop \
+             the mirror or the other registry, and run `chronik schema adopt`."
+        )
+    })
 }
 
 fn limits(registry: &Registry) -> Limits {

@@ -33,7 +33,10 @@ impl SchemaRules {
         let key = config.confluent_key_schema_validation.then_some(key);
         let value = config.confluent_value_subject_name_strategy;
         let value = config.confluent_value_schema_validation.then_some(value);
-        key.or(value).map(|_| Self { key, value, checks_payload: config.schema_validation_payload })
+        if key.is_none() && value.is_none() {
+            return None;
+        }
+        Some(Self { key, value, checks_payload: config.schema_validation_payload })
     }
 
     fn needs_schema(self, strategy: SubjectNameStrategy) -> bool {
@@ -76,11 +79,19 @@ enum Part {
 }
 
 impl Part {
-    /// The name, and the header with the schema ID.
-    fn names(self) -> (&'static str, &'static str) {
+    /// The name in subjects and errors.
+    fn name(self) -> &'static str {
         match self {
-            Self::Key => ("key", KEY_HEADER),
-            Self::Value => ("value", VALUE_HEADER),
+            Self::Key => "key",
+            Self::Value => "value",
+        }
+    }
+
+    /// The header that can have the schema ID.
+    fn header(self) -> &'static str {
+        match self {
+            Self::Key => KEY_HEADER,
+            Self::Value => VALUE_HEADER,
         }
     }
 }
@@ -118,11 +129,12 @@ impl RecordCheck {
 
     /// The newest schema of the values, unless their subject depends on the name of each record.
     pub fn latest_of_values(&self) -> Option<Schema> {
+        if self.rules.value != Some(SubjectNameStrategy::Topic) {
+            return None;
+        }
         let image = &self.replayed.image;
         let subject = format!("{}-value", self.topic);
-        let stored = image
-            .latest_schema(&subject)
-            .filter(|_| self.rules.value == Some(SubjectNameStrategy::Topic))?;
+        let stored = image.latest_schema(&subject)?;
         image.parse(stored, &self.cache).ok()
     }
 
@@ -143,12 +155,12 @@ impl RecordCheck {
         ];
         for (part, strategy, bytes) in parts {
             let (Some(strategy), Some(bytes)) = (strategy, bytes) else { continue };
-            let (name, header) = part.names();
-            let header = record.headers.filter(|one| one.key == header.as_bytes()).last();
+            let header_key = part.header().as_bytes();
+            let header = record.headers.filter(|header| header.key == header_key).last();
             let checked = Framed::read(header.and_then(|header| header.value), bytes)
                 .map_err(|error| error.to_string())
                 .and_then(|framed| self.check_part(part, strategy, &framed));
-            checked.map_err(|reason| format!("invalid {name}: {reason}"))?;
+            checked.map_err(|reason| format!("invalid {}: {reason}", part.name()))?;
         }
         Ok(())
     }
@@ -166,6 +178,7 @@ impl RecordCheck {
             Some(last) => last,
             None => self.accept(part, strategy, framed)?,
         };
+
         let checked = match &accepted.parsed {
             None => Ok(()),
             Some((schema, message)) => match framed.payload(schema.format()) {
@@ -211,12 +224,13 @@ impl RecordCheck {
         let replayed = Arc::clone(&self.replayed);
         let image = &replayed.image;
         let mut subject = match strategy {
-            SubjectNameStrategy::Topic => format!("{}-{}", self.topic, part.names().0),
+            SubjectNameStrategy::Topic => format!("{}-{}", self.topic, part.name()),
             SubjectNameStrategy::Record | SubjectNameStrategy::TopicRecord => String::new(),
         };
         let Some(stored) = image.schema(id, &subject) else {
             return Err(self.unknown(format!("the registry has no schema {id}")));
         };
+
         let mut parsed = None;
         if self.rules.needs_schema(strategy) {
             let schema = image.parse(stored, &self.cache);
@@ -233,6 +247,7 @@ impl RecordCheck {
             }
             parsed = Some((schema, message));
         }
+
         if !image.belongs_to(id, &subject) {
             // The producer need not have the right to read the schema, which contains the name of the record.
             let subject = match strategy {
@@ -272,6 +287,7 @@ impl chronik_table::Schemas for RecordCheck {
             chronik_table::Part::Key => (Part::Key, self.rules.key),
             chronik_table::Part::Value => (Part::Value, self.rules.value),
         };
+
         let has_message = |(schema, message): &(Schema, Vec<usize>)| {
             framed.payload(schema.format()).is_ok_and(|payload| payload.message == *message)
         };
@@ -282,10 +298,13 @@ impl chronik_table::Schemas for RecordCheck {
             let accepted =
                 self.accept(part, strategy.unwrap_or(SubjectNameStrategy::Topic), framed);
             let accepted = accepted.map_err(|reason| reason + self.other_strategy(part, framed));
-            // Numbers look like schema IDs.
-            self.doubt = if matches!(part, Part::Key) { doubt } else { self.doubt };
+            // A key that is a plain number can look like a schema ID, so it is no reason to wait for a newer image.
+            if matches!(part, Part::Key) {
+                self.doubt = doubt;
+            }
             *self.last_accepted(part) = Some(accepted?);
         }
+
         let parsed = self.last_accepted(part).as_ref().and_then(|last| last.parsed.as_ref());
         parsed
             .map(|(schema, _)| schema.clone())

@@ -22,13 +22,21 @@ use super::leader::APPEND;
 use super::messages::{LogPrefix, OTHER_RECORDS, Source};
 use super::reader::Replayed;
 use super::requests::{Client, describe};
-use crate::registry::Registry;
+use crate::registry::{Registry, STATUS_OK};
 
 /// The time limit of a write.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The leader waits this long for a node whose batch it has refused. Otherwise its own writes, which need no network,
 /// could always come first.
 const YIELD_TIME: Duration = Duration::from_millis(20);
+
+/// The known outcome of a conditional append.
+enum AppendOutcome {
+    /// The records are committed directly after the prefix.
+    Committed,
+    /// The log or its topic has changed since the decision, which must be made again.
+    Conflict,
+}
 
 pub(super) async fn run(client: &Client, request: &Arc<Request>) -> Result<Decision, Error> {
     let deadline = client.registry.core.after(TIMEOUT);
@@ -48,6 +56,8 @@ async fn decide_and_append(
     loop {
         let decision = client.decide(request, Arc::clone(&replayed), true).await;
         let after = replayed.prefix;
+
+        // Without an append, only a current image proves that the decision is right.
         if decision.records.is_empty() {
             turn = None;
             if is_current {
@@ -57,13 +67,14 @@ async fn decide_and_append(
                 return client.decide_outdated(request).await;
             };
             // An error can also depend on the metadata, which is now current too.
-            if current.prefix == after && decision.response.status == 200 {
+            if current.prefix == after && decision.response.status == STATUS_OK {
                 return Ok(decision);
             }
             replayed = current;
             is_current = true;
             continue;
         }
+
         is_current = false;
         let held = match turn.take() {
             Some(held) => held,
@@ -72,6 +83,8 @@ async fn decide_and_append(
         if registry.is_contended.swap(false, Ordering::Relaxed) {
             next_image(registry, after, YIELD_TIME).await;
         }
+
+        // The turn is kept for the next decision, so that no other write of this node overtakes this one.
         if registry.replayed().prefix != after {
             turn = Some(held);
         } else if after.topic_id.is_zero() {
@@ -108,9 +121,13 @@ async fn commit(
     let registry = &client.registry;
     let timeout = deadline.since(registry.core.now());
     let appended = tokio::time::timeout(timeout, append(registry, after, &decision.records)).await;
+
     let result = match appended {
-        Ok(Ok(true)) => {
-            decision.change.iter().for_each(|change| client.report(change));
+        Ok(Ok(AppendOutcome::Committed)) => {
+            if let Some(change) = &decision.change {
+                client.report(change);
+            }
+
             let has_batch = |now: &Replayed| {
                 now.prefix.topic_id != after.topic_id || now.prefix.end > after.end
             };
@@ -118,7 +135,7 @@ async fn commit(
             let replayed = tokio::time::timeout(timeout, registry.wait_for(has_batch)).await;
             replayed.map(|_| Some(decision)).map_err(|_| timed_out())
         }
-        Ok(Ok(false)) => Ok(None),
+        Ok(Ok(AppendOutcome::Conflict)) => Ok(None),
         Ok(Err(error)) => Err(error),
         Err(_) => {
             if let Some(change) = &decision.change {
@@ -130,27 +147,41 @@ async fn commit(
     (result, turn)
 }
 
-/// Returns whether the records are committed directly after the prefix.
+/// Appends the records directly after the prefix.
 ///
 /// After an unknown outcome, the same batch is sent again instead of a new decision, which would delete a second
 /// version for `latest`, or report that its own deletion has already happened.
-async fn append(registry: &Registry, after: LogPrefix, records: &[Record]) -> Result<bool, Error> {
+async fn append(
+    registry: &Registry,
+    after: LogPrefix,
+    records: &[Record],
+) -> Result<AppendOutcome, Error> {
+    debug_assert!(!records.is_empty(), "a decision without records is not appended");
     let batch = build(registry, records).ok_or_else(too_large)?;
+
     let mut is_unknown = false;
     loop {
         let source = Source::current(registry).filter(|source| source.topic_id == after.topic_id);
-        let Some(source) = source else { return Ok(false) };
+        let Some(source) = source else { return Ok(AppendOutcome::Conflict) };
         match APPEND.send(&registry.core, source.leader, &after, batch.clone()).await {
-            Ok(()) => return Ok(true),
+            Ok(()) => return Ok(AppendOutcome::Committed),
+            // The batch that follows the prefix can be that of an earlier attempt.
             Err(OTHER_RECORDS) if is_unknown => match source.read(registry, after, 1, true).await {
-                Ok((state, found)) if state.read.end > after.end => {
-                    return Ok(is_same_batch(&found, &batch));
+                Ok((state, stored)) if state.read.end > after.end => {
+                    let is_own = is_same_batch(&stored, &batch);
+                    return Ok(if is_own {
+                        AppendOutcome::Committed
+                    } else {
+                        AppendOutcome::Conflict
+                    });
                 }
-                Err(OTHER_RECORDS) => return Ok(false),
+                Err(OTHER_RECORDS) => return Ok(AppendOutcome::Conflict),
                 _ => {}
             },
-            // With this error, the leader has not yet learned of the adoption, or this node not of its end.
-            Err(OTHER_RECORDS | ErrorCode::PolicyViolation) if !is_unknown => return Ok(false),
+            // With POLICY_VIOLATION, the leader has not yet learned of the adoption, or this node not of its end.
+            Err(OTHER_RECORDS | ErrorCode::PolicyViolation) if !is_unknown => {
+                return Ok(AppendOutcome::Conflict);
+            }
             Err(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge) if !is_unknown => {
                 return Err(too_large());
             }
@@ -191,7 +222,10 @@ async fn create_topic(registry: &Registry, deadline: Monotonic) -> Result<(), Er
     let response =
         registry.core.controller.send(ControllerRequest::CreateTopics(request), deadline).await;
     let Ok(Response::CreateTopics(results)) = response else { return Err(timed_out()) };
-    match results.and_then(|results| results.into_iter().try_for_each(|one| one.result.map(drop))) {
+
+    let created = results
+        .and_then(|results| results.into_iter().try_for_each(|topic| topic.result.map(drop)));
+    match created {
         Err(error) if error.code != ErrorCode::TopicAlreadyExists => {
             Err(not_stored(&format!("it cannot be created ({error})")))
         }
@@ -201,7 +235,8 @@ async fn create_topic(registry: &Registry, deadline: Monotonic) -> Result<(), Er
 
 fn not_stored(reason: &str) -> Error {
     let message = format!(
-        "The change was not written to the topic {SCHEMAS}, because {reason}. See `chronik cluster health`."
+        "The change was not written to the topic {SCHEMAS}, because {reason}. \
+         See `chronik cluster health`."
     );
     Error::new(code::STORE_FAILED, message)
 }
