@@ -81,7 +81,10 @@ impl RejectedFirstBatches {
                 | ErrorCode::UnknownTopicId
                 | ErrorCode::NotLeaderOrFollower
         );
-        let Some((sender, 0)) = batch.sequence().filter(|_| may_be_early) else { return };
+        if !may_be_early {
+            return;
+        }
+        let Some((sender, 0)) = batch.sequence() else { return };
 
         let mut rejections = self.0.write();
         rejections.awaited.insert(sender.clone(), now);

@@ -85,6 +85,7 @@ impl HttpLogins {
             Ok(HttpCredentials::Token(token)) => ("HTTP Bearer", self.check_token(&token).await),
             Err(error) => ("", Err(error)),
         };
+
         match &result {
             Ok(principal) => self.broker.audit(Kind::Login, principal.as_str(), peer.ip(), action),
             Err(error) => {
@@ -165,12 +166,14 @@ impl HttpLogins {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(client_network(peer.ip()));
         let Some(queue) = self.queues.get((hash % QUEUES as u64) as usize) else { return false };
         let _turn = queue.lock().await;
+
         for mechanism in self.scram_mechanisms.iter().copied() {
             let Ok(permit) = Arc::clone(&self.hashing).acquire_owned().await else { return false };
-            // Many clients of one user start at the same time.
+            // Another client of this user can have logged in during the wait.
             if self.has_matched(password) {
                 return true;
             }
+
             let user = ScramUser::new(&password.user, mechanism);
             let credential = self.credential(&user);
             let password = Arc::clone(password);
@@ -178,7 +181,7 @@ impl HttpLogins {
                 // The thread continues if the client disconnects.
                 let _permit = permit;
                 let matches = password.matches(mechanism, credential.as_deref());
-                credential.filter(|_| matches).map(|stored| password.fingerprint(&stored))
+                if matches { credential.map(|stored| password.fingerprint(&stored)) } else { None }
             });
             if let Some(fingerprint) = hashed.await {
                 self.remember(user, fingerprint);

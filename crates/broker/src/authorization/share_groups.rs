@@ -51,6 +51,7 @@ impl<'a> Authorize<'a> for DescribeShareGroupOffsetsRequest<'a> {
         if !ctx.is_restricted() {
             return Ok(None);
         }
+
         let groups = ctx.remove_denied(&mut self.groups, |group| {
             ctx.allows_group(Operation::Describe, &group.group_id)
         });
@@ -59,6 +60,7 @@ impl<'a> Authorize<'a> for DescribeShareGroupOffsetsRequest<'a> {
             error_code: GROUP_DENIED,
             ..Default::default()
         });
+
         let partition = |index: &i32| DescribeShareGroupOffsetsResponsePartition {
             partition_index: *index,
             start_offset: -1,
@@ -118,6 +120,7 @@ impl<'a> Authorize<'a> for AlterShareGroupOffsetsRequest<'a> {
         let denied = ctx.remove_denied(&mut self.topics, |topic| {
             ctx.allows_topic(Operation::Read, &topic.topic_name)
         });
+
         let partition = |partition: &AlterShareGroupOffsetsRequestPartition| {
             AlterShareGroupOffsetsResponsePartition {
                 partition_index: partition.partition_index,

@@ -37,7 +37,8 @@ pub(crate) fn topology_topics<'r>(
 pub(super) fn described_topics<'g>(
     group: &'g StreamsGroupDescribedGroup<'g>,
 ) -> impl Iterator<Item = &'g str> {
-    let subtopologies = group.topology.iter().flat_map(|one| one.subtopologies.iter().flatten());
+    let subtopologies =
+        group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
     subtopologies.flat_map(|subtopology| topics_of!(subtopology))
 }
 

@@ -38,7 +38,7 @@ pub(crate) fn invalid_entry(broker: &Broker, value: &str) -> Option<String> {
     let stored = dynamic_value(broker, &broker.image()).unwrap_or_default();
     let dirs = &broker.options.log_dirs;
     let is_known = |entry: &str| {
-        dirs.iter().any(|dir| names(entry, dir)) || entries(&stored).any(|it| it == entry)
+        dirs.iter().any(|dir| names(entry, dir)) || entries(&stored).any(|stored| stored == entry)
     };
     let unknown = entries(value).find(|entry| !is_known(entry))?;
 

@@ -35,6 +35,7 @@ impl DirectoryList {
             "lost" => Some((DirectoryId(value.parse().ok()?), None)),
             _ => None,
         };
+
         let mut list = Self::default();
         for (id, path) in versioned_text::read(disk, &Self::path(dir), parse)? {
             match path {

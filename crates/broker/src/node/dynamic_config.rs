@@ -32,12 +32,16 @@ impl Node {
             loop {
                 let values: ConfigMap = {
                     let image = &committed.borrow_and_update().image;
-                    resources.iter().flat_map(|one| ConfigMap::clone(&image.configs(one))).collect()
+                    resources
+                        .iter()
+                        .flat_map(|resource| ConfigMap::clone(&image.configs(resource)))
+                        .collect()
                 };
                 if values != applied {
                     apply(&applied, &values);
                     applied = values;
                 }
+
                 tokio::time::sleep(CHECK_INTERVAL).await;
                 if committed.changed().await.is_err() {
                     return;

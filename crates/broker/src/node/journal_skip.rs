@@ -125,7 +125,9 @@ impl JournalSkip {
     #[must_use]
     pub fn keeps_later_records(&self, tp: TopicPartition) -> bool {
         match self.other_copies(tp) {
+            // No other copy can replace the later records.
             OtherCopies::None => tp != TopicPartition::METADATA || self.metadata_error().is_none(),
+            // The log is cut at its first loss, and gets the rest again from the complete copy.
             OtherCopies::Complete => false,
             OtherCopies::Uncertain => self.keeps_uncertain,
         }
@@ -203,11 +205,15 @@ impl JournalSkip {
             node.pause_cleanup()?;
             node.continue_alone().await?;
         }
-        let keeps = |tp| tp != TopicPartition::METADATA && self.keeps_later_records(tp);
-        self.journals()
-            .try_for_each(|journal| {
-                journal.accept(&*self.env.disk, &keeps, &|tp| self.keeps_segments(tp))
-            })
-            .map_err(io::Error::other)
+
+        // The damage is accepted last, so that the node cannot start after only a part of these steps.
+        let keeps_records = |tp| tp != TopicPartition::METADATA && self.keeps_later_records(tp);
+        let keeps_segments = |tp| self.keeps_segments(tp);
+        for journal in self.journals() {
+            journal
+                .accept(&*self.env.disk, &keeps_records, &keeps_segments)
+                .map_err(io::Error::other)?;
+        }
+        Ok(())
     }
 }

@@ -44,11 +44,14 @@ pub(super) fn count(
     if !has_journal_dir && starts == 0 {
         return Ok(());
     }
-    [journal, primary].into_iter().try_for_each(|dir| {
+
+    // The journal is first, so that a crash in between does not make it look outdated.
+    for dir in [journal, primary] {
         let path = dir.join(FILE);
         let written = disk.write_atomically(&path, &format(starts.saturating_add(1)));
-        written.map_err(|source| IdentityError::Io { path, source })
-    })
+        written.map_err(|source| IdentityError::Io { path, source })?;
+    }
+    Ok(())
 }
 
 /// Whether `journal.dir` lacks the file that this start has written. An error proves nothing.
@@ -58,8 +61,8 @@ pub(super) fn is_missing(disk: &dyn Disk, journal: &Path) -> bool {
 
 fn read(disk: &dyn Disk, dir: &Path) -> Result<u64, IdentityError> {
     let path = dir.join(FILE);
-    let lines =
-        versioned_text::read(disk, &path, |key, value| value.parse().ok().filter(|_| key == KEY));
+    let parse = |key: &str, value: &str| if key == KEY { value.parse::<u64>().ok() } else { None };
+    let lines = versioned_text::read(disk, &path, parse);
     Ok(lines.map_err(|source| IdentityError::Io { path, source })?.pop().unwrap_or(0))
 }
 

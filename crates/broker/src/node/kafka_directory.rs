@@ -19,9 +19,10 @@ pub(super) fn find<'d>(
 ) -> Option<&'d PathBuf> {
     let is_listed = |dir: &PathBuf| disk.exists(&DirectoryList::path(dir));
     let is_of_kafka = |dir: &PathBuf| OF_KAFKA.iter().any(|name| disk.exists(&dir.join(name)));
-    let found = log_dirs.iter().find(|dir| is_of_kafka(dir) && !is_listed(dir))?;
+    let kafka_dir = log_dirs.iter().find(|dir| is_of_kafka(dir) && !is_listed(dir))?;
+
     // A release without the list has left only its journal.
     let is_of_release = !log_dirs.iter().any(is_listed)
         && !matches!(find_journal(disk, log_dirs, journal_dir), Ok(None));
-    (!is_of_release).then_some(found)
+    (!is_of_release).then_some(kafka_dir)
 }

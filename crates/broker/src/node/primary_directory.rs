@@ -29,6 +29,7 @@ pub fn find_journal(
         Some(dir) => find(dir)?,
         None => others.next(),
     };
+
     // A journal that was copied to `journal.dir` can remain at its former place.
     let owner = journal.as_ref().and_then(|journal| journal.owner);
     let is_original = |other: &FoundJournal| {
@@ -38,6 +39,7 @@ pub fn find_journal(
     if let Some(found) = journal.as_ref().or(other.as_ref()) {
         journal_starts::check(disk, log_dirs, &found.dir)?;
     }
+
     match (journal, other) {
         (journal, None) => Ok(journal),
         (Some(first), Some(second)) => Err(IdentityError::TwoJournals(first.dir, second.dir)),
@@ -60,11 +62,14 @@ pub fn find_primary_directory(
     let journal = find_journal(disk, log_dirs, journal_dir)?;
     let mut formatted = Vec::new();
     for dir in log_dirs {
-        formatted.extend(MetaProperties::read(disk, dir)?.map(|found| (dir, found.directory_id)));
+        if let Some(properties) = MetaProperties::read(disk, dir)? {
+            formatted.push((dir, properties.directory_id));
+        }
     }
+
     let primary = match &journal {
         Some(FoundJournal { dir: journal, owner: Some(id) }) => {
-            let owner = formatted.iter().find(|(_, found)| found == id).map(|(dir, _)| *dir);
+            let owner = formatted.iter().find(|(_, dir_id)| dir_id == id).map(|(dir, _)| *dir);
             let missing = || IdentityError::NoPrimary { journal: journal.clone(), id: id.0 };
             Some(owner.ok_or_else(missing)?)
         }

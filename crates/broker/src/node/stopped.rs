@@ -44,7 +44,8 @@ pub enum StoppedNodeError {
     #[error("this directory has never joined the quorum; recover on another node")]
     NoMember,
     #[error(
-        "this node cannot be a voter; add controller to its process.roles, and the node to controller.quorum.voters on all nodes"
+        "this node cannot be a voter; add controller to its process.roles, and the node to \
+         controller.quorum.voters on all nodes"
     )]
     NoController,
     #[error("node {0} is this node; --lost names the nodes that do not return")]
@@ -52,7 +53,8 @@ pub enum StoppedNodeError {
     #[error("the quorum has no node {0}; `chronik quorum inspect` lists its nodes")]
     UnknownNode(BrokerId),
     #[error(
-        "the voters that are not lost are a majority; start them, or name all lost voters, and those that abstain with --abstaining"
+        "the voters that are not lost are a majority; start them, or name all lost voters, \
+         and those that abstain with --abstaining"
     )]
     QuorumRemains,
 }
@@ -98,6 +100,7 @@ impl StoppedNode {
         let primary = data.paths.first().cloned().unwrap_or_default();
         let shared = data.shared();
         let journal_dir = data.journal_dir.unwrap_or_else(|| primary.join(JOURNAL_DIR));
+
         // Opening would create the directories that a wrong configuration names.
         let identity = data.cluster_id.zip(data.directories.first().copied());
         let (cluster_id, directory) =
@@ -107,6 +110,7 @@ impl StoppedNode {
             return Err(StoppedNodeError::NoData(missing.clone()));
         }
         FeatureFile::read(&env, &primary)?;
+
         let mut journal = JournalOptions::new(journal_dir.clone(), cluster_id, node_id, directory);
         journal.direct = config.journal.direct_io;
         journal.trial = skip.map(SkipPlan::trial);
@@ -117,6 +121,7 @@ impl StoppedNode {
                 OpenError::Locked { path } => StoppedNodeError::Running(path),
                 other => StoppedNodeError::Storage(other),
             })?;
+
         let mut losses = skip.into_iter().flat_map(|skip| &skip.losses);
         let loss = losses.find(|loss| loss.partition == TopicPartition::METADATA);
         let lost = loss.map_or(&[][..], |loss| &loss.offsets);
@@ -128,10 +133,11 @@ impl StoppedNode {
             lost,
         )
         .await?;
+
         // Nodes with empty directories look for the cluster only at the configured voters.
         let voters = &config.cluster.quorum.voters;
-        let is_found = voters.is_empty() || voters.iter().any(|voter| voter.id == node_id);
-        let can_vote = config.cluster.roles.controller && is_found;
+        let is_discoverable = voters.is_empty() || voters.iter().any(|voter| voter.id == node_id);
+        let can_vote = config.cluster.roles.controller && is_discoverable;
         let controller =
             chronik_controller::Options::new(node_id, Arc::new(config.static_configs.clone()));
         Ok(Self {
@@ -167,6 +173,7 @@ impl StoppedNode {
         if members.get(&self.node_id).is_none_or(|member| member.directory != self.directory) {
             return Err(StoppedNodeError::NoMember);
         }
+
         let earlier = image.quorum_recovery().map_or(&[][..], |earlier| &earlier.lost);
         let mut directories = Vec::new();
         for id in lost.iter().copied().collect::<BTreeSet<_>>() {
@@ -183,6 +190,8 @@ impl StoppedNode {
         if directories.is_empty() && abstaining.is_empty() {
             return Ok(None);
         }
+
+        // A recovery can lose committed metadata, so it is refused while the other voters can still elect a leader.
         let lost: BTreeSet<_> = directories.iter().map(|(id, _)| *id).collect();
         let own = self.quorum.abstains().then_some(self.node_id);
         let without_vote = lost.iter().chain(abstaining).copied().chain(own).collect();
@@ -197,7 +206,7 @@ impl StoppedNode {
         Ok(Some(QuorumRecoveryPlan { lost, recovered }))
     }
 
-    /// See [`cleanup_pause`].
+    /// Pauses retention and compaction, because lost metadata changes can have raised a retention.
     pub(super) fn pause_cleanup(&self) -> io::Result<()> {
         cleanup_pause::begin(&*self.env.disk, &self.primary)
     }

@@ -1,6 +1,6 @@
 //! Volumes without which a node starts, because their disks are not mounted or have failed.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use chronik_core::node::volume_list::VolumeList;
 use chronik_env::Disk;
@@ -10,7 +10,7 @@ use crate::node::directory_list::DirectoryList;
 use crate::node::identity::IdentityError;
 use crate::node::meta_properties::MetaProperties;
 
-/// See the module.
+/// A data directory with a journal of its own, which is empty or cannot be read.
 pub(super) struct UnusableVolume {
     pub dir: PathBuf,
     pub id: DirectoryId,
@@ -28,7 +28,8 @@ pub(super) fn unusable_volumes(
         Some((volumes, DirectoryList::read(disk, dir).ok()?))
     };
     let Some((volumes, known)) = log_dirs.iter().find_map(lists) else { return Vec::new() };
-    let mut found = given_up.to_vec();
+
+    let mut accounted_for = given_up.to_vec();
     let mut reasons = Vec::new();
     for dir in log_dirs {
         let read = || {
@@ -36,7 +37,7 @@ pub(super) fn unusable_volumes(
             MetaProperties::read(disk, dir)
         };
         match read() {
-            Ok(Some(properties)) => found.push(properties.directory_id),
+            Ok(Some(properties)) => accounted_for.push(properties.directory_id),
             Ok(None) => reasons.push((dir, "it is empty, or its disk is not mounted".to_owned())),
             Err(IdentityError::Io { source, .. } | IdentityError::List(source)) => {
                 reasons.push((dir, source.to_string()))
@@ -48,16 +49,16 @@ pub(super) fn unusable_volumes(
             Err(_) => {}
         }
     }
-    let unusable = |(dir, reason): (&PathBuf, String)| {
-        let (id, _) = known
-            .directories
-            .iter()
-            .find(|(_, path)| dir.as_path() == std::path::Path::new(path))?;
-        (volumes.0.contains_key(id) && !found.contains(id)).then(|| UnusableVolume {
-            dir: dir.clone(),
-            id: *id,
-            reason,
-        })
-    };
-    reasons.into_iter().filter_map(unusable).collect()
+
+    let mut unusable = Vec::new();
+    for (dir, reason) in reasons {
+        let listed = known.directories.iter().find(|(_, path)| dir.as_path() == Path::new(path));
+        if let Some((id, _)) = listed
+            && volumes.0.contains_key(id)
+            && !accounted_for.contains(id)
+        {
+            unusable.push(UnusableVolume { dir: dir.clone(), id: *id, reason });
+        }
+    }
+    unusable
 }

@@ -34,7 +34,7 @@ use crate::node::start::StartError;
 /// The node starts without a volume whose journal takes longer for a write.
 const JOURNAL_TIMEOUT: Duration = Duration::from_secs(45);
 
-/// See the module.
+/// Opens the volumes of a starting node, and keeps the volume list in step with them.
 pub(super) struct Volumes {
     env: Env,
     storage: Storage,
@@ -64,26 +64,51 @@ impl Volumes {
         let separates = directories.journal_dir.is_none();
         let mut this =
             Self { env, storage, primary, others: all.collect(), separates, list, stopped };
-        let shared = this.storage.primary().dirs();
+
+        let missing = this.open_others(directories, has_level, report).await?;
+        if !this.separates && this.storage.volumes().len() > 1 {
+            tracing::warn!(
+                "journal.dir does not apply to the data directories that have a journal of their \
+                 own"
+            );
+        }
+
+        this.storage.set_missing_volumes(missing);
+        this.remove_outdated_logs().await;
+        this.record_start()?;
+        Ok(this)
+    }
+
+    /// Opens all volumes except the primary one, and returns those without which the node starts. With `has_level`,
+    /// directories that share the primary journal get their own first.
+    async fn open_others(
+        &self,
+        directories: &DataDirectories,
+        has_level: bool,
+        report: &mut RecoveryReport,
+    ) -> Result<Vec<MissingVolume>, StartError> {
+        let shared = self.storage.primary().dirs();
         let mut missing = Vec::new();
-        let mut others = this.others.clone();
+        let mut others = self.others.clone();
         // A separation must know the logs that an earlier one has taken.
         others.sort_by_key(|(dir, _)| shared.contains(dir));
         for (dir, id) in others {
-            if shared.contains(&dir) && !(has_level && this.separate(&dir, id).await?) {
+            if shared.contains(&dir) && !(has_level && self.separate(&dir, id).await?) {
                 continue;
             }
+
             let reason = match directories.unusable.iter().find(|(unusable, _)| *unusable == dir) {
                 Some((_, reason)) => reason.clone(),
-                None => match this.open_one(&dir, id, report) {
+                None => match self.open_one(&dir, id, report) {
                     Ok(()) => continue,
-                    Err(error) if is_fatal(&error) || !this.list.0.contains_key(&id) => {
+                    Err(error) if is_fatal(&error) || !self.list.0.contains_key(&id) => {
                         return Err(error);
                     }
                     Err(error) => error.to_string(),
                 },
             };
-            let content = directory_contents::describe(&*this.env.disk, &this.primary, id);
+
+            let content = directory_contents::describe(&*self.env.disk, &self.primary, id);
             tracing::error!(
                 ?dir,
                 reason,
@@ -93,15 +118,7 @@ impl Volumes {
             report.clean = false;
             missing.push(MissingVolume { dir, id, reason: reason.into(), partitions: None });
         }
-        if !this.separates && this.storage.volumes().len() > 1 {
-            tracing::warn!(
-                "journal.dir does not apply to the data directories that have a journal of their own"
-            );
-        }
-        this.storage.set_missing_volumes(missing);
-        this.remove_outdated_logs().await;
-        this.record_start()?;
-        Ok(this)
+        Ok(missing)
     }
 
     /// Determines the replicas of the volumes that are missing for the first time: all of which this node has no log.
@@ -124,6 +141,7 @@ impl Volumes {
                 present.binary_search(tp).is_err() && !mutations::forget_missing_replicas()
             })
             .collect();
+
         for missing in unknown {
             self.list.0.entry(missing.id).or_default().offline = Some(absent.clone());
         }
@@ -178,7 +196,7 @@ impl Volumes {
         &self,
         dir: &Path,
         id: DirectoryId,
-        all: &mut RecoveryReport,
+        total: &mut RecoveryReport,
     ) -> Result<(), StartError> {
         let disk = &*self.env.disk;
         let journal = dir.join(VOLUME_JOURNAL);
@@ -192,13 +210,15 @@ impl Volumes {
             );
             chronik_journal::mark_lossy(disk, &journal).map_err(OpenError::from)?;
         }
+
         let (volume, completions, report) = self.storage.open_volume(dir, id)?;
         tokio::spawn(until(self.stopped.clone(), chronik_env::wake_through_io(completions.run())));
         background::spawn_flush(&volume, &self.stopped);
-        all.clean &= report.clean;
-        all.lossy |= report.lossy;
-        all.replayed_bytes += report.replayed_bytes;
-        all.logs += report.logs;
+
+        total.clean &= report.clean;
+        total.lossy |= report.lossy;
+        total.replayed_bytes += report.replayed_bytes;
+        total.logs += report.logs;
         Ok(())
     }
 
@@ -209,6 +229,9 @@ impl Volumes {
             return;
         }
         for volume in volumes.iter().skip(1) {
+            // After a volume was offline, its logs that the list does not expect are older than the replicas that the
+            // node has now. They are moved aside;
+            // only a corrupt one loses its unflushed records.
             let known = self.list.0.get(&self.id_of(volume));
             let Some(expected) = known.and_then(|known| known.offline.clone()) else { continue };
             let volume = volume.clone();
@@ -220,7 +243,9 @@ impl Volumes {
             .await;
         }
         let storage = self.storage.clone();
+        // Of several logs of one partition, the one with the highest leader epoch and end offset stays.
         blocking(move || storage.resolve_conflicts()).await;
+
         // `record_start` finds the volumes that have stopped.
         _ = self.storage.primary().until_journaled().await;
         for volume in volumes.iter().skip(1) {
@@ -242,19 +267,20 @@ impl Volumes {
                 Ok(generation) => known.generation = generation,
                 Err(error) => volume.fail(error.to_string()),
             }
+
             match volume.failure() {
                 None => known.offline = None,
                 Some(_) if is_known => {
-                    _ = known
-                        .offline
-                        .get_or_insert_with(|| volume.written_logs().into_iter().collect())
+                    if known.offline.is_none() {
+                        known.offline = Some(volume.written_logs().into_iter().collect());
+                    }
                 }
                 Some(reason) => {
                     return Err(StartError::Volumes(std::io::Error::other(reason.to_string())));
                 }
             }
         }
-        // Their copies on the other volumes are used from now on.
+        // A partition with a log on a working volume uses that log from now on, and is no longer offline.
         let present = self.storage.written_logs();
         for offline in self.list.0.values_mut().filter_map(|known| known.offline.as_mut()) {
             offline.retain(|tp| present.binary_search(tp).is_err());

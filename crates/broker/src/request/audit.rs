@@ -37,6 +37,7 @@ pub(crate) fn describe(change: &Request) -> Option<String> {
             acl.host
         )
     };
+
     Some(match change {
         Request::CreateTopics(change) if !change.validate_only => {
             format!("create topic {}", names(change.topics.iter().map(|topic| &topic.name)))
@@ -48,14 +49,18 @@ pub(crate) fn describe(change: &Request) -> Option<String> {
             format!("delete topic {}", names(change.topics.iter().map(reference)))
         }
         Request::AlterConfigs(change) if !change.validate_only => {
-            format!("alter config {}", names(change.resources.iter().map(|(of, _)| &of.name)))
+            format!(
+                "alter config {}",
+                names(change.resources.iter().map(|(resource, _)| &resource.name))
+            )
         }
         Request::IncrementalAlterConfigs(change) if !change.validate_only => {
             let keys = |changes: &[chronik_controller::ConfigChange]| {
                 names(changes.iter().map(|change| &change.name))
             };
             let resources = change.resources.iter();
-            let resources = resources.map(|(of, changes)| format!("{} {}", of.name, keys(changes)));
+            let resources =
+                resources.map(|(resource, changes)| format!("{} {}", resource.name, keys(changes)));
             format!("alter config {}", names(resources))
         }
         Request::UnregisterBroker(broker) => format!("unregister broker {broker}"),
@@ -67,7 +72,10 @@ pub(crate) fn describe(change: &Request) -> Option<String> {
         }
         Request::CreateAcls(change) => format!("add acl {}", names(change.acls.iter().map(entry))),
         Request::DeleteAcls(change) => {
-            format!("delete acl {}", names(change.filters.iter().map(|of| format!("{of:?}"))))
+            format!(
+                "delete acl {}",
+                names(change.filters.iter().map(|filter| format!("{filter:?}")))
+            )
         }
         Request::AlterMirror(AlterMirror { name, change, .. }) => match change {
             MirrorChange::Define(new) if new.version == 0 => format!("create mirror {name}"),

@@ -53,12 +53,17 @@ pub(super) fn is_local(api: ApiKey) -> bool {
 pub(super) async fn relay(ctx: &RequestContext, frame: Bytes) -> Option<ServiceResponse> {
     let broker = &ctx.broker;
     let connection = &ctx.connection;
-    let source = broker.outdated_image.source().filter(|_| is_relayed(ctx.api_key))?;
+    if !is_relayed(ctx.api_key) {
+        return None;
+    }
+
+    let source = broker.outdated_image.source()?;
     let request = ClientRequest {
         listener: connection.listener.name.clone(),
         address: connection.peer.to_string(),
         user: connection.principal().map(|principal| principal.name().to_owned()),
     };
+
     let deadline = ctx.received.after(TIMEOUT);
     let reply = broker.call(source, (kind::CLIENT_REQUEST, &request), Some(frame), deadline);
     let reply = reply.await.ok().filter(|reply| reply.kind == kind::CLIENT_RESPONSE)?;
@@ -70,7 +75,11 @@ pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Me
     let ClientRequest { listener, address, user } =
         control::decode_request(kind::CLIENT_REQUEST, message).ok()?;
     let frame = message.body();
-    ApiKey::from_i16(RequestPrefix::parse(&frame).ok()?.api_key).filter(|api| is_relayed(*api))?;
+    let api = ApiKey::from_i16(RequestPrefix::parse(&frame).ok()?.api_key)?;
+    if !is_relayed(api) {
+        return None;
+    }
+
     let address = address.parse().ok()?;
     // The handlers of these requests use only the name.
     let listener = ListenerInfo {
@@ -86,6 +95,7 @@ pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Me
     if let Some(user) = user {
         connection.set_principal(Principal::authenticated(&user).ok()?);
     }
+
     let response = if broker.is_outdated() {
         None
     } else {

@@ -48,6 +48,7 @@ async fn wait(
             active.filter_map(|(_, suspicion)| suspicion.disconnected_at).max()
         };
         let Some(disconnected_at) = disconnected_at else { return };
+
         let left = disconnected_at.min(began).after(WAIT_MAX).since(clock.monotonic());
         tokio::select! {
             biased;

@@ -27,6 +27,7 @@ impl RequestContext {
         if matches!(self.api_key, ApiVersions | SaslHandshake | SaslAuthenticate) {
             return None;
         }
+
         let attachment = self.connection.attachment.get_or_init(|| {
             let short = |text: &str| text.chars().take(TEXT_MAX).collect::<String>();
             let software = self.connection.software();
@@ -34,7 +35,8 @@ impl RequestContext {
                 principal: short(self.principal().as_str()),
                 client_id: short(self.client_id.as_deref().unwrap_or_default()),
                 host: self.connection.peer.ip().to_canonical().to_string(),
-                software: software.map(|one| short(&format!("{} {}", one.name, one.version))),
+                software: software
+                    .map(|client| short(&format!("{} {}", client.name, client.version))),
             };
             Box::new(self.broker.monitoring.metrics.clients.connect(name, self.received))
         });

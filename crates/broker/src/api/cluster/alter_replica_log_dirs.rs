@@ -27,6 +27,7 @@ pub(crate) async fn handle(
             targets.entry(&topic.name).or_default().extend(partitions);
         }
     }
+
     let mut results = Vec::with_capacity(targets.len());
     for (topic, targets) in targets {
         let mut partitions = Vec::with_capacity(targets.len());
@@ -63,6 +64,7 @@ async fn request_move(
     if image.feature(RECORD_VERSION) < Some(OPERATIONS_LEVEL) {
         return Err(ErrorCode::UnsupportedVersion);
     }
+
     ctx.audit(Kind::Change, &format!("move replica {name}-{partition} to {}", target.display()));
     let tp = TopicPartition { topic_id: topic.id, partition };
     let storage = broker.storage.clone();
@@ -71,9 +73,12 @@ async fn request_move(
     let requested = chronik_env::blocking(move || storage.request_dir_move(tp, &topic, &target));
     requested.await.map_err(|error| match error {
         DirMoveError::UnknownDir(_) => ErrorCode::LogDirNotFound,
-DirMoveError::Cordoned(_) => ErrorCode::InvalidReplicaAssignment,
+        DirMoveError::Cordoned(_) => ErrorCode::InvalidReplicaAssignment,
         DirMoveError::NoSpace(_) | DirMoveError::Disk(_) | DirMoveError::Stopped(_) => {
-            tracing::warn!(topic = name, partition, %error, "move to another data directory refused");
+            tracing::warn!(
+                topic = name, partition, %error,
+                "move to another data directory refused"
+            );
             ErrorCode::KafkaStorageError
         }
     })

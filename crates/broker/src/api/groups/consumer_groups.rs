@@ -25,11 +25,12 @@ pub(crate) async fn heartbeat(
     if !is_enabled(broker, GroupFeature::ConsumerGroups) {
         return GroupError::from(ErrorCode::UnsupportedVersion).into();
     }
+
     // Only a request of version 0 can lack a member ID.
     let member_uuid =
         if request.member_id.is_empty() { broker.env.rng.uuid() } else { Uuid::default() };
     let mut matches = None;
-    // With matches, the shard asks for no others.
+    // The loop runs at most twice: a heartbeat with the matches of its pattern gets a response.
     loop {
         let heartbeat =
             ConsumerGroupHeartbeat { request: &request, member_uuid, matches: matches.as_ref() };
@@ -46,7 +47,7 @@ pub(crate) async fn heartbeat(
                 return response;
             }
             HeartbeatOutcome::NewPattern(query) => match run(ctx.clone(), query).await {
-                Ok(found) => matches = Some(found),
+                Ok(matched) => matches = Some(matched),
                 Err(error) => return error.into(),
             },
         }

@@ -28,6 +28,7 @@ pub(super) async fn describe_each<'r, R: Request<GroupShard, Response: Described
         if !seen.insert(id) {
             continue;
         }
+
         let mut group = if !is_enabled(broker, feature) {
             DescribedGroup::failed(id, ErrorCode::UnsupportedVersion.code(), None)
         } else if id.is_empty() {

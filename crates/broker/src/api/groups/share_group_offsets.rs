@@ -48,10 +48,10 @@ pub(crate) async fn describe(
     request: DescribeShareGroupOffsetsRequest<'_>,
 ) -> DescribeShareGroupOffsetsResponse<'static> {
     let mut response = DescribeShareGroupOffsetsResponse::default();
-    let mut complete = BTreeSet::new();
+    let mut fully_described = BTreeSet::new();
     for group in request.groups {
-        // Otherwise a small request could cause a response of any size.
-        let is_repeated = group.topics.is_none() && !complete.insert(group.group_id.clone());
+        // All offsets of a group are listed only once. Otherwise a small request could cause a response of any size.
+        let is_repeated = group.topics.is_none() && !fully_described.insert(group.group_id.clone());
         let group_id = group.group_id.to_string().into();
         let mut described =
             DescribeShareGroupOffsetsResponseGroup { group_id, ..Default::default() };
@@ -95,6 +95,7 @@ async fn describe_group(
             }
         },
     };
+
     let mut existing = BTreeSet::new();
     for topic in &topics {
         let topic_id = topic_id(image, &topic.topic_name);
@@ -103,14 +104,16 @@ async fn describe_group(
         existing.extend(named.filter(|tp| image.partition(*tp).is_some()));
     }
     let existing = Vec::from_iter(existing);
+
     let summaries = share_groups::describe(&broker.coordinators, &group, &existing).await;
-    // After the start offsets, so that these are not above them.
+    // The high watermarks are read last, so that no start offset is above them.
     let ends = lag::high_watermarks(
         &broker.monitoring,
         if ctx.version >= LAG_FROM { &existing } else { &[] },
     )
     .await;
     let summaries: BTreeMap<_, _> = existing.iter().zip(summaries).collect();
+
     let partition = |tp: TopicPartition| {
         let result = summaries.get(&tp).copied().unwrap_or(Ok(None));
         let (error_code, error_message) = error_fields(result.map(drop));
@@ -129,6 +132,7 @@ async fn describe_group(
             error_message,
         }
     };
+
     let topic = |topic: &DescribeShareGroupOffsetsRequestTopic<'_>| {
         let topic_id = topic_id(image, &topic.topic_name);
         let named =
@@ -187,7 +191,8 @@ async fn alter_topics(
                 Some(_) => Ok(()),
             };
             if result.is_ok() {
-                offsets.insert(tp, Some(start).filter(|start| *start != Offset::UNKNOWN));
+                let start = if start == Offset::UNKNOWN { None } else { Some(start) };
+                offsets.insert(tp, start);
             }
             let (error_code, error_message) = error_fields(result);
             let partition_index = tp.partition;
@@ -201,6 +206,7 @@ async fn alter_topics(
         let topic_id = topic_id.0;
         topics.push(AlterShareGroupOffsetsResponseTopic { topic_name, topic_id, partitions });
     }
+
     share_groups::reset(&ctx.broker.coordinators, &Arc::from(&*request.group_id), &offsets).await?;
     Ok(topics)
 }
@@ -228,6 +234,7 @@ async fn delete_topics(
         share_groups::delete(&ctx.broker.coordinators, &Arc::from(&*request.group_id), Some(&ids))
             .await?;
     let deleted = BTreeSet::from_iter(deleted);
+
     let responses = request.topics.iter().zip(ids).map(|(topic, id)| {
         let topic_name = topic.topic_name.to_string().into();
         let mut response =

@@ -46,11 +46,13 @@ pub(crate) async fn heartbeat(
             ..error.response
         };
     }
+
     let mut outcome = broker
         .coordinators
         .groups
         .request(&broker.coordinators, ctx.into(), &request.group_id, &request)
         .await;
+
     // With the clone, a change of rights does not repeat the heartbeat, which has had its effect.
     if !outcome.missing_topics.is_empty()
         && let Some(reason) = create_topics(&ctx.clone(), &outcome.missing_topics).await
@@ -67,12 +69,12 @@ fn unusable_topics(request: &StreamsGroupHeartbeatRequest<'_>) -> Option<String>
         let names: Vec<_> = names.map(|name| format!("'{name:.300}'")).collect();
         (!names.is_empty()).then(|| names.join(", "))
     };
-    select(|name| is_internal(name) && !is_internal_log(name))
-        .map(|names| format!("A topology cannot use the internal topics {names}."))
-        .or_else(|| {
-            select(|name| validate_topic_name(name).is_err())
-                .map(|names| format!("The topology has the invalid topic names {names}."))
-        })
+
+    if let Some(names) = select(|name| is_internal(name) && !is_internal_log(name)) {
+        return Some(format!("A topology cannot use the internal topics {names}."));
+    }
+    let names = select(|name| validate_topic_name(name).is_err())?;
+    Some(format!("The topology has the invalid topic names {names}."))
 }
 
 /// Creates topics with the rights and the quota of the client. Returns the reason for a failure.
@@ -82,6 +84,7 @@ async fn create_topics(ctx: &RequestContext, topics: &[StreamsTopicInfo<'_>]) ->
         let names: Vec<_> = denied.into_iter().take(NAMES_MAX).collect();
         return Some(format!("Unauthorized to CREATE on topics {}.", names.join(", ")));
     }
+
     let env = &ctx.broker.env;
     let topics = topics.iter().map(|topic| CreatableTopic {
         name: topic.name.to_string(),
@@ -103,6 +106,7 @@ async fn create_topics(ctx: &RequestContext, topics: &[StreamsTopicInfo<'_>]) ->
         validate_only: false,
         client,
     });
+
     let deadline = env.clock.monotonic().after(CREATION_TIMEOUT);
     let failure = match ctx.send_limited(change, deadline).await.0 {
         Ok(Response::CreateTopics(Ok(results))) => {
@@ -134,8 +138,9 @@ pub(crate) async fn describe(
         describe_each(ctx, GroupFeature::StreamsGroups, ids, with_operations, DescribeStreamsGroup)
             .await;
     if request.include_topology_description {
-        let found = groups.iter_mut().filter(|group| group.is_found());
-        found.for_each(|group| group.topology_description_status = NOT_STORED);
+        for group in groups.iter_mut().filter(|group| group.is_found()) {
+            group.topology_description_status = NOT_STORED;
+        }
     }
     StreamsGroupDescribeResponse { groups, ..Default::default() }
 }

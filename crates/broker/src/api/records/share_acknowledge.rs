@@ -60,8 +60,9 @@ fn begin(
     let group = request.group_id.as_deref();
     let member = request.member_id.as_deref();
     let key = session_request(ctx, group, member, request.share_session_epoch)?;
-    let leader = &ctx.broker.features.queues;
-    let session = leader.sessions.lock().begin_acknowledge(key)?;
+    let queues = &ctx.broker.features.queues;
+    let session = queues.sessions.lock().begin_acknowledge(key)?;
+
     let requested = request.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|part| {
             let tp = TopicPartition {
@@ -71,10 +72,10 @@ fn begin(
             (tp, part.acknowledgement_batches.as_slice())
         })
     });
-    let config = ShareSettings::of(&ctx.broker.features.queues, &session.group).config;
+    let config = ShareSettings::of(queues, &session.group).config;
     let applied = apply(ctx, &session, &requested.collect(), request.is_renew_ack, &config);
     if key.epoch == FINAL_EPOCH {
-        leader.close_session(&session);
+        queues.close_session(&session);
     }
     Ok((applied, config))
 }
@@ -103,19 +104,19 @@ pub(super) fn apply(
     config: &ShareConfig,
 ) -> AppliedAcknowledgements {
     let mut has_valid = false;
-    let results = requested.iter().map(|(&tp, batches)| {
-        let result =
-            validate(ctx, tp, batches, is_renewal).map_err(RequestError::from).and_then(|valid| {
-                has_valid |= !valid.is_empty();
-                if valid.is_empty() {
-                    Ok(None)
-                } else {
-                    apply_valid(ctx, session, tp, &valid, config)
-                }
-            });
-        (tp, result)
-    });
-    let mut results: Vec<_> = results.collect();
+    let mut results = Vec::with_capacity(requested.len());
+    for (&tp, batches) in requested {
+        let result = match validate(ctx, tp, batches, is_renewal) {
+            Err(code) => Err(RequestError::from(code)),
+            Ok(valid) if valid.is_empty() => Ok(None),
+            Ok(valid) => {
+                has_valid = true;
+                apply_valid(ctx, session, tp, &valid, config)
+            }
+        };
+        results.push((tp, result));
+    }
+
     // As in Kafka, partitions without acknowledgements are reported only beside others.
     results.retain(|(_, result)| has_valid || result.is_err());
     AppliedAcknowledgements(results)
@@ -167,6 +168,7 @@ fn apply_valid(
             config,
         );
     }
+
     let leader = broker.committed.borrow().image.partition(tp).map(|state| state.leader);
     if leader != Some(broker.options.node_id) {
         return Err(ErrorCode::NotLeaderOrFollower.into());
@@ -183,7 +185,8 @@ impl AppliedAcknowledgements {
         for (tp, applied) in self.0 {
             let result = match applied {
                 Ok(Some(write)) => write.result().await.map_err(|code| {
-                    let message = "The acknowledgement could not be stored. The records can be delivered again.";
+                    let message = "The acknowledgement could not be stored. \
+                                   The records can be delivered again.";
                     RequestError::with_message(code, message)
                 }),
                 Ok(None) => Ok(()),
@@ -192,6 +195,7 @@ impl AppliedAcknowledgements {
             results.push((tp, result.err().unwrap_or(ErrorCode::None.into())));
         }
         ctx.phase_ended(Phase::Wait);
+
         let errors = results.iter().filter(|(_, result)| result.code.is_error()).count() as u64;
         ctx.count_usage(|usage| usage.errors += errors);
         results

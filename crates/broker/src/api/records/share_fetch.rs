@@ -65,6 +65,7 @@ pub(crate) async fn handle(
             }
             Err(code) => code,
         };
+
         if code == ErrorCode::ShareSessionLimitReached {
             ctx.broker.features.queues.count_refusal(ctx.received);
             // As in Kafka, because clients retry at once.
@@ -84,6 +85,7 @@ fn begin(
     let member = request.member_id.as_deref();
     let key = share_acknowledge::session_request(ctx, group, member, request.share_session_epoch)?;
     let budget = budget(ctx, request)?;
+
     let tp = |id, partition| TopicPartition { topic_id: TopicId(id), partition };
     let requested = request.topics.iter().flat_map(|topic| {
         let partitions = topic.partitions.iter();
@@ -93,8 +95,8 @@ fn begin(
     });
     let requested: Requested<'_> = requested.collect();
     let forgotten = request.forgotten_topics_data.iter();
-    let forgotten =
-        forgotten.flat_map(|topic| topic.partitions.iter().map(move |at| tp(topic.topic_id, *at)));
+    let forgotten = forgotten
+        .flat_map(|topic| topic.partitions.iter().map(move |index| tp(topic.topic_id, *index)));
     let has_acknowledgements = requested.values().any(|batches| !batches.is_empty());
     let update = SessionUpdate {
         connection: ctx.connection.id,
@@ -102,23 +104,24 @@ fn begin(
         forgotten: &forgotten.collect::<Vec<_>>(),
         has_acknowledgements,
     };
-    let leader = &ctx.broker.features.queues;
-    let (session, partitions) = leader.sessions.lock().begin_fetch(key, update)?;
-    let settings = ShareSettings::of(&ctx.broker.features.queues, &session.group);
-    let applied = match has_acknowledgements {
-        true => share_acknowledge::apply(
-            ctx,
-            &session,
-            &requested,
-            request.is_renew_ack,
-            &settings.config,
-        ),
-        false => AppliedAcknowledgements::default(),
+
+    let queues = &ctx.broker.features.queues;
+    let (session, mut partitions) = queues.sessions.lock().begin_fetch(key, update)?;
+    let settings = ShareSettings::of(queues, &session.group);
+    let applied = if has_acknowledgements {
+        share_acknowledge::apply(ctx, &session, &requested, request.is_renew_ack, &settings.config)
+    } else {
+        AppliedAcknowledgements::default()
     };
     if key.epoch == FINAL_EPOCH {
-        leader.close_session(&session);
+        queues.close_session(&session);
     }
-    let partitions = partitions.into_iter().filter(|_| !request.is_renew_ack).map(|of_session| {
+
+    // A request that renews locks acquires no records.
+    if request.is_renew_ack {
+        partitions.clear();
+    }
+    let partitions = partitions.into_iter().map(|of_session| {
         let acquired = AcquiredBatches::default();
         FetchedPartition { of_session, driver: None, error: ErrorCode::None, acquired }
     });
@@ -140,6 +143,7 @@ fn budget(ctx: &RequestContext, request: &ShareFetchRequest<'_>) -> Result<Fetch
         // As in Kafka.
         _ => return Err(ErrorCode::UnknownServerError),
     };
+
     let max_records = if max_bytes == 0 { 0 } else { max_records.into() };
     let limits = AcquireLimits { max_records, is_exact, batch_size: request.batch_size.into() };
     let max_bytes = usize::try_from(max_bytes).unwrap_or(0);
@@ -158,6 +162,7 @@ impl ShareFetch {
             }
             return Ok(());
         }
+
         let mut is_last = false;
         while broker.features.queues.sessions.lock().is_open(&self.session) {
             // The rights can change while the request waits.
@@ -165,20 +170,20 @@ impl ShareFetch {
                 ctx.audit_denial();
                 return Err(ErrorCode::GroupAuthorizationFailed);
             }
+
             is_last |= broker.now() >= deadline;
             let latch = Arc::new(Latch::new(1));
             self.attempt(ctx, &latch, is_last).await;
+
             let has_moved = |part: &FetchedPartition| {
                 part.driver.is_none() && part.error == ErrorCode::NotLeaderOrFollower
             };
             let is_futile = self.partitions.iter().all(|part| part.driver.is_none());
-            if !self.budget.is_empty
-                || is_last
-                || is_futile
-                || self.partitions.iter().any(has_moved)
-            {
+            let has_records = !self.budget.is_empty;
+            if has_records || is_last || is_futile || self.partitions.iter().any(has_moved) {
                 break;
             }
+
             ctx.phase_ended(Phase::Process);
             // The latch is already open while a long run of aborted records is skipped.
             tokio::task::coop::consume_budget().await;
@@ -193,6 +198,7 @@ impl ShareFetch {
         let Self { session, settings, min_bytes, budget, partitions } = self;
         let broker = &*ctx.broker;
         let isolation = settings.isolation;
+
         let mut ready = Vec::new();
         for part in partitions {
             let Some((driver, next)) = part.watch(ctx, session, settings, latch) else { continue };
@@ -205,6 +211,7 @@ impl ShareFetch {
                 Err(code) => part.error = code,
             }
         }
+
         let sizes = ready.iter().map(|(_, driver, next, readable)| {
             available_bytes(driver, *next..readable.end, *min_bytes)
         });
@@ -223,6 +230,7 @@ impl ShareFetch {
                     Err(code) => part.error = code,
                 }
             }
+
             if let Some(download) = part.acquired.download.take() {
                 download.notify(latch);
             }
@@ -253,9 +261,10 @@ impl FetchedPartition {
             !driver.partition.has_ended() && driver.readiness() != Readiness::Ended(None)
         });
         let find = || broker.features.queues.driver((&session.group, tp), is_new_reader);
-        let found = check_partition(ctx, tp).and_then(|()| known.map_or_else(find, Ok));
-        self.error = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
-        let driver = self.driver.insert(found.ok()?);
+        let lookup = check_partition(ctx, tp).and_then(|()| known.map_or_else(find, Ok));
+        self.error = lookup.as_ref().err().copied().unwrap_or(ErrorCode::None);
+
+        let driver = self.driver.insert(lookup.ok()?);
         match driver.watch(&broker.features.queues, &settings.config, latch) {
             Readiness::At(next) => return Some((Arc::clone(driver), next)),
             Readiness::Blocked => {}

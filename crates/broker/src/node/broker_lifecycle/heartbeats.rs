@@ -38,6 +38,7 @@ impl Lifecycle {
         let mut unreached: u32 = 0;
         loop {
             leadership = self.next_heartbeat(leadership).await;
+
             let disks = broker.disk_health();
             // A waiting disk delays those requests, and is reported as such.
             if self.metadata.has_leader_contact() || disks.waited > election.election_timeout_max {
@@ -48,10 +49,12 @@ impl Lifecycle {
                 >= cluster.session_timeout;
             let wants_fence =
                 unreached > 1 && is_unreached && !mutations::lead_with_outdated_image();
+
             if self.env.clock.monotonic().since(answered_at) >= cluster.session_timeout {
                 required = None;
             }
             let is_caught_up = required.is_some_and(|end| broker.committed.borrow().end() >= end);
+
             let reports_stalls = broker.has_recovery_level();
             let sent = self.heartbeat(|plain| BrokerHeartbeat {
                 is_caught_up,
@@ -64,14 +67,19 @@ impl Lifecycle {
                 Ok((reply, end)) => {
                     answered_at = self.env.clock.monotonic();
                     broker.outdated_image.heartbeat_answered(answered_at, end);
-                    required = required.filter(|_| !is_caught_up).or(Some(end));
+                    // An offset stays required until the image has reached it.
+                    if is_caught_up || required.is_none() {
+                        required = Some(end);
+                    }
                     unreached = unreached.saturating_add(1);
+
                     if reply.is_fenced != fenced {
                         fenced = reply.is_fenced;
                         tracing::info!(fenced, "broker state changed");
                         if wants_fence {
                             tracing::warn!(
-                                "the controller does not reach this broker; check the firewall for its incoming connections"
+                                "the controller does not reach this broker; check the \
+                                 firewall for its incoming connections"
                             );
                         }
                     }
@@ -104,8 +112,9 @@ impl Lifecycle {
                 seen = now;
             }
         };
+
         let every = self.options.cluster.heartbeat_interval;
-        let found = tokio::time::timeout(every, new_controller).await;
-        found.unwrap_or_else(|_| self.metadata.leadership())
+        let elected = tokio::time::timeout(every, new_controller).await;
+        elected.unwrap_or_else(|_| self.metadata.leadership())
     }
 }

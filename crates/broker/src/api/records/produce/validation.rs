@@ -56,6 +56,7 @@ pub(super) async fn validate(
             Box::pin(with_schemas(&ctx.broker, partition, batch, &rules, schemas)).await
         }
     };
+
     validated.map_err(|Rejected { invalid, .. }| {
         let before_log = invalid.before_log;
         let records = invalid.record_errors.into_iter().map(|r| (r.batch_index, r.message));
@@ -76,38 +77,31 @@ async fn with_schemas(
     rules: &BatchRules,
     schemas: SchemaRules,
 ) -> Validated {
-    let check = |image| {
-        Some(Box::new(RecordCheck::new(
-            &broker.features.registry,
-            schemas,
-            &partition.topic,
-            image,
-        )))
-    };
-    let validated = match run(broker, batch, rules, check(broker.features.registry.replayed()))
-        .await
-    {
-        Err(Rejected { invalid, unknown: Some(batch) }) => {
-            match catch_up(&broker.features.registry).await {
-                Some(current) => run(broker, batch, rules, check(current)).await,
-                None => {
-                    let message = "the broker cannot look up a schema ID, because it does not reach the \
-                               leader of the topic _schemas or of the metadata quorum";
-                    let invalid = InvalidBatch { message: message.into(), ..invalid };
-                    Err(retriable(invalid, ErrorCode::NotEnoughReplicas))
-                }
+    let registry = &broker.features.registry;
+    let check =
+        |image| Some(Box::new(RecordCheck::new(registry, schemas, &partition.topic, image)));
+
+    let validated = match run(broker, batch, rules, check(registry.replayed())).await {
+        Err(Rejected { invalid, unknown: Some(batch) }) => match catch_up(registry).await {
+            Some(current) => run(broker, batch, rules, check(current)).await,
+            None => {
+                let message = "the broker cannot look up a schema ID, because it does not \
+                               reach the leader of the topic _schemas or of the metadata quorum";
+                let invalid = InvalidBatch { message: message.into(), ..invalid };
+                Err(retriable(invalid, ErrorCode::NotEnoughReplicas))
             }
-        }
+        },
         validated => validated,
     };
+
     if validated.as_ref().is_err_and(|rejected| rejected.invalid.error == ErrorCode::InvalidRecord)
     {
-        broker.features.registry.metrics.rejected_batches.inc();
+        registry.metrics.rejected_batches.inc();
     }
     validated
 }
 
-/// Without errors of records, which clients treat as final.
+/// A rejection that producers retry. It has no errors of single records, which clients treat as final.
 fn retriable(invalid: InvalidBatch, error: ErrorCode) -> Rejected {
     Rejected {
         invalid: InvalidBatch { error, record_errors: Vec::new(), ..invalid },
@@ -138,16 +132,20 @@ async fn run(
     if !is_costly && !uses_codec(&batch, rules) {
         return attempt(&mut batch, rules, check.as_deref_mut());
     }
-    let (rules, bytes, bytes_max) = (*rules, batch.len(), rules.decompression_limit());
-    let mut within = move |limit| {
+
+    let rules = *rules;
+    let bytes = batch.len();
+    let bytes_max = rules.decompression_limit();
+    let mut attempt_within = move |limit| {
         let rules = BatchRules { max_decompressed_bytes: limit, ..rules };
         attempt(&mut batch, &rules, check.as_deref_mut())
     };
     let is_over_limit =
-        |result: &Validated| result.as_ref().is_err_and(|e| e.invalid.is_over_limit);
+        |result: &Validated| result.as_ref().is_err_and(|rejected| rejected.invalid.is_over_limit);
+
     if bytes <= SMALL_BYTES && !is_costly {
         let started = broker.now();
-        let result = within(SMALL_DECOMPRESSED_BYTES.min(bytes_max));
+        let result = attempt_within(SMALL_DECOMPRESSED_BYTES.min(bytes_max));
         match broker.now().since(started) > YIELD_AFTER {
             true => tokio::task::yield_now().await,
             false => tokio::task::coop::consume_budget().await,
@@ -156,7 +154,8 @@ async fn run(
             return result;
         }
     }
-    Box::pin(broker.options.decompression.run(bytes, bytes_max, within, is_over_limit)).await
+    Box::pin(broker.options.decompression.run(bytes, bytes_max, attempt_within, is_over_limit))
+        .await
 }
 
 /// Whether the batch is compressed, or will be.

@@ -29,6 +29,7 @@ pub(super) fn response(
     if !throttle_time.is_zero() || !sessions.lock().is_open(&fetch.session) {
         withdraw(ctx, &mut fetch);
     }
+
     let ShareFetch { session, settings, mut partitions, .. } = fetch;
     partitions.retain(|part| {
         let is_news = !part.of_session.is_confirmed && part.driver.is_some();
@@ -39,6 +40,7 @@ pub(super) fn response(
         .map(|part| SessionPartition { is_confirmed: !part.error.is_error(), ..part.of_session });
     sessions.lock().confirm(&session, &reported.collect::<Vec<_>>());
     count(ctx, &partitions);
+
     let mut leaders = LeaderHints::new(ctx);
     let data =
         partitions.into_iter().map(|part| (part.of_session.tp, partition_data(part, &mut leaders)));
@@ -50,6 +52,7 @@ pub(super) fn response(
         part.acknowledge_error_code = result.code.code();
         part.acknowledge_error_message = result.message;
     }
+
     let mut responses: Vec<ShareFetchableTopicResponse<'static>> = Vec::new();
     for (TopicPartition { topic_id, .. }, part) in data {
         match responses.last_mut().filter(|topic| topic.topic_id == topic_id.0) {
@@ -58,6 +61,7 @@ pub(super) fn response(
                 .push(ShareFetchableTopicResponse { topic_id: topic_id.0, partitions: vec![part] }),
         }
     }
+
     ShareFetchResponse {
         throttle_time_ms: millis(throttle_time),
         acquisition_lock_timeout_ms: millis(settings.config.lock_duration),
@@ -116,6 +120,7 @@ fn count(ctx: &RequestContext, partitions: &[FetchedPartition]) {
             );
         }
     }
+
     ctx.broker.features.queues.count(&counts);
     ctx.count_usage(|usage| {
         usage.errors += errors;
