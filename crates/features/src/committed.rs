@@ -5,7 +5,7 @@ use chronik_log::{AbortedTransaction, FetchedBatches};
 use chronik_protocol::batch::{BatchHeader, batches};
 use chronik_types::ErrorCode;
 
-/// The batches without markers and those of aborted transactions.
+/// The batches of a read, except markers and the batches of aborted transactions.
 pub(crate) fn committed(fetched: &FetchedBatches) -> Result<Vec<Bytes>, ErrorCode> {
     let mut kept = Vec::new();
     for chunk in &fetched.chunks {

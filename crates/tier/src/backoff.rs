@@ -7,7 +7,7 @@ use chronik_types::Monotonic;
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(3);
 
-/// See the module.
+/// A pause that grows while the store throttles requests, and shrinks while they succeed.
 #[derive(Debug, Default)]
 pub struct Backoff {
     pause: Duration,
@@ -18,12 +18,12 @@ impl Backoff {
     /// The number of attempts of one request.
     pub const ATTEMPTS: u32 = 3;
 
-    /// The wait before an attempt, which are numbered from 0.
+    /// The wait before an attempt. The first attempt has the number 0.
     #[must_use]
     pub fn wait(&self, now: Monotonic, attempt: u32) -> Duration {
-        self.until
-            .since(now)
-            .max(PAUSE_MIN.saturating_mul(attempt.saturating_mul(attempt)).min(PAUSE_MAX))
+        let shared_pause = self.until.since(now);
+        let retry_pause = PAUSE_MIN.saturating_mul(attempt.saturating_mul(attempt)).min(PAUSE_MAX);
+        shared_pause.max(retry_pause)
     }
 
     /// Doubles the pause, once for all requests that were sent before it.

@@ -16,6 +16,8 @@ use crate::object::Damage;
 
 const MAGIC: [u8; 7] = *b"CHRCATL";
 const FORMAT: u8 = 1;
+/// The collector runs when the base has advanced by the delete delay divided by this number.
+const COLLECTIONS_PER_DELAY: u64 = 4;
 
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 struct Header {
@@ -26,14 +28,16 @@ struct Header {
 /// The content of a catalog.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Catalog {
-    /// The values of the topic keys for a topic that sets none, on the broker that has written the catalog.
+    /// The values of the topic keys for a topic that sets none, on the broker that has written the
+    /// catalog.
     pub defaults: ConfigMap,
-    /// The image.
+    /// The metadata of the cluster, with the pointers of all partitions.
     pub image: MetadataImage,
 }
 
 impl Catalog {
-    /// Encodes the catalog without the mirrors, which have the credentials of other clusters, and without the key of tokens.
+    /// Encodes the catalog without the mirrors, which have the credentials of other clusters, and
+    /// without the key of tokens.
     #[must_use]
     pub fn write(&self) -> Vec<Bytes> {
         let mut image = self.image.clone();
@@ -44,6 +48,7 @@ impl Catalog {
             let _ = image.replay(&removal.into());
         }
         let _ = image.replay(&Change::TableTokenKey(TableTokenKey::default()).into());
+
         let header = Header { defaults: self.defaults.clone() }.encode_to_vec();
         let mut head = [&MAGIC[..], &[FORMAT]].concat();
         head.put_u32_le(u32::try_from(header.len()).unwrap_or(u32::MAX));
@@ -68,6 +73,7 @@ fn read_header(bytes: &[u8]) -> Result<(ConfigMap, &[u8]), Damage> {
     let (format, rest) =
         bytes.strip_prefix(&MAGIC).and_then(<[u8]>::split_first).ok_or(Damage::Malformed)?;
     NewerFormat::check("the catalog", (*format).into(), FORMAT.into())?;
+
     let (length, rest) = rest.split_first_chunk().ok_or(Damage::Short)?;
     let (crc, rest) = rest.split_first_chunk().ok_or(Damage::Short)?;
     let (header, rest) =
@@ -84,15 +90,16 @@ pub fn is_own(image: &MetadataImage, catalog: &TierCatalog) -> bool {
     image.catalog(catalog.number) == Some(catalog)
 }
 
-/// The newest listed catalog that another cluster with the same ID has written after the base of this one.
+/// The newest listed catalog that another cluster with the same ID has written after the base of
+/// this one.
 #[must_use]
 pub fn foreign<'l>(image: &MetadataImage, listed: &'l [TierCatalog]) -> Option<&'l TierCatalog> {
     let state = image.tier_state();
-    let counts = |catalog: &&TierCatalog| {
-        catalog.number >= state.first_catalog && catalog.number > state.claimed
-    };
-    let foreign = listed.iter().filter(counts).filter(|catalog| !is_own(image, catalog));
-    foreign.filter(|_| !mutations::ignore_foreign_catalog()).max()
+    listed
+        .iter()
+        .filter(|catalog| catalog.number >= state.first_catalog && catalog.number > state.claimed)
+        .filter(|catalog| !is_own(image, catalog) && !mutations::ignore_foreign_catalog())
+        .max()
 }
 
 /// The number of the next catalog.
@@ -102,17 +109,20 @@ pub fn next_number(image: &MetadataImage) -> u64 {
     last.max(image.tier_state().claimed).saturating_add(1)
 }
 
-/// The catalog for a restore, of these in the order of their numbers: the last one, or the last up to a time.
-/// After a clock was ahead, the last one does not have the latest time.
+/// The catalog for a restore: the last one, or the last one up to the time `at_ms`. `listed` must
+/// be ordered by number. The number decides which is the last, because a clock can have been ahead.
 #[must_use]
 pub fn to_restore(listed: &[TierCatalog], at_ms: Option<i64>) -> Option<&TierCatalog> {
     // A takeover stores an earlier catalog again, with the time of that one.
     let mut times = BTreeSet::new();
-    let written = listed.iter().filter(|one| times.insert(one.time_ms));
-    written.filter(|one| at_ms.is_none_or(|at| one.time_ms <= at)).max_by_key(|one| one.number)
+    let written = listed.iter().filter(|catalog| times.insert(catalog.time_ms));
+    written
+        .filter(|catalog| at_ms.is_none_or(|at| catalog.time_ms <= at))
+        .max_by_key(|catalog| catalog.number)
 }
 
-/// The base for the collector, if it is time to collect: the newest own catalog that is older than `delay`.
+/// The base for the collector, if it is time to collect: the newest own catalog that is older than
+/// `delay`.
 #[must_use]
 pub fn due_base(
     image: &MetadataImage,
@@ -121,24 +131,31 @@ pub fn due_base(
     delay: Duration,
 ) -> Option<TierCatalog> {
     let delay_ms = i64::try_from(delay.as_millis()).unwrap_or(i64::MAX);
+
     // The delay starts again at a claim, which leaves time to notice a wrong one.
-    let since_claim = listed.iter().filter(|one| one.number > image.tier_state().claimed);
-    let old = since_claim
-        .filter(|one| is_own(image, one) && now_ms.saturating_sub(one.time_ms) > delay_ms);
+    let since_claim = listed.iter().filter(|catalog| catalog.number > image.tier_state().claimed);
+    let old = since_claim.filter(|catalog| {
+        is_own(image, catalog) && now_ms.saturating_sub(catalog.time_ms) > delay_ms
+    });
+
     let base = old.max()?;
     let first = image.catalogs().next()?;
-    (base.time_ms.abs_diff(first.time_ms) >= delay_ms.unsigned_abs() / 4).then_some(*base)
+    let advance_ms = base.time_ms.abs_diff(first.time_ms);
+    (advance_ms >= delay_ms.unsigned_abs() / COLLECTIONS_PER_DELAY).then_some(*base)
 }
 
-/// Whether no pointer after the base with this image and number can add the object. It is garbage unless the pointer
-/// in the base reaches it.
+/// Whether no pointer after the base can add the object. Such an object is garbage unless the
+/// pointer in the base reaches it. `base` is the image in the catalog with this `number`.
 #[must_use]
 pub fn is_decided(base: &MetadataImage, number: u64, name: &ObjectName) -> bool {
     match base.topic(name.tp.topic_id) {
+        // Only the pointer of its own generation can add an object, and generations never restart.
         Some(_) => {
             name.generation <= base.pointer(name.tp).map_or(0, |pointer| pointer.generation)
                 || mutations::collect_later_generation()
         }
+        // The topic existed before the base, so it was deleted. With a later catalog number, the
+        // object can belong to a topic that was created after the base.
         None => name.catalog < number || mutations::collect_new_topic(),
     }
 }

@@ -1,6 +1,6 @@
 //! Causes: why records are not uploaded, read or restored, with the remedy.
 
-/// Texts contain messages of the store.
+/// Limit of the text of a cause, which can contain a message of the store.
 const TEXT_CHARS_MAX: usize = 600;
 
 /// The kind of a [`Cause`].
@@ -30,28 +30,31 @@ impl CauseKind {
             ),
             Self::StoreFailed => (
                 "store_failed",
-                "Check the store, and the URL, endpoint and region of this node with `chronik doctor`. Records stay on \
-                 disk until they are uploaded or expire.",
+                "Check the store, and the URL, endpoint and region of this node with `chronik \
+                 doctor`. Records stay on disk until they are uploaded or expire.",
             ),
             Self::Denied => {
                 ("denied", "Check the key of this node and its permissions with `chronik doctor`.")
             }
             Self::NoCatalog => (
                 "no_catalog",
-                "Give all nodes the remote.log.storage.url that the cluster has used so far; a directory must be shared. \
-                 If it is mounted and its content is lost, run `chronik tier claim`, which uploads the records on the disks again.",
+                "Give all nodes the remote.log.storage.url that the cluster has used so far; a \
+                 directory must be shared. If it is mounted and its content is lost, run `chronik \
+                 tier claim`, which uploads the records on the disks again.",
             ),
             Self::ForeignCatalog => (
                 "foreign_catalog",
                 "If a restore has taken over this cluster, shut this one down, and do not claim. \
-                 Otherwise stop the other cluster, such as one that was started from copied disks, and run `chronik tier claim` in \
-                 the one that stays. To restore a lost cluster, start an empty one with another cluster ID instead.",
+                 Otherwise stop the other cluster, such as one that was started from copied \
+                 disks, and run `chronik tier claim` in the one that stays. To restore a lost \
+                 cluster, start an empty one with another cluster ID instead.",
             ),
             Self::DamagedObject => (
                 "damaged_object",
-                "Records that the leader has on disk are uploaded again. For the others, put the object back, for example from \
-                 an earlier version in the bucket, or, if its topic is tiered, run `chronik tier give-up TOPIC`. `chronik tier verify --deep` checks all \
-                 objects.",
+                "Records that the leader has on disk are uploaded again. For the others, put the \
+                 object back, for example from an earlier version in the bucket, or, if its topic \
+                 is tiered, run `chronik tier give-up TOPIC`. `chronik tier verify --deep` checks \
+                 all objects.",
             ),
             Self::Gap => (
                 "gap",
@@ -59,14 +62,16 @@ impl CauseKind {
             ),
             Self::Behind => (
                 "behind",
-                "Check the store, remote.log.manager.copy.max.bytes.per.second, and whether a transaction hangs: only \
-                 decided records are uploaded.",
+                "Check the store, remote.log.manager.copy.max.bytes.per.second, and whether a \
+                 transaction hangs: only decided records are uploaded.",
             ),
             Self::NotCompacted => (
                 "not_compacted",
-                "If the policy is only the default of the cluster, set it on the topic. If `chronik tier status` names records \
-                 that are only in the store, set cleanup.policy=delete again. To compact the topic without them, then delete them with \
-                 `chronik topic trim TOPIC -p PARTITION --before OFFSET`, and repeat the change. The backup continues.",
+                "If the policy is only the default of the cluster, set it on the topic. If \
+                 `chronik tier status` names records that are only in the store, set \
+                 cleanup.policy=delete again. To compact the topic without them, then delete them \
+                 with `chronik topic trim TOPIC -p PARTITION --before OFFSET`, and repeat the \
+                 change. The backup continues.",
             ),
             Self::RestoreFailed => {
                 ("restore_failed", "The restore continues by itself when this cause has ended.")
@@ -80,10 +85,10 @@ impl CauseKind {
     }
 }
 
-/// See the module.
+/// A reason why records are not uploaded, read or restored, worded for an operator.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Cause {
-    /// The kind.
+    /// Selects the remedy.
     pub kind: CauseKind,
     /// One or two sentences.
     pub text: String,

@@ -27,7 +27,7 @@ pub fn clip(entry: &TierObject, offsets: Range<i64>) -> Option<TierObject> {
     (first < end).then_some(TierObject { first, end, ..*entry })
 }
 
-/// The same, with an estimate of their size.
+/// As [`clip`], but reduces the size of the entry in proportion to the remaining offsets.
 #[must_use]
 pub fn slice(entry: &TierObject, offsets: Range<i64>) -> Option<TierObject> {
     let part = clip(entry, offsets)?;
@@ -36,7 +36,8 @@ pub fn slice(entry: &TierObject, offsets: Range<i64>) -> Option<TierObject> {
     Some(TierObject { bytes: u64::try_from(bytes).unwrap_or(entry.bytes), ..part })
 }
 
-/// The list for the trailer of the object after `last`, which has `trailer`. It omits objects that end before `start`.
+/// The list for the trailer of the object after `last`, which has `trailer`. It omits objects that
+/// end before `start`.
 #[must_use]
 pub fn earlier_after(
     last: &TierObject,
@@ -46,17 +47,20 @@ pub fn earlier_after(
 ) -> Vec<TierObject> {
     let mut earlier: Vec<_> =
         trailer.earlier.iter().filter(|object| object.end > start).copied().collect();
-    let lists = earlier.iter().take_while(|object| object.is_list).count();
-    if earlier.len() - lists < sizes.list_len {
-        earlier.extend((last.first < last.end).then_some(*last));
-    } else {
-        let full = earlier.split_off(lists);
-        earlier.push(list(&full, last));
+
+    let list_count = earlier.iter().take_while(|object| object.is_list).count();
+    if earlier.len() - list_count >= sizes.list_len {
+        // The trailer of `last` lists all these objects, so one entry can replace them.
+        let singles = earlier.split_off(list_count);
+        earlier.push(list(&singles, last));
+    } else if last.first < last.end {
+        earlier.push(*last);
     }
     earlier
 }
 
-/// The objects of a tier that end after an offset, in order. The trailers of lists are read on demand.
+/// The objects of a tier that end after an offset, in order. The trailers of lists are read on
+/// demand.
 #[derive(Clone, Debug)]
 pub struct Objects {
     from: i64,
@@ -71,7 +75,12 @@ impl Objects {
     pub fn new(pointer: &TierPointer, from: i64) -> Self {
         let from = from.max(pointer.log_start);
         let newest = pointer.newest.filter(|newest| newest.end > from);
-        let entry = newest.and_then(|it| if it.first > from { pointer.list() } else { newest });
+        let entry = match newest {
+            // The offset is in an earlier object, which the trailer of the newest one lists.
+            Some(object) if object.first > from => pointer.list(),
+            _ => newest,
+        };
+
         let is_current = |list: &&TierObject| list.generation >= pointer.lowest_generation();
         let restored = pointer.restored.iter().filter(is_current).copied().collect();
         Self { from, entries: entry.into_iter().collect(), newest, restored }
@@ -88,7 +97,7 @@ impl Objects {
         self.entries.front().copied()
     }
 
-    /// Skips it.
+    /// Removes the first entry.
     pub fn skip(&mut self) {
         self.entries.pop_front();
     }
@@ -108,35 +117,23 @@ impl Objects {
         );
     }
 
-    /// Replaces a part of the first entry, which is a list without a readable trailer, by what else is known about it.
-    /// `survivors` are the lists in the trailers of other objects, up to its generation. The offsets for which none is
-    /// found remain a part of the list, so they are readable again when it is put back.
+    /// Replaces a part of the first entry, which is a list without a readable trailer, by what else
+    /// is known about it. `survivors` are the lists in the trailers of other objects, up to its
+    /// generation. The offsets for which none is found remain a part of the list, so they are
+    /// readable again when it is put back.
     pub fn recover(&mut self, survivors: &[TierObject]) -> Recovered {
         let Some(list) = self.first() else { return Recovered::Nothing };
-        let is_list = |newest: &TierObject| newest.random == list.random && newest.first < list.end;
-        if let Some(newest) = self.newest.filter(is_list) {
+
+        let is_same_object =
+            |newest: &TierObject| newest.random == list.random && newest.first < list.end;
+        if let Some(newest) = self.newest.filter(is_same_object) {
             let parts =
                 [slice(&list, list.first..newest.first), clip(&newest, list.first..list.end)];
             self.replace_first(parts.into_iter().flatten());
             return Recovered::Newest;
         }
-        // After a repair, the objects of the last generation can be anywhere in the tier.
-        let is_earlier =
-            |one: &&TierObject| one.generation < list.generation || one.end <= list.end;
-        // The cluster of a restored catalog can have continued with other records.
-        let own =
-            survivors.iter().filter(|one| one.cluster_id == list.cluster_id).filter(is_earlier);
-        let restored = self.restored.iter().filter(|one| one.generation < list.generation);
-        let useful = own
-            .chain(restored)
-            .filter(|one| clip(one, list.first.max(self.from)..list.end).is_some());
-        // A claim gives up a history with the same generations, and lower numbers of catalogs.
-        let catalog = |one: &TierObject| (one.cluster_id == list.cluster_id).then_some(one.catalog);
-        let Some(&best) =
-            useful.max_by_key(|one| (catalog(one), one.generation, one.end == list.end, one.end))
-        else {
-            return Recovered::Nothing;
-        };
+
+        let Some(best) = self.best_survivor(&list, survivors) else { return Recovered::Nothing };
         let parts = [
             slice(&list, list.first..best.first),
             slice(&best, list.first..list.end),
@@ -146,9 +143,31 @@ impl Objects {
         Recovered::Generation(best.generation)
     }
 
+    /// The newest list that has some offsets of the `lost` list, and belongs to the same history.
+    fn best_survivor(&self, lost: &TierObject, survivors: &[TierObject]) -> Option<TierObject> {
+        let own = survivors
+            .iter()
+            // The cluster of a restored catalog can have continued with other records.
+            .filter(|list| list.cluster_id == lost.cluster_id)
+            // After a repair, the objects of the last generation can be anywhere in the tier.
+            .filter(|list| list.generation < lost.generation || list.end <= lost.end);
+        let restored = self.restored.iter().filter(|list| list.generation < lost.generation);
+
+        let needed = lost.first.max(self.from)..lost.end;
+        let candidates = own.chain(restored).filter(|list| clip(list, needed.clone()).is_some());
+        candidates.copied().max_by_key(|list| {
+            // The catalog counts first, because a claim gives up a history that has the same
+            // generations and lower catalog numbers.
+            let catalog = (list.cluster_id == lost.cluster_id).then_some(list.catalog);
+            (catalog, list.generation, list.end == lost.end, list.end)
+        })
+    }
+
     /// Treats the first entry, which is a list of which nothing is known, as one object.
     pub fn flatten(&mut self) {
-        self.entries.front_mut().into_iter().for_each(|list| list.is_list = false);
+        if let Some(list) = self.entries.front_mut() {
+            list.is_list = false;
+        }
     }
 }
 
@@ -159,7 +178,7 @@ pub enum Recovered {
     Nothing,
     /// The pointer has the offsets of the object itself.
     Newest,
-    /// A survivor of this generation lists a part. Earlier generations in its list were committed. Its own one can be
-    /// that of a failed upload, whose objects the collector deletes.
+    /// A survivor of this generation lists a part. Earlier generations in its list were committed.
+    /// Its own one can be that of a failed upload, whose objects the collector deletes.
     Generation(u64),
 }

@@ -35,7 +35,7 @@ pub use object::{
     Aborted, Block, Damage, ObjectBuilder, OpenTransaction, Sizes, Trailer, lost_markers,
 };
 pub use ownership::Listing;
-pub use pacing::{ReadPace, Window};
+pub use pacing::{ReadPace, TransferTime, Window};
 pub use pointer::{LocalLog, continues, has_gap, must_copy_again, with_object, with_start};
 pub use retention::{Retention, Trimmed};
 pub use upload::{Pending, SeenEnds, Upload, UploadTimes};

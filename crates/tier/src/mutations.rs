@@ -13,6 +13,7 @@ chronik_types::define_mutations! {
     collect_new_topic;
     /// The catalogs of another cluster with the same ID stop nothing.
     ignore_foreign_catalog;
-    /// The backup of a compacted log continues although tombstones and markers after its end were removed.
+    /// The backup of a compacted log continues although tombstones and markers after its end were
+    /// removed.
     ignore_purged_end;
 }

@@ -8,11 +8,11 @@ use chronik_types::{TopicId, TopicPartition, Uuid};
 pub struct ObjectName {
     /// The partition.
     pub tp: TopicPartition,
-    /// See [`TierObject::generation`].
+    /// The generation of the only pointer that can add the object to the tier.
     pub generation: u64,
-    /// See [`TierObject::catalog`].
+    /// The number of the newest catalog when the upload began.
     pub catalog: u64,
-    /// See [`TierObject::random`].
+    /// Distinguishes the objects of one generation, also those of failed uploads.
     pub random: u64,
 }
 
@@ -37,11 +37,13 @@ impl ObjectName {
         let (generation, catalog, random) = numbers(parts.next()?)?;
         let partition = parts.next()?.parse().ok()?;
         let tp = TopicPartition { topic_id: TopicId(parts.next()?.parse().ok()?), partition };
-        Some(Self { tp, generation, catalog, random })
-            .filter(|parsed| parsed.under(cluster) == name)
+
+        let parsed = Self { tp, generation, catalog, random };
+        (parsed.under(cluster) == name).then_some(parsed)
     }
 }
 
+/// Parses `<decimal>-<decimal>-<hexadecimal>`. The second number can be negative.
 fn numbers<T: std::str::FromStr>(name: &str) -> Option<(u64, T, u64)> {
     let (first, rest) = name.split_once('-')?;
     let (second, random) = rest.rsplit_once('-')?;
@@ -83,5 +85,6 @@ pub fn catalog(cluster: Uuid, catalog: &TierCatalog) -> String {
 #[must_use]
 pub fn parse_catalog(cluster: Uuid, name: &str) -> Option<TierCatalog> {
     let (number, time_ms, random) = numbers(name.rsplit('/').next()?)?;
-    Some(TierCatalog { number, time_ms, random }).filter(|parsed| catalog(cluster, parsed) == name)
+    let parsed = TierCatalog { number, time_ms, random };
+    (catalog(cluster, &parsed) == name).then_some(parsed)
 }

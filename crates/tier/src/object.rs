@@ -18,13 +18,15 @@ const FORMAT: u8 = 2;
 const FOOTER_BYTES: usize = 12;
 /// The minimum number of blocks in one download.
 const RANGE_BLOCKS: usize = 4;
+/// The maximum number of downloads for the blocks of one object.
+const RANGES_PER_OBJECT: usize = 4;
 
 /// The sizes of new objects. Readers accept any.
 #[derive(Clone, Copy, Debug)]
 pub struct Sizes {
     /// The limit of the batches in an object, which one batch can exceed.
     pub object_bytes: usize,
-    /// The same for a block.
+    /// The limit of the batches in a block, which one batch can exceed.
     pub block_bytes: usize,
     /// The number of single objects that a trailer lists.
     pub list_len: usize,
@@ -80,13 +82,20 @@ impl Block {
     /// # Errors
     /// If a block is not intact.
     pub fn split(blocks: &[Self], mut bytes: Bytes) -> Result<Vec<Bytes>, Damage> {
-        let check = |block: &Self| {
-            let length = usize::try_from(block.bytes).ok().filter(|length| *length <= bytes.len());
-            let own = bytes.split_to(length.ok_or(Damage::Short)?);
-            let is_intact = chronik_types::crc32c(&own) == block.crc || mutations::skip_block_crc();
-            if is_intact { Ok(own) } else { Err(Damage::Checksum) }
-        };
-        blocks.iter().map(check).collect()
+        let mut contents = Vec::with_capacity(blocks.len());
+        for block in blocks {
+            let length = usize::try_from(block.bytes).map_err(|_| Damage::Short)?;
+            if length > bytes.len() {
+                return Err(Damage::Short);
+            }
+
+            let content = bytes.split_to(length);
+            if chronik_types::crc32c(&content) != block.crc && !mutations::skip_block_crc() {
+                return Err(Damage::Checksum);
+            }
+            contents.push(content);
+        }
+        Ok(contents)
     }
 }
 
@@ -110,39 +119,45 @@ pub struct OpenTransaction {
     /// The producer.
     #[prost(int64, tag = "1")]
     pub producer_id: i64,
-    /// Its epoch.
+    /// The producer epoch.
     #[prost(int32, tag = "2")]
     pub epoch: i32,
     /// The offset of its last record so far.
     #[prost(int64, tag = "3")]
     pub last: i64,
-    /// Its result.
+    /// Whether the later marker is an abort.
     #[prost(bool, tag = "4")]
     pub is_aborted: bool,
 }
 
-/// The markers that stand for those among lost offsets, by offset. `open` are the transactions that are open before them.
+/// The markers that replace those in the `lost` offsets, by offset. `open` are the transactions
+/// that are open before these offsets.
 ///
-/// A consumer skips the records of a producer up to the marker of an abort, so that keeps its offset. The offset of a
-/// commit is unknown, but an early or a second one changes nothing.
+/// A consumer skips the records of a producer up to the abort marker, so that marker keeps its
+/// offset. The offset of a commit marker is unknown, but an early or a second one changes nothing.
 #[must_use]
 pub fn lost_markers(
     lost: Range<i64>,
     open: &[OpenTransaction],
     aborted: &[Aborted],
 ) -> BTreeMap<i64, OpenTransaction> {
-    let abort = |&Aborted { producer_id, last, .. }: &Aborted| {
-        let epoch =
-            open.iter().find(|one| one.producer_id == producer_id).map_or(0, |one| one.epoch);
-        (last, OpenTransaction { producer_id, epoch, last, is_aborted: true })
-    };
-    let aborts: BTreeMap<_, _> =
-        aborted.iter().filter(|one| lost.contains(&one.last)).map(abort).collect();
-    let free = lost.filter(|offset| !aborts.contains_key(offset));
-    free.zip(open.iter().filter(|one| !one.is_aborted).copied()).chain(aborts.clone()).collect()
+    let mut markers = BTreeMap::new();
+    for &Aborted { producer_id, last, .. } in aborted {
+        if lost.contains(&last) {
+            let known = open.iter().find(|transaction| transaction.producer_id == producer_id);
+            let epoch = known.map_or(0, |transaction| transaction.epoch);
+            markers.insert(last, OpenTransaction { producer_id, epoch, last, is_aborted: true });
+        }
+    }
+
+    let free_offsets = lost.filter(|offset| !markers.contains_key(offset));
+    let committed = open.iter().filter(|transaction| !transaction.is_aborted).copied();
+    let commit_markers: Vec<_> = free_offsets.zip(committed).collect();
+    markers.extend(commit_markers);
+    markers
 }
 
-/// The end of an object.
+/// The index at the end of an object: its blocks, its transactions and the earlier objects.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct Trailer {
     /// The blocks, in order.
@@ -166,7 +181,7 @@ impl Trailer {
         object.trailer_position..object.trailer_position.saturating_add(object.trailer_bytes.into())
     }
 
-    /// Checks and decodes the bytes of that span.
+    /// Checks and decodes the bytes at [`Self::span`].
     ///
     /// # Errors
     /// If they are not the trailer of this object.
@@ -175,10 +190,12 @@ impl Trailer {
         if chronik_types::crc32c(bytes) != object.trailer_crc {
             return Err(Damage::Checksum);
         }
+
         let (message, [.., format]) =
             bytes.split_last_chunk::<FOOTER_BYTES>().ok_or(Damage::Malformed)?;
         NewerFormat::check("the object", (*format).into(), FORMAT.into())?;
         let trailer = Self::decode(message).map_err(|_| Damage::Malformed)?;
+
         let is_whole = trailer.end().is_some_and(|end| end >= object.end);
         if is_whole { Ok(trailer) } else { Err(Damage::Malformed) }
     }
@@ -200,8 +217,12 @@ impl Trailer {
     /// If these are not the bytes of its footer.
     pub fn locate(size: u64, footer: &[u8]) -> Result<Range<u64>, Damage> {
         let (length, rest) = footer.split_first_chunk().ok_or(Damage::Short)?;
+        if !rest.starts_with(&MAGIC) {
+            return Err(Damage::Malformed);
+        }
+
         let start = Self::footer(size).start.checked_sub(u32::from_le_bytes(*length).into());
-        start.filter(|_| rest.starts_with(&MAGIC)).map(|start| start..size).ok_or(Damage::Malformed)
+        Ok(start.ok_or(Damage::Malformed)?..size)
     }
 
     /// The list of all that the trailer at `position` has or lists, under the name in `named`.
@@ -213,16 +234,20 @@ impl Trailer {
         let trailer_crc = chronik_types::crc32c(bytes);
         let named =
             TierObject { trailer_position: position, trailer_bytes, trailer_crc, end: 0, ..named };
+
         let parts: Vec<_> = Self::read(&named, bytes)?.parts(&named).collect();
-        let is_whole = parts.is_sorted_by(|a, b| a.end == b.first);
-        let last = parts.last().filter(|_| is_whole).ok_or(Damage::Malformed)?;
-        Ok(crate::index::list(
-            &parts,
-            &TierObject { first: last.end, end: last.end, bytes: 0, max_timestamp: -1, ..named },
-        ))
+        let is_contiguous = parts.is_sorted_by(|a, b| a.end == b.first);
+        if !is_contiguous {
+            return Err(Damage::Malformed);
+        }
+
+        let end = parts.last().ok_or(Damage::Malformed)?.end;
+        let empty = TierObject { first: end, end, bytes: 0, max_timestamp: -1, ..named };
+        Ok(crate::index::list(&parts, &empty))
     }
 
-    /// Its earlier objects and lists, and then its own records as a single object with the name of `object`.
+    /// Its earlier objects and lists, and then its own records as a single object with the name of
+    /// `object`.
     pub(crate) fn parts(
         &self,
         object: &TierObject,
@@ -240,13 +265,13 @@ impl Trailer {
 
     /// The blocks with some of these offsets, in the groups in which they are downloaded.
     pub fn ranges(&self, offsets: Range<i64>) -> impl Iterator<Item = &[Block]> {
-        // Blocks are a little below their limit, so a full object has one or two more than fit into four ranges.
-        let groups = self.blocks.chunks(RANGE_BLOCKS.max(self.blocks.len().div_ceil(4)));
-        groups.filter_map(move |blocks| {
+        // Blocks are a little below their limit, so a full object has one or two more than fit into
+        // four ranges.
+        let group_len = RANGE_BLOCKS.max(self.blocks.len().div_ceil(RANGES_PER_OBJECT));
+        self.blocks.chunks(group_len).filter_map(move |blocks| {
             let from = blocks.partition_point(|block| block.end <= offsets.start);
-            blocks
-                .get(from..blocks.partition_point(|block| block.first < offsets.end))
-                .filter(|found| !found.is_empty())
+            let to = blocks.partition_point(|block| block.first < offsets.end);
+            blocks.get(from..to).filter(|wanted| !wanted.is_empty())
         })
     }
 }
@@ -279,7 +304,7 @@ impl ObjectBuilder {
         self.offsets.clone()
     }
 
-    /// Their size.
+    /// The size of the blocks so far.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         Block::span(&self.blocks).end
@@ -305,6 +330,7 @@ impl ObjectBuilder {
                     .insert(producer_id, (!header.attributes.is_control()).then_some(open));
             }
         }
+
         let position = self.bytes();
         let bytes = block.len() as u64;
         let crc = chronik_types::crc32c(&block);
@@ -322,21 +348,26 @@ impl ObjectBuilder {
     /// The transactions that are open after the blocks so far, if `before` were open before them.
     #[must_use]
     pub fn open(&self, before: Vec<OpenTransaction>, aborted: &[Aborted]) -> Vec<OpenTransaction> {
-        let unchanged =
-            before.into_iter().filter(|one| !self.transactions.contains_key(&one.producer_id));
-        let new = self.transactions.values().flatten().map(|one| {
-            let is_aborted = aborted.iter().any(|it| {
-                it.producer_id == one.producer_id && it.first <= one.last && one.last < it.last
+        let unchanged = before
+            .into_iter()
+            .filter(|transaction| !self.transactions.contains_key(&transaction.producer_id));
+        let new = self.transactions.values().flatten().map(|transaction| {
+            let is_aborted = aborted.iter().any(|abort| {
+                abort.producer_id == transaction.producer_id
+                    && abort.first <= transaction.last
+                    && transaction.last < abort.last
             });
-            OpenTransaction { is_aborted, ..*one }
+            OpenTransaction { is_aborted, ..*transaction }
         });
+
         let mut open: Vec<_> = unchanged.chain(new).collect();
-        open.sort_unstable_by_key(|one| one.producer_id);
+        open.sort_unstable_by_key(|transaction| transaction.producer_id);
         open
     }
 
-    /// Completes an object with the name in `named`. Returns its description, its trailer and all its bytes.
-    /// `open` has the transactions that are open before the object; without it, the object has format 1.
+    /// Completes an object with the name in `named`. Returns its description, its trailer and all
+    /// its bytes. `open` has the transactions that are open before the object; without it, the
+    /// object has format 1.
     #[must_use]
     pub fn finish(
         mut self,
@@ -347,16 +378,19 @@ impl ObjectBuilder {
     ) -> (TierObject, Trailer, Vec<Bytes>) {
         let Range { start: first, end } = self.offsets();
         let bytes = self.bytes();
+
         let format = if open.is_some() { FORMAT } else { 1 };
         let open = open.map(|before| self.open(before, &aborted));
-        aborted.retain(|one| one.last < end || !mutations::only_aborted_with_marker());
+        aborted.retain(|abort| abort.last < end || !mutations::only_aborted_with_marker());
         let max_timestamp = self.blocks.iter().map(|block| block.max_timestamp).max().unwrap_or(-1);
         let trailer =
             Trailer { blocks: self.blocks, aborted, earlier, open: open.unwrap_or_default() };
+
         let mut encoded = trailer.encode_to_vec();
         encoded.put_u32_le(u32::try_from(encoded.len()).unwrap_or(u32::MAX));
         encoded.put_slice(&MAGIC);
         encoded.put_u8(format);
+
         let object = TierObject {
             trailer_position: bytes,
             trailer_bytes: u32::try_from(encoded.len()).unwrap_or(u32::MAX),

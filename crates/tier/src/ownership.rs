@@ -18,7 +18,8 @@ pub struct Listing {
     pub has_read: bool,
     /// The time of the first of the latest listings that had no own catalog.
     pub without_own_since: Option<Monotonic>,
-    /// How often a listing lacked the newest own catalog of the one before. The store can then have lost other objects too.
+    /// How often a listing lacked the newest own catalog of the one before. The store can then have
+    /// lost other objects too.
     pub setbacks: u64,
 }
 
@@ -30,11 +31,15 @@ impl Listing {
         mut listed: Vec<TierCatalog>,
         now: Monotonic,
     ) -> Option<TierCatalog> {
-        self.setbacks += u64::from(self.newest(image).is_some_and(|last| !listed.contains(&last)));
+        if self.newest(image).is_some_and(|last| !listed.contains(&last)) {
+            self.setbacks += 1;
+        }
+
         listed.extend(foreign(image, &self.catalogs));
         listed.sort_unstable();
         listed.dedup();
         self.catalogs = listed;
+
         let own = self.newest(image);
         self.without_own_since = own.is_none().then(|| self.without_own_since.unwrap_or(now));
         own
@@ -54,13 +59,19 @@ impl Listing {
             && foreign(image, &self.catalogs).is_none()
     }
 
-    /// Whether it may write a catalog. A store without one of this cluster is another one than before, unless the cluster
-    /// has no objects.
+    /// Whether this broker may write a catalog.
     #[must_use]
     pub fn may_write(&self, image: &MetadataImage) -> bool {
-        foreign(image, &self.catalogs).is_none()
-            && (self.without_own_since.is_none()
-                || image.pointers().all(|pointer| pointer.newest.is_none())
-                    && image.tables().all(|table| table.pointer.generation == 0))
+        if foreign(image, &self.catalogs).is_some() {
+            return false;
+        }
+        if self.without_own_since.is_none() {
+            return true;
+        }
+
+        // A store without a catalog of this cluster is not the one that has its objects. So only a
+        // cluster without objects may begin to use it.
+        image.pointers().all(|pointer| pointer.newest.is_none())
+            && image.tables().all(|table| table.pointer.generation == 0)
     }
 }

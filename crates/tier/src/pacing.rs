@@ -4,12 +4,21 @@ use std::time::Duration;
 
 use chronik_types::Monotonic;
 
-/// The bytes that requests of one type can transfer at the same time. Too many requests on a slow link would all miss
-/// their time limit.
+/// The bytes that requests of one type can transfer at the same time. Too many requests on a slow
+/// link would all miss their time limit.
 #[derive(Debug)]
 pub struct Window {
     limit: u64,
     used: u64,
+}
+
+/// The duration of a transfer that has succeeded or timed out.
+#[derive(Clone, Copy, Debug)]
+pub struct TransferTime {
+    /// The time from the request to its response or its timeout.
+    pub took: Duration,
+    /// The time limit of the request.
+    pub timeout: Duration,
 }
 
 impl Window {
@@ -22,20 +31,27 @@ impl Window {
     /// Begins a transfer if there is room for it, or no other one.
     pub fn try_begin(&mut self, bytes: u64) -> bool {
         let has_room = self.used == 0 || self.used + bytes <= self.limit;
-        self.used += if has_room { bytes } else { 0 };
+        if has_room {
+            self.used += bytes;
+        }
         has_room
     }
 
-    /// Ends a transfer. `time` has its duration and its time limit, unless it has failed early.
-    pub fn end(&mut self, bytes: u64, time: Option<(Duration, Duration)>) {
-        self.limit = match time {
-            Some((took, timeout)) if took >= timeout => self.limit / 2,
-            Some((took, timeout)) if took > timeout / 4 => self.limit.saturating_sub(bytes / 2),
-            Some((took, timeout)) if took < timeout / 8 && self.used >= self.limit / 2 => {
-                self.limit + bytes
+    /// Ends a transfer, and adapts the limit to its speed. `time` is `None` if it has failed early.
+    pub fn end(&mut self, bytes: u64, time: Option<TransferTime>) {
+        debug_assert!(bytes <= self.used, "a transfer ends that has not begun");
+
+        if let Some(TransferTime { took, timeout }) = time {
+            // A fast transfer in a nearly empty window does not show that the link has more room.
+            let is_well_used = self.used >= self.limit / 2;
+            if took >= timeout {
+                self.limit /= 2;
+            } else if took > timeout / 4 {
+                self.limit = self.limit.saturating_sub(bytes / 2);
+            } else if took < timeout / 8 && is_well_used {
+                self.limit += bytes;
             }
-            _ => self.limit,
-        };
+        }
         self.used -= bytes;
     }
 }
@@ -60,7 +76,8 @@ impl ReadPace {
         Self { bytes: recent.saturating_add(bytes), at: now }
     }
 
-    /// The bytes to read ahead for a fast reader; `None` for a slow one, whose ranges would occupy the cache.
+    /// The bytes to read ahead for a fast reader; `None` for a slow one, whose ranges would occupy
+    /// the cache.
     #[must_use]
     pub fn ahead(self, block_bytes: usize) -> Option<u64> {
         (self.bytes > block_bytes as u64 * 3 / 2).then_some(self.bytes)
@@ -78,7 +95,8 @@ mod tests {
         for _ in 0..50 {
             let count = (0..64).take_while(|_| window.try_begin(4_000_000)).count() as u64;
             let took = Duration::from_millis(100 + count * 4_000_000_000 / bytes_per_second);
-            (0..count).for_each(|_| window.end(4_000_000, Some((took, Duration::from_secs(10)))));
+            let time = TransferTime { took, timeout: Duration::from_secs(10) };
+            (0..count).for_each(|_| window.end(4_000_000, Some(time)));
             last = (took, count);
         }
         last

@@ -25,7 +25,8 @@ pub struct LocalLog {
     pub bytes: u64,
 }
 
-/// The pointer with a log start offset of at least `start`. At or above the tier end, it has no objects.
+/// The pointer with a log start offset of at least `start`. At or above the tier end, it has no
+/// objects.
 #[must_use]
 pub fn with_start(pointer: &TierPointer, start: i64) -> TierPointer {
     let log_start = pointer.log_start.max(start);
@@ -50,7 +51,8 @@ pub fn with_object(pointer: &TierPointer, object: TierObject, last_epoch: i32) -
     }
 }
 
-/// Whether the log has the history of the tier. If not, new records would repeat offsets of the tier.
+/// Whether the log has the history of the tier. If not, new records would repeat offsets of the
+/// tier.
 #[must_use]
 pub fn continues(pointer: &TierPointer, log: &LocalLog) -> bool {
     let has_last_record =
@@ -66,19 +68,22 @@ pub fn has_gap(pointer: &TierPointer, log: &LocalLog) -> bool {
     log.start > pointer.end
 }
 
-/// Whether a backup must begin again at the start of the log, because it would lack tombstones or markers, has another
-/// history, consists mostly of replaced records, or has too many small objects.
+/// Whether a backup must begin again at the start of the log, because it would lack tombstones or
+/// markers, has another history, consists mostly of replaced records, or has too many small
+/// objects.
 #[must_use]
 pub fn must_copy_again(pointer: &TierPointer, log: &LocalLog, sizes: Sizes) -> bool {
-    (log.purged_end > pointer.end && !mutations::ignore_purged_end())
+    let lacks_tombstones = log.purged_end > pointer.end && !mutations::ignore_purged_end();
+    let bytes_max = log.bytes.saturating_mul(2).saturating_add(sizes.object_bytes as u64);
+    lacks_tombstones
         || !continues(pointer, log)
         || has_gap(pointer, log)
         || is_fragmented(pointer, log, sizes)
-        || pointer.bytes > log.bytes.saturating_mul(2).saturating_add(sizes.object_bytes as u64)
+        || pointer.bytes > bytes_max
 }
 
-/// A restore needs requests for each object, so their number must follow the size of the log, and not its age. With
-/// this limit, the new copies cost at most one block for each upload.
+/// A restore needs requests for each object, so their number must follow the size of the log, and
+/// not its age. With this limit, the new copies cost at most one block for each upload.
 fn is_fragmented(pointer: &TierPointer, log: &LocalLog, sizes: Sizes) -> bool {
     let uploads = pointer.generation.saturating_sub(pointer.lowest_generation());
     pointer.newest.is_some() && uploads > UPLOADS_MIN.max(log.bytes / sizes.block_bytes as u64)

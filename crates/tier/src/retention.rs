@@ -30,8 +30,9 @@ pub enum Trimmed {
 }
 
 impl Retention {
-    /// Whether this much at the start of a tier of `total` bytes can be removed.
-    fn removes(&self, (bytes, max_timestamp): (u64, i64), total: u64) -> bool {
+    /// Whether the first `bytes` of a tier of `total` bytes can be removed: their newest record has
+    /// expired, or the rest of the partition still has `retention.bytes`.
+    fn removes(&self, bytes: u64, max_timestamp: i64, total: u64) -> bool {
         let remaining = total.saturating_sub(bytes).saturating_add(self.later_bytes);
         let is_expired = self.ms >= 0
             && max_timestamp >= 0
@@ -43,17 +44,19 @@ impl Retention {
     #[must_use]
     pub fn empties(&self, pointer: &TierPointer) -> bool {
         pointer.end <= self.held_from
-            && self.removes((pointer.bytes, pointer.max_timestamp), pointer.bytes)
+            && self.removes(pointer.bytes, pointer.max_timestamp, pointer.bytes)
     }
 
     /// Whether [`Self::trim`] can change the pointer.
     #[must_use]
     pub fn is_due(&self, pointer: &TierPointer) -> bool {
-        pointer.oldest.is_some_and(|oldest| {
-            oldest.end <= pointer.log_start
-                || (self.ms >= 0 && oldest.max_timestamp < 0)
-                || self.removes((oldest.bytes, oldest.max_timestamp), pointer.bytes)
-        })
+        let Some(oldest) = pointer.oldest else { return false };
+        let is_below_start = oldest.end <= pointer.log_start;
+        // Without timestamps, the age of the object is that of a later one.
+        let has_unknown_age = self.ms >= 0 && oldest.max_timestamp < 0;
+        is_below_start
+            || has_unknown_age
+            || self.removes(oldest.bytes, oldest.max_timestamp, pointer.bytes)
     }
 
     /// Removes objects from the start of `objects`, which began as all objects of `pointer`.
@@ -64,10 +67,11 @@ impl Retention {
             if first.is_list {
                 return Trimmed::Expand(first);
             }
+
             // An object without timestamps is removed together with the next one that has some.
             let time = objects.entries().map(|entry| entry.max_timestamp).find(|time| *time >= 0);
-            if first.end > self.held_from || !self.removes((first.bytes, time.unwrap_or(-1)), total)
-            {
+            let is_held = first.end > self.held_from;
+            if is_held || !self.removes(first.bytes, time.unwrap_or(-1), total) {
                 let max_timestamp =
                     objects.entries().map(|entry| entry.max_timestamp).fold(-1, i64::max);
                 let rest = with_start(pointer, first.first);
@@ -78,6 +82,7 @@ impl Retention {
                     ..rest
                 }));
             }
+
             total = total.saturating_sub(first.bytes);
             objects.skip();
         }

@@ -28,7 +28,8 @@ pub struct StoreLimits {
     pub sizes: Sizes,
     /// The time limit for a request with a whole object.
     pub object_timeout: Duration,
-    /// The maximum wait of a tier for memory, so that a store that hangs does not delay its retention for long.
+    /// The maximum wait of a tier for memory, so that a store that hangs does not delay its
+    /// retention for long.
     pub memory_timeout: Duration,
 }
 
@@ -43,7 +44,7 @@ impl Default for StoreLimits {
 }
 
 impl StoreLimits {
-    /// Gives many objects and lists.
+    /// Limits for tests, with which few records give many objects and lists.
     pub const SMALL: Self = Self {
         sizes: Sizes { object_bytes: 4 << 10, block_bytes: 512, list_len: 3 },
         object_timeout: Duration::from_secs(10),

@@ -11,12 +11,14 @@ use futures_util::future::try_join_all;
 
 use super::{Operation, Store};
 
-/// The time for the image of this broker to learn of a listed catalog, and for a committed one to appear in the store.
+/// The time for the image of this broker to learn of a listed catalog, and for a committed one to
+/// appear in the store.
 pub(crate) const GRACE: Duration = Duration::from_secs(5);
 const DELETIONS_AT_ONCE: usize = 16;
 
 impl Store {
-    /// Increases when the store can have lost objects: at a claim, and when it is set back. All leaders and tables then check theirs.
+    /// Increases when the store can have lost objects: at a claim, and when it is set back. All
+    /// leaders and tables then check theirs.
     pub(crate) fn losses(&self, image: &MetadataImage) -> u64 {
         image.tier_state().claimed + self.listing.lock().setbacks
     }
@@ -33,17 +35,20 @@ impl Store {
         let id = self.cluster_id;
         if let Some(TierCatalog { number, .. }) = foreign(image, &listing.catalogs) {
             return Some(CauseKind::ForeignCatalog.because(format!(
-                "Another cluster has written the catalog {number} under the ID {id} to {url}. It has taken over this \
-                 cluster in a restore, or has the same ID. Uploads, local retention and deletions are stopped."
-        )));
+                "Another cluster has written the catalog {number} under the ID {id} to {url}. It \
+                 has taken over this cluster in a restore, or has the same ID. Uploads, local \
+                 retention and deletions are stopped."
+            )));
         }
 
-        let since = listing.without_own_since.filter(|_| image.catalogs().next().is_some())?;
-        (self.clock.monotonic().since(since) >= GRACE).then(|| {
-            CauseKind::NoCatalog.because(format!(
-                "{url} has no catalog of this cluster. Uploads and local retention are stopped."
-            ))
-        })
+        let since = listing.without_own_since?;
+        let expects_catalog = image.catalogs().next().is_some();
+        if !expects_catalog || self.clock.monotonic().since(since) < GRACE {
+            return None;
+        }
+        Some(CauseKind::NoCatalog.because(format!(
+            "{url} has no catalog of this cluster. Uploads and local retention are stopped."
+        )))
     }
 
     /// Fails unless this broker is the owner, according to the committed image.
