@@ -19,6 +19,7 @@ pub(crate) mod cache;
 pub mod catalogs;
 mod collector;
 mod commits;
+pub mod error;
 mod leader;
 mod load;
 pub(crate) mod lookup;
@@ -31,6 +32,7 @@ pub mod repair;
 pub mod report;
 pub(crate) mod restore;
 mod restore_check;
+mod retention;
 mod takeover;
 pub mod upload;
 pub(crate) mod verify;
@@ -46,6 +48,7 @@ use chronik_controller::{AlterTier, ApiError, Request, Response, TierChange, is_
 use chronik_coordinator_runtime::Coordinators;
 use chronik_core::Core;
 use chronik_core::controller::code_of;
+use chronik_core::event::{Event, Severity};
 use chronik_core::feature::Feature;
 use chronik_core::partition::mode::{PartitionMode, TopicMode, WriteMode};
 use chronik_core::problem::{Kind, Problem};
@@ -72,6 +75,9 @@ use crate::tier::partition::StoredRecords;
 const CHECKS_MAX: usize = 8;
 /// The time limit of a request to the controller.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
+/// The bounds of the interval at which the tasks look for work.
+const TICK_MIN: Duration = Duration::from_millis(10);
+const TICK_MAX: Duration = Duration::from_secs(1);
 
 /// Options of tiered storage and backup.
 #[derive(Clone, Default)]
@@ -107,7 +113,8 @@ pub struct Tier {
     led: LedPartitions<LeaderTier>,
     /// The last search for such partitions that are not open.
     scanned_at: Mutex<Option<Monotonic>>,
-    /// The result of [`Store::is_owner`] in the last tick. It visits all catalogs, which is too much for each partition.
+    /// The result of [`Store::is_owner`] in the last tick. It visits all catalogs, which is too
+    /// much for each partition.
     was_owner: AtomicBool,
     restore_failure: Mutex<Option<Cause>>,
     restore_checks: RestoreChecks,
@@ -126,6 +133,7 @@ impl Tier {
         let sizes = store.limits.sizes;
         let trailer_bytes = options.cache_bytes / 8;
         let objects = Arc::new(RemoteObjects::new(Arc::clone(store), trailer_bytes));
+
         Self {
             cache: Arc::new(Cache::new(Arc::clone(&objects), options.cache_bytes - trailer_bytes)),
             store: Arc::clone(store),
@@ -164,6 +172,7 @@ async fn run(tier: Arc<Tier>) {
         chronik_controller::check_tier_level(&now.image).is_ok()
             && (tier.store.exists_for(&now.image) || is_used)
     });
+
     if tier.core.options.cluster.roles.broker && is_needed.await.is_ok() {
         let leader = led_partitions::run(&tier.core, Arc::clone(&tier), (tick(&tier), tick(&tier)));
         futures_util::future::join5(
@@ -180,15 +189,17 @@ async fn run(tier: Arc<Tier>) {
 /// The interval at which the tasks look for work.
 fn tick(tier: &Tier) -> Duration {
     let interval = tier.options.upload_interval;
-    if interval.is_zero() {
-        Duration::from_secs(1)
-    } else {
-        interval.clamp(Duration::from_millis(10), Duration::from_secs(1))
-    }
+    if interval.is_zero() { TICK_MAX } else { interval.clamp(TICK_MIN, TICK_MAX) }
 }
 
 fn store_error(cause: Cause) -> ApiError {
     ApiError::new(ErrorCode::KafkaStorageError, cause.text)
+}
+
+/// Adds an event about lost records of a topic to the event log.
+fn add_loss_event(tier: &Tier, topic: &str, text: String) {
+    let about = vec![format!("topic/{topic}")];
+    tier.core.add_event(Event { about, severity: Severity::Bad, text });
 }
 
 /// The request of this broker for a change.
@@ -198,7 +209,8 @@ pub(crate) fn request(tier: &Tier, change: TierChange) -> Request {
     Request::AlterTier(AlterTier { broker_id: tier.core.options.node_id, broker_epoch, change })
 }
 
-/// The result of such a request. After a success, the committed image of this broker shows its effect.
+/// The result of such a request. After a success, the committed image of this broker shows its
+/// effect.
 pub(crate) fn outcome(
     response: Result<Response, chronik_core::controller::ControllerError>,
 ) -> Result<(), ApiError> {
@@ -243,7 +255,9 @@ impl Feature for Tier {
         if let Some(pointer) = pointer {
             mode.older = Some(Arc::new(StoredRecords::new(self, pointer)));
         }
-        // A backup is copied into its log, and no topic is writable before the groups have their offsets.
+
+        // A backup is copied into its log, and no topic is writable before the groups have their
+        // offsets.
         mode.writes = match image.running_restore() {
             Some(_) if pointer.is_some_and(|pointer| pointer.is_restoring) => WriteMode::Copy,
             Some(_) if !is_internal(&topic.name) => WriteMode::Frozen,
@@ -268,11 +282,11 @@ impl Feature for Tier {
                 }
             }
         }
+
         if old.running_restore().is_some() != image.running_restore().is_some() {
-            partitions
-                .all_open()
-                .iter()
-                .for_each(|partition| _ = partitions.apply_image(partition.tp));
+            for partition in partitions.all_open() {
+                partitions.apply_image(partition.tp);
+            }
         }
     }
 

@@ -26,7 +26,7 @@ use futures_util::future::BoxFuture;
 use crate::store::Operation;
 use crate::tier::partition::{TierSettings, pointer_for};
 use crate::tier::restore_check::{self, CheckProgress, Fault, Scope};
-use crate::tier::verify::Depth;
+use crate::tier::verify::{Depth, PART_TIME};
 use crate::tier::{self, Tier, catalogs, repair, report, restore, store_error, takeover, verify};
 
 pub const ALTER: ClusterRight = ClusterRight {
@@ -105,8 +105,10 @@ pub async fn describe(
             .map(|restore| describe_restore(tier, &image, restore)),
         ..Default::default()
     };
+
     let causes = report::causes(tier, &image).into_iter();
     response.causes = causes.map(|(tp, cause)| wire_cause(&image, tp, cause)).collect();
+
     let topics: Vec<Arc<Topic>> = match &request.topics {
         _ if !has_store && image.catalogs().next().is_none() => Vec::new(),
         Some(names) => {
@@ -121,29 +123,35 @@ pub async fn describe(
             .filter(|topic| !is_internal(&topic.name) && !settings_of(tier, &image, topic).uploads);
         response.not_backed_up = left_out.map(|topic| topic.name.to_string().into()).collect();
     }
+
     let own = Arc::clone(tier);
     let describe =
         move || topics.iter().filter_map(|topic| describe_topic(&own, &image, topic)).collect();
     response.topics = chronik_env::blocking(describe).await;
+
     if request.probes && has_store {
-        let results = verify::probe(tier).await.into_iter();
-        let probes = results.map(|(operation, result)| TierProbe {
-            operation: operation.name().into(),
-            is_denied: result.as_ref().is_err_and(|error| error.kind == StoreErrorKind::Denied),
-            error: result.err().map(|error| error.message.into()),
-        });
-        response.probes = probes.collect();
+        response.probes = probe(tier).await;
     }
     if let Some(cluster) = &request.catalogs_of {
         match list_catalogs(tier, cluster).await {
             Ok(catalogs) => response.catalogs = catalogs,
             Err(error) => {
-                (response.error_code, response.error_message) =
-                    (error.code.code(), error.message.map(Into::into))
+                response.error_code = error.code.code();
+                response.error_message = error.message.map(Into::into);
             }
         }
     }
     Ok(response)
+}
+
+async fn probe(tier: &Tier) -> Vec<TierProbe<'static>> {
+    let results = verify::probe(tier).await.into_iter();
+    let probes = results.map(|(operation, result)| TierProbe {
+        operation: operation.name().into(),
+        is_denied: result.as_ref().is_err_and(|error| error.kind == StoreErrorKind::Denied),
+        error: result.err().map(|error| error.message.into()),
+    });
+    probes.collect()
 }
 
 fn describe_restore(
@@ -151,11 +159,19 @@ fn describe_restore(
     image: &MetadataImage,
     restore: &TierRestore,
 ) -> DescribedRestore<'static> {
-    let left = || image.pointers().filter(|pointer| pointer.is_restoring);
-    let led = left()
-        .filter(|pointer| pointer.kind() == TierKind::Backup)
-        .filter_map(|pointer| tier.led.get(pointer.tp()));
-    let loaded_bytes: u64 = led.map(|led| led.partition.log.size_bytes()).sum();
+    let mut partitions_left = 0;
+    let mut bytes_left = 0_u64;
+    let mut loaded_bytes = 0_u64;
+    for pointer in image.pointers().filter(|pointer| pointer.is_restoring) {
+        partitions_left += 1;
+        if pointer.kind() == TierKind::Backup {
+            bytes_left = bytes_left.saturating_add(pointer.bytes);
+            if let Some(led) = tier.led.get(pointer.tp()) {
+                loaded_bytes += led.partition.log.size_bytes();
+            }
+        }
+    }
+
     let state = match restore.state() {
         RestoreState::Creating => "creating",
         RestoreState::Loading => "loading",
@@ -165,14 +181,9 @@ fn describe_restore(
         catalog: wire_catalog(restore.cluster_id.into(), &restore.catalog),
         takes_over: !restore.taken_over.is_empty(),
         state: state.into(),
-        partitions_left: count(left().count()),
+        partitions_left: count(partitions_left),
         loaded_bytes: signed(loaded_bytes),
-        bytes_left: signed(
-            left()
-                .filter(|pointer| pointer.kind() == TierKind::Backup)
-                .map(|pointer| pointer.bytes)
-                .fold(0, u64::saturating_add),
-        ),
+        bytes_left: signed(bytes_left),
     }
 }
 
@@ -191,33 +202,11 @@ fn describe_topic(
         TierKind::Tiered => "tiered",
         TierKind::Backup => "backup",
     };
+
     let led =
         topic.partitions.iter().filter(|(_, state)| state.leader == tier.core.options.node_id);
     let partitions = led.filter_map(|(index, _)| {
-        let tp = TopicPartition { topic_id: topic.id, partition: index };
-        if !tier.core.storage.is_written(tp) && image.pointer(tp).is_none() {
-            return Some(DescribedTierPartition { index, ..Default::default() });
-        }
-        let partition = tier.core.partitions.by_id(tp).ok()?;
-        let sizes = report::sizes(tier, &partition);
-        let offsets = partition.log.offsets();
-        Some(DescribedTierPartition {
-            index,
-            log_start: partition.log_start().0,
-            tier_end: pointer_for(&partition, TierSettings::of(tier, &partition).kind).end,
-            local_start: offsets.start.0,
-            log_end: offsets.end.0,
-            local_bytes: signed(partition.log.size_bytes()),
-            remote_bytes: signed(sizes.remote_bytes),
-            pending_bytes: signed(sizes.pending_bytes),
-            pending_ms: signed(sizes.pending_time.as_millis()),
-            uploads_again: sizes.uploads_again,
-            uploading_bytes: tier
-                .led
-                .get(tp)
-                .and_then(|led| led.state.lock().uploading_bytes.upgrade())
-                .map_or(0, |bytes| signed(bytes.load(Ordering::Relaxed))),
-        })
+        describe_partition(tier, image, TopicPartition { topic_id: topic.id, partition: index })
     });
     Some(DescribedTierTopic {
         name: topic.name.to_string().into(),
@@ -227,7 +216,40 @@ fn describe_topic(
     })
 }
 
-/// All catalogs of one cluster, or the newest one of each.
+/// `None` if this broker no longer leads the partition, or cannot open its log.
+fn describe_partition(
+    tier: &Tier,
+    image: &MetadataImage,
+    tp: TopicPartition,
+) -> Option<DescribedTierPartition> {
+    let index = tp.partition;
+    if !tier.core.storage.is_written(tp) && image.pointer(tp).is_none() {
+        return Some(DescribedTierPartition { index, ..Default::default() });
+    }
+
+    let partition = tier.core.partitions.by_id(tp).ok()?;
+    let sizes = report::sizes(tier, &partition);
+    let offsets = partition.log.offsets();
+    Some(DescribedTierPartition {
+        index,
+        log_start: partition.log_start().0,
+        tier_end: pointer_for(&partition, TierSettings::of(tier, &partition).kind).end,
+        local_start: offsets.start.0,
+        log_end: offsets.end.0,
+        local_bytes: signed(partition.log.size_bytes()),
+        remote_bytes: signed(sizes.remote_bytes),
+        pending_bytes: signed(sizes.pending_bytes),
+        pending_ms: signed(sizes.pending_time.as_millis()),
+        uploads_again: sizes.uploads_again,
+        uploading_bytes: tier
+            .led
+            .get(tp)
+            .and_then(|led| led.state.lock().uploading_bytes.upgrade())
+            .map_or(0, |bytes| signed(bytes.load(Ordering::Relaxed))),
+    })
+}
+
+/// All catalogs of one cluster. If `cluster` is empty, the newest catalog of each cluster.
 async fn list_catalogs(
     tier: &Tier,
     cluster: &str,
@@ -241,15 +263,16 @@ async fn list_catalogs(
                 .map_err(|error| store_error(store.cause(Operation::List, &error)))?;
             folders.iter().filter_map(|folder| folder.parse().ok()).collect()
         }
-        one => vec![cluster_id(one)?],
+        id => vec![cluster_id(id)?],
     };
+
     let calls: Vec<_> = clusters.iter().map(|id| catalogs::list(tier, *id)).collect();
+    let listings = futures_util::future::try_join_all(calls).await.map_err(store_error)?;
+
     let mut described = Vec::new();
-    for (id, listed) in
-        clusters.iter().zip(futures_util::future::try_join_all(calls).await.map_err(store_error)?)
-    {
+    for (id, listed) in clusters.iter().zip(listings) {
         let newest = to_restore(&listed, None);
-        let shown = listed.iter().filter(|one| !cluster.is_empty() || Some(*one) == newest);
+        let shown = listed.iter().filter(|catalog| !cluster.is_empty() || Some(*catalog) == newest);
         described.extend(shown.map(|catalog| wire_catalog(*id, catalog)));
     }
     Ok(described)
@@ -275,16 +298,21 @@ pub fn alter<'a>(
             );
             return Err(ApiError::new(ErrorCode::InvalidConfig, message));
         }
+
         match request.action {
             AlterTierRequest::GIVE_UP => give_up(tier, caller, request, &image).await,
             AlterTierRequest::RESTORE | AlterTierRequest::RESTORE_REST => {
                 begin_restore(tier, caller, request, &image).await
             }
-            AlterTierRequest::CLAIM if request.validate_only => Ok(AlterTierResponse::default()),
-            AlterTierRequest::CLAIM => catalogs::claim(tier, |change| send(tier, caller, change))
-                .await
-                .map(|()| AlterTierResponse::default()),
-            AlterTierRequest::UPLOAD | AlterTierRequest::STORE_CATALOG if request.validate_only => {
+            AlterTierRequest::CLAIM
+            | AlterTierRequest::UPLOAD
+            | AlterTierRequest::STORE_CATALOG
+                if request.validate_only =>
+            {
+                Ok(AlterTierResponse::default())
+            }
+            AlterTierRequest::CLAIM => {
+                catalogs::claim(tier, |change| send(tier, caller, change)).await?;
                 Ok(AlterTierResponse::default())
             }
             AlterTierRequest::UPLOAD => {
@@ -298,32 +326,36 @@ pub fn alter<'a>(
                     ..Default::default()
                 })
             }
-            AlterTierRequest::VERIFY => {
-                let tp = partition_of(&image, request)?;
-                let Some(pointer) = image.pointer(tp) else {
-                    return Ok(AlterTierResponse::default());
-                };
-                let depth = if request.is_deep { Depth::Blocks } else { Depth::Trailers };
-                let verified = verify::objects(tier, pointer, request.from..i64::MAX, depth, true)
-                    .await
-                    .map_err(store_error)?;
-                Ok(AlterTierResponse {
-                    objects: signed(verified.objects),
-                    bytes: signed(verified.bytes),
-                    faults: verified
-                        .faults
-                        .into_iter()
-                        .map(|cause| wire_cause(&image, Some(tp), cause))
-                        .collect(),
-                    next: verified.next.unwrap_or(-1),
-                    ..Default::default()
-                })
-            }
+            AlterTierRequest::VERIFY => verify_part(tier, request, &image).await,
             other => Err(ApiError::new(
                 ErrorCode::InvalidRequest,
                 format!("The action {other} does not exist."),
             )),
         }
+    })
+}
+
+/// Checks objects of a partition for a few seconds. The client continues at the offset `next`.
+async fn verify_part(
+    tier: &Tier,
+    request: &AlterTierRequest<'_>,
+    image: &MetadataImage,
+) -> Result<AlterTierResponse<'static>, ApiError> {
+    let tp = partition_of(image, request)?;
+    let Some(pointer) = image.pointer(tp) else { return Ok(AlterTierResponse::default()) };
+
+    let depth = if request.is_deep { Depth::Blocks } else { Depth::Trailers };
+    let verified = verify::objects(tier, pointer, request.from..i64::MAX, depth, Some(PART_TIME))
+        .await
+        .map_err(store_error)?;
+
+    let faults = verified.faults.into_iter().map(|cause| wire_cause(image, Some(tp), cause));
+    Ok(AlterTierResponse {
+        objects: signed(verified.objects),
+        bytes: signed(verified.bytes),
+        faults: faults.collect(),
+        next: verified.next.unwrap_or(-1),
+        ..Default::default()
     })
 }
 
@@ -339,7 +371,8 @@ fn partition_of(
     tp.filter(|tp| image.partition(*tp).is_some()).ok_or_else(unknown)
 }
 
-/// The faults are the lost offsets that remain.
+/// Gives up the lost records in a range of offsets. The faults of the response are the lost offsets
+/// that remain.
 async fn give_up(
     tier: &Tier,
     caller: &dyn Caller,
@@ -358,6 +391,7 @@ async fn give_up(
             "This broker does not maintain the partition at the moment. Try again.",
         ));
     }
+
     let AlterTierRequest { topic, partition, from, to, .. } = request;
     let lost = if request.validate_only {
         repair::lost(tier, tp).await
@@ -368,24 +402,26 @@ async fn give_up(
     } else {
         return Err(ApiError::new(ErrorCode::InvalidRequest, "The range has no offsets."));
     };
-    let faults = lost
-        .map_err(|reason| ApiError::new(ErrorCode::KafkaStorageError, reason))?
-        .into_iter()
-        .map(|lost| {
-            let text = format!(
-                "Neither the store nor the leader has the offsets {} to {}.",
-                lost.start,
-                lost.end - 1
-            );
-            TierCause {
-                first_offset: lost.start,
-                end_offset: lost.end,
-                ..wire_cause(image, Some(tp), CauseKind::DamagedObject.because(text))
-            }
-        });
+    let lost =
+        lost.map_err(|error| ApiError::new(ErrorCode::KafkaStorageError, error.to_string()))?;
+
+    let faults = lost.into_iter().map(|lost| {
+        let text = format!(
+            "Neither the store nor the leader has the offsets {} to {}.",
+            lost.start,
+            lost.end - 1
+        );
+        TierCause {
+            first_offset: lost.start,
+            end_offset: lost.end,
+            ..wire_cause(image, Some(tp), CauseKind::DamagedObject.because(text))
+        }
+    });
     Ok(AlterTierResponse { faults: faults.collect(), ..Default::default() })
 }
 
+/// Selects a catalog, checks its objects, and begins its restore unless the request only validates.
+/// While the check runs, the response has its progress, and the client repeats the request.
 async fn begin_restore(
     tier: &Arc<Tier>,
     caller: &dyn Caller,
@@ -395,9 +431,10 @@ async fn begin_restore(
     let cluster = cluster_id(&request.cluster_id)?;
     let at_ms = (request.at_ms >= 0).then_some(request.at_ms);
     let mut selected = restore::select(tier, cluster, at_ms).await?;
+
     let begun = image.tier_state().restore.as_ref();
-    let skips = request.action == AlterTierRequest::RESTORE_REST;
-    if skips {
+    let skips_missing = request.action == AlterTierRequest::RESTORE_REST;
+    if skips_missing {
         check_recovery_level(image, "--skip-missing")
             .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
     }
@@ -409,7 +446,7 @@ async fn begin_restore(
 
     let scope = match begun {
         None if request.validate_only => Some(Scope::All),
-        None if !skips && !request.is_checked => Some(Scope::Needed),
+        None if !skips_missing && !request.is_checked => Some(Scope::Needed),
         _ => None,
     };
     let progress = match scope {
@@ -426,7 +463,7 @@ async fn begin_restore(
                 ..Default::default()
             });
         }
-        CheckProgress::Ended(Err(cause)) if skips => {
+        CheckProgress::Ended(Err(cause)) if skips_missing => {
             let text = format!("It is unknown which objects are missing. {}", cause.text);
             unchecked = Some(wire_cause(image, None, CauseKind::StoreFailed.because(text)));
             Vec::new()
@@ -434,23 +471,33 @@ async fn begin_restore(
         CheckProgress::Ended(faults) => faults.map_err(store_error)?,
     };
 
-    if request.takes_over && begun.is_none() && request.validate_only {
-        takeover::check(tier, cluster).await?;
-    }
-    if let Some(Fault { cause, .. }) = faults.first().filter(|_| !request.validate_only) {
+    let must_take_over = request.takes_over && begun.is_none();
+    if request.validate_only {
+        if must_take_over {
+            takeover::check(tier, cluster).await?;
+        }
+    } else if let Some(Fault { cause, .. }) = faults.first() {
         let message = format!(
-            "{} Put it back, restore an earlier catalog with --at, or restore the rest with --skip-missing.",
+            "{} Put it back, restore an earlier catalog with --at, or restore the rest with \
+             --skip-missing.",
             cause.text
         );
         return Err(ApiError::new(ErrorCode::PolicyViolation, message));
-    }
-    if !request.validate_only && (begun.is_none() || skips) {
-        if request.takes_over && begun.is_none() {
+    } else if begun.is_none() || skips_missing {
+        if must_take_over {
             selected.take_over(tier).await?;
         }
-        let restore = TierRestore { skips_missing: skips, ..selected.restore.clone() };
+        let restore = TierRestore { skips_missing, ..selected.restore.clone() };
         send(tier, caller, TierChange::BeginRestore(Box::new(restore))).await?;
     }
+
+    let mut response = restore_summary(&selected, faults);
+    response.faults.extend(unchecked);
+    Ok(response)
+}
+
+/// The response that describes the selected catalog: its topics, and the faults of its objects.
+fn restore_summary(selected: &restore::Selected, faults: Vec<Fault>) -> AlterTierResponse<'static> {
     let old = &selected.content.image;
     let topics = || restore::restored_topics(old).filter(|topic| !is_internal(&topic.name));
     let is_empty = |topic: &&Arc<Topic>| {
@@ -459,14 +506,10 @@ async fn begin_restore(
         });
         pointers.all(|pointer| pointer.newest.is_none())
     };
-    Ok(AlterTierResponse {
-        catalog: Some(wire_catalog(cluster, &selected.restore.catalog)),
-        faults: faults
-            .into_iter()
-            .take(FAULTS_MAX)
-            .map(|fault| wire_fault(old, fault))
-            .chain(unchecked)
-            .collect(),
+
+    AlterTierResponse {
+        catalog: Some(wire_catalog(selected.restore.cluster_id.into(), &selected.restore.catalog)),
+        faults: faults.into_iter().take(FAULTS_MAX).map(|fault| wire_fault(old, fault)).collect(),
         topics: count(topics().count()),
         partitions: count(topics().map(|topic| topic.partitions.len()).sum()),
         empty_topics: topics()
@@ -474,20 +517,23 @@ async fn begin_restore(
             .map(|topic| topic.name.to_string().into())
             .collect(),
         ..Default::default()
-    })
+    }
 }
 
 /// A fault in the catalog with this image.
 fn wire_fault(image: &MetadataImage, Fault { tp, cause }: Fault) -> TierCause<'static> {
     let remedy = match tp.and_then(|tp| image.pointer(tp)) {
         Some(pointer) if restore_check::is_needed(pointer) => {
-            "Put the object back, restore an earlier catalog with --at, or restore the rest with --skip-missing."
+            "Put the object back, restore an earlier catalog with --at, or restore the rest with \
+             --skip-missing."
         }
         Some(_) => {
-            "The restore does not need it. Put it back, or run `chronik tier give-up TOPIC` afterwards."
+            "The restore does not need it. Put it back, or run `chronik tier give-up TOPIC` \
+             afterwards."
         }
         None => {
-            "The restore does not need it. Put it back; afterwards `chronik table verify` shows all faults and their remedies."
+            "The restore does not need it. Put it back; afterwards `chronik table verify` shows \
+             all faults and their remedies."
         }
     };
     TierCause { remedy: remedy.into(), ..wire_cause(image, tp, cause) }

@@ -29,6 +29,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::objects::{RemoteObjects, offsets_of};
 
+/// The time for which a range that no reader has finished is protected from eviction.
 const UNREAD_TIME: Duration = Duration::from_secs(10);
 /// The time after which an unused range is dropped although memory is free.
 const IDLE_TIME: Duration = Duration::from_secs(30);
@@ -40,6 +41,7 @@ const AHEAD_OBJECTS: usize = 32;
 /// Limit of the ranges and searches. It bounds the tasks, and the overhead of small ranges.
 const ENTRIES_MAX: usize = 10_000;
 
+/// A range: consecutive blocks of one object, with the aborted transactions that overlap them.
 struct Downloaded {
     /// The end offset and the bytes of each block.
     blocks: Vec<(i64, Bytes)>,
@@ -53,10 +55,19 @@ struct Memory {
     slow: Option<OwnedSemaphorePermit>,
 }
 
+/// A limit of the memory of ranges.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pool {
+    All,
+    SlowReaders,
+}
+
 /// The reason for a download.
 #[derive(Clone, Copy)]
 struct Demand {
+    /// Whether no reader has requested the range yet.
     is_ahead: bool,
+    /// Whether the range counts against the share of slow readers.
     is_slow: bool,
 }
 
@@ -67,40 +78,96 @@ enum Content {
 }
 
 struct Slot {
-    /// That of its object. After a tier has begun again, its offsets can have other records.
+    /// The generation of its object. After a tier has begun again, its offsets can have other
+    /// records.
     generation: u64,
     content: Content,
     used_at: Monotonic,
+    /// Whether the last read has reached the end of the range.
     is_consumed: bool,
 }
 
+impl Slot {
+    /// Whether the range may be dropped, and that would free memory in `pool`.
+    fn is_evictable(&self, pool: Pool, now: Monotonic) -> bool {
+        let Content::Ready(range) = &self.content else { return false };
+        let is_in_pool = pool == Pool::All || range.memory.slow.is_some();
+        is_in_pool && (self.is_consumed || now.since(self.used_at) >= UNREAD_TIME)
+    }
+}
+
+/// The offsets of a range. Keys are ordered by their end, so that a search skips earlier ranges.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SlotKey {
+    tp: TopicPartition,
+    end: i64,
+    first: i64,
+}
+
+/// The work of the task that fills a slot.
+struct RangeRequest {
+    key: SlotKey,
+    object: TierObject,
+    blocks: Vec<Block>,
+    aborted: Vec<Aborted>,
+    demand: Demand,
+}
+
+/// A search or a download that has failed.
+struct Failure {
+    offsets: Range<i64>,
+    cause: Cause,
+    at: Monotonic,
+}
+
 #[derive(Default)]
-struct State {
-    /// By partition, end offset and first offset. Those of different readers can overlap.
-    slots: BTreeMap<(TopicPartition, i64, i64), Slot>,
+struct CacheState {
+    /// The ranges of different readers can overlap.
+    slots: BTreeMap<SlotKey, Slot>,
     /// By partition and the offset that the reader needs next.
     paces: BTreeMap<(TopicPartition, i64), ReadPace>,
     /// By partition and requested offset.
     searches: BTreeMap<(TopicPartition, i64), Arc<Download>>,
     /// The last failure of each partition, until a read of its offsets reports it.
-    failures: BTreeMap<TopicPartition, (Range<i64>, Cause, Monotonic)>,
+    failures: BTreeMap<TopicPartition, Failure>,
 }
 
-impl State {
+impl CacheState {
     /// The key of the first range with this offset.
-    fn find(&self, tp: TopicPartition, offset: i64) -> Option<(TopicPartition, i64, i64)> {
-        let later = self.slots.range((tp, offset + 1, i64::MIN)..=(tp, i64::MAX, i64::MAX));
-        later.map(|(key, _)| *key).find(|(.., first)| *first <= offset)
+    fn find(&self, tp: TopicPartition, offset: i64) -> Option<SlotKey> {
+        let lowest = SlotKey { tp, end: offset + 1, first: i64::MIN };
+        let highest = SlotKey { tp, end: i64::MAX, first: i64::MAX };
+        self.slots.range(lowest..=highest).map(|(key, _)| *key).find(|key| key.first <= offset)
+    }
+
+    /// The first range with this offset.
+    fn find_slot(&mut self, tp: TopicPartition, offset: i64) -> Option<(SlotKey, &mut Slot)> {
+        let key = self.find(tp, offset)?;
+        Some((key, self.slots.get_mut(&key)?))
+    }
+
+    /// Drops ranges from before the tier began again, until the first one with this offset is
+    /// current.
+    fn drop_outdated(&mut self, pointer: &TierPointer, offset: i64) {
+        while let Some((key, slot)) = self.find_slot(pointer.tp(), offset)
+            && slot.generation < pointer.lowest_generation()
+        {
+            self.slots.remove(&key);
+        }
+    }
+
+    fn is_full(&self) -> bool {
+        self.searches.len() + self.slots.len() >= ENTRIES_MAX
     }
 }
 
-/// See the module.
+/// The downloaded ranges of all partitions of a broker, within one memory limit.
 pub struct Cache {
     pub(super) objects: Arc<RemoteObjects>,
     memory: Arc<Semaphore>,
     slow_memory: Arc<Semaphore>,
     bytes_max: usize,
-    state: Mutex<State>,
+    state: Mutex<CacheState>,
 }
 
 impl Cache {
@@ -136,16 +203,11 @@ impl Cache {
         let tp = pointer.tp();
         let now = self.now();
         let mut state = self.state.lock();
-        while let Some(key) = state.find(tp, from.0).filter(|key| {
-            state.slots.get(key).is_some_and(|slot| slot.generation < pointer.lowest_generation())
-        }) {
-            state.slots.remove(&key);
-        }
-        let Some((key @ (_, end, first), slot)) =
-            state.find(tp, from.0).and_then(|key| Some((key, state.slots.get_mut(&key)?)))
-        else {
+        state.drop_outdated(pointer, from.0);
+        let Some((key, slot)) = state.find_slot(tp, from.0) else {
             return self.search(&mut state, pointer, from.0).map(OlderRead::Pending);
         };
+
         slot.used_at = now;
         slot.is_consumed = false;
         let range = match slot.content.clone() {
@@ -153,77 +215,99 @@ impl Cache {
             Content::Ready(range) => range,
         };
         drop(state);
+
         let read = range.copy(from, limit);
-        if read.next_offset.0 >= end {
-            let mut state = self.state.lock();
-            let bytes = range.memory.all.num_permits() as u64;
-            state.slots.entry(key).and_modify(|slot| slot.is_consumed = true);
-            let pace = state.paces.remove(&(tp, first)).unwrap_or_default().after(bytes, now);
-            if state.paces.len() < ENTRIES_MAX {
-                state.paces.insert((tp, end), pace);
-            }
-            // Small objects are read ahead for each reader, up to the size of half a block.
-            let block_bytes = self.objects.store.limits.sizes.block_bytes;
-            let fast = pace.ahead(block_bytes);
-            let small = block_bytes as u64 / 2;
-            if let Some(ahead) = fast.or((bytes < small).then_some(small)) {
-                tokio::spawn(Arc::clone(self).read_ahead(
-                    Arc::clone(pointer),
-                    end,
-                    ahead,
-                    fast.is_none(),
-                ));
-            }
+        if read.next_offset.0 >= key.end {
+            self.finish_range(pointer, key, range.memory.all.num_permits() as u64, now);
         }
         Ok(OlderRead::Ready(read))
     }
 
-    /// Lets other downloads have the memory of the range with this offset, although it was not read to its end.
+    /// Records that a reader has reached the end of a range of this size, and reads ahead for it.
+    fn finish_range(
+        self: &Arc<Self>,
+        pointer: &Arc<TierPointer>,
+        key: SlotKey,
+        bytes: u64,
+        now: Monotonic,
+    ) {
+        let SlotKey { tp, first, end } = key;
+        let mut state = self.state.lock();
+        state.slots.entry(key).and_modify(|slot| slot.is_consumed = true);
+        let pace = state.paces.remove(&(tp, first)).unwrap_or_default().after(bytes, now);
+        if state.paces.len() < ENTRIES_MAX {
+            state.paces.insert((tp, end), pace);
+        }
+
+        let block_bytes = self.objects.store.limits.sizes.block_bytes;
+        let half_block = block_bytes as u64 / 2;
+        let ahead_if_fast = pace.ahead(block_bytes);
+        let ahead = match ahead_if_fast {
+            Some(ahead) => ahead,
+            // Small objects are also read ahead for a slow reader.
+            None if bytes < half_block => half_block,
+            None => return,
+        };
+        let is_slow = ahead_if_fast.is_none();
+        tokio::spawn(Arc::clone(self).read_ahead(Arc::clone(pointer), end, ahead, is_slow));
+    }
+
+    /// Lets other downloads have the memory of the range with this offset, although it was not read
+    /// to its end.
     pub(super) fn release(&self, tp: TopicPartition, offset: Offset) {
         let mut state = self.state.lock();
-        if let Some(slot) = state.find(tp, offset.0).and_then(|key| state.slots.get_mut(&key))
+        if let Some((_, slot)) = state.find_slot(tp, offset.0)
             && matches!(slot.content, Content::Ready(_))
         {
             slot.is_consumed = true;
         }
     }
 
+    /// Handles a miss: reports the failure of the last attempt once, or joins or starts the search
+    /// for the range with the offset `from`.
     fn search(
         self: &Arc<Self>,
-        state: &mut State,
+        state: &mut CacheState,
         pointer: &Arc<TierPointer>,
         from: i64,
     ) -> Result<Arc<Download>, Cause> {
         let tp = pointer.tp();
-        if state.failures.get(&tp).is_some_and(|(offsets, ..)| offsets.contains(&from))
-            && let Some((_, cause, _)) = state.failures.remove(&tp)
+        if state.failures.get(&tp).is_some_and(|failure| failure.offsets.contains(&from))
+            && let Some(failure) = state.failures.remove(&tp)
         {
-            return Err(cause);
+            return Err(failure.cause);
         }
         if let Some(running) = state.searches.get(&(tp, from)) {
             return Ok(Arc::clone(running));
         }
-        if state.searches.len() + state.slots.len() >= ENTRIES_MAX {
+
+        if state.is_full() {
             state.slots.retain(|_, slot| !slot.is_consumed);
         }
-        if state.searches.len() + state.slots.len() >= ENTRIES_MAX {
+        if state.is_full() {
             return Err(CauseKind::StoreFailed.because("Too many reads wait for the store."));
         }
+
         let this = Arc::clone(self);
         let pointer = Arc::clone(pointer);
         let download = Download::new();
         state.searches.insert((tp, from), Arc::clone(&download));
         tokio::spawn(async move {
-            let found = this.find_range(&pointer, from).await;
+            let result = this.find_range(&pointer, from).await;
             let mut state = this.state.lock();
-            if let Err(cause) = found {
-                state.failures.insert(tp, (from..from + 1, cause, this.now()));
+            if let Err(cause) = result {
+                state
+                    .failures
+                    .insert(tp, Failure { offsets: from..from + 1, cause, at: this.now() });
             }
-            state.searches.remove(&(tp, from)).iter().for_each(|search| search.end());
+            if let Some(search) = state.searches.remove(&(tp, from)) {
+                search.end();
+            }
         });
         Ok(download)
     }
 
+    /// Finds the blocks from the offset `from` on, and starts their download.
     async fn find_range(self: &Arc<Self>, pointer: &TierPointer, from: i64) -> Result<(), Cause> {
         let tp = pointer.tp();
         let missing =
@@ -239,15 +323,20 @@ impl Cache {
             .next()
             .filter(|blocks| offsets_of(blocks).contains(&from))
             .ok_or_else(missing)?;
+
         let pace = self.state.lock().paces.get(&(tp, from)).map(|pace| pace.after(0, self.now()));
         let is_slow =
             pace.and_then(|pace| pace.ahead(self.objects.store.limits.sizes.block_bytes)).is_none();
-        let blocks = blocks.get(..1).filter(|_| is_slow).unwrap_or(blocks);
+        let blocks = match blocks {
+            [first, ..] if is_slow => std::slice::from_ref(first),
+            _ => blocks,
+        };
         self.download(tp, object, &trailer, blocks, Demand { is_ahead: false, is_slow });
         Ok(())
     }
 
-    /// Downloads about `bytes` from `from` on while memory is free, and the trailers of as many more.
+    /// Downloads about `bytes` from `from` on while memory is free, and the trailers of as many
+    /// more.
     async fn read_ahead(
         self: Arc<Self>,
         pointer: Arc<TierPointer>,
@@ -259,36 +348,34 @@ impl Cache {
         let remote = &self.objects;
         let object_bytes = remote.store.limits.sizes.object_bytes as u64;
         let mut left = bytes.min(AHEAD_FULL_OBJECTS * object_bytes);
+        let lookup_bytes = if is_slow { left } else { left + left.max(object_bytes) };
+
         let mut objects = Objects::new(&pointer, from);
         let mut trailers = FuturesOrdered::new();
-        let mut bytes = 0;
-        while bytes < left + if is_slow { 0 } else { left.max(object_bytes) }
+        let mut listed_bytes = 0;
+        while listed_bytes < lookup_bytes
             && trailers.len() < AHEAD_OBJECTS
             && let Ok(Some(object)) = remote.next(&pointer, &mut objects, |_| true).await
         {
-            bytes += object.bytes;
+            listed_bytes += object.bytes;
             trailers.push_back(async move { (object, remote.trailer(tp, object).await) });
         }
 
+        // The loop continues after the last download, because it also fills the cache of trailers.
+        let demand = Demand { is_ahead: true, is_slow };
         while let Some((object, Ok(trailer))) = trailers.next().await {
             for blocks in trailer.ranges(from.max(object.first)..object.end) {
                 let span = Block::span(blocks);
                 let bytes = span.end - span.start;
                 let is_wanted = if is_slow { bytes <= left } else { left > 0 };
-                let has_started = is_wanted
-                    && self.download(
-                        tp,
-                        object,
-                        &trailer,
-                        blocks,
-                        Demand { is_ahead: true, is_slow },
-                    );
+                let has_started = is_wanted && self.download(tp, object, &trailer, blocks, demand);
                 left = if has_started { left.saturating_sub(bytes) } else { 0 };
             }
         }
     }
 
-    /// Starts the download of those blocks that the cache lacks. Returns `false` if it reads ahead and memory is short.
+    /// Starts the download of those blocks that the cache lacks. Returns `false` if it reads ahead
+    /// and memory is short.
     fn download(
         self: &Arc<Self>,
         tp: TopicPartition,
@@ -297,105 +384,145 @@ impl Cache {
         blocks: &[Block],
         demand: Demand,
     ) -> bool {
-        let Demand { is_ahead, is_slow } = demand;
         let mut state = self.state.lock();
-        let has = |block: &&Block| {
-            state
-                .find(tp, block.first.max(object.first))
-                .is_some_and(|(_, end, _)| end >= block.end)
+        let is_cached = |block: &&Block| {
+            state.find(tp, block.first.max(object.first)).is_some_and(|key| key.end >= block.end)
         };
-        let blocks: Vec<_> = blocks.iter().skip_while(has).copied().collect();
+        let blocks: Vec<_> = blocks.iter().skip_while(is_cached).copied().collect();
         let offsets = offsets_of(&blocks);
-        let span = Block::span(&blocks);
-        let key = (tp, offsets.end, offsets.start);
-        let generation = object.generation;
+        let key = SlotKey { tp, end: offsets.end, first: offsets.start };
         if blocks.is_empty() || state.slots.contains_key(&key) {
             return true;
         }
+
+        // A reservation above the size of a pool would wait forever.
+        let span = Block::span(&blocks);
         let bytes = usize::try_from(span.end - span.start)
             .unwrap_or(usize::MAX)
             .min(slow_share(self.bytes_max));
-        let permits = u32::try_from(bytes).unwrap_or(u32::MAX);
         let mut memory = None;
-        if is_ahead {
-            // A part of the memory remains for the ranges that readers wait for.
-            let mut take = |is_slow| {
-                let is_free = self.evict(&mut state, is_slow, bytes + self.bytes_max / 8);
-                Arc::clone(self.semaphore(is_slow))
-                    .try_acquire_many_owned(permits)
-                    .ok()
-                    .filter(|_| is_free)
-            };
-            let slow = if is_slow { take(true).map(Some) } else { Some(None) };
-            memory = slow.and_then(|slow| Some(Memory { all: take(false)?, slow }));
+        if demand.is_ahead {
+            memory = self.try_reserve(&mut state, bytes, demand);
             if memory.is_none() || state.slots.len() >= ENTRIES_MAX / 2 {
                 return false;
             }
         }
+
         let download = Download::new();
-        let content = Content::Loading(Arc::clone(&download));
-        state
-            .slots
-            .insert(key, Slot { generation, content, used_at: self.now(), is_consumed: false });
-        let overlaps = |one: &&Aborted| one.first < offsets.end && one.last >= offsets.start;
+        let slot = Slot {
+            generation: object.generation,
+            content: Content::Loading(Arc::clone(&download)),
+            used_at: self.now(),
+            is_consumed: false,
+        };
+        state.slots.insert(key, slot);
+
+        let overlaps = |abort: &&Aborted| abort.first < offsets.end && abort.last >= offsets.start;
         let aborted = trailer.aborted.iter().filter(overlaps).copied().collect();
+        let request = RangeRequest { key, object, blocks, aborted, demand };
         let this = Arc::clone(self);
         tokio::spawn(async move {
             let memory = match memory {
                 Some(memory) => memory,
-                None => {
-                    let slow = if is_slow { Some(this.reserve(true, permits).await) } else { None };
-                    Memory { all: this.reserve(false, permits).await, slow }
-                }
+                None => this.reserve(bytes, demand).await,
             };
-            let read = this.objects.read_blocks(tp, object, &blocks).await;
-            let now = this.now();
-            let mut state = this.state.lock();
-            match (read, state.slots.get_mut(&key).filter(|slot| slot.generation == generation)) {
-                (_, None) => {}
-                (Ok(bytes), Some(slot)) => {
-                    let blocks = blocks.iter().map(|block| block.end).zip(bytes).collect();
-                    slot.content = Content::Ready(Arc::new(Downloaded { blocks, aborted, memory }));
-                    slot.used_at = now;
-                }
-                (Err(cause), Some(_)) => {
-                    state.slots.remove(&key);
-                    // With single blocks, the reader gets those before a damaged one.
-                    state.paces.remove(&(tp, offsets.start));
-                    if !is_ahead && (blocks.len() == 1 || cause.kind != CauseKind::DamagedObject) {
-                        state.failures.insert(tp, (offsets, cause, now));
-                    }
-                }
-            }
-            download.end();
+            this.fill_slot(request, memory, &download).await;
         });
         true
     }
 
-    fn semaphore(&self, is_slow: bool) -> &Arc<Semaphore> {
-        if is_slow { &self.slow_memory } else { &self.memory }
+    /// Downloads a range into its slot, and wakes the readers that wait for `download`.
+    async fn fill_slot(&self, request: RangeRequest, memory: Memory, download: &Download) {
+        let RangeRequest { key, object, blocks, aborted, demand } = request;
+        let read = self.objects.read_blocks(key.tp, object, &blocks).await;
+
+        let now = self.now();
+        let mut state = self.state.lock();
+        let slot = state.slots.get_mut(&key).filter(|slot| slot.generation == object.generation);
+        match (read, slot) {
+            // The tier has begun again, and a reader has dropped the slot.
+            (_, None) => {}
+            (Ok(bytes), Some(slot)) => {
+                let blocks = blocks.iter().map(|block| block.end).zip(bytes).collect();
+                slot.content = Content::Ready(Arc::new(Downloaded { blocks, aborted, memory }));
+                slot.used_at = now;
+            }
+            (Err(cause), Some(_)) => {
+                state.slots.remove(&key);
+                // Without its pace, the reader counts as slow and tries single blocks. So it still
+                // gets the blocks before a damaged one.
+                state.paces.remove(&(key.tp, key.first));
+                let is_final = blocks.len() == 1 || cause.kind != CauseKind::DamagedObject;
+                if !demand.is_ahead && is_final {
+                    let failure = Failure { offsets: key.first..key.end, cause, at: now };
+                    state.failures.insert(key.tp, failure);
+                }
+            }
+        }
+        download.end();
     }
 
-    async fn reserve(&self, is_slow: bool, permits: u32) -> OwnedSemaphorePermit {
+    fn semaphore(&self, pool: Pool) -> &Arc<Semaphore> {
+        match pool {
+            Pool::All => &self.memory,
+            Pool::SlowReaders => &self.slow_memory,
+        }
+    }
+
+    /// Reserves the memory of a range that is read ahead, without a wait.
+    fn try_reserve(&self, state: &mut CacheState, bytes: usize, demand: Demand) -> Option<Memory> {
+        let slow = if demand.is_slow {
+            Some(self.try_acquire(state, Pool::SlowReaders, bytes)?)
+        } else {
+            None
+        };
+        Some(Memory { all: self.try_acquire(state, Pool::All, bytes)?, slow })
+    }
+
+    fn try_acquire(
+        &self,
+        state: &mut CacheState,
+        pool: Pool,
+        bytes: usize,
+    ) -> Option<OwnedSemaphorePermit> {
+        // A part of the memory remains for the ranges that readers wait for.
+        let spare_bytes = self.bytes_max / 8;
+        let has_room = self.evict(state, pool, bytes + spare_bytes);
+        let permits = u32::try_from(bytes).unwrap_or(u32::MAX);
+        let memory = Arc::clone(self.semaphore(pool)).try_acquire_many_owned(permits).ok()?;
+        has_room.then_some(memory)
+    }
+
+    /// Waits for the memory of a range that a reader has requested.
+    async fn reserve(&self, bytes: usize, demand: Demand) -> Memory {
+        let slow =
+            if demand.is_slow { Some(self.acquire(Pool::SlowReaders, bytes).await) } else { None };
+        Memory { all: self.acquire(Pool::All, bytes).await, slow }
+    }
+
+    async fn acquire(&self, pool: Pool, bytes: usize) -> OwnedSemaphorePermit {
+        debug_assert!(bytes <= slow_share(self.bytes_max), "a range must fit into each pool");
+
+        let permits = u32::try_from(bytes).unwrap_or(u32::MAX);
+        // The future outlives the timeouts, so that it keeps its place in the queue.
         let mut acquired =
-            std::pin::pin!(Arc::clone(self.semaphore(is_slow)).acquire_many_owned(permits));
+            std::pin::pin!(Arc::clone(self.semaphore(pool)).acquire_many_owned(permits));
         loop {
             match tokio::time::timeout(EVICTION_INTERVAL, &mut acquired).await {
                 Ok(Ok(memory)) => return memory,
                 // The semaphore is never closed.
                 Ok(Err(_)) => std::future::pending().await,
-                Err(_) => _ = self.evict(&mut self.state.lock(), is_slow, permits as usize),
+                Err(_) => _ = self.evict(&mut self.state.lock(), pool, permits as usize),
             }
         }
     }
 
-    /// Drops consumed and old ranges, the least recently used first, until `bytes` are free. Returns whether they are.
-    fn evict(&self, state: &mut State, is_slow: bool, bytes: usize) -> bool {
+    /// Drops consumed and old ranges, the least recently used first, until `bytes` are free.
+    /// Returns whether they are.
+    fn evict(&self, state: &mut CacheState, pool: Pool, bytes: usize) -> bool {
         let now = self.now();
-        while self.semaphore(is_slow).available_permits() < bytes {
-            let spare = state.slots.iter().filter(|(_, slot)| {
-                matches!(&slot.content, Content::Ready(range) if !is_slow || range.memory.slow.is_some()) && (slot.is_consumed || now.since(slot.used_at) >= UNREAD_TIME)
-            });
+        while self.semaphore(pool).available_permits() < bytes {
+            let spare = state.slots.iter().filter(|(_, slot)| slot.is_evictable(pool, now));
             let Some((&key, _)) = spare.min_by_key(|(_, slot)| slot.used_at) else { return false };
             state.slots.remove(&key);
         }
@@ -409,7 +536,7 @@ impl Cache {
             matches!(slot.content, Content::Loading(_)) || now.since(slot.used_at) < IDLE_TIME
         });
         state.paces.retain(|_, pace| now.since(pace.at) < UNREAD_TIME);
-        state.failures.retain(|_, (_, _, at)| now.since(*at) < UNREAD_TIME);
+        state.failures.retain(|_, failure| now.since(failure.at) < UNREAD_TIME);
     }
 }
 
@@ -424,11 +551,13 @@ impl Downloaded {
         let blocks = self.blocks.iter().filter(|(end, _)| *end > from.0);
         let all = blocks.flat_map(|(_, bytes)| batches(bytes).flatten());
         let all = all.skip_while(|(header, _)| header.last_offset() < from);
+
         let mut taken = Vec::new();
         let mut bytes = 0;
         let mut has_records = false;
         for (header, batch) in all.take_while(|(header, _)| header.last_offset() < limit.end) {
-            // Several clients stop at a response without records, so empty batches are returned only if none follows.
+            // Several clients stop at a response without records, so empty batches are returned
+            // only if none follows.
             if !has_records {
                 taken = Vec::new();
                 bytes = 0;
@@ -440,21 +569,25 @@ impl Downloaded {
             bytes += batch.len();
             taken.push((header, batch));
         }
+
         let mut copied = BytesMut::with_capacity(bytes);
-        taken.iter().for_each(|(_, batch)| copied.extend_from_slice(batch));
+        for (_, batch) in &taken {
+            copied.extend_from_slice(batch);
+        }
         let first_offset = taken.first().map_or(from, |(header, _)| header.base_offset);
         let next_offset = taken.last().map_or(from, |(header, _)| header.next_offset());
+
         let overlapping = self
             .aborted
             .iter()
-            .filter(|one| bytes > 0 && one.first < next_offset.0 && one.last >= from.0);
-        let aborted = overlapping.map(|one| AbortedTransaction {
-            producer_id: ProducerId(one.producer_id),
-            first_offset: Offset(one.first),
-            last_offset: Offset(one.last),
+            .filter(|abort| bytes > 0 && abort.first < next_offset.0 && abort.last >= from.0);
+        let aborted = overlapping.map(|abort| AbortedTransaction {
+            producer_id: ProducerId(abort.producer_id),
+            first_offset: Offset(abort.first),
+            last_offset: Offset(abort.last),
             last_stable_offset: Offset::UNKNOWN,
         });
-        let chunks = Vec::from_iter((bytes > 0).then(|| copied.freeze()));
+        let chunks = if bytes > 0 { vec![copied.freeze()] } else { Vec::new() };
         FetchedBatches { chunks, bytes, first_offset, next_offset, aborted: aborted.collect() }
     }
 }

@@ -12,13 +12,28 @@ use chronik_metadata::record::TierCatalog;
 use chronik_table::names::FileName;
 use chronik_tier::catalog::{Catalog, foreign, is_own, next_number};
 use chronik_tier::{Cause, CauseKind, names};
-use chronik_types::{ErrorCode, Monotonic, Uuid};
+use chronik_types::{Monotonic, Uuid};
 
 use crate::store::{GRACE, Operation};
-use crate::tier::Tier;
+use crate::tier::{Tier, store_error};
 
 /// The maximum interval of listings while something is wrong, in ticks.
 const RETRY_TICKS_MAX: u32 = 10;
+
+/// A catalog that the controller has committed, with its content.
+struct EncodedCatalog {
+    catalog: TierCatalog,
+    chunks: Vec<Bytes>,
+}
+
+/// The store that may get a new catalog.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Target {
+    /// The cluster has no objects yet, or an operator claims the store.
+    AnyStore,
+    /// Only the store that has the previous catalog.
+    KnownStore,
+}
 
 /// The catalogs of a cluster, in order.
 pub(crate) async fn list(tier: &Tier, cluster: Uuid) -> Result<Vec<TierCatalog>, Cause> {
@@ -41,41 +56,43 @@ pub fn newest(tier: &Tier, image: &MetadataImage) -> Option<TierCatalog> {
     tier.store.listing.lock().newest(image)
 }
 
+/// Lists the catalogs of this cluster, and updates the ownership and the identity of the store.
 pub(super) async fn refresh(tier: &Tier) -> Result<(), Cause> {
     let store = &tier.store;
     let mut committed = tier.core.committed.clone();
     let listed = list(tier, tier.core.cluster_id).await?;
-    let _ = tokio::time::timeout(
-        GRACE,
-        committed.wait_for(|now| foreign(&now.image, &listed).is_none()),
-    )
-    .await
-    .map(drop);
+
+    // A catalog also looks foreign while the image of this broker lags behind its writer.
+    let caught_up = committed.wait_for(|now| foreign(&now.image, &listed).is_none());
+    let _ = tokio::time::timeout(GRACE, caught_up).await.map(drop);
     let image = committed.borrow().image.clone();
     let own = tier.store.listing.lock().update(&image, listed, tier.core.now());
-    let must_read = !tier.store.listing.lock().has_read || store.failure().is_some();
-    if let Some(own) = own {
-        *store.identity.lock() = Some(names::catalog(tier.core.cluster_id, &own));
-    }
-    if own.is_some() && must_read {
+
+    let must_read = !store.listing.lock().has_read || store.failure().is_some();
+    let Some(own) = own else { return Ok(()) };
+    *store.identity.lock() = Some(names::catalog(tier.core.cluster_id, &own));
+    if must_read {
         store.confirm().await?;
         tier.store.listing.lock().has_read = true;
     }
     Ok(())
 }
 
+/// Lists the catalogs regularly. On the active broker with the lowest ID, it also writes them.
 pub(super) async fn run(tier: &Arc<Tier>) {
     let interval = tier.options.catalog_interval;
     let tick = super::tick(tier);
-    let mut listed_at = None::<Monotonic>;
-    let mut unstored = None;
-    let mut is_outdated = false;
     let mut retry =
         tier.core.retry("keep the catalog current", Backoff::new(tick, tick * RETRY_TICKS_MAX));
     if tier.core.committed.clone().wait_for(|now| tier.store.exists_for(&now.image)).await.is_err()
     {
         return;
     }
+
+    let mut listed_at = None::<Monotonic>;
+    let mut unstored = None;
+    // A restore outdates the newest catalog, whatever its age.
+    let mut is_outdated = false;
     loop {
         let image = tier.core.image();
         let now = tier.core.now();
@@ -86,21 +103,25 @@ pub(super) async fn run(tier: &Arc<Tier>) {
         let writes = tier.core.is_manager(&image)
             && image.running_restore().is_none()
             && (is_outdated || age.is_none_or(|age| age >= interval));
+
         let is_sound = tier.store.is_owner(&image) && tier.store.failure().is_none();
         // A catalog that another broker has committed is in the store soon.
         let is_behind =
             image.catalogs().next_back().is_some_and(|last| Some(*last) != newest(tier, &image));
+        let is_listing_due = listed_at.is_none_or(|at| now.since(at) >= interval);
+
         let mut result = Ok(());
-        if writes || !is_sound || is_behind || listed_at.is_none_or(|at| now.since(at) >= interval)
-        {
+        if writes || !is_sound || is_behind || is_listing_due {
             listed_at = Some(now);
             result = refresh(tier).await;
             if writes
                 && result.is_ok()
-                && let Some(is_new) = prepare_write(tier)
+                && let Some(target) = prepare_write(tier)
             {
-                result = write(tier, &mut unstored, is_new).await;
-                is_outdated &= result.is_err();
+                result = write(tier, &mut unstored, target).await;
+                if result.is_ok() {
+                    is_outdated = false;
+                }
             }
             result = result.and_then(|()| check(tier));
         }
@@ -108,15 +129,18 @@ pub(super) async fn run(tier: &Arc<Tier>) {
     }
 }
 
-/// `None` if this broker must not write a catalog; otherwise whether any store may get it.
-fn prepare_write(tier: &Tier) -> Option<bool> {
+/// The store that may get the next catalog; `None` if this broker must not write one.
+fn prepare_write(tier: &Tier) -> Option<Target> {
     let image = tier.core.image();
     let own = tier.core.cluster_id;
     let listing = tier.store.listing.lock();
     if listing.may_write(&image) {
-        return Some(listing.without_own_since.is_some());
+        let is_unused = listing.without_own_since.is_some();
+        return Some(if is_unused { Target::AnyStore } else { Target::KnownStore });
     }
-    // A restore can begin before the first catalog is stored. The restored one then identifies the store.
+
+    // A restore can begin before the first catalog is stored. The restored one then identifies the
+    // store.
     let restore = image.tier_state().restore.as_ref()?;
     let objects = image.pointers().filter_map(|pointer| Some(pointer.newest?.cluster_id.into()));
     let files = image.tables().filter_map(|table| FileName::parse(&table.pointer.metadata_file));
@@ -125,7 +149,7 @@ fn prepare_write(tier: &Tier) -> Option<bool> {
         return None;
     }
     *tier.store.identity.lock() = Some(names::catalog(restore.cluster_id.into(), &restore.catalog));
-    Some(false)
+    Some(Target::KnownStore)
 }
 
 /// Whether the store works, and its newest catalog is that of the image.
@@ -133,48 +157,54 @@ fn check(tier: &Tier) -> Result<(), Cause> {
     let image = tier.core.image();
     let is_current = image.catalogs().next_back().copied() == newest(tier, &image)
         && tier.store.is_owner(&image);
-    let behind = || CauseKind::NoCatalog.because("The store lacks the newest catalog.");
-    tier.store
-        .failure()
-        .or_else(|| tier.store.obstacle(&image))
-        .or_else(|| (!is_current).then(behind))
-        .map_or(Ok(()), Err)
+
+    if let Some(cause) = tier.store.failure().or_else(|| tier.store.obstacle(&image)) {
+        return Err(cause);
+    }
+    if is_current { Ok(()) } else { Err(newest_is_missing()) }
 }
 
-/// Commits and stores a catalog. One that is `unstored` is stored instead, so that the image does not grow meanwhile.
-/// Unless the store `is_new`, it must still have the previous one afterwards.
+fn newest_is_missing() -> Cause {
+    CauseKind::NoCatalog.because("The store lacks the newest catalog.")
+}
+
+/// Commits and stores a catalog. If the store fails, `unstored` keeps the catalog for the next
+/// call, so that the image does not grow with each attempt.
 async fn write(
     tier: &Tier,
-    unstored: &mut Option<(TierCatalog, Vec<Bytes>)>,
-    is_new: bool,
+    unstored: &mut Option<EncodedCatalog>,
+    target: Target,
 ) -> Result<(), Cause> {
     let image = tier.core.image();
-    let (catalog, chunks) = match unstored
-        .take()
-        .filter(|(catalog, _)| image.catalogs().next_back() == Some(catalog))
-    {
+    let earlier =
+        unstored.take().filter(|earlier| image.catalogs().next_back() == Some(&earlier.catalog));
+    let encoded = match earlier {
         Some(earlier) => earlier,
         None => commit(tier, next_number(&image)).await?,
     };
+
     let store = &tier.store;
-    let name = names::catalog(tier.core.cluster_id, &catalog);
-    let mut stored =
-        store.put(&name, chunks.clone()).await.map_err(|error| store.cause(Operation::Put, &error));
-    if stored.is_ok() && !is_new {
+    let name = names::catalog(tier.core.cluster_id, &encoded.catalog);
+    let put = store.put(&name, encoded.chunks.clone()).await;
+    let mut stored = put.map_err(|error| store.cause(Operation::Put, &error));
+    if stored.is_ok() && target == Target::KnownStore {
         stored = store.confirm().await;
     }
+
     if let Err(cause) = stored {
         if cause.kind == CauseKind::NoCatalog {
-            // With it, an empty mount point would pass for the store.
+            // This store lacks the previous catalog, so it can be an empty mount point. With the
+            // new catalog, it would pass for the real store.
             let _ = store.delete(&name).await;
         }
-        *unstored = Some((catalog, chunks));
+        *unstored = Some(encoded);
         return Err(cause);
     }
     refresh(tier).await
 }
 
-async fn commit(tier: &Tier, number: u64) -> Result<(TierCatalog, Vec<Bytes>), Cause> {
+/// Commits the name of a catalog, and then encodes the image that contains the name.
+async fn commit(tier: &Tier, number: u64) -> Result<EncodedCatalog, Cause> {
     let catalog = TierCatalog {
         number,
         time_ms: tier.core.env.clock.wall().0,
@@ -186,38 +216,42 @@ async fn commit(tier: &Tier, number: u64) -> Result<(TierCatalog, Vec<Bytes>), C
     if sent.is_err() || !is_own(&image, &catalog) || image.running_restore().is_some() {
         return Err(CauseKind::StoreFailed.because("The controller has not confirmed the catalog."));
     }
+
     let defaults =
         tier.core.options.controller().with_layers(&image, &ConfigMap::new(), |layers| {
             TopicConfig::describe(layers)
-                .filter_map(|one| Some((one.key.name.to_owned(), one.value?)))
+                .filter_map(|setting| Some((setting.key.name.to_owned(), setting.value?)))
                 .collect()
         });
-    Ok((catalog, chronik_env::background(move || Catalog { defaults, image }.write()).await))
+    let chunks = chronik_env::background(move || Catalog { defaults, image }.write()).await;
+    Ok(EncodedCatalog { catalog, chunks })
 }
 
-/// Stores a catalog with all that is committed now. It fails if the usual writer takes the same number.
+/// Stores a catalog with all that is committed now. It fails if the usual writer takes the same
+/// number.
 pub(super) async fn store_now(tier: &Tier) -> Result<TierCatalog, Cause> {
     refresh(tier).await?;
     let image = tier.core.image();
-    let unlisted = || CauseKind::NoCatalog.because("The store lacks the newest catalog.");
-    let is_new =
-        prepare_write(tier).ok_or_else(|| tier.store.obstacle(&image).unwrap_or_else(unlisted))?;
+    let target = prepare_write(tier)
+        .ok_or_else(|| tier.store.obstacle(&image).unwrap_or_else(newest_is_missing))?;
 
-    write(tier, &mut None, is_new).await?;
+    write(tier, &mut None, target).await?;
     newest(tier, &tier.core.image())
         .filter(|catalog| catalog.number >= next_number(&image))
-        .ok_or_else(unlisted)
+        .ok_or_else(newest_is_missing)
 }
 
-/// Overrules the catalogs that the store has now, and writes one that stops their cluster. `send` commits a change.
+/// Overrules the catalogs that the store has now, and writes one that stops their cluster. `send`
+/// commits a change.
 pub async fn claim<F>(tier: &Tier, send: impl FnOnce(TierChange) -> F) -> Result<(), ApiError>
 where
     F: Future<Output = Result<(), ApiError>>,
 {
-    let failed = |cause: Cause| ApiError::new(ErrorCode::KafkaStorageError, cause.text);
-    super::takeover::notice_successor(tier).await.map_err(failed)?;
-    let listed = list(tier, tier.core.cluster_id).await.map_err(failed)?;
-    // With the own catalogs, each claim has a higher number, at which all leaders check their objects.
+    super::takeover::notice_successor(tier).await.map_err(store_error)?;
+    let listed = list(tier, tier.core.cluster_id).await.map_err(store_error)?;
+
+    // The own catalogs count too, so that each claim has a higher number than the previous one.
+    // That change makes all leaders check their objects.
     let image = tier.core.image();
     let last = listed
         .iter()
@@ -226,9 +260,10 @@ where
         .map(|catalog| catalog.number)
         .max();
     send(TierChange::Claim(last.unwrap_or(0))).await?;
+
     // The claim also lets the usual writer continue, which can take the same number first.
-    match write(tier, &mut None, true).await {
+    match write(tier, &mut None, Target::AnyStore).await {
         Ok(()) => Ok(()),
-        Err(_) => write(tier, &mut None, true).await.map_err(failed),
+        Err(_) => write(tier, &mut None, Target::AnyStore).await.map_err(store_error),
     }
 }

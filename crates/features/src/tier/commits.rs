@@ -12,7 +12,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::tier::Tier;
 
-struct Waiting {
+struct PendingChange {
     partition: Arc<Partition>,
     change: PointerChange,
     decided: oneshot::Sender<()>,
@@ -21,12 +21,13 @@ struct Waiting {
 /// The changes that wait for the next request.
 #[derive(Default)]
 pub struct Commits {
-    waiting: Mutex<Vec<Waiting>>,
+    waiting: Mutex<Vec<PendingChange>>,
     added: Notify,
 }
 
 impl Commits {
-    /// Repeats a change until the controller has decided on it. The partition then has the resulting pointer.
+    /// Repeats a change until the controller has decided on it. The partition then has the
+    /// resulting pointer.
     ///
     /// # Errors
     /// When the role term ends first.
@@ -36,12 +37,17 @@ impl Commits {
         change: PointerChange,
     ) -> Result<(), ErrorCode> {
         let (decided, decision) = oneshot::channel();
-        self.waiting.lock().push(Waiting { partition: Arc::clone(partition), change, decided });
+        self.waiting.lock().push(PendingChange {
+            partition: Arc::clone(partition),
+            change,
+            decided,
+        });
         self.added.notify_one();
         decision.await.map_err(|_| ErrorCode::NotLeaderOrFollower)
     }
 
-    /// Advances the log start offset of a tiered partition, and then its local start. Needs no store.
+    /// Advances the log start offset of a tiered partition, and then its local start. Needs no
+    /// store.
     ///
     /// # Errors
     /// When the role term ends first, or the log refuses the offset.
@@ -53,6 +59,7 @@ impl Commits {
         while partition.has_older_records() && partition.log_start() < start {
             self.commit(partition, PointerChange::Start(start)).await?;
         }
+        // A tier now has this log start offset committed, so the records cannot return from it.
         partition.delete_before(start)
     }
 }
@@ -71,41 +78,51 @@ impl Tier {
     }
 }
 
+/// Sends the waiting changes to the controller, for as long as the broker runs.
 pub(super) async fn run(tier: &Arc<Tier>) {
     let commits = &tier.commits;
     let tick = super::tick(tier);
     let mut retry = tier.core.retry("commit pointers to objects", Backoff::new(tick, tick));
     loop {
         commits.added.notified().await;
-        let mut all = std::mem::take(&mut *commits.waiting.lock());
-        while !all.is_empty() {
-            let mut part = all.split_off(all.len().saturating_sub(ITEMS_PER_REQUEST));
-            let mut updates = Vec::new();
-            part.retain(|Waiting { partition, change, decided }| {
-                // Read first: until the term ends, the epoch is one in which this log was the leader's.
-                let leader_epoch = partition.leader_epoch();
-                let is_wanted = !partition.has_ended() && !decided.is_closed();
-                updates.extend(is_wanted.then(|| PointerUpdate {
-                    tp: partition.tp,
-                    leader_epoch,
-                    change: change.clone(),
-                }));
-                is_wanted
-            });
-            let sent = match updates.is_empty() {
-                true => Ok(()),
-                false => super::send(tier, TierChange::Pointers(updates)).await,
+        let mut unsent = std::mem::take(&mut *commits.waiting.lock());
+        while !unsent.is_empty() {
+            let mut part = unsent.split_off(unsent.len().saturating_sub(ITEMS_PER_REQUEST));
+            let updates = wanted_updates(&mut part);
+            let sent = if updates.is_empty() {
+                Ok(())
+            } else {
+                super::send(tier, TierChange::Pointers(updates)).await
             };
             if retry.record(sent).is_some() {
-                commits.waiting.lock().extend(part.into_iter().chain(std::mem::take(&mut all)));
+                // The outcome can be unknown. A repetition is safe, because the controller accepts
+                // each generation of a pointer once, and never lowers the log start of a tier.
+                commits.waiting.lock().extend(part.into_iter().chain(std::mem::take(&mut unsent)));
                 commits.added.notify_one();
                 break;
             }
-            for Waiting { partition, decided, .. } in part {
+
+            for PendingChange { partition, decided, .. } in part {
                 tier.core.partitions.apply_image(partition.tp);
                 let _ = decided.send(());
             }
         }
         tokio::time::sleep(tick).await;
     }
+}
+
+/// Removes the changes whose role term has ended or whose caller is gone. Returns the updates for
+/// the others.
+fn wanted_updates(pending: &mut Vec<PendingChange>) -> Vec<PointerUpdate> {
+    let mut updates = Vec::new();
+    pending.retain(|PendingChange { partition, change, decided }| {
+        // Read first: until the term ends, the epoch is one in which this log was the leader's.
+        let leader_epoch = partition.leader_epoch();
+        if partition.has_ended() || decided.is_closed() {
+            return false;
+        }
+        updates.push(PointerUpdate { tp: partition.tp, leader_epoch, change: change.clone() });
+        true
+    });
+    updates
 }

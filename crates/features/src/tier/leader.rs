@@ -1,8 +1,7 @@
-//! The partitions that this broker leads: each finds its work once in a tick, and applies retention.
+//! The partitions that this broker leads: each finds its work once in a tick.
 //!
-//! **Invariants**
-//! - A partition has one round at a time, which starts from the committed pointer. A failed round leaves no state.
-//! - The log start offset is committed before a record below it is deleted.
+//! **Invariant:** a partition has one round at a time, which starts from the committed pointer. A
+//! failed round leaves no state.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,25 +9,22 @@ use std::sync::{Arc, Weak};
 
 use chronik_controller::PointerChange;
 use chronik_core::error::RequestError;
-use chronik_core::node::cleanup_pause;
 use chronik_core::partition::Partition;
 use chronik_core::partition::topic_settings::TopicSettings;
 use chronik_core::tasks::Backoff;
 use chronik_core::tasks::led_partitions::{LedPartitions, PartitionTask};
-use chronik_log::LogConfig;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{RestoreState, TierKind, TierPointer, TierState};
-use chronik_tier::{Cause, Objects, Retention, SeenEnds, Trimmed, with_start};
+use chronik_tier::{Cause, SeenEnds};
 use chronik_types::{Monotonic, Offset, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::verify::{self, Depth};
-use super::{load, repair, upload};
-use crate::mutations;
+use super::error::RoundError;
+use super::{load, repair, retention, upload, verify};
 use crate::store::Operation;
 use crate::tier::Tier;
-use crate::tier::partition::{TierSettings, pointer_for, pointer_of};
+use crate::tier::partition::{TierSettings, pointer_of};
 
 /// The pause after a failed round, in ticks.
 const RETRY_TICKS: u32 = 5;
@@ -45,6 +41,7 @@ pub struct LeaderTier {
 
 #[derive(Default)]
 pub(super) struct LeaderTierState {
+    /// The time of the next regular retention.
     retention_at: Monotonic,
     /// The time since which records above the tier end exist.
     pub waiting_since: Option<Monotonic>,
@@ -53,6 +50,7 @@ pub(super) struct LeaderTierState {
     /// The size of the objects that the running upload has stored.
     pub uploading_bytes: Weak<AtomicU64>,
     ends: SeenEnds,
+    /// The time of the next regular check of the objects.
     check_at: Monotonic,
     /// The value of `Store::losses` before the last check of the objects.
     pub checked_losses: u64,
@@ -62,15 +60,19 @@ pub(super) struct LeaderTierState {
 
 /// The work of one round.
 enum Round {
+    /// The part of a restore that concerns this partition.
     Load(Arc<TierPointer>),
-    Maintain {
-        /// The offset that local retention can pass.
-        retention: Option<Offset>,
-        /// A turn to check the objects.
-        check: Option<OwnedSemaphorePermit>,
-        repairs: bool,
-        uploads: bool,
-    },
+    Maintain(Maintenance),
+}
+
+/// The steps that are due, in the order in which they run.
+struct Maintenance {
+    /// A turn to check the objects.
+    check: Option<OwnedSemaphorePermit>,
+    repairs: bool,
+    /// If retention is due, the offset up to which local records may be deleted.
+    local_limit: Option<Offset>,
+    uploads: bool,
 }
 
 impl PartitionTask for Tier {
@@ -80,7 +82,8 @@ impl PartitionTask for Tier {
         &self.led
     }
 
-    /// Finds the partitions that no request has used since the start only as often as retention runs.
+    /// Finds the partitions that no request has used since the start only as often as retention
+    /// runs.
     fn select(&self, image: &MetadataImage) -> Vec<TopicPartition> {
         let core = &self.core;
         let now = self.core.now();
@@ -90,25 +93,28 @@ impl PartitionTask for Tier {
         let uploads = |topic: &str, settings: Arc<TopicSettings>| {
             TierSettings::new(image, topic, &settings).kind != TierKind::Off
         };
+
         let mut open = core.partitions.all_open();
-        open.retain(|one| {
-            has_objects(one.tp)
-                || (uploads(&one.topic, one.settings()) && one.log.end() > Offset::ZERO)
+        open.retain(|partition| {
+            has_objects(partition.tp)
+                || (uploads(&partition.topic, partition.settings())
+                    && partition.log.end() > Offset::ZERO)
         });
         let mut selected: Vec<_> = open.iter().map(|partition| partition.tp).collect();
-        if scanned_at.is_none_or(|at| now.since(at) >= core.options.retention_check)
-            || image.running_restore().is_some()
-        {
+
+        let is_scan_due = scanned_at.is_none_or(|at| now.since(at) >= core.options.retention_check);
+        if is_scan_due || image.running_restore().is_some() {
             *scanned_at = Some(now);
-            for (topic, partition, _) in
-                image.partitions().filter(|(.., it)| it.leader == core.options.node_id)
-            {
+            let led = image.partitions().filter(|(.., state)| state.leader == core.options.node_id);
+            for (topic, partition, _) in led {
                 let tp = TopicPartition { topic_id: topic.id, partition };
                 let has_records = || {
                     core.storage.is_written(tp)
                         && uploads(&topic.name, core.partitions.settings_of(image, topic))
                 };
-                selected.extend((has_objects(tp) || has_records()).then_some(tp));
+                if has_objects(tp) || has_records() {
+                    selected.push(tp);
+                }
             }
         }
         selected
@@ -117,12 +123,14 @@ impl PartitionTask for Tier {
     fn begin(&self, image: &MetadataImage, partition: Arc<Partition>) -> Option<LeaderTier> {
         let check_at =
             self.core.now().after(self.store.check_interval.min(self.options.catalog_interval));
-        // The previous leader may not have finished its uploads after a claim, while the image has the catalog of that.
+
+        // After a claim, the leaders upload lost objects again. The previous leader may not have
+        // finished that, so a new one checks at once while the image has the catalog of the claim.
         let TierState { claimed, first_catalog, .. } = image.tier_state();
-        let is_recent = *claimed > 0 && *first_catalog <= claimed + 1;
+        let is_claim_recent = *claimed > 0 && *first_catalog <= claimed + 1;
         let state = LeaderTierState {
             check_at,
-            checked_losses: if is_recent { 0 } else { self.store.losses(image) },
+            checked_losses: if is_claim_recent { 0 } else { self.store.losses(image) },
             ..LeaderTierState::default()
         };
         Some(LeaderTier {
@@ -148,7 +156,8 @@ impl PartitionTask for Tier {
         }
     }
 
-    /// The repair reports a log that cannot be opened.
+    /// Applies the rate limits, and updates what all partitions share. Logs that cannot be opened
+    /// are ignored here, because their repair reports them.
     fn updated(&self, _: Vec<(TopicPartition, RequestError)>, _: bool) {
         let image = self.core.image();
         let options = self.core.options.controller();
@@ -159,11 +168,13 @@ impl PartitionTask for Tier {
             let rate = options.dynamic_number(&image, key);
             self.store.set_rate(operation, rate.filter(|rate| *rate < i64::MAX));
         }
+
         self.cache.drop_idle();
         self.was_owner.store(self.store.is_owner(&image), Ordering::Relaxed);
     }
 }
 
+/// The work that is due, if there is any.
 fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
     let image = tier.core.image();
     let is_owner = tier.was_owner.load(Ordering::Relaxed);
@@ -172,108 +183,95 @@ fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
     let pointer = pointer_of(partition);
     let settings = TierSettings::of(tier, partition);
     let mut state = led.state.lock();
-    let end = Offset(
-        pointer
-            .as_ref()
-            .filter(|pointer| pointer.kind() == settings.kind)
-            .map_or(0, |pointer| pointer.end),
-    );
-    let limit = state.ends.local_limit(
-        now,
-        end,
-        tier.options.local_delete_delay,
-        is_owner && settings.uploads,
-    );
-    let is_waiting =
-        settings.uploads && partition.log.high_watermark() > end.max(partition.log.start());
-    state.waiting_since = state.waiting_since.or(Some(now)).filter(|_| is_waiting);
 
-    Some(if let Some(restore) = image.running_restore() {
-        Round::Load(
-            pointer.filter(|pointer| {
-                pointer.is_restoring && restore.state() == RestoreState::Loading
-            })?,
-        )
-    } else {
-        let has_new_start = partition.has_older_records()
-            && partition.wanted_start().max(partition.log_start())
-                > partition.log_start().min(partition.log.start());
-        let leaves = settings.is_leaving && partition.older_offsets().is_some();
-        let is_due = now >= state.retention_at || has_new_start || leaves;
-        if is_due {
-            state.retention_at = now.after(tier.core.options.retention_check);
-        }
-        let must_check = is_owner
-            && (now >= state.check_at || state.checked_losses != tier.store.losses(&image));
-        let check = must_check.then(|| Arc::clone(&tier.checks).try_acquire_owned().ok()).flatten();
-        let repairs = is_owner && repair::is_due(tier, partition, &state.unrepaired);
-        let uploads = is_owner && upload::is_due(tier, partition);
-        (is_due || check.is_some() || repairs || uploads).then_some(Round::Maintain {
-            retention: is_due.then_some(limit),
-            check,
-            repairs,
-            uploads,
-        })?
-    })
+    let tier_end = match &pointer {
+        Some(pointer) if pointer.kind() == settings.kind => Offset(pointer.end),
+        _ => Offset::ZERO,
+    };
+    let is_written = is_owner && settings.uploads;
+    let local_limit =
+        state.ends.local_limit(now, tier_end, tier.options.local_delete_delay, is_written);
+    let is_waiting =
+        settings.uploads && partition.log.high_watermark() > tier_end.max(partition.log.start());
+    state.waiting_since = if is_waiting { state.waiting_since.or(Some(now)) } else { None };
+
+    if let Some(restore) = image.running_restore() {
+        let pointer = pointer?;
+        let must_load = pointer.is_restoring && restore.state() == RestoreState::Loading;
+        return must_load.then_some(Round::Load(pointer));
+    }
+
+    let has_new_start = has_unapplied_start(partition);
+    let leaves_tier = settings.is_leaving && partition.older_offsets().is_some();
+    let retains = now >= state.retention_at || has_new_start || leaves_tier;
+    if retains {
+        state.retention_at = now.after(tier.core.options.retention_check);
+    }
+
+    let must_check =
+        is_owner && (now >= state.check_at || state.checked_losses != tier.store.losses(&image));
+    let check = if must_check { Arc::clone(&tier.checks).try_acquire_owned().ok() } else { None };
+    let repairs = is_owner && repair::is_due(tier, partition, &state.unrepaired);
+    let uploads = is_owner && upload::is_due(tier, partition);
+    if check.is_none() && !repairs && !retains && !uploads {
+        return None;
+    }
+
+    let local_limit = retains.then_some(local_limit);
+    Some(Round::Maintain(Maintenance { check, repairs, local_limit, uploads }))
 }
 
-async fn run_round(tier: &Arc<Tier>, led: &LeaderTier, round: Round) -> Result<(), String> {
+/// Whether the pointer or the disk of a tiered partition begins below the wanted log start offset.
+fn has_unapplied_start(partition: &Partition) -> bool {
+    if !partition.has_older_records() {
+        return false;
+    }
+    let wanted = partition.wanted_start().max(partition.log_start());
+    let applied = partition.log_start().min(partition.log.start());
+    wanted > applied
+}
+
+async fn run_round(tier: &Arc<Tier>, led: &LeaderTier, round: Round) -> Result<(), RoundError> {
     let _round = led.round.lock().await;
-    let (retention, check, repairs, uploads) = match round {
-        Round::Load(pointer) => return load::run(tier, led, &pointer).await,
-        Round::Maintain { retention, check, repairs, uploads } => {
-            (retention, check, repairs, uploads)
-        }
-    };
-    let checked = match check {
+    match round {
+        Round::Load(pointer) => load::run(tier, led, &pointer).await,
+        Round::Maintain(due) => maintain(tier, led, due).await,
+    }
+}
+
+/// Runs each step that is due, also after an earlier one has failed.
+async fn maintain(tier: &Arc<Tier>, led: &LeaderTier, due: Maintenance) -> Result<(), RoundError> {
+    let checked = match due.check {
         Some(_turn) => check_objects(tier, led).await,
         None => Ok(()),
     };
-    let repaired = if repairs { repair::run(tier, led, 0..0).await } else { Ok(()) };
-    let retained = match retention {
-        Some(limit) => retain(tier, &led.partition, limit).await,
+    let repaired =
+        if due.repairs { repair::run(tier, led, repair::NO_OFFSETS).await } else { Ok(()) };
+
+    let retained = match due.local_limit {
+        Some(limit) => retention::run(tier, &led.partition, limit).await,
         None => Ok(()),
     };
     if retained.is_err() {
+        // Retention stays due for the next round.
         led.state.lock().retention_at = Monotonic::default();
     }
-    repaired.and(checked).and(retained).and(if uploads {
-        upload::run(tier, led).await
-    } else {
-        Ok(())
-    })
+
+    let uploaded = if due.uploads { upload::run(tier, led).await } else { Ok(()) };
+    repaired.and(checked).and(retained).and(uploaded)
 }
 
-async fn check_objects(tier: &Tier, led: &LeaderTier) -> Result<(), String> {
+async fn check_objects(tier: &Tier, led: &LeaderTier) -> Result<(), RoundError> {
+    // Read first, so that a loss during this check causes another one.
     let losses = tier.store.losses(&tier.core.image());
     if let Some(pointer) = pointer_of(&led.partition) {
-        verify::check(tier, &pointer).await.map_err(|cause| cause.text)?;
+        verify::check(tier, &pointer).await?;
     }
+
     let mut state = led.state.lock();
     state.check_at = tier.core.now().after(tier.store.check_interval);
     state.checked_losses = losses;
     Ok(())
-}
-
-/// Whether the store has the records up to `end`, so that they can leave the disk.
-async fn is_stored(tier: &Tier, partition: &Partition, end: Offset) -> Result<bool, String> {
-    let Some(pointer) = pointer_of(partition).filter(|_| {
-        !mutations::delete_local_unchecked() && !mutations::delete_local_before_commit()
-    }) else {
-        return Ok(true);
-    };
-    let offsets = partition.log.start().0..end.0;
-    let is_damaged = tier
-        .objects
-        .damage_of(&pointer)
-        .iter()
-        .any(|part| part.offsets.start < offsets.end && offsets.start < part.offsets.end);
-    // A store that hangs must not delay the total retention.
-    if is_damaged || tier.store.failure().is_some() {
-        return Ok(false);
-    }
-    let verified = verify::objects(tier, &pointer, offsets, Depth::Trailers, false).await;
-    Ok(verified.map_err(|cause| cause.text)?.faults.is_empty())
 }
 
 /// Commits a pointer as the generation after its own.
@@ -281,110 +279,11 @@ pub(super) async fn replace(
     tier: &Tier,
     partition: &Arc<Partition>,
     pointer: TierPointer,
-) -> Result<(), String> {
+) -> Result<(), RoundError> {
     let generation = pointer.generation + 1;
     let change = PointerChange::Replace(Box::new(TierPointer { generation, ..pointer }));
-    tier.commits.commit(partition, change).await.map_err(|code| code.to_string())?;
-    let is_decided = pointer_of(partition).is_some_and(|now| now.generation >= generation);
-    if is_decided { Ok(()) } else { Err("the controller has rejected the pointer".to_owned()) }
-}
+    tier.commits.commit(partition, change).await?;
 
-/// Applies the total retention, and the local one up to `limit`. Gives up a backup that is no longer wanted.
-async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> Result<(), String> {
-    let settings = partition.settings();
-    let log = &partition.log;
-    let TierSettings { kind, expires, is_leaving, .. } = TierSettings::of(tier, partition);
-    if is_leaving {
-        let Some(old) = pointer_of(partition).filter(|old| old.kind() == TierKind::Tiered) else {
-            return Ok(());
-        };
-        partition.delete_before(Offset(old.log_start)).map_err(|code| code.to_string())?;
-        return replace(
-            tier,
-            partition,
-            TierPointer { kind: TierKind::Backup.into(), ..TierPointer::clone(&old) },
-        )
-        .await;
-    }
-    if kind != TierKind::Tiered {
-        let backup = pointer_of(partition)
-            .filter(|old| old.kind() == TierKind::Backup && kind == TierKind::Off);
-        let Some(old) = backup else { return Ok(()) };
-        return replace(
-            tier,
-            partition,
-            TierPointer::empty(partition.tp, TierKind::Off, old.generation, 0),
-        )
-        .await;
-    }
-    if upload::is_replacing_backup(tier, partition) {
-        return Ok(());
-    }
-
-    let by_retention = |(retention_ms, retention_bytes): (i64, i64), limit: Offset| {
-        let log = Arc::clone(log);
-        let config = LogConfig { retention_ms, retention_bytes, ..LogConfig::clone(&settings.log) };
-        async move {
-            let _hold = log.hold(limit);
-            tier.core
-                .reader
-                .run(move || log.start_by_retention(&config))
-                .await
-                .map_err(|error| error.to_string())
-        }
-    };
-    let config = &settings.config;
-    let commits = &tier.commits;
-    let limit = if mutations::delete_local_before_commit() { Offset(i64::MAX) } else { limit };
-    let mut stored = Ok(true);
-    if let Some(start) =
-        by_retention((config.local_retention_ms, config.local_retention_bytes), limit).await?
-    {
-        stored = is_stored(tier, partition, start).await;
-        if stored == Ok(true) {
-            partition.delete_before(start).map_err(|code| code.to_string())?;
-        }
-    }
-    let start = partition.wanted_start().max(partition.log_start());
-    commits.delete_before(partition, start).await.map_err(|code| code.to_string())?;
-
-    let expires = expires && !cleanup_pause::is_paused(&tier.core).await;
-    let (ms, bytes) =
-        if expires { (config.retention_ms, config.retention_bytes) } else { (-1, -1) };
-    let old = pointer_for(partition, TierKind::Tiered);
-    let later_bytes = log.bytes_between(Offset(old.end), log.end());
-    let held_from = partition.reader_position().unwrap_or(Offset(i64::MAX));
-    let now_ms = tier.core.storage.cleanup_time().0;
-    let retention = Retention { ms, bytes, now_ms, later_bytes, held_from: held_from.0 };
-    let mut new = trim(tier, &retention, &old).await.map_err(|cause| cause.text)?;
-    if new.newest.is_none()
-        && let Some(start) = by_retention((ms, bytes), held_from).await?
-    {
-        new = with_start(&new, start.0);
-    }
-    if new != old {
-        replace(tier, partition, new).await?;
-        partition.delete_before(partition.log_start()).map_err(|code| code.to_string())?;
-    }
-    stored.map(drop)
-}
-
-async fn trim(
-    tier: &Tier,
-    retention: &Retention,
-    pointer: &TierPointer,
-) -> Result<TierPointer, Cause> {
-    if pointer.newest.is_some() && retention.empties(pointer) {
-        return Ok(with_start(pointer, pointer.end));
-    }
-    if !retention.is_due(pointer) {
-        return Ok(pointer.clone());
-    }
-    let mut objects = Objects::new(pointer, pointer.log_start);
-    loop {
-        match retention.trim(pointer, &mut objects) {
-            Trimmed::Done(trimmed) => return Ok(*trimmed),
-            Trimmed::Expand(_) => tier.objects.expand(pointer, &mut objects).await?,
-        }
-    }
+    let is_decided = pointer_of(partition).is_some_and(|current| current.generation >= generation);
+    if is_decided { Ok(()) } else { Err(RoundError::PointerRejected) }
 }

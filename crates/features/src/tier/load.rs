@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_core::event::{Event, Severity};
 use chronik_core::partition::Partition;
 use chronik_core::reader::remote::wait_for;
 use chronik_log::ReadLimit;
@@ -17,6 +16,7 @@ use chronik_tier::{Cause, CauseKind, OpenTransaction};
 use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{LeaderEpoch, Offset, Timestamp};
 
+use super::error::RoundError;
 use super::leader::{LeaderTier, replace};
 use super::markers::{Transactions, marker};
 use crate::registry::adoption::skip_lost_ids;
@@ -26,35 +26,51 @@ use crate::tier::Tier;
 const TIMEOUT: Duration = Duration::from_secs(30);
 const LIMITS: Limits =
     Limits { batch_bytes: usize::MAX, append_bytes: 256 << 10, producer_ids: 0..0 };
+/// The size of one read of a backup, in blocks.
+const BLOCKS_PER_READ: usize = 4;
 
+/// A marker that the log needs for an open transaction.
+struct MissingMarker {
+    transaction: OpenTransaction,
+    coordinator_epoch: i32,
+}
+
+/// Restores a partition, and keeps the reason of a failure for reports.
 pub(super) async fn run(
     tier: &Tier,
     led: &LeaderTier,
     pointer: &Arc<TierPointer>,
-) -> Result<(), String> {
-    let partition = &led.partition;
-    let result = async {
-        match pointer.kind() {
-            TierKind::Backup => load(tier, partition, pointer).await?,
-            _ => end_tier(tier, partition, pointer).await?,
-        }
-        if *partition.topic == *SCHEMAS {
-            skip_lost_ids(&tier.registry).await.map_err(|error| error.message)?;
-        }
-        replace(tier, partition, TierPointer { is_restoring: false, ..TierPointer::clone(pointer) })
-            .await
-    };
-    let result = result.await;
-    let cause = result.as_ref().err().map(|reason| CauseKind::RestoreFailed.because(reason));
+) -> Result<(), RoundError> {
+    let result = restore_partition(tier, &led.partition, pointer).await;
+    let cause =
+        result.as_ref().err().map(|error| CauseKind::RestoreFailed.because(error.to_string()));
     led.state.lock().cause = cause.map(|cause| (cause, tier.core.now()));
     result
 }
 
+async fn restore_partition(
+    tier: &Tier,
+    partition: &Arc<Partition>,
+    pointer: &Arc<TierPointer>,
+) -> Result<(), RoundError> {
+    match pointer.kind() {
+        TierKind::Backup => load(tier, partition, pointer).await?,
+        _ => end_tier(tier, partition, pointer).await?,
+    }
+    if *partition.topic == *SCHEMAS {
+        skip_lost_ids(&tier.registry).await.map_err(|error| RoundError::Feature(error.message))?;
+    }
+
+    let restored = TierPointer { is_restoring: false, ..TierPointer::clone(pointer) };
+    replace(tier, partition, restored).await
+}
+
+/// Copies a backup into the log, from the end of the log on.
 async fn load(
     tier: &Tier,
     partition: &Arc<Partition>,
     pointer: &Arc<TierPointer>,
-) -> Result<(), String> {
+) -> Result<(), RoundError> {
     let log = &partition.log;
     let cache = &tier.cache;
     while log.end().0 < pointer.end {
@@ -62,56 +78,77 @@ async fn load(
         let mut next = log.end().max(Offset(pointer.log_start));
         if next.0 < pointer.end {
             let limit = ReadLimit {
-                max_bytes: 4 * tier.sizes.block_bytes,
+                max_bytes: BLOCKS_PER_READ * tier.sizes.block_bytes,
                 end: Offset(pointer.end),
                 at_least_one: true,
             };
             let read = match wait_for(|| cache.read(pointer, next, limit)).await {
                 Ok(read) => read,
                 Err(cause) => {
-                    check_skips(tier, &cause)?;
-                    let damage = tier
-                        .objects
-                        .damage_of(pointer)
-                        .into_iter()
-                        .filter(|part| part.offsets.contains(&next.0));
-                    let end = Offset(damage.map(|part| part.offsets.end).min().ok_or(&cause.text)?);
-                    let Partition { topic, tp, .. } = &**partition;
-                    let text = format!(
-                        "The restore skips the offsets {next} to {} of {topic}-{}. {}",
-                        end.0 - 1,
-                        tp.partition,
-                        cause.text
-                    );
-                    tracing::warn!("{text}");
-                    tier.core.add_event(Event {
-                        about: vec![format!("topic/{topic}")],
-                        severity: Severity::Bad,
-                        text,
-                    });
-                    end_transactions(tier, partition, pointer, Some(end)).await?;
+                    skip_damage(tier, partition, pointer, next, cause).await?;
                     continue;
                 }
             };
+
             let all = read.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
-            // A placeholder can begin before the end of the log. The following batch gets a new one.
+            // A placeholder can begin before the end of the log. The following batch gets a new
+            // one.
             for (header, batch) in all.filter(|(header, _)| !header.is_placeholder()) {
-                appends.push(&header, batch, read.bytes, &LIMITS).map_err(|cause| cause.text)?;
+                appends.push(&header, batch, read.bytes, &LIMITS).map_err(invalid_backup)?;
             }
             next = read.next_offset;
         }
-        appends.fill(next).map_err(|cause| cause.text)?;
+
+        appends.fill(next).map_err(invalid_backup)?;
         if appends.end <= log.end() {
-            return Err(format!("The backup has no batch at offset {}.", log.end()));
+            return Err(RoundError::MissingBatch(log.end()));
         }
         append(tier, partition, appends).await?;
     }
+
     end_transactions(tier, partition, pointer, None).await?;
-    partition.delete_before(Offset(pointer.log_start)).map_err(|code| code.to_string())
+    // These offsets were already deleted in the old cluster.
+    partition.delete_before(Offset(pointer.log_start))?;
+    Ok(())
+}
+
+fn invalid_backup(cause: chronik_mirror::Cause) -> RoundError {
+    RoundError::InvalidBackup(cause.text)
+}
+
+/// Handles a failed read at `from`. If the operator allows it, markers and placeholders replace the
+/// smallest known damage that contains this offset.
+async fn skip_damage(
+    tier: &Tier,
+    partition: &Partition,
+    pointer: &Arc<TierPointer>,
+    from: Offset,
+    cause: Cause,
+) -> Result<(), RoundError> {
+    check_skips(tier, &cause)?;
+    let damage = tier.objects.damage_of(pointer);
+    let end = damage
+        .iter()
+        .filter(|part| part.offsets.contains(&from.0))
+        .map(|part| Offset(part.offsets.end))
+        .min();
+    let Some(end) = end else { return Err(RoundError::Store(cause)) };
+
+    let Partition { topic, tp, .. } = partition;
+    let text = format!(
+        "The restore skips the offsets {from} to {} of {topic}-{}. {}",
+        end.0 - 1,
+        tp.partition,
+        cause.text
+    );
+    tracing::warn!("{text}");
+    super::add_loss_event(tier, topic, text);
+
+    end_transactions(tier, partition, pointer, Some(end)).await
 }
 
 /// Checks that the restore can continue without what a read has not returned.
-fn check_skips(tier: &Tier, cause: &Cause) -> Result<(), String> {
+fn check_skips(tier: &Tier, cause: &Cause) -> Result<(), RoundError> {
     let skips = tier
         .core
         .committed
@@ -121,75 +158,97 @@ fn check_skips(tier: &Tier, cause: &Cause) -> Result<(), String> {
         .is_some_and(|restore| restore.skips_missing);
     match cause.kind {
         CauseKind::DamagedObject if skips => Ok(()),
-        CauseKind::DamagedObject => Err(format!(
-            "{} Put it back, or repeat `chronik tier restore` with --skip-missing.",
-            cause.text
-        )),
-        _ => Err(cause.text.clone()),
+        CauseKind::DamagedObject => Err(RoundError::ObjectNeeded(cause.clone())),
+        _ => Err(RoundError::Store(cause.clone())),
     }
 }
 
-/// All transactions in a backup were decided, but their markers can follow after its end, or be among the lost offsets
-/// before `gap_end`, which become placeholders.
+/// Appends markers for the open transactions of the log, and placeholders up to `gap_end`.
+///
+/// All transactions in a backup were decided, but their markers can follow after its end, or be
+/// among the lost offsets before `gap_end`.
 async fn end_transactions(
     tier: &Tier,
     partition: &Partition,
     pointer: &Arc<TierPointer>,
     gap_end: Option<Offset>,
-) -> Result<(), String> {
-    let log = Arc::clone(&partition.log);
+) -> Result<(), RoundError> {
+    let log = &partition.log;
     let mut appends = Appends::after(log.end(), log.leader_epoch());
-    let mut producers =
-        tier.core.reader.run(move || log.producers()).await.map_err(|error| error.to_string())?;
-    producers.sort_by_key(|producer| producer.producer_id);
-    let mut markers = Vec::new();
-    for producer in producers {
-        let Some(start) =
-            producer.transaction_start.map(|start| start.max(Offset(pointer.log_start)))
-        else {
-            continue;
-        };
-        let limit = ReadLimit { max_bytes: 1, end: Offset(pointer.end), at_least_one: true };
-        let first = wait_for(|| tier.cache.read(pointer, start, limit))
-            .await
-            .map_err(|cause| cause.text)?;
-        let abort = first.aborted.iter().find(|one| one.producer_id == producer.producer_id);
-        if abort.zip(gap_end).is_none_or(|(abort, end)| abort.last_offset < end) {
-            let producer_id = producer.producer_id.0;
-            let epoch = producer.epoch.0.into();
-            let open =
-                OpenTransaction { producer_id, epoch, last: start.0, is_aborted: abort.is_some() };
-            markers.push((open, producer.coordinator_epoch));
-        }
-    }
+    let mut markers = missing_markers(tier, partition, pointer, gap_end).await?;
     if let Some(end) = gap_end {
-        // The lost markers have had these offsets, but it is unknown which of the commits are among them.
-        markers.sort_by_key(|(open, _)| !open.is_aborted);
+        // The markers must fit into the gap. The aborts are first, because they are known to have
+        // been in it. A commit that does not fit stays open for a later marker.
+        markers.sort_by_key(|missing| !missing.transaction.is_aborted);
         markers.truncate(usize::try_from(end.since(appends.end)).unwrap_or(0));
     }
-    for (open, coordinator_epoch) in markers {
-        push_marker(&mut appends, pointer, &open, coordinator_epoch)?;
+
+    for MissingMarker { transaction, coordinator_epoch } in markers {
+        push_marker(&mut appends, pointer, &transaction, coordinator_epoch)?;
     }
-    appends.fill(gap_end.unwrap_or(appends.end)).map_err(|cause| cause.text)?;
+    appends.fill(gap_end.unwrap_or(appends.end)).map_err(invalid_backup)?;
     append(tier, partition, appends).await
 }
 
-/// Appends the markers that followed the end of a tier. Without them, a copy of the log would have open transactions.
-async fn end_tier(tier: &Tier, partition: &Partition, pointer: &TierPointer) -> Result<(), String> {
-    let (log, Some(newest)) = (&partition.log, pointer.newest) else { return Ok(()) };
+/// The markers for the open transactions of the log, by producer. An abort whose marker is known to
+/// follow after `gap_end` needs none.
+async fn missing_markers(
+    tier: &Tier,
+    partition: &Partition,
+    pointer: &Arc<TierPointer>,
+    gap_end: Option<Offset>,
+) -> Result<Vec<MissingMarker>, RoundError> {
+    let log = Arc::clone(&partition.log);
+    let mut producers = tier.core.reader.run(move || log.producers()).await?;
+    producers.sort_by_key(|producer| producer.producer_id);
+
+    let mut markers = Vec::new();
+    for producer in producers {
+        let Some(start) = producer.transaction_start else { continue };
+        let start = start.max(Offset(pointer.log_start));
+
+        // The read of the first batch lists the transaction if it was aborted.
+        let limit = ReadLimit { max_bytes: 1, end: Offset(pointer.end), at_least_one: true };
+        let first = wait_for(|| tier.cache.read(pointer, start, limit)).await?;
+        let abort = first.aborted.iter().find(|abort| abort.producer_id == producer.producer_id);
+        if let Some(abort) = abort
+            && gap_end.is_some_and(|end| abort.last_offset >= end)
+        {
+            continue;
+        }
+
+        let transaction = OpenTransaction {
+            producer_id: producer.producer_id.0,
+            epoch: producer.epoch.0.into(),
+            last: start.0,
+            is_aborted: abort.is_some(),
+        };
+        markers.push(MissingMarker { transaction, coordinator_epoch: producer.coordinator_epoch });
+    }
+    Ok(markers)
+}
+
+/// Appends the markers that followed the end of a tier. Without them, a copy of the log would have
+/// open transactions.
+async fn end_tier(
+    tier: &Tier,
+    partition: &Partition,
+    pointer: &TierPointer,
+) -> Result<(), RoundError> {
+    let Some(newest) = pointer.newest else { return Ok(()) };
     let open = match tier.objects.trailer(partition.tp, newest).await {
         Ok(trailer) => trailer.open.clone(),
         Err(cause) => {
             check_skips(tier, &cause)?;
             // Only the transactions that began before the lost object have readable records.
-            Transactions::at(&tier.objects, pointer, newest.first)
-                .await
-                .map_err(|cause| cause.text)?
-                .open
+            Transactions::at(&tier.objects, pointer, newest.first).await?.open
         }
     };
-    let appended = usize::try_from(log.end().0 - pointer.end)
-        .map_err(|_| "The log does not continue its tier yet.")?;
+
+    // Each offset after the tier end has one of these markers, from an earlier attempt or leader.
+    let log = &partition.log;
+    let appended =
+        usize::try_from(log.end().0 - pointer.end).map_err(|_| RoundError::LogBehindTier)?;
     let mut appends = Appends::after(log.end(), LeaderEpoch(pointer.last_epoch));
     for open in open.iter().skip(appended) {
         push_marker(&mut appends, pointer, open, 0)?;
@@ -202,19 +261,19 @@ fn push_marker(
     pointer: &TierPointer,
     open: &OpenTransaction,
     coordinator_epoch: i32,
-) -> Result<(), String> {
+) -> Result<(), RoundError> {
     let time = Timestamp(pointer.max_timestamp.max(0));
-    let batch = marker(open, coordinator_epoch, time, (appends.end, appends.epoch))?;
-    let header = BatchHeader::of(&batch).map_err(|error| error.to_string())?;
-    appends.push(&header, &batch, 0, &LIMITS).map_err(|cause| cause.text)
+    let batch = marker(open, coordinator_epoch, time, appends.end, appends.epoch)?;
+    let header = BatchHeader::of(&batch)?;
+    appends.push(&header, &batch, 0, &LIMITS).map_err(invalid_backup)
 }
 
 /// Appends, and waits until the whole log is replicated.
-async fn append(tier: &Tier, partition: &Partition, appends: Appends) -> Result<(), String> {
+async fn append(tier: &Tier, partition: &Partition, appends: Appends) -> Result<(), RoundError> {
     let deadline = tier.core.after(TIMEOUT);
     let end = appends.end;
-    let failed =
-        |reason: &dyn std::fmt::Display| format!("The log does not accept the backup: {reason}.");
+    let failed = |reason: &dyn std::fmt::Display| RoundError::NotAppended(reason.to_string());
+
     for batches in appends.finish() {
         let mut permit = tier
             .core
@@ -224,6 +283,7 @@ async fn append(tier: &Tier, partition: &Partition, appends: Appends) -> Result<
         let appended = partition.append_copied(&mut permit, batches);
         appended.map_err(|error| failed(&error.message.unwrap_or(error.code.name().into())))?;
     }
+
     tier.core
         .until_replicated(partition, end, deadline)
         .await

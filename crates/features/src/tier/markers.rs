@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::{Bytes, BytesMut};
 use chronik_metadata::record::TierPointer;
 use chronik_protocol::batch::{
-    EndTransactionMarker, TransactionResult, assign_base_offset, end_transaction_marker,
+    BuildError, EndTransactionMarker, TransactionResult, assign_base_offset, end_transaction_marker,
 };
 use chronik_tier::{Aborted, Cause, ObjectBuilder, Objects, OpenTransaction, lost_markers};
 use chronik_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
@@ -22,41 +22,44 @@ pub(super) struct Transactions {
 }
 
 impl Transactions {
-    /// Those of the trailer before the offset, and of the blocks in between.
+    /// The transactions at `offset`. Searches backwards for an object whose trailer has the
+    /// transactions at its end, and applies the blocks between that end and `offset`.
     pub async fn at(
         remote: &RemoteObjects,
         pointer: &TierPointer,
         offset: i64,
     ) -> Result<Self, Cause> {
         let tp = pointer.tp();
-        let mut found = Self { offset, ..Self::default() };
+        let mut known = Self { offset, ..Self::default() };
         let mut start = offset;
+        // The blocks from `start` to `offset`, the last one first.
         let mut blocks = Vec::new();
         while start > pointer.log_start {
             let object =
                 remote.next(pointer, &mut Objects::new(pointer, start - 1), |_| true).await?;
             let Some(object) = object.filter(|object| object.first < start) else { break };
             let Some(trailer) = unless_damaged(remote.trailer(tp, object).await)? else { break };
-            found.aborted.extend(&trailer.aborted);
+            known.aborted.extend(&trailer.aborted);
             if trailer.blocks.last().is_some_and(|last| last.end == start) {
-                found.open.clone_from(&trailer.open);
+                known.open.clone_from(&trailer.open);
                 break;
             }
+
             let before: Vec<_> = trailer.ranges(object.first..start).flatten().copied().collect();
             for block in before.into_iter().rev() {
-                blocks.extend(
-                    unless_damaged(remote.read_blocks(tp, object, &[block]).await)?
-                        .into_iter()
-                        .flatten(),
-                );
+                let read = unless_damaged(remote.read_blocks(tp, object, &[block]).await)?;
+                blocks.extend(read.unwrap_or_default());
             }
             start = object.first;
         }
+
         let mut builder = ObjectBuilder::new(start);
-        blocks.into_iter().rev().for_each(|block| builder.push(block));
-        found.aborted.sort_by_key(|one| one.first);
-        found.aborted.dedup_by_key(|one| one.last);
-        Ok(Self { open: builder.open(found.open, &found.aborted), ..found })
+        for block in blocks.into_iter().rev() {
+            builder.push(block);
+        }
+        known.aborted.sort_by_key(|abort| abort.first);
+        known.aborted.dedup_by_key(|abort| abort.last);
+        Ok(Self { open: builder.open(known.open, &known.aborted), ..known })
     }
 }
 
@@ -66,12 +69,12 @@ pub(super) fn gap(
     epoch: LeaderEpoch,
     open: &[OpenTransaction],
     aborted: &[Aborted],
-) -> Result<Bytes, String> {
+) -> Result<Bytes, BuildError> {
     let mut block = BytesMut::new();
     let mut next = lost.start;
     for (offset, transaction) in lost_markers(lost.clone(), open, aborted) {
         block.extend_from_slice(&placeholders(next..offset, epoch));
-        block.extend_from_slice(&marker(&transaction, 0, Timestamp(0), (Offset(offset), epoch))?);
+        block.extend_from_slice(&marker(&transaction, 0, Timestamp(0), Offset(offset), epoch)?);
         next = offset + 1;
     }
     block.extend_from_slice(&placeholders(next..lost.end, epoch));
@@ -83,15 +86,15 @@ pub(super) fn marker(
     transaction: &OpenTransaction,
     coordinator_epoch: i32,
     time: Timestamp,
-    (offset, leader_epoch): (Offset, LeaderEpoch),
-) -> Result<BytesMut, String> {
+    offset: Offset,
+    leader_epoch: LeaderEpoch,
+) -> Result<BytesMut, BuildError> {
     let result =
         if transaction.is_aborted { TransactionResult::Abort } else { TransactionResult::Commit };
     let marker = EndTransactionMarker { result, coordinator_epoch: coordinator_epoch.max(0) };
     let epoch = ProducerEpoch(i16::try_from(transaction.epoch).unwrap_or(0));
     let mut batch =
-        end_transaction_marker(marker, ProducerId(transaction.producer_id), epoch, time)
-            .map_err(|error| error.to_string())?;
+        end_transaction_marker(marker, ProducerId(transaction.producer_id), epoch, time)?;
     assign_base_offset(&mut batch, offset, leader_epoch);
     Ok(batch)
 }

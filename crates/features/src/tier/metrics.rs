@@ -1,7 +1,6 @@
 //! Tiered storage on this broker, read at each scrape. Without a store there are no series.
 
 use std::fmt;
-use std::iter::once;
 
 use chronik_core::metrics::series::{Label, counters};
 use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet};
@@ -12,12 +11,13 @@ use crate::tier::{Tier, catalogs, report};
 
 pub(super) fn encode(tier: &Tier, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
     let image = tier.core.image();
-    let series = usize::from(tier.store.exists());
+    let has_store = tier.store.exists();
     let totals = report::totals(tier);
     let store = &tier.store;
     let now = tier.core.env.clock.wall().0;
     let age = catalogs::newest(tier, &image)
         .map(|newest| now.saturating_sub(newest.time_ms).max(0) as f64 / 1000.0);
+
     for (name, help, value) in [
         (
             "tier_remote_bytes",
@@ -42,15 +42,20 @@ pub(super) fn encode(tier: &Tier, encoder: &mut DescriptorEncoder<'_>) -> fmt::R
         ("tier_cache_bytes", "Memory of downloaded records", Some(tier.cache.bytes() as f64)),
     ] {
         let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-        value.iter().take(series).try_for_each(|value| family.encode_gauge(value))?;
+        if has_store && let Some(value) = value {
+            family.encode_gauge(&value)?;
+        }
     }
-    let requests = Operation::ALL.into_iter().filter(|_| series > 0).flat_map(|operation| {
+
+    let operations: &[Operation] = if has_store { &Operation::ALL } else { &[] };
+    let requests = operations.iter().flat_map(|&operation| {
         let requests = store.requests(operation);
         [("ok", requests.succeeded), ("error", requests.failed)].map(|(result, count)| {
             ([("type", Label::Text(operation.name())), ("result", Label::Text(result))], count)
         })
     });
     counters(encoder, ("tier_requests", "Requests to the object store"), requests)?;
+
     for (name, help, operation) in [
         (
             "tier_uploaded_bytes",
@@ -64,8 +69,10 @@ pub(super) fn encode(tier: &Tier, encoder: &mut DescriptorEncoder<'_>) -> fmt::R
         ),
     ] {
         let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
-        let mut bytes = once(store.requests(operation).bytes).take(series);
-        bytes.try_for_each(|bytes| family.encode_counter::<NoLabelSet, _, u64>(&bytes, None))?;
+        let bytes = store.requests(operation).bytes;
+        if has_store {
+            family.encode_counter::<NoLabelSet, _, u64>(&bytes, None)?;
+        }
     }
     Ok(())
 }

@@ -22,13 +22,16 @@ use crate::store::Store;
 type Key = (TopicPartition, u64);
 /// The first read fills it, and concurrent ones wait for that.
 type Cell = Arc<OnceCell<Arc<Trailer>>>;
-/// Limit of the damaged trailers of a partition that are remembered, and of its other damaged parts. The check after their
-/// repair finds the next trailers.
+/// Limit of the damaged trailers of a partition that are remembered, and of its other damaged
+/// parts. The check after their repair finds the next trailers.
 const DAMAGED_MAX: usize = 256;
-/// The search for the trailer that replaces a lost one ends with the generation in which it has read this many.
+/// The search for the trailer that replaces a lost one ends with the generation in which it has
+/// read this many.
 const SURVIVORS_MIN: usize = 32;
 /// The time for which its result is used.
 const SURVIVORS_TIME: Duration = Duration::from_secs(30);
+/// An estimate of the memory of an entry in the cache, without its trailer.
+const ENTRY_BYTES: usize = 256;
 
 /// A part of an object that could not be read.
 #[derive(Clone)]
@@ -42,25 +45,46 @@ pub(super) struct Damaged {
     number: u64,
 }
 
-/// The result of a search for survivors, with its time.
-type Survivors = (Monotonic, Arc<OnceCell<Arc<[TierObject]>>>);
+/// A search for the survivors of a lost list, which concurrent readers share.
+struct SurvivorSearch {
+    began: Monotonic,
+    result: Arc<OnceCell<Arc<[TierObject]>>>,
+}
 
-#[derive(Default)]
-struct Trailers {
-    /// With the number of the last use, and the size.
-    cells: BTreeMap<Key, (Cell, u64, usize)>,
-    uses: u64,
+struct CachedTrailer {
+    cell: Cell,
+    /// The value of [`Trailers::uses`] at its last use.
+    last_use: u64,
     bytes: usize,
 }
 
-/// See the module.
+#[derive(Default)]
+struct Trailers {
+    entries: BTreeMap<Key, CachedTrailer>,
+    uses: u64,
+    /// The sum of the sizes of the entries.
+    bytes: usize,
+}
+
+impl Trailers {
+    /// Drops the half of the entries that was used least recently. There must be an entry.
+    fn drop_older_half(&mut self) {
+        let mut uses: Vec<u64> = self.entries.values().map(|entry| entry.last_use).collect();
+        let middle = uses.len() / 2;
+        let median = *uses.select_nth_unstable(middle).1;
+        self.entries.retain(|_, entry| entry.last_use > median);
+        self.bytes = self.entries.values().map(|entry| entry.bytes).sum();
+    }
+}
+
+/// The reader of objects on a broker. It checks all bytes, caches trailers, and remembers damage.
 pub(super) struct RemoteObjects {
     pub store: Arc<Store>,
     trailers: Mutex<Trailers>,
     trailer_bytes_max: usize,
     damaged: Mutex<BTreeMap<TopicPartition, Vec<Damaged>>>,
     failed_reads: AtomicU64,
-    survivors: Mutex<BTreeMap<Key, Survivors>>,
+    survivors: Mutex<BTreeMap<Key, SurvivorSearch>>,
 }
 
 impl RemoteObjects {
@@ -75,24 +99,23 @@ impl RemoteObjects {
         }
     }
 
-    /// The place of a trailer in the cache. At the limit, the half that was used least recently is dropped.
+    /// The place of a trailer in the cache. At the limit, the half that was used least recently is
+    /// dropped.
     fn cell(&self, tp: TopicPartition, object: &TierObject) -> Cell {
-        let Trailers { cells, uses, bytes } = &mut *self.trailers.lock();
-        if *bytes > self.trailer_bytes_max {
-            let mut times: Vec<u64> = cells.values().map(|(_, used, _)| *used).collect();
-            let middle = times.len() / 2;
-            let oldest = *times.select_nth_unstable(middle).1;
-            cells.retain(|_, (_, used, _)| *used > oldest);
-            *bytes = cells.values().map(|(_, _, size)| size).sum();
+        let mut trailers = self.trailers.lock();
+        if trailers.bytes > self.trailer_bytes_max {
+            trailers.drop_older_half();
         }
-        let (cell, used, _) = cells.entry((tp, object.random)).or_insert_with(|| {
-            let size = 256 + 2 * object.trailer_bytes as usize;
-            *bytes += size;
-            (Arc::default(), 0, size)
+
+        let Trailers { entries, uses, bytes: total_bytes } = &mut *trailers;
+        let entry = entries.entry((tp, object.random)).or_insert_with(|| {
+            let bytes = ENTRY_BYTES + 2 * object.trailer_bytes as usize;
+            *total_bytes += bytes;
+            CachedTrailer { cell: Arc::default(), last_use: 0, bytes }
         });
         *uses += 1;
-        *used = *uses;
-        Arc::clone(cell)
+        entry.last_use = *uses;
+        Arc::clone(&entry.cell)
     }
 
     /// Adds the trailer of a new object, which the next upload needs.
@@ -100,6 +123,7 @@ impl RemoteObjects {
         let _ = self.cell(tp, object).set(trailer);
     }
 
+    /// The trailer of an object, from the cache if it is there.
     pub async fn trailer(
         &self,
         tp: TopicPartition,
@@ -121,7 +145,7 @@ impl RemoteObjects {
             .store
             .get_checked(&names::object(tp, &object), Some(Trailer::span(&object)), check)
             .await;
-        self.note(tp, object, None, read.map(Arc::new))
+        self.record_damage(tp, object, None, read.map(Arc::new))
     }
 
     /// The bytes of each of these consecutive blocks.
@@ -136,11 +160,12 @@ impl RemoteObjects {
         let blocks = blocks.to_vec();
         let check = move |bytes| Block::split(&blocks, bytes).map_err(|damage| damage.to_string());
         let read = self.store.get_checked(&names::object(tp, &object), Some(span), check).await;
-        self.note(tp, object, Some(offsets), read)
+        self.record_damage(tp, object, Some(offsets), read)
     }
 
-    /// Remembers a damaged part: these blocks, or else the trailer.
-    fn note<T>(
+    /// Passes on the result of a read, and remembers its damage. `blocks` has the offsets of the
+    /// read blocks, or is `None` for the trailer.
+    fn record_damage<T>(
         &self,
         tp: TopicPartition,
         object: TierObject,
@@ -151,10 +176,12 @@ impl RemoteObjects {
             Err(cause) if cause.kind == CauseKind::DamagedObject => cause,
             other => return other,
         };
+
         let is_trailer = blocks.is_none();
-        let offsets = blocks.map_or(object.first..object.end, |of| {
-            of.start.max(object.first)..of.end.min(object.end)
-        });
+        let offsets = match blocks {
+            Some(blocks) => blocks.start.max(object.first)..blocks.end.min(object.end),
+            None => object.first..object.end,
+        };
         let what = if object.is_list { "It lists objects with" } else { "This affects" };
         let cause = cause.kind.because(format!(
             "{} {what} the offsets {} to {}.",
@@ -162,6 +189,7 @@ impl RemoteObjects {
             offsets.start,
             offsets.end - 1
         ));
+
         let number = self.failed_reads.fetch_add(1, Ordering::Relaxed);
         let new = Damaged { object, offsets, is_trailer, cause: cause.clone(), number };
         let mut damaged = self.damaged.lock();
@@ -192,38 +220,41 @@ impl RemoteObjects {
         damaged.keys().filter_map(|tp| image.pointer(*tp).cloned()).collect()
     }
 
-    /// Runs a check that reads all known damage of a partition again, and forgets what it does not find.
+    /// Runs a check that reads all known damage of a partition again, and forgets what it does not
+    /// find.
     pub async fn renew_damage(
         &self,
         tp: TopicPartition,
         check: impl Future<Output = Result<(), Cause>>,
     ) -> Result<(), Cause> {
-        let first = self.failed_reads.load(Ordering::Relaxed);
+        let first_of_check = self.failed_reads.load(Ordering::Relaxed);
         check.await?;
-        self.damaged.lock().entry(tp).and_modify(|parts| parts.retain(|part| part.number >= first));
+
+        if let Some(parts) = self.damaged.lock().get_mut(&tp) {
+            parts.retain(|part| part.number >= first_of_check);
+        }
         Ok(())
     }
 
-    /// The objects that the store lists for a partition under these clusters, of which only the names are known.
+    /// The objects that the store lists for a partition under these clusters, of which only the
+    /// names are known.
     pub async fn listed(
         &self,
         tp: TopicPartition,
-        clusters: impl IntoIterator<Item = TierObject>,
+        clusters: BTreeSet<Uuid>,
     ) -> Result<Vec<TierObject>, Cause> {
         let mut listed = Vec::new();
-        for cluster in
-            clusters.into_iter().map(|of| Uuid::from(of.cluster_id)).collect::<BTreeSet<_>>()
-        {
-            let all = self.store.names(&names::partition(cluster, tp)).await?;
-            listed.extend(all.iter().filter_map(|name| ObjectName::parse(cluster, name)).map(
-                |ObjectName { generation, catalog, random, .. }| TierObject {
+        for cluster in clusters {
+            for name in self.store.names(&names::partition(cluster, tp)).await? {
+                let Some(name) = ObjectName::parse(cluster, &name) else { continue };
+                listed.push(TierObject {
                     cluster_id: cluster.into(),
-                    generation,
-                    catalog,
-                    random,
+                    generation: name.generation,
+                    catalog: name.catalog,
+                    random: name.random,
                     ..TierObject::default()
-                },
-            ));
+                });
+            }
         }
         Ok(listed)
     }
@@ -237,28 +268,37 @@ impl RemoteObjects {
         let tp = pointer.tp();
         let now = self.store.clock.monotonic();
         let cell = {
-            let mut all = self.survivors.lock();
-            all.retain(|_, (at, _)| now.since(*at) < SURVIVORS_TIME);
-            Arc::clone(&all.entry((tp, lost.random)).or_insert((now, Arc::default())).1)
+            let mut searches = self.survivors.lock();
+            searches.retain(|_, search| now.since(search.began) < SURVIVORS_TIME);
+            let new = SurvivorSearch { began: now, result: Arc::default() };
+            Arc::clone(&searches.entry((tp, lost.random)).or_insert(new).result)
         };
-        let search = async || {
-            let mut listed = self.listed(tp, [lost]).await?;
-            listed.retain(|one| {
-                one.random != lost.random
-                    && (pointer.lowest_generation()..=lost.generation).contains(&one.generation)
-            });
-            listed.sort_by_key(|one| std::cmp::Reverse(one.generation));
-            let mut found = Vec::new();
-            for generation in listed.chunk_by(|a, b| a.generation == b.generation) {
-                if found.len() < SURVIVORS_MIN {
-                    let reads: Vec<_> =
-                        generation.iter().map(|one| self.identify(tp, *one)).collect();
-                    found.extend(try_join_all(reads).await?.into_iter().flatten());
-                }
+        cell.get_or_try_init(|| self.search_survivors(pointer, lost)).await.cloned()
+    }
+
+    async fn search_survivors(
+        &self,
+        pointer: &TierPointer,
+        lost: TierObject,
+    ) -> Result<Arc<[TierObject]>, Cause> {
+        let tp = pointer.tp();
+        let generations = pointer.lowest_generation()..=lost.generation;
+        let mut listed = self.listed(tp, BTreeSet::from([Uuid::from(lost.cluster_id)])).await?;
+        listed.retain(|object| {
+            object.random != lost.random && generations.contains(&object.generation)
+        });
+        listed.sort_by_key(|object| std::cmp::Reverse(object.generation));
+
+        let mut survivors = Vec::new();
+        for generation in listed.chunk_by(|a, b| a.generation == b.generation) {
+            if survivors.len() >= SURVIVORS_MIN {
+                break;
             }
-            Ok(found.into())
-        };
-        cell.get_or_try_init(search).await.cloned()
+            let reads: Vec<_> =
+                generation.iter().map(|object| self.identify(tp, *object)).collect();
+            survivors.extend(try_join_all(reads).await?.into_iter().flatten());
+        }
+        Ok(survivors.into())
     }
 
     /// The list in the trailer of an object; `None` if that is damaged.
@@ -271,12 +311,16 @@ impl RemoteObjects {
         let name = names::object(tp, &named);
         let text = |damage: Damage| damage.to_string();
         let Some(size) = store.size(&name).await? else { return Ok(None) };
+
         let read = async {
             let locate = move |footer: Bytes| Trailer::locate(size, &footer).map_err(text);
             let span = store.get_checked(&name, Some(Trailer::footer(size)), locate).await?;
+
             let identify =
                 move |bytes: Bytes| Trailer::identify(named, span.start, &bytes).map_err(text);
             let list = store.get_checked(&name, Some(span.start..size), identify).await?;
+
+            // The checksum of the trailer was in the lost list, so only a second read confirms it.
             let confirm =
                 move |bytes: Bytes| Trailer::read(&list, &bytes).map(|_| list).map_err(text);
             store.get_checked(&name, Some(span.start..size), confirm).await
@@ -284,8 +328,8 @@ impl RemoteObjects {
         unless_damaged(read.await)
     }
 
-    /// Replaces the first entry of `objects`, which is a list without a readable trailer, by what other objects tell about
-    /// it, or else treats it as one object.
+    /// Replaces the first entry of `objects`, which is a list without a readable trailer, by what
+    /// other objects tell about it, or else treats it as one object.
     pub async fn recover(&self, pointer: &TierPointer, objects: &mut Objects) -> Result<(), Cause> {
         let Some(list) = objects.first() else { return Ok(()) };
         if objects.recover(&self.survivors(pointer, list).await?) == Recovered::Nothing {
@@ -304,7 +348,8 @@ impl RemoteObjects {
         Ok(())
     }
 
-    /// Removes the next single object from `objects`. Objects and lists that are not `wanted` are skipped.
+    /// Removes the next single object from `objects`. Objects and lists that are not `wanted` are
+    /// skipped.
     pub async fn next(
         &self,
         pointer: &TierPointer,
@@ -325,13 +370,17 @@ impl RemoteObjects {
     }
 }
 
-/// Adds a part to those of a partition. At the limit it replaces the lowest one, which is the least likely to be on the disk.
+/// Adds a part to those of a partition. At the limit it replaces the lowest one, which is the least
+/// likely to be on the disk.
 fn insert(parts: &mut Vec<Damaged>, new: Damaged) {
     parts.retain(|old| (old.object.random, &old.offsets) != (new.object.random, &new.offsets));
-    let alike = || parts.iter().enumerate().filter(|(_, part)| part.is_trailer == new.is_trailer);
-    if let Some((lowest, _)) = alike().next().filter(|_| alike().count() >= DAMAGED_MAX) {
+
+    let is_same_kind = |part: &Damaged| part.is_trailer == new.is_trailer;
+    let is_full = parts.iter().filter(|part| is_same_kind(part)).count() >= DAMAGED_MAX;
+    if is_full && let Some(lowest) = parts.iter().position(is_same_kind) {
         parts.remove(lowest);
     }
+
     parts.push(new);
     parts.sort_by_key(|part| (part.offsets.start, part.offsets.end));
 }

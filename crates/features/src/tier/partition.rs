@@ -29,7 +29,8 @@ pub struct TierSettings {
     pub uploads: bool,
     /// Whether `retention.ms` and `retention.bytes` apply to the tier.
     pub expires: bool,
-    /// Whether the topic has become compacted, and the disk has all records of this partition, which ends its tier.
+    /// Whether the topic has become compacted, and the disk has all records of this partition,
+    /// which ends its tier.
     pub is_leaving: bool,
 }
 
@@ -49,6 +50,7 @@ pub(super) fn configured_kind(
 }
 
 impl TierSettings {
+    /// The settings of a topic.
     pub fn new(image: &MetadataImage, topic: &str, settings: &TopicSettings) -> Self {
         let TopicSettings { config, mode, .. } = settings;
         let kind = match configured_kind(image, topic, config) {
@@ -68,19 +70,25 @@ impl TierSettings {
         }
     }
 
+    /// The settings of a partition. They differ from those of its topic while a topic that has
+    /// become compacted leaves its tier.
     pub fn of(tier: &Tier, partition: &Partition) -> Self {
         let settings = partition.settings();
-        let is_whole = partition.log.start() <= partition.log_start();
-        let is_tiered = pointer_of(partition).is_some_and(|it| it.kind() == TierKind::Tiered);
+        let is_all_on_disk = partition.log.start() <= partition.log_start();
+        let is_tiered =
+            pointer_of(partition).is_some_and(|pointer| pointer.kind() == TierKind::Tiered);
         let image = &tier.core.committed.borrow().image;
-        let own = Self::new(image, &partition.topic, &settings);
-        let must_leave = own.kind == TierKind::Tiered
+        let of_topic = Self::new(image, &partition.topic, &settings);
+
+        let must_leave = of_topic.kind == TierKind::Tiered
             && image.topic(partition.tp.topic_id).is_some_and(|topic| is_compacted(&topic.configs));
-        match (must_leave, is_tiered) {
-            // Another partition keeps the tier of the topic.
-            (true, false) => Self { kind: TierKind::Backup, ..own },
-            (true, true) if is_whole => Self { is_leaving: true, uploads: false, ..own },
-            _ => own,
+        if must_leave && !is_tiered {
+            // The topic is tiered only because another partition still has a tier.
+            Self { kind: TierKind::Backup, ..of_topic }
+        } else if must_leave && is_all_on_disk {
+            Self { is_leaving: true, uploads: false, ..of_topic }
+        } else {
+            of_topic
         }
     }
 }

@@ -16,22 +16,28 @@ kinds! {
     TIER_DAMAGED: "tier_damaged", Bad,
         "Put the object back, or give up its records.", "chronik tier status";
     TIER_FOREIGN_CATALOG: "tier_foreign_catalog", Bad,
-        "After a takeover, shut this cluster down. Otherwise stop the other cluster with this ID, and claim the store.", "chronik tier status";
+        "After a takeover, shut this cluster down. Otherwise stop the other cluster with this ID, \
+         and claim the store.", "chronik tier status";
     TIER_NOT_COMPACTED: "tier_not_compacted", Warn,
-        "Set cleanup.policy=delete again, or delete the records that are only in the object store.", "chronik tier status";
+        "Set cleanup.policy=delete again, or delete the records that are only in the object store.",
+        "chronik tier status";
     RESTORE_INCOMPLETE: "restore_incomplete", Warn,
         "Wait: the restore continues by itself.", "chronik tier status";
 }
 
+/// One problem for each kind of cause, with the text of its first cause and the topics of all.
 pub(super) fn of(tier: &Tier) -> Vec<Problem> {
     let node = tier.core.options.node_id;
     let image = &tier.core.image();
     let mut by_kind: BTreeMap<CauseKind, (Cause, Vec<&str>)> = BTreeMap::new();
     for (tp, cause) in report::causes(tier, image) {
         let topic = tp.and_then(|tp| image.topic(tp.topic_id)).map(|topic| &*topic.name);
-        by_kind.entry(cause.kind).or_insert((cause, Vec::new())).1.extend(topic);
+        let (_, topics) = by_kind.entry(cause.kind).or_insert((cause, Vec::new()));
+        topics.extend(topic);
     }
-    let faults = by_kind.into_values().map(|(Cause { kind: cause, text }, topics)| {
+
+    let mut problems = Vec::new();
+    for (Cause { kind: cause, text }, topics) in by_kind.into_values() {
         let (kind, text) = match cause {
             CauseKind::NoStore
             | CauseKind::StoreFailed
@@ -42,17 +48,23 @@ pub(super) fn of(tier: &Tier) -> Vec<Problem> {
             CauseKind::Behind => {
                 (&TIER_BEHIND, "Records wait too long for their upload.".to_owned())
             }
-            CauseKind::NotCompacted => (&TIER_NOT_COMPACTED, "Topics with records in the object store are not compacted, against their cleanup.policy.".to_owned()),
+            CauseKind::NotCompacted => {
+                let text = "Topics with records in the object store are not compacted, against \
+                            their cleanup.policy.";
+                (&TIER_NOT_COMPACTED, text.to_owned())
+            }
             CauseKind::RestoreFailed => (&RESTORE_INCOMPLETE, text),
         };
         let (name, remedy) = cause.describe();
         let problem = Problem::of_node(kind, node, format!("Node {node}: {text}"))
             .subject(name)
             .topics(topics);
-        Problem { remedy: remedy.to_owned(), ..problem }
-    });
-    let text = "A restore is running, so topics accept no writes.";
-    faults
-        .chain(image.running_restore().map(|_| Problem::new(&RESTORE_INCOMPLETE, text.to_owned())))
-        .collect()
+        problems.push(Problem { remedy: remedy.to_owned(), ..problem });
+    }
+
+    if image.running_restore().is_some() {
+        let text = "A restore is running, so topics accept no writes.";
+        problems.push(Problem::new(&RESTORE_INCOMPLETE, text.to_owned()));
+    }
+    problems
 }

@@ -16,12 +16,13 @@ use chronik_controller::{
     restored_shards,
 };
 use chronik_coordinator::group::{EmptyGroups, LowerOffsets};
+use chronik_core::controller::ControllerError;
 use chronik_core::controller::client::{ITEMS_PER_REQUEST, split_by_weight};
 use chronik_metadata::record::{RestoreState, TakenOver, TierRestore};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_mirror::{SourceSetting, settings_to_copy};
-use chronik_tier::CauseKind;
 use chronik_tier::catalog::{Catalog, to_restore};
+use chronik_tier::{Cause, CauseKind};
 use chronik_types::internal_topics::{
     CONSUMER_OFFSETS, SCHEMAS, TRANSACTION_STATE, is_internal_log,
 };
@@ -33,8 +34,31 @@ use crate::registry::adoption::first_id_after_loss;
 use crate::tier::Tier;
 
 const BACKUP: &str = "remote.log.backup.enable";
+const REMOTE_STORAGE: &str = "remote.storage.enable";
+/// The operation of IncrementalAlterConfigs that sets a value.
+const SET: i8 = 0;
 /// Limit of the rights or settings in one request.
 const RIGHTS_PER_REQUEST: usize = 25;
+
+/// The reason why a step of a restore has failed. The step is repeated after a tick.
+#[derive(Debug, thiserror::Error)]
+enum RestoreError {
+    #[error("{}", .0.text)]
+    Catalog(Cause),
+    #[error("A setting is not stored: {0}.")]
+    Setting(ControllerError),
+    #[error("An ACL is not stored: {0}")]
+    Acl(ApiError),
+    #[error("The backup cannot continue: {0}")]
+    Backup(ApiError),
+    /// Another feature has not restored its part of the catalog.
+    #[error("{0}")]
+    Feature(String),
+    #[error("The topics are not created: {0}")]
+    Topics(ApiError),
+    #[error(transparent)]
+    Settle(ApiError),
+}
 
 /// A restore that can begin.
 pub(crate) struct Selected {
@@ -43,23 +67,27 @@ pub(crate) struct Selected {
     bytes: Bytes,
 }
 
-/// The topics that a restore creates. The coordinator of transactions and the logs of the cluster start empty.
+/// The topics that a restore creates. The coordinator of transactions and the logs of the cluster
+/// start empty.
 pub(crate) fn restored_topics(image: &MetadataImage) -> impl Iterator<Item = &Arc<Topic>> {
     image
         .topics_by_name()
         .filter(|topic| !is_internal_log(&topic.name) && *topic.name != *TRANSACTION_STATE)
 }
 
-/// Reads the newest catalog of `cluster` up to a time. A repetition selects the catalog of the running restore.
+/// Reads the newest catalog of `cluster` up to a time. A repetition selects the catalog of the
+/// running restore.
 pub(crate) async fn select(
     tier: &Tier,
     cluster: Uuid,
     at_ms: Option<i64>,
 ) -> Result<Selected, ApiError> {
     if cluster == tier.core.cluster_id {
-        let message = "A restored cluster needs a new ID. Start an empty one without cluster.id, or with another value.";
+        let message = "A restored cluster needs a new ID. Start an empty one without cluster.id, \
+                       or with another value.";
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
     }
+
     let image = tier.core.image();
     let begun = image.tier_state().restore.as_ref();
     let begun = begun.filter(|begun| {
@@ -68,6 +96,7 @@ pub(crate) async fn select(
     });
     let listed = catalogs::list(tier, cluster).await.map_err(store_error)?;
     let newest = to_restore(&listed, at_ms);
+
     let catalog = match begun {
         Some(begun)
             if at_ms.is_none()
@@ -75,25 +104,30 @@ pub(crate) async fn select(
         {
             Some(&begun.catalog)
         }
-        _ => check_empty(&image).map(|()| newest)?,
+        _ => {
+            check_empty(&image)?;
+            newest
+        }
     };
-    let catalog = *catalog.ok_or_else(|| {
+    let Some(&catalog) = catalog else {
         let url = &tier.store.url;
         let when = if listed.is_empty() { "" } else { " up to this time" };
-        let message = format!("{url} has no catalog of the cluster {cluster}{when}; `chronik tier catalogs` lists them.");
-        ApiError::new(ErrorCode::ResourceNotFound, message)
-    })?;
+        let message = format!(
+            "{url} has no catalog of the cluster {cluster}{when}; `chronik tier catalogs` lists \
+             them."
+        );
+        return Err(ApiError::new(ErrorCode::ResourceNotFound, message));
+    };
+
     let (content, bytes) = catalogs::read(tier, cluster, &catalog).await.map_err(|cause| {
-        store_error(
-            cause
-                .kind
-                .because(format!("{} With --at, an earlier catalog can be restored.", cause.text)),
-        )
+        let text = format!("{} With --at, an earlier catalog can be restored.", cause.text);
+        store_error(cause.kind.because(text))
     })?;
     if content.image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL) {
         check_recovery_level(&image, "This catalog")
             .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
     }
+
     let restore = TierRestore { cluster_id: cluster.into(), catalog, ..TierRestore::default() };
     Ok(Selected { restore, content, bytes })
 }
@@ -104,14 +138,17 @@ impl Selected {
         let TierRestore { cluster_id, catalog, taken_over, .. } = &mut self.restore;
         let number =
             takeover::run(tier, (*cluster_id).into(), *catalog, self.bytes.clone()).await?;
-        taken_over.extend(
-            self.content.image.tier_state().restore.iter().flat_map(|earlier| &earlier.taken_over),
-        );
+
+        // The restored pointers can also reach objects of clusters that the old one had taken over.
+        if let Some(earlier) = &self.content.image.tier_state().restore {
+            taken_over.extend(&earlier.taken_over);
+        }
         taken_over.push(TakenOver { cluster_id: *cluster_id, catalog: number });
         Ok(())
     }
 }
 
+/// Repeats the current step of a restore once in a tick, while a restore is running.
 pub(super) async fn run(tier: &Arc<Tier>) {
     let mut committed = tier.core.committed.clone();
     loop {
@@ -119,6 +156,7 @@ pub(super) async fn run(tier: &Arc<Tier>) {
             now.image.running_restore().is_some() && tier.core.is_registered(&now.image)
         });
         let Ok(image) = running.await.map(|now| now.image.clone()) else { return };
+
         let result = match image.running_restore() {
             Some(restore) if restore.state() == RestoreState::Loading => {
                 settle(tier, &image, restore).await
@@ -127,46 +165,27 @@ pub(super) async fn run(tier: &Arc<Tier>) {
             _ => Ok(()),
         };
         *tier.restore_failure.lock() =
-            result.err().map(|reason| CauseKind::RestoreFailed.because(reason));
+            result.err().map(|error| CauseKind::RestoreFailed.because(error.to_string()));
         tokio::time::sleep(super::tick(tier)).await;
     }
 }
 
-async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), String> {
+/// Creates the settings and rights of the catalog, and then its topics.
+async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), RestoreError> {
     let (content, _) = catalogs::read(tier, restore.cluster_id.into(), &restore.catalog)
         .await
-        .map_err(|cause| cause.text)?;
+        .map_err(RestoreError::Catalog)?;
+
     let own = tier.core.image();
     let requests: Vec<Request> =
         settings(tier, &content).chain(rights(tier, &content.image, &own)).collect();
     for request in requests {
         let deadline = tier.core.after(CONTROLLER_TIMEOUT);
         let response = tier.core.controller.send(request, deadline).await;
-        let refusals: Vec<ApiError> =
-            match response.map_err(|error| format!("A setting is not stored: {error}."))? {
-                Response::IncrementalAlterConfigs(results) => {
-                    results.into_iter().filter_map(|one| one.result.err()).collect()
-                }
-                Response::AlterScramCredentials(results) => {
-                    results.into_iter().filter_map(|one| one.1.err()).collect()
-                }
-                // A missing entry that denies access would grant it.
-                Response::CreateAcls(results) => results
-                    .into_iter()
-                    .collect::<Result<(), _>>()
-                    .map(|()| Vec::new())
-                    .map_err(|error| format!("An ACL is not stored: {error}"))?,
-                Response::AlterClientQuotas(results) => {
-                    results.into_iter().filter_map(Result::err).collect()
-                }
-                _ => Vec::new(),
-            };
-        if let Some(error) = refusals.iter().find(|error| error.to_string().contains(BACKUP)) {
-            return Err(format!("The backup cannot continue: {error}"));
-        }
-        refusals.iter().for_each(|error| tracing::warn!(%error, "the restore omits a setting"));
+        check_refusals(response.map_err(RestoreError::Setting)?)?;
     }
-    tier.core.features.restore(&content.image).await?;
+    tier.core.features.restore(&content.image).await.map_err(RestoreError::Feature)?;
+
     let own = tier.core.image();
     let parts =
         restored_topics(&content.image).flat_map(|topic| partitions(tier, &own, &content, topic));
@@ -175,55 +194,79 @@ async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), String> {
         (part, weight)
     }));
     for change in parts.into_iter().map(TierChange::Restore).chain([TierChange::EndCreation]) {
-        super::send(tier, change)
-            .await
-            .map_err(|error| format!("The topics are not created: {error}"))?;
+        super::send(tier, change).await.map_err(RestoreError::Topics)?;
     }
     Ok(())
 }
 
-/// The dynamic settings of the whole cluster and of groups. Each key of the cluster succeeds or fails alone.
-/// The backup continues, unless the configuration of this node decides that.
+/// Fails if the controller has refused an ACL or the backup. Other refusals are only logged.
+fn check_refusals(response: Response) -> Result<(), RestoreError> {
+    let refusals: Vec<ApiError> = match response {
+        Response::IncrementalAlterConfigs(results) => {
+            results.into_iter().filter_map(|resource| resource.result.err()).collect()
+        }
+        Response::AlterScramCredentials(results) => {
+            results.into_iter().filter_map(|(_, result)| result.err()).collect()
+        }
+        Response::AlterClientQuotas(results) => {
+            results.into_iter().filter_map(Result::err).collect()
+        }
+        // A missing entry that denies access would grant it.
+        Response::CreateAcls(results) => {
+            return results.into_iter().collect::<Result<(), _>>().map_err(RestoreError::Acl);
+        }
+        _ => Vec::new(),
+    };
+
+    if let Some(error) = refusals.iter().find(|error| error.to_string().contains(BACKUP)) {
+        return Err(RestoreError::Backup(error.clone()));
+    }
+    for error in refusals {
+        tracing::warn!(%error, "the restore omits a setting");
+    }
+    Ok(())
+}
+
+fn set(key: &str, value: &str) -> ConfigChange {
+    ConfigChange { name: key.to_owned(), operation: SET, value: Some(value.to_owned()) }
+}
+
+/// The dynamic settings of the whole cluster and of groups. Each key of the cluster succeeds or
+/// fails alone. The backup continues, unless the configuration of this node decides that.
 fn settings(tier: &Tier, catalog: &Catalog) -> impl Iterator<Item = Request> + use<> {
-    let image = &catalog.image;
-    let mut resources = Vec::new();
+    // The resources of each request.
+    let mut requests = Vec::new();
     let had_backup = catalog
         .defaults
-        .get("remote.storage.enable")
+        .get(REMOTE_STORAGE)
         .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
     if had_backup
         && tier.core.has_recovery_level()
         && !tier.core.options.static_configs.contains_key(BACKUP)
     {
-        let all = ResourceName {
+        let all_brokers = ResourceName {
             resource_type: ConfigResource::DefaultBroker.wire_type(),
             name: String::new(),
         };
-        resources.push(vec![(
-            all,
-            vec![ConfigChange {
-                name: BACKUP.to_owned(),
-                operation: 0,
-                value: Some("true".to_owned()),
-            }],
-        )]);
+        requests.push(vec![(all_brokers, vec![set(BACKUP, "true")])]);
     }
+
     let mut groups = Vec::new();
-    for (resource, configs) in image.configured_resources() {
+    for (resource, configs) in catalog.image.configured_resources() {
         let name = ResourceName { resource_type: resource.wire_type(), name: resource.wire_name() };
-        let changes = configs.iter().filter(|(name, _)| *name != BACKUP).map(|(name, value)| {
-            ConfigChange { name: name.clone(), operation: 0, value: Some(value.clone()) }
-        });
+        let changes =
+            configs.iter().filter(|(key, _)| *key != BACKUP).map(|(key, value)| set(key, value));
         match resource {
             ConfigResource::DefaultBroker => {
-                resources.extend(changes.map(|change| vec![(name.clone(), vec![change])]))
+                requests.extend(changes.map(|change| vec![(name.clone(), vec![change])]))
             }
             ConfigResource::Group(_) => groups.push((name, changes.collect())),
             _ => {}
         }
     }
-    resources.extend(groups.chunks(RIGHTS_PER_REQUEST).map(<[_]>::to_vec));
-    resources.into_iter().map(|resources| {
+    requests.extend(groups.chunks(RIGHTS_PER_REQUEST).map(<[_]>::to_vec));
+
+    requests.into_iter().map(|resources| {
         Request::IncrementalAlterConfigs(IncrementalAlterConfigs {
             resources,
             validate_only: false,
@@ -231,12 +274,14 @@ fn settings(tier: &Tier, catalog: &Catalog) -> impl Iterator<Item = Request> + u
     })
 }
 
-/// The users of the `own` image keep their passwords, so that the operator keeps the login.
+/// The requests for the ACLs, quotas and users of `image`. The users of the `own` image keep their
+/// passwords, so that the operator keeps the login.
 fn rights(tier: &Tier, image: &MetadataImage, own: &MetadataImage) -> Vec<Request> {
     let acls: Vec<_> = image.acls().iter().collect();
     let acls = acls
         .chunks(RIGHTS_PER_REQUEST)
         .map(|part| Request::CreateAcls(CreateAcls { acls: part.to_vec() }));
+
     // A request can name an entity or a user only once.
     let quotas = image.quotas().iter().map(|(entity, quota, value)| {
         let entities = vec![QuotaChanges {
@@ -245,6 +290,7 @@ fn rights(tier: &Tier, image: &MetadataImage, own: &MetadataImage) -> Vec<Reques
         }];
         Request::AlterClientQuotas(AlterClientQuotas { entities, validate_only: false })
     });
+
     let users = image
         .scram_credentials()
         .filter(|(user, _)| own.scram_credential(user).is_none())
@@ -260,18 +306,15 @@ fn rights(tier: &Tier, image: &MetadataImage, own: &MetadataImage) -> Vec<Reques
                 unknown_user_key,
             })
         });
+
     acls.chain(quotas).chain(users).collect()
 }
 
-/// A topic in parts that fit into a request.
-fn partitions(
-    tier: &Tier,
-    own: &MetadataImage,
-    catalog: &Catalog,
-    topic: &Topic,
-) -> Vec<RestoredPartitions> {
+/// The settings with which a topic of the catalog is created in the cluster with the `own` image.
+fn topic_configs(tier: &Tier, own: &MetadataImage, catalog: &Catalog, topic: &Topic) -> ConfigMap {
     let mut configs = ConfigMap::clone(&topic.configs);
     configs.retain(|key, _| !key.ends_with(".throttled.replicas"));
+
     // With other defaults, such as a shorter retention, this cluster would delete restored records.
     let defaults = catalog.defaults.iter().filter(|(key, _)| !configs.contains_key(*key));
     let defaults: Vec<_> = defaults
@@ -289,14 +332,27 @@ fn partitions(
             )
         });
     configs.extend(copied);
+
     if catalog.image.has_tier(topic.id) && !is_enabled {
-        configs.insert("remote.storage.enable".to_owned(), "true".to_owned());
+        configs.insert(REMOTE_STORAGE.to_owned(), "true".to_owned());
     }
     if *topic.name == *SCHEMAS && tier.core.has_recovery_level() {
         configs.insert(SCHEMA_FIRST_ID.to_owned(), first_id_after_loss(&configs).to_string());
     }
+    configs
+}
+
+/// A topic in parts that fit into a request.
+fn partitions(
+    tier: &Tier,
+    own: &MetadataImage,
+    catalog: &Catalog,
+    topic: &Topic,
+) -> Vec<RestoredPartitions> {
+    let configs = topic_configs(tier, own, catalog, topic);
     let all: Vec<_> = topic.partitions.iter().collect();
     let replicas = all.iter().map(|(_, state)| state.replicas.len()).min().unwrap_or(1);
+
     let part = |part: &[(i32, &chronik_metadata::Partition)]| RestoredPartitions {
         name: topic.name.to_string(),
         topic_id: topic.id,
@@ -316,40 +372,47 @@ fn partitions(
     all.chunks(ITEMS_PER_REQUEST).map(part).collect()
 }
 
-/// Lowers the offsets that are above a restored end in the loaded shards of this broker, and reports these. A report
-/// without shards lets the controller end a restore whose last backup was deleted.
+/// Lowers the offsets that are above a restored end in the loaded shards of this broker, and
+/// reports these. A report without shards lets the controller end a restore whose last backup was
+/// deleted.
 async fn settle(
     tier: &Arc<Tier>,
     image: &MetadataImage,
     restore: &TierRestore,
-) -> Result<(), String> {
+) -> Result<(), RestoreError> {
     let coordinators = &tier.coordinators;
     let topics = &image.topics().map(|topic| topic.id).collect::<BTreeSet<_>>();
+
     let mut calls = Vec::new();
     for ((topic, partition), number) in restored_shards(image).zip(0..) {
         let tp = TopicPartition { topic_id: topic.id, partition };
         let is_loaded =
             image.partition(tp).is_some_and(|state| state.leader == tier.core.options.node_id)
                 && image.pointer(tp).is_none_or(|pointer| !pointer.is_restoring);
+        if !is_loaded || restore.settled_shards.contains(&number) {
+            continue;
+        }
+
         let has_groups = *topic.name == *CONSUMER_OFFSETS;
-        calls.extend((is_loaded && !restore.settled_shards.contains(&number)).then_some(
-            async move {
-                let is_lowered = match has_groups {
-                    true => settle_groups(tier, partition, topics).await,
-                    false => coordinators.share_state.lower(coordinators, partition).await,
-                };
-                is_lowered.then_some(number)
-            },
-        ));
+        calls.push(async move {
+            let is_lowered = if has_groups {
+                settle_groups(tier, partition, topics).await
+            } else {
+                coordinators.share_state.lower(coordinators, partition).await
+            };
+            is_lowered.then_some(number)
+        });
     }
+
     let settled: Vec<_> = join_all(calls).await.into_iter().flatten().collect();
     if settled.is_empty() && !tier.core.is_manager(image) {
         return Ok(());
     }
-    super::send(tier, TierChange::Settle(settled)).await.map_err(|error| error.to_string())
+    super::send(tier, TierChange::Settle(settled)).await.map_err(RestoreError::Settle)
 }
 
-/// Removes the members of the groups in a shard, and lowers their offsets. Returns whether both are replicated.
+/// Removes the members of the groups in a shard, and lowers their offsets. Returns whether both are
+/// replicated.
 async fn settle_groups(tier: &Tier, shard: PartitionId, topics: &BTreeSet<TopicId>) -> bool {
     let coordinators = &tier.coordinators;
     let emptied = coordinators.groups.change_offsets(coordinators, shard, EmptyGroups).await;

@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 
 use super::Tier;
 use super::restore::Selected;
-use super::verify::{self, Depth, FAULTS_MAX};
+use super::verify::{self, Depth, FAULTS_MAX, PART_TIME};
 
 const PARTITIONS_AT_ONCE: usize = 64;
 /// The time after which a client gets the progress instead of the result.
@@ -44,7 +44,7 @@ pub(super) struct Fault {
 
 /// The state of a check.
 pub(super) enum CheckProgress {
-    /// The sizes of the objects of backups.
+    /// The check continues. The sizes count only the objects of backups.
     Running { checked_bytes: u64, unchecked_bytes: u64 },
     /// The error is a failure of the store, which says nothing about the objects.
     Ended(Result<Vec<Fault>, Cause>),
@@ -128,6 +128,7 @@ pub(super) fn is_needed(pointer: &TierPointer) -> bool {
     pointer.kind() == TierKind::Backup || pointer.open_transactions > 0
 }
 
+/// Checks the trailers of all objects of a backup, or that of the last object of a tier.
 async fn check_partition(
     tier: &Tier,
     pointer: &TierPointer,
@@ -136,9 +137,12 @@ async fn check_partition(
     let is_backup = pointer.kind() == TierKind::Backup;
     let mut next = Some(if is_backup { 0 } else { pointer.end - 1 });
     let mut causes = BTreeSet::new();
-    while let Some(from) = next.filter(|_| causes.len() < FAULTS_MAX) {
+    while let Some(from) = next
+        && causes.len() < FAULTS_MAX
+    {
         let verified =
-            verify::objects(tier, pointer, from..i64::MAX, Depth::Trailers, true).await?;
+            verify::objects(tier, pointer, from..i64::MAX, Depth::Trailers, Some(PART_TIME))
+                .await?;
         if is_backup {
             checked_bytes.fetch_add(verified.bytes, Ordering::Relaxed);
         }

@@ -9,18 +9,20 @@ use bytes::Bytes;
 use chronik_env::store::{StoreError, StoreErrorKind};
 use chronik_metadata::record::{TierObject, TierPointer};
 use chronik_tier::{Cause, CauseKind, Objects, Trailer};
-use chronik_types::TopicPartition;
+use chronik_types::{TopicPartition, Uuid};
 use futures_util::future::join_all;
 
 use crate::store::Operation;
 use crate::tier::Tier;
 
-/// The time after which a request checks no further object.
-const TIME_MAX: Duration = Duration::from_secs(5);
+/// The time limit of one part of a verification whose progress a client follows.
+pub(super) const PART_TIME: Duration = Duration::from_secs(5);
+/// The number of faults at which a part of a verification ends.
 pub(super) const FAULTS_MAX: usize = 100;
 const OBJECTS_AT_ONCE: usize = 32;
 /// The time limit of each step of a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(12);
+const PROBE_CONTENT: &[u8] = b"probe";
 
 /// The result of a part of a verification.
 #[derive(Default)]
@@ -41,7 +43,8 @@ pub(crate) enum Depth<'l> {
     Blocks,
 }
 
-/// Reads the objects with these offsets, without the caches. If it `pauses`, it ends after a few seconds.
+/// Reads the objects with these offsets, without the caches. Ends early after `time_limit` or
+/// [`FAULTS_MAX`] faults; [`Verified::next`] then has the offset at which to continue.
 ///
 /// # Errors
 /// If the store fails, which says nothing about the objects.
@@ -50,7 +53,7 @@ pub(crate) async fn objects(
     pointer: &TierPointer,
     offsets: Range<i64>,
     depth: Depth<'_>,
-    pauses: bool,
+    time_limit: Option<Duration>,
 ) -> Result<Verified, Cause> {
     let tp = pointer.tp();
     let remote = &tier.objects;
@@ -59,6 +62,7 @@ pub(crate) async fn objects(
     let mut verified = Verified::default();
     // An object has one fault, although it is read as a list, in parts, and for its own records.
     let mut faults = BTreeMap::new();
+
     loop {
         let next = next_entries(tier, &objects, offsets.end, depth);
         let Some(&last) = next.last() else { break };
@@ -86,8 +90,8 @@ pub(crate) async fn objects(
             }
         }
 
-        let has_enough =
-            faults.len() >= FAULTS_MAX || (pauses && tier.core.now().since(began) >= TIME_MAX);
+        let has_enough = faults.len() >= FAULTS_MAX
+            || time_limit.is_some_and(|limit| tier.core.now().since(began) >= limit);
         if has_enough && !last.is_list {
             verified.next = objects.first().map(|_| last.end);
             break;
@@ -96,7 +100,8 @@ pub(crate) async fn objects(
     Ok(Verified { faults: faults.into_values().collect(), ..verified })
 }
 
-/// The next entries before the offset `end` that are read at the same time: one list, or single objects.
+/// The next entries before the offset `end` that are read at the same time: one list, or single
+/// objects.
 fn next_entries(tier: &Tier, objects: &Objects, end: i64, depth: Depth<'_>) -> Vec<TierObject> {
     let mut entries = objects.entries().copied().take_while(|entry| entry.first < end);
     let Some(first) = entries.next() else { return Vec::new() };
@@ -130,15 +135,19 @@ async fn read(
     if object.is_list {
         return Ok(Some(trailer));
     }
+    if !matches!(depth, Depth::Blocks) {
+        return Ok(None);
+    }
 
     let wanted = object.first.max(offsets.start)..object.end.min(offsets.end);
-    let ranges: Vec<_> =
-        trailer.ranges(wanted).filter(|_| matches!(depth, Depth::Blocks)).collect();
+    let ranges: Vec<_> = trailer.ranges(wanted).collect();
+    // The reads continue after a damaged range, so that all damage is recorded.
     let mut damage = None;
     for blocks in ranges {
         match tier.objects.read_blocks(tp, object, blocks).await {
             Err(cause) if cause.kind == CauseKind::DamagedObject => damage = damage.or(Some(cause)),
-            other => drop(other?),
+            Err(cause) => return Err(cause),
+            Ok(_) => {}
         }
     }
     damage.map_or(Ok(None), Err)
@@ -149,35 +158,38 @@ async fn read(
 /// # Errors
 /// If the store fails.
 pub(super) async fn check(tier: &Tier, pointer: &TierPointer) -> Result<(), Cause> {
-    let tp = pointer.tp();
-    let remote = &tier.objects;
-    let check = async {
-        let known = remote.damage_of(pointer);
-        let listed = remote
-            .listed(
-                tp,
-                pointer
-                    .oldest
-                    .into_iter()
-                    .chain(pointer.newest)
-                    .chain(pointer.restored.iter().copied()),
-            )
-            .await?;
-        let mut listed: BTreeSet<_> = listed.iter().map(|object| object.random).collect();
-        for part in &known {
-            listed.remove(&part.object.random);
+    tier.objects.renew_damage(pointer.tp(), read_suspects(tier, pointer)).await
+}
+
+/// Reads the lists, and the objects that the listing lacks or that were damaged. Each read records
+/// the damage that it finds.
+async fn read_suspects(tier: &Tier, pointer: &TierPointer) -> Result<(), Cause> {
+    let known_damage = tier.objects.damage_of(pointer);
+    // After a restore, the objects are under the IDs of several clusters.
+    let clusters: BTreeSet<_> = pointer
+        .oldest
+        .iter()
+        .chain(&pointer.newest)
+        .chain(&pointer.restored)
+        .map(|object| Uuid::from(object.cluster_id))
+        .collect();
+    let listed = tier.objects.listed(pointer.tp(), clusters).await?;
+    let mut trusted: BTreeSet<_> = listed.iter().map(|object| object.random).collect();
+    for part in &known_damage {
+        trusted.remove(&part.object.random);
+    }
+
+    let mut next = Some(0);
+    while let Some(from) = next {
+        next = objects(tier, pointer, from..i64::MAX, Depth::Unlisted(&trusted), None).await?.next;
+    }
+
+    for part in known_damage {
+        if !part.is_trailer {
+            objects(tier, pointer, part.offsets, Depth::Blocks, None).await?;
         }
-        let mut next = Some(0);
-        while let Some(from) = next {
-            next =
-                objects(tier, pointer, from..i64::MAX, Depth::Unlisted(&listed), false).await?.next;
-        }
-        for part in known.into_iter().filter(|part| !part.is_trailer) {
-            objects(tier, pointer, part.offsets, Depth::Blocks, false).await?;
-        }
-        Ok(())
-    };
-    remote.renew_damage(tp, check).await
+    }
+    Ok(())
 }
 
 /// Tries each type of request. A read is not tried after a failed write.
@@ -188,14 +200,17 @@ pub(crate) async fn probe(tier: &Tier) -> Vec<(Operation, Result<(), StoreError>
         let late = || StoreError { kind: StoreErrorKind::Other, message: "no response".to_owned() };
         tokio::time::timeout(PROBE_TIMEOUT, request).await.map_err(|_| late())?.map(drop)
     }
+
     let store = &tier.store;
     let folder = format!("{}/probes", tier.core.cluster_id);
     // One name for each broker, so that a key without the permission to delete leaves one object.
     let name = format!("{folder}/{}", tier.core.options.node_id);
-    let put = limited(store.put(&name, vec![Bytes::from_static(b"probe")])).await;
+
+    let put = limited(store.put(&name, vec![Bytes::from_static(PROBE_CONTENT)])).await;
     let mut results = vec![(Operation::Put, put.clone())];
     if put.is_ok() {
-        results.push((Operation::Get, limited(store.get(&name, Some(0..5))).await));
+        let range = 0..PROBE_CONTENT.len() as u64;
+        results.push((Operation::Get, limited(store.get(&name, Some(range))).await));
     }
     results.push((Operation::List, limited(store.list(&folder, None)).await));
     results.push((Operation::Delete, limited(store.delete(&name)).await));

@@ -5,20 +5,39 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
 use chronik_metadata::record::{TierObject, TierPointer};
-use chronik_tier::{Aborted, ObjectBuilder, OpenTransaction, Trailer, names};
+use chronik_tier::{Aborted, Cause, ObjectBuilder, OpenTransaction, Trailer, names};
 use chronik_types::TopicPartition;
 use futures_util::future::join_all;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::{JoinError, JoinSet};
 
+use super::error::RoundError;
 use crate::mutations;
 use crate::tier::Tier;
 
-/// Limit of the objects that one pointer adds to a tier. A backup is consistent only as a whole, and has none.
+/// Limit of the objects that one pointer adds to a tier. A backup is consistent only as a whole,
+/// and has none.
 pub(super) const OBJECTS_PER_POINTER: usize = 16;
 
-/// The number of an object among those of a writer, and the reason why it is not stored.
-type Failure = (usize, String);
+/// An object that is not stored. The failure of an earlier object is the smaller one.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct PutFailure {
+    /// The position of the object among those of its writer; 0 if no object can be trusted.
+    pub index: usize,
+    reason: String,
+}
+
+impl PutFailure {
+    fn new(index: usize, cause: Cause) -> Self {
+        Self { index, reason: cause.text }
+    }
+}
+
+impl From<PutFailure> for RoundError {
+    fn from(failure: PutFailure) -> Self {
+        Self::NotStored(failure.reason)
+    }
+}
 
 /// The content of an object, with its memory.
 pub(super) struct Content {
@@ -27,14 +46,16 @@ pub(super) struct Content {
     pub memory: Option<OwnedSemaphorePermit>,
 }
 
-/// See the module.
+/// Uploads the objects of one generation concurrently. Dropping it cancels the running uploads.
 pub(super) struct Writer<'t> {
     tier: &'t Tier,
     tp: TopicPartition,
+    /// The parts of the name that all its objects share.
     named: TierObject,
     objects: Vec<TierObject>,
-    puts: JoinSet<Result<(), Failure>>,
-    failure: Option<Failure>,
+    puts: JoinSet<Result<(), PutFailure>>,
+    /// The earliest object whose upload has failed.
+    failure: Option<PutFailure>,
     /// The size of the objects whose upload has ended.
     pub stored_bytes: Arc<AtomicU64>,
 }
@@ -42,17 +63,11 @@ pub(super) struct Writer<'t> {
 impl<'t> Writer<'t> {
     /// A writer for the generation after `pointer`.
     pub fn new(tier: &'t Tier, pointer: &TierPointer) -> Self {
+        let newest_catalog = tier.core.committed.borrow().image.catalogs().next_back().copied();
         let named = TierObject {
             cluster_id: tier.core.cluster_id.into(),
             generation: pointer.generation + 1,
-            catalog: tier
-                .core
-                .committed
-                .borrow()
-                .image
-                .catalogs()
-                .next_back()
-                .map_or(0, |catalog| catalog.number),
+            catalog: newest_catalog.map_or(0, |catalog| catalog.number),
             ..TierObject::default()
         };
         Self {
@@ -80,19 +95,27 @@ impl<'t> Writer<'t> {
             .ok()
     }
 
-    fn note(&mut self, ended: Result<Result<(), Failure>, JoinError>) {
-        let new = ended.unwrap_or_else(|error| Err((0, error.to_string()))).err();
-        self.failure = self.failure.take().into_iter().chain(new).min();
+    fn record_result(&mut self, ended: Result<Result<(), PutFailure>, JoinError>) {
+        let failure = match ended {
+            Ok(Ok(())) => return,
+            Ok(Err(failure)) => failure,
+            // It is unknown which object the task had.
+            Err(error) => PutFailure { index: 0, reason: error.to_string() },
+        };
+        if self.failure.as_ref().is_none_or(|earliest| failure < *earliest) {
+            self.failure = Some(failure);
+        }
     }
 
     pub fn has_failed(&mut self) -> bool {
         while let Some(ended) = self.puts.try_join_next() {
-            self.note(ended);
+            self.record_result(ended);
         }
         self.failure.is_some()
     }
 
-    /// Begins the upload of an object. See [`ObjectBuilder::finish`].
+    /// Begins the upload of an object. Its trailer lists the `earlier` objects. `open` has the
+    /// transactions that are open before it; with `None`, the object has format 1.
     pub fn put(
         &mut self,
         content: Content,
@@ -102,16 +125,21 @@ impl<'t> Writer<'t> {
         let Content { builder, aborted, memory } = content;
         let named = TierObject { random: self.tier.core.env.rng.u64(), ..self.named };
         let (object, trailer, chunks) = builder.finish(named, aborted, earlier, open);
+
         let store = Arc::clone(&self.tier.store);
         let name = names::object(self.tp, &object);
-        let number = self.count();
+        let index = self.count();
         let stored_bytes = Arc::clone(&self.stored_bytes);
         self.puts.spawn(async move {
             let _memory = memory;
-            store.put_records(&name, chunks).await.map_err(|cause| (number, cause.text))?;
+            store
+                .put_records(&name, chunks)
+                .await
+                .map_err(|cause| PutFailure::new(index, cause))?;
             stored_bytes.fetch_add(object.bytes, Relaxed);
             Ok(())
         });
+
         self.objects.push(object);
         (object, trailer)
     }
@@ -120,35 +148,36 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// The first object that is not stored. Those before it are.
-    pub async fn finish(mut self) -> Result<(), Failure> {
+    pub async fn finish(mut self) -> Result<(), PutFailure> {
         if mutations::commit_pointer_before_upload() {
             return Ok(());
         }
         while let Some(ended) = self.puts.join_next().await {
-            self.note(ended);
+            self.record_result(ended);
         }
-        let store = &self.tier.store;
-        let stored = self.failure.as_ref().map_or(self.count(), |(number, _)| *number);
+
+        let stored = self.failure.as_ref().map_or(self.count(), |failure| failure.index);
         if stored > 0 && !mutations::trust_any_store() {
-            // In this order, an object in an empty mount point fails one of the two, whenever the store returns.
-            store.confirm().await.map_err(|cause| (0, cause.text))?;
-            let read = async |object: TierObject| {
-                let check = move |bytes: Bytes| {
-                    Trailer::read(&object, &bytes).map(drop).map_err(|damage| damage.to_string())
-                };
-                store
-                    .get_checked(
-                        &names::object(self.tp, &object),
-                        Some(Trailer::span(&object)),
-                        check,
-                    )
-                    .await
-            };
-            let reads: Vec<_> = self.objects.iter().take(stored).copied().map(read).collect();
-            for (number, read) in join_all(reads).await.into_iter().enumerate() {
-                read.map_err(|cause| (number, cause.text))?;
+            // An object can have gone to an empty mount point. If the store is still away, the
+            // confirmation fails. If it has returned, the read of the object fails.
+            self.tier.store.confirm().await.map_err(|cause| PutFailure::new(0, cause))?;
+            let objects = self.objects.iter().take(stored);
+            let reads: Vec<_> =
+                objects.map(|object| read_back(self.tier, self.tp, *object)).collect();
+            for (index, read) in join_all(reads).await.into_iter().enumerate() {
+                read.map_err(|cause| PutFailure::new(index, cause))?;
             }
         }
         self.failure.map_or(Ok(()), Err)
     }
+}
+
+/// Checks the trailer of a new object. A failure is not recorded as damage, because no tier has the
+/// object yet.
+async fn read_back(tier: &Tier, tp: TopicPartition, object: TierObject) -> Result<(), Cause> {
+    let check = move |bytes: Bytes| {
+        Trailer::read(&object, &bytes).map(drop).map_err(|damage| damage.to_string())
+    };
+    let name = names::object(tp, &object);
+    tier.store.get_checked(&name, Some(Trailer::span(&object)), check).await
 }
