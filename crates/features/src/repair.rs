@@ -54,7 +54,7 @@ pub struct Repairs {
     core: Arc<Core>,
     coordinators: Arc<Coordinators>,
     pub metrics: RepairMetrics,
-    state: Mutex<State>,
+    state: Mutex<RepairState>,
     /// Notified when a log needs a task, and when an operator requests a check.
     added: Notify,
     verify_requested: Notify,
@@ -65,9 +65,11 @@ pub struct Repairs {
 }
 
 #[derive(Default)]
-struct State {
+struct RepairState {
     logs: BTreeMap<TopicPartition, SuspectLog>,
+    /// The new entries of `logs`, whose task has not started yet.
     without_task: Vec<TopicPartition>,
+    /// The logs whose check an operator has requested, until that check has ended.
     to_verify: BTreeSet<TopicPartition>,
     /// Whether an operator has requested a check since the journals were read.
     verifies_journals: bool,
@@ -213,7 +215,7 @@ impl Repairs {
     /// Starts an attempt to repair a log, after `change`.
     fn request(&self, tp: TopicPartition, change: impl FnOnce(&mut SuspectLog)) {
         let mut state = self.state.lock();
-        let State { logs, without_task, .. } = &mut *state;
+        let RepairState { logs, without_task, .. } = &mut *state;
         let log = logs.entry(tp).or_insert_with(|| {
             without_task.push(tp);
             self.added.notify_one();
@@ -227,17 +229,27 @@ impl Repairs {
                 wake: Arc::default(),
             }
         });
+
         change(log);
         log.is_running = true;
         log.wake.notify_one();
     }
 
+    /// Whether a log has damage, or is being checked for it.
+    fn is_suspect(&self, tp: TopicPartition) -> bool {
+        self.state.lock().logs.contains_key(&tp)
+    }
+
+    /// Calls `f` with the state of a suspect log, under the lock. `None` if the log is not suspect.
     fn with_log<T>(&self, tp: TopicPartition, f: impl FnOnce(&mut SuspectLog) -> T) -> Option<T> {
         self.state.lock().logs.get_mut(&tp).map(f)
     }
 
+    /// Updates the totals of a log, if an operator has requested work on it.
     fn count(&self, tp: TopicPartition, add: impl FnOnce(&mut Totals)) {
-        self.state.lock().totals.get_mut(&tp).map(add);
+        if let Some(totals) = self.state.lock().totals.get_mut(&tp) {
+            add(totals);
+        }
     }
 
     /// Starts to check the journals and all segments of these logs, and to repair them.
@@ -254,7 +266,7 @@ impl Repairs {
 
     /// Checks the known damage of a log again, and starts its repair.
     pub fn retry(&self, tp: TopicPartition) {
-        if self.with_log(tp, |_| ()).is_some() {
+        if self.is_suspect(tp) {
             self.state.lock().totals.entry(tp).or_default();
             self.request(tp, |log| log.suspects.extend(log.segments.keys()));
         }
@@ -272,10 +284,8 @@ impl Repairs {
         let mut state = self.state.lock();
         let is_running =
             state.to_verify.contains(&tp) || state.logs.get(&tp).is_some_and(|log| log.is_running);
-        let totals = match is_running {
-            true => state.totals.get(&tp).cloned(),
-            false => state.totals.remove(&tp),
-        };
+        let totals =
+            if is_running { state.totals.get(&tp).cloned() } else { state.totals.remove(&tp) };
         (is_running, totals.unwrap_or_default())
     }
 
@@ -285,8 +295,11 @@ impl Repairs {
         for (&tp, SuspectLog { since, segments, failure, .. }) in &self.state.lock().logs {
             let entry = |damage, obstacle| DamagedLog { tp, since: *since, damage, obstacle };
             // An offline directory is a problem of its own.
-            let failure = failure.clone().filter(|_| !self.core.storage.is_offline(tp));
-            damaged.extend(failure.map(|why| entry(None, Some(Obstacle::Failed(why)))));
+            if let Some(reason) = failure
+                && !self.core.storage.is_offline(tp)
+            {
+                damaged.push(entry(None, Some(Obstacle::Failed(reason.clone()))));
+            }
             for DamagedSegment { damage, obstacle } in segments.values() {
                 let ranges = damage.iter().cloned();
                 damaged.extend(ranges.map(|damage| entry(Some(damage), obstacle.clone())));

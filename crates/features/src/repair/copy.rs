@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 /// The wait for a journal record, which takes about one sync.
 const JOURNAL_WAIT: Duration = Duration::from_millis(2);
 
-/// See the module.
+/// One attempt to repair a segment, with the replicas that can have its records.
 pub(super) struct SegmentCopy<'b> {
     repairs: &'b Repairs,
     log: Arc<Log>,
@@ -33,6 +33,7 @@ pub(super) struct SegmentCopy<'b> {
     skip: Option<Range<Offset>>,
     /// The records that placeholders replace.
     pub skipped: Vec<Range<Offset>>,
+    /// The transactions whose marker can have been among the skipped records.
     pub unproven: Vec<UnprovenTransaction>,
 }
 
@@ -42,7 +43,10 @@ impl<'b> SegmentCopy<'b> {
         let replicas = image.partition(log.partition()).map(|state| state.replicas.to_vec());
         let mut replicas = replicas.unwrap_or_default();
         replicas.retain(|id| *id != repairs.core.options.node_id);
-        replicas.extend(image.has_tier(log.partition().topic_id).then_some(messages::TIER));
+        if image.has_tier(log.partition().topic_id) {
+            replicas.push(messages::TIER);
+        }
+
         Self {
             repairs,
             log,
@@ -54,17 +58,20 @@ impl<'b> SegmentCopy<'b> {
         }
     }
 
-    /// Repairs as much of `damage`, which one check has found, as the replicas have. Returns the scope
-    /// of the repair.
+    /// Repairs as much of `damage`, which one check has found, as the replicas have. Returns the
+    /// scope of the repair.
     ///
     /// # Errors
     /// If nothing was repaired.
     pub async fn run(&mut self, damage: &[Damage]) -> Result<RepairScope, Obstacle> {
-        let mut obstacle = Obstacle::NoCopy;
+        // The newest damage is first, because it can prevent appends. A skip must begin with the
+        // oldest, whose transactions would otherwise take the offsets for later markers.
         let mut in_order = Vec::from_iter(damage);
         if self.skip.is_none() {
             in_order.reverse();
         }
+
+        let mut obstacle = Obstacle::NoCopy;
         for damage in in_order {
             // Without a copy, writing the segment again would be useless.
             let repaired = match self.scope(damage).await {
@@ -76,6 +83,7 @@ impl<'b> SegmentCopy<'b> {
             };
             match repaired {
                 Ok(scope) => return Ok(scope),
+                // A loss is reported only if no range has an obstacle that can end.
                 Err(other) if obstacle.is_loss() && other != Obstacle::NoCopy => obstacle = other,
                 Err(_) => {}
             }
@@ -83,7 +91,8 @@ impl<'b> SegmentCopy<'b> {
         Err(obstacle)
     }
 
-    /// If this only copies records, the task repeats it for the remaining damage.
+    /// Gives up records of a compacted log, but first takes any copy that a replica has. If there
+    /// was a copy, the task repeats the call for the remaining damage.
     async fn skip_compacted(&mut self, damage: &Damage) -> Result<RepairScope, Obstacle> {
         match self.repair(damage, RepairScope::AnyCopy).await {
             Err(Obstacle::NoCopy) => {
@@ -93,7 +102,8 @@ impl<'b> SegmentCopy<'b> {
         }
     }
 
-    /// Asks all replicas at once, so that one that hangs causes no delay.
+    /// Finds out whether a replica has a copy, and how much of the log must be copied with it. Asks
+    /// all replicas at once, so that one that hangs causes no delay.
     async fn scope(&mut self, damage: &Damage) -> Result<RepairScope, Obstacle> {
         let repairs = self.repairs;
         let tp = self.log.partition();
@@ -105,8 +115,9 @@ impl<'b> SegmentCopy<'b> {
         if self.may_skip(offsets) {
             return Ok(RepairScope::Skip);
         }
+
         let ask = |node| async move {
-            (node, messages::read(repairs, (node, tp), offsets, 1, TIMEOUT).await)
+            (node, messages::read(repairs, node, tp, offsets, 1, TIMEOUT).await)
         };
         let mut replies: FuturesUnordered<_> = self.replicas.iter().copied().map(ask).collect();
         let mut scope = None;
@@ -118,10 +129,12 @@ impl<'b> SegmentCopy<'b> {
                     scope = Some(self.log.repair_scope(damage, copy.version));
                     self.prefer(node);
                 }
+                // This replica is known to lack the records.
                 Some((state, _)) if !state.has_uncommitted => {}
                 _ => self.unavailable = Some(node),
             }
         }
+
         let level = repairs.core.committed.borrow().image.feature(RECORD_VERSION).unwrap_or(0);
         match scope {
             Some(RepairScope::FromStart) if level < OPERATIONS_LEVEL => Err(Obstacle::Upgrade),
@@ -130,11 +143,13 @@ impl<'b> SegmentCopy<'b> {
         }
     }
 
+    /// Whether an operator has given up all these offsets.
     fn may_skip(&self, offsets: &Range<Offset>) -> bool {
         let skip = self.skip.as_ref();
         skip.is_some_and(|skip| skip.start <= offsets.start && offsets.end <= skip.end)
     }
 
+    /// Moves a replica to the front of the list.
     fn prefer(&mut self, node: BrokerId) {
         self.replicas.sort_by_key(|other| *other != node);
     }
@@ -149,6 +164,7 @@ impl<'b> SegmentCopy<'b> {
         }
     }
 
+    /// Runs the steps of a repair on the blocking pool, and fetches the records that they need.
     async fn repair(&mut self, damage: &Damage, scope: RepairScope) -> Result<(), Obstacle> {
         self.skipped.clear();
         let _slot = self.repairs.slots.acquire().await;
@@ -156,6 +172,7 @@ impl<'b> SegmentCopy<'b> {
         let damage = damage.clone();
         let begun = chronik_env::blocking(move || log.begin_repair(&damage, scope)).await;
         let mut repair = begun.map_err(|error| self.obstacle(error, scope))?;
+
         let mut input = Input::None;
         let result = loop {
             let step;
@@ -165,45 +182,61 @@ impl<'b> SegmentCopy<'b> {
             match step {
                 Ok(RepairStep::Worked) => {}
                 Ok(RepairStep::JournalPending) => tokio::time::sleep(JOURNAL_WAIT).await,
-                Ok(RepairStep::Needs(needed)) => {
-                    let found = self.fetch(&repair, &needed).await;
-                    let lost = needed.start..found.as_ref().map_or(needed.end, |(at, _)| *at);
-                    if matches!(scope, RepairScope::Skip | RepairScope::AnyCopy)
-                        && !lost.is_empty()
-                        && (self.unavailable.is_some() || !self.may_skip(&lost))
-                    {
-                        break Err(self.obstacle(RepairError::NoCopy, scope));
-                    }
-                    if scope == RepairScope::Skip && !lost.is_empty() {
-                        let tp = self.log.partition();
-                        let offsets = lost.start.0..lost.end.0;
-                        if let Err(cause) =
-                            self.repairs.core.features.prepare_give_up(tp, offsets).await
-                        {
-                            break Err(Obstacle::Failed(cause));
-                        }
-                        self.skipped.push(lost);
-                    }
-                    if let Some((_, Input::Copy(_, copy))) = &found {
-                        self.note_skipped(copy, &needed);
-                    }
-                    input = found.map_or(Input::GiveUp(needed.end), |(_, input)| input);
-                }
+                Ok(RepairStep::Needs(needed)) => match self.provide(&repair, needed, scope).await {
+                    Ok(provided) => input = provided,
+                    Err(obstacle) => break Err(obstacle),
+                },
                 Ok(RepairStep::Finished) => break Ok(()),
                 Err(error) => break Err(self.obstacle(error, scope)),
             }
         };
+
         self.unproven = repair.unproven_transactions().to_vec();
         // Removes temporary files.
         chronik_env::blocking(move || drop(repair)).await;
         result
     }
 
-    /// Without compaction, a placeholder or a marker without a time stands for records that were skipped on another replica.
+    /// Fetches the first of the `needed` records that a replica has, and decides about those before
+    /// them.
+    async fn provide(
+        &mut self,
+        repair: &Repair,
+        needed: Range<Offset>,
+        scope: RepairScope,
+    ) -> Result<Input, Obstacle> {
+        let copy = self.fetch(repair, &needed).await;
+
+        // With the other scopes, no placeholders replace lost records, so a later repair can still
+        // copy them.
+        let lost = needed.start..copy.as_ref().map_or(needed.end, |copy| copy.first);
+        if !lost.is_empty() && matches!(scope, RepairScope::Skip | RepairScope::AnyCopy) {
+            // Records are given up only if all replicas have responded without them, and the
+            // operator has named their offsets.
+            if self.unavailable.is_some() || !self.may_skip(&lost) {
+                return Err(self.obstacle(RepairError::NoCopy, scope));
+            }
+            if scope == RepairScope::Skip {
+                let tp = self.log.partition();
+                let offsets = lost.start.0..lost.end.0;
+                let prepared = self.repairs.core.features.prepare_give_up(tp, offsets).await;
+                prepared.map_err(Obstacle::Failed)?;
+                self.skipped.push(lost);
+            }
+        }
+
+        let Some(copy) = copy else { return Ok(Input::GiveUp(needed.end)) };
+        self.note_skipped(&copy.batches, &needed);
+        Ok(Input::Copy(copy))
+    }
+
+    /// Without compaction, a placeholder or a marker without a time stands for records that were
+    /// skipped on another replica.
     fn note_skipped(&mut self, copy: &IntactBatches, needed: &Range<Offset>) {
         if self.log.config().cleanup_compact {
             return;
         }
+
         let headers = copy.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
         let replaced = headers.filter(|(header, _)| {
             header.is_placeholder() || (header.attributes.is_control() && header.max_timestamp == 0)
@@ -214,35 +247,46 @@ impl<'b> SegmentCopy<'b> {
         self.skipped.extend(ranges.filter(|range| !range.is_empty()));
     }
 
-    /// The copy with the lowest of the `needed` offsets, and this offset.
-    async fn fetch(&mut self, repair: &Repair, needed: &Range<Offset>) -> Option<(Offset, Input)> {
+    /// Asks the replicas in turn for the copy that begins at the lowest of the `needed` offsets.
+    async fn fetch(&mut self, repair: &Repair, needed: &Range<Offset>) -> Option<ReplicaCopy> {
         let tp = self.log.partition();
-        let mut best: Option<(Offset, Input)> = None;
+        let mut best: Option<ReplicaCopy> = None;
         self.unavailable = None;
         for node in self.replicas.clone() {
-            let read = messages::read(self.repairs, (node, tp), needed, READ_BYTES_MAX, TIMEOUT);
-            let reply = read.await;
+            let reply =
+                messages::read(self.repairs, node, tp, needed, READ_BYTES_MAX, TIMEOUT).await;
             if reply.as_ref().is_none_or(|(state, _)| state.has_uncommitted) {
                 self.unavailable = Some(node);
             }
-            let Some((_, copy)) = reply else { continue };
-            let Some(at) = repair.first_of(node, &copy) else { continue };
-            if at == needed.start {
+
+            let Some((_, intact)) = reply else { continue };
+            let Some(first) = repair.first_of(node, &intact) else { continue };
+            let copy = ReplicaCopy { node, first, batches: intact };
+            if first == needed.start {
                 self.prefer(node);
-                return Some((at, Input::Copy(node, copy)));
+                return Some(copy);
             }
-            if best.as_ref().is_none_or(|(best, _)| at < *best) {
-                best = Some((at, Input::Copy(node, copy)));
+            if best.as_ref().is_none_or(|best| first < best.first) {
+                best = Some(copy);
             }
         }
         best
     }
 }
 
+/// Intact batches from another replica.
+struct ReplicaCopy {
+    node: BrokerId,
+    /// The first needed offset that the batches have.
+    first: Offset,
+    batches: IntactBatches,
+}
+
 /// The response to [`RepairStep::Needs`].
 enum Input {
     None,
-    Copy(BrokerId, IntactBatches),
+    Copy(ReplicaCopy),
+    /// No replica has provided the needed records below this offset.
     GiveUp(Offset),
 }
 
@@ -250,7 +294,7 @@ impl Input {
     fn apply(self, repair: &mut Repair) -> Result<RepairStep, RepairError> {
         match self {
             Self::None => {}
-            Self::Copy(node, copy) => repair.fill(node, &copy)?,
+            Self::Copy(copy) => repair.fill(copy.node, &copy.batches)?,
             Self::GiveUp(end) => repair.give_up(end)?,
         }
         repair.step()

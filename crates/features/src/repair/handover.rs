@@ -21,17 +21,23 @@ pub(super) async fn run(repairs: &Repairs, tp: TopicPartition) -> std::convert::
     }
 }
 
-async fn attempt(repairs: &Repairs, tp: TopicPartition) -> Option<()> {
+async fn attempt(repairs: &Repairs, tp: TopicPartition) {
     let me = repairs.core.options.node_id;
     let image = repairs.core.image();
-    let state = image.partition(tp).filter(|state| state.leader == me)?;
-    let broker_epoch = (*repairs.core.controller.broker_epoch().borrow())?;
+    let Some(state) = image.partition(tp).filter(|state| state.leader == me) else { return };
+    let broker_epoch = *repairs.core.controller.broker_epoch().borrow();
+    let Some(broker_epoch) = broker_epoch else { return };
+
     for &to in state.isr.iter().filter(|id| **id != me && image.is_active(**id)) {
+        // A read without offsets returns only the state of the replica.
         let nothing = Offset::ZERO..Offset::ZERO;
-        let replica = messages::read(repairs, (to, tp), &nothing, 1, REPLICA_TIMEOUT).await;
+        let replica = messages::read(repairs, to, tp, &nothing, 1, REPLICA_TIMEOUT).await;
         if replica.is_none_or(|(replica, _)| replica.is_suspect) {
             continue;
         }
+
+        // An in-sync replica has all committed records. This image can be outdated, so the
+        // controller checks the leader epoch and the in-sync set again.
         let request = Request::TransferLeadership(TransferLeadership {
             broker_id: me,
             broker_epoch,
@@ -45,10 +51,9 @@ async fn attempt(repairs: &Repairs, tp: TopicPartition) -> Option<()> {
             Ok(Response::TransferLeadership(Ok(()))) => {
                 tracing::warn!(%tp, %to, "leadership handed over because the log is damaged");
                 repairs.metrics.handovers.inc();
-                return Some(());
+                return;
             }
             refused => tracing::debug!(%tp, %to, ?refused, "leadership not handed over"),
         }
     }
-    None
 }

@@ -15,9 +15,10 @@ use tokio::sync::Notify;
 
 use crate::repair::Repairs;
 use crate::repair::problems::DAMAGED_JOURNAL;
-use crate::repair::scrubber::{pace, work};
+use crate::repair::scrubber::{ScrubMode, pace};
 
-/// The wait for the journal after each flush, and the number of flushes after which a repair counts as failed.
+/// The wait for the journal after each flush, and the number of flushes after which a repair counts
+/// as failed.
 const STEP_DELAY: Duration = Duration::from_millis(250);
 const STEPS_MAX: usize = 40;
 /// The wait before a failed repair is repeated.
@@ -47,20 +48,23 @@ pub struct JournalCheck {
     pub remaining: Vec<String>,
 }
 
-/// Checks all journals at this rate, and repairs them.
-pub(super) async fn scrub(repairs: &Repairs, rate: Option<u64>) -> JournalCheck {
+/// Checks all journals, and repairs them.
+pub(super) async fn scrub(repairs: &Repairs, mode: ScrubMode) -> JournalCheck {
     let mut check = JournalCheck::default();
     for volume in repairs.core.storage.volumes() {
-        let found =
-            volume.unless_offline(find_damage(&volume, rate, &mut check.checked_bytes)).await;
-        let Some(damage) = found.flatten() else { continue };
+        let damage =
+            volume.unless_offline(find_damage(&volume, mode, &mut check.checked_bytes)).await;
+        let Some(damage) = damage.flatten() else { continue };
         if repairs.journals.damaged.lock().insert(volume.dirs(), damage.clone()).is_none() {
             repairs.metrics.damages.inc();
             report(repairs, Severity::Warn, &format!("has damage in {}", damage.place));
         }
 
-        let is_repaired = repair(repairs, &volume, damage.sequence).await;
-        if is_repaired { &mut check.repaired } else { &mut check.remaining }.push(damage.place);
+        if repair(repairs, &volume, damage.sequence).await {
+            check.repaired.push(damage.place);
+        } else {
+            check.remaining.push(damage.place);
+        }
     }
     repairs.metrics.scrubbed_bytes.inc_by(check.checked_bytes);
     check
@@ -84,32 +88,40 @@ pub(super) fn problem(repairs: &Repairs) -> Option<Problem> {
     let node = repairs.core.options.node_id;
     let place = repairs.journals.damaged.lock().values().next()?.place.clone();
     let text = format!(
-        "A journal of node {node} has damage in {place}. Until its repair, the node would not start again."
+        "A journal of node {node} has damage in {place}. Until its repair, the node would not \
+         start again."
     );
     Some(Problem::of_node(&DAMAGED_JOURNAL, node, text))
 }
 
+/// Checks all files of a journal, and returns the damage of the last damaged one.
 async fn find_damage(
     volume: &Volume,
-    rate: Option<u64>,
+    mode: ScrubMode,
     checked_bytes: &mut u64,
 ) -> Option<JournalDamage> {
-    let mut found = None;
+    let mut damage = None;
     for sequence in volume.journal().recovered_files() {
         let journal = volume.journal().clone();
-        let check = work(rate, move || journal.check_file(sequence)).await;
+        let check = mode.run(move || journal.check_file(sequence)).await;
         *checked_bytes += check.checked_bytes;
         if let Some((file, what)) = check.damage {
-            found = Some(JournalDamage { sequence, place: format!("{} ({what})", file.display()) });
+            damage =
+                Some(JournalDamage { sequence, place: format!("{} ({what})", file.display()) });
         }
-        if let Some(rate) = rate.filter(|_| found.is_none()) {
+
+        // Known damage ends the pauses, because the node would not start again before the repair.
+        if let ScrubMode::Regular { rate } = mode
+            && damage.is_none()
+        {
             pace(check.checked_bytes, rate).await;
         }
     }
-    found
+    damage
 }
 
-/// Returns whether the files up to `sequence` are replaced.
+/// Flushes the logs of a volume from memory, until no recovery needs the journal files up to
+/// `sequence`. Returns whether that has succeeded.
 async fn repair(repairs: &Repairs, volume: &Volume, sequence: u64) -> bool {
     for _ in 0..STEPS_MAX {
         if volume.journal().replace_through(sequence) {
@@ -118,6 +130,7 @@ async fn repair(repairs: &Repairs, volume: &Volume, sequence: u64) -> bool {
             }
             return true;
         }
+
         // A flush logs its errors.
         let flushed = volume.unless_offline(flush_all_logs(&repairs.core, volume)).await;
         if flushed.is_none_or(|result| result.is_err()) {
@@ -125,6 +138,7 @@ async fn repair(repairs: &Repairs, volume: &Volume, sequence: u64) -> bool {
         }
         tokio::time::sleep(STEP_DELAY).await;
     }
+
     repairs.journals.failed.notify_one();
     false
 }

@@ -36,10 +36,11 @@ pub struct ReadIntact {
 /// The response. The batches are its payload.
 #[derive(Clone, Debug, Default)]
 pub struct ReplicaState {
-    /// See [`SourceVersion`].
+    /// This field and `generation` are the [`SourceVersion`] of the batches.
     pub purged_end: Offset,
     pub generation: u64,
-    /// The replica has requested records above its high watermark.
+    /// Some of the requested records are above the high watermark of the replica, which can provide
+    /// them later.
     pub has_uncommitted: bool,
     /// The replica has damage, or checks for it.
     pub is_suspect: bool,
@@ -61,33 +62,39 @@ async fn read_own(
 ) -> Result<(ReplicaState, IntactBatches), ErrorCode> {
     let ReadIntact { topic_id, partition, from, end, max_bytes } = request;
     let tp = TopicPartition { topic_id, partition };
-    // A disk that is away makes all its records look damaged, although they can return with it.
-    let check_online =
-        || match repairs.core.storage.is_offline(tp) || repairs.core.disk_health().is_stalled() {
-            true => Err(ErrorCode::KafkaStorageError),
-            false => Ok(()),
-        };
-    check_online()?;
+    check_online(repairs, tp)?;
     if !repairs.core.storage.is_written(tp) {
         return Ok(Default::default());
     }
+
     let log =
         Arc::clone(&repairs.core.partitions.replica_by_id(tp).map_err(|error| error.code)?.log);
     let own = log.offsets();
     let max_bytes = max_bytes.clamp(1, READ_BYTES_MAX) as usize;
     let copy = repairs.core.reader.run(move || log.read_intact(from..end, max_bytes)).await;
     let copy = copy.map_err(|_| ErrorCode::KafkaStorageError)?;
-    check_online()?;
+    check_online(repairs, tp)?;
+
     let state = ReplicaState {
         purged_end: copy.version.purged_end,
         generation: copy.version.generation,
         has_uncommitted: from.max(own.high_watermark) < end.min(own.end),
-        is_suspect: repairs.with_log(tp, |_| ()).is_some(),
+        is_suspect: repairs.is_suspect(tp),
     };
     Ok((state, copy))
 }
 
-/// `None` if the store fails. A damaged object has no copy.
+/// Fails while the disk is away. All its records then look damaged, although they can return with
+/// it.
+fn check_online(repairs: &Repairs, tp: TopicPartition) -> Result<(), ErrorCode> {
+    if repairs.core.storage.is_offline(tp) || repairs.core.disk_health().is_stalled() {
+        return Err(ErrorCode::KafkaStorageError);
+    }
+    Ok(())
+}
+
+/// Reads from the tier as from a replica. `None` if the store fails; no batches if the object is
+/// damaged.
 async fn read_tier(
     repairs: &Repairs,
     tp: TopicPartition,
@@ -98,17 +105,20 @@ async fn read_tier(
     let older = image
         .topic(tp.topic_id)
         .and_then(|topic| repairs.core.partitions.mode_of(&image, topic, tp).older);
-    let stored = older.as_ref().and_then(|older| older.offsets()).unwrap_or_default();
+    let Some(older) = older else { return Some(IntactBatches::default()) };
+    let stored = older.offsets().unwrap_or_default();
     let from = offsets.start.max(stored.start);
-    let Some(older) = older.filter(|_| from < stored.end.min(offsets.end)) else {
+    if from >= stored.end.min(offsets.end) {
         return Some(IntactBatches::default());
-    };
+    }
+
     let limit = ReadLimit { max_bytes: max_bytes as usize, end: stored.end, at_least_one: true };
     let chunks = match remote::wait_for(|| older.read(from, limit)).await {
         Ok(read) => read.chunks,
         Err(error) if error.is_damaged => Vec::new(),
         Err(_) => return None,
     };
+
     // A placeholder stands for records that the tier lacks, and that another replica can have.
     let all = chunks.iter().flat_map(|chunk| {
         batches(chunk).flatten().map(|(header, batch)| (header, chunk.slice_ref(batch)))
@@ -121,10 +131,12 @@ async fn read_tier(
     })
 }
 
-/// Reads from the replica on `node`. `None` if it does not respond, or its log is offline or cannot be opened.
+/// Reads from the replica on `node`. `None` if it does not respond, or its log is offline or cannot
+/// be opened.
 pub(super) async fn read(
     repairs: &Repairs,
-    (node, tp): (BrokerId, TopicPartition),
+    node: BrokerId,
+    tp: TopicPartition,
     offsets: &Range<Offset>,
     max_bytes: u64,
     timeout: Duration,
@@ -135,17 +147,20 @@ pub(super) async fn read(
             .ok()??;
         return Some((ReplicaState::default(), copy));
     }
+
     let TopicPartition { topic_id, partition } = tp;
     let request =
         ReadIntact { topic_id, partition, from: offsets.start, end: offsets.end, max_bytes };
     let deadline = repairs.core.after(timeout);
     let reply = repairs.core.call(node, (kind::READ_INTACT, &request), None, deadline);
     let reply = reply.await.ok()?;
+
     let state: Result<ReplicaState, ErrorCode> =
         control::decode_response(kind::INTACT, &reply).ok()?;
     let state = state.ok()?;
     let version = SourceVersion { purged_end: state.purged_end, generation: state.generation };
-    let chunks = Some(reply.body()).into_iter().filter(|body| !body.is_empty()).collect();
+    let body = reply.body();
+    let chunks = if body.is_empty() { Vec::new() } else { vec![body] };
     Some((state, IntactBatches { chunks, version }))
 }
 

@@ -40,14 +40,15 @@ impl MetadataRepair {
 
 /// Repairs after failed reads, until no damage remains.
 pub(super) async fn run(repairs: &Repairs) {
-    let this = &repairs.metadata;
+    let state = &repairs.metadata;
     loop {
         tokio::select! {
             biased;
-            () = this.suspected.notified() => {}
+            () = state.suspected.notified() => {}
             () = repairs.core.metadata.snapshot_suspected() => {}
         }
-        let is_known = !this.damaged.lock().is_empty();
+
+        let is_known = !state.damaged.lock().is_empty();
         if is_known {
             tokio::time::sleep(RETRY_DELAY).await;
         }
@@ -58,20 +59,22 @@ pub(super) async fn run(repairs: &Repairs) {
 
 /// Checks all files, and repairs them.
 pub(super) async fn scrub(repairs: &Repairs) {
-    let this = &repairs.metadata;
+    let state = &repairs.metadata;
     let tp = TopicPartition::METADATA;
-    let _running = this.running.lock().await;
-    let known = this.damaged();
+    let _running = state.running.lock().await;
+    let known = state.damaged();
     let since = known.first().map_or(repairs.core.env.clock.wall(), |log| log.since);
+
     let publish = |damage: Vec<Option<Damage>>, obstacle: Option<Obstacle>| {
         let log = |damage| DamagedLog { tp, since, damage, obstacle: obstacle.clone() };
-        *this.damaged.lock() = damage.into_iter().map(log).collect();
+        *state.damaged.lock() = damage.into_iter().map(log).collect();
     };
     let fail = |damage, error: std::io::Error| {
         tracing::warn!(%error, "the metadata log is not checked or repaired");
         publish(damage, Some(Obstacle::Failed(error.to_string())));
-        this.suspect();
+        state.suspect();
     };
+
     let check = match repairs.core.metadata.check_files().await {
         Ok(check) => check,
         Err(error) => return fail(vec![None], error),
@@ -79,21 +82,25 @@ pub(super) async fn scrub(repairs: &Repairs) {
     let metrics = &repairs.metrics;
     metrics.scrubbed_bytes.inc_by(check.checked_bytes);
     repairs.count(tp, |totals| totals.checked_bytes += check.checked_bytes);
-    let found: Vec<_> = check.damage.iter().cloned().map(Some).collect();
-    publish(found.clone(), None);
-    if found.is_empty() {
+
+    let unrepaired: Vec<_> = check.damage.iter().cloned().map(Some).collect();
+    publish(unrepaired.clone(), None);
+    if unrepaired.is_empty() {
         return;
     }
+
     let is_new = |damage: &&Damage| known.iter().all(|log| log.damage.as_ref() != Some(*damage));
     for Damage { file, offsets, .. } in check.damage.iter().filter(is_new) {
         metrics.damages.inc();
         let place = format!("{} in {}", describe_offsets(offsets), file.display());
         event(repairs, Severity::Warn, &format!("has damage: {place}"));
     }
+
     if let Err(error) = repairs.core.metadata.repair_files().await {
-        return fail(found, error);
+        return fail(unrepaired, error);
     }
     publish(Vec::new(), None);
+
     let count = |damage: &Damage| damage.offsets.end.since(damage.offsets.start).unsigned_abs();
     let repaired: u64 = check.damage.iter().map(count).sum();
     repairs.count(tp, |totals| totals.repaired_records += repaired);

@@ -6,7 +6,7 @@ use chronik_core::metrics::series::metric;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::counter::Counter;
 
-/// See the module.
+/// The counters of a node since its start.
 #[derive(Default)]
 pub struct RepairMetrics {
     pub scrubbed_bytes: Counter,

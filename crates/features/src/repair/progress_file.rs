@@ -27,7 +27,7 @@ pub struct Pass {
     pub next: Option<Place>,
 }
 
-/// See the module.
+/// The position of the scrubber in memory, and the file that keeps it across restarts.
 #[derive(Default)]
 pub struct ProgressFile {
     pub pass: Mutex<Pass>,
@@ -52,6 +52,7 @@ impl ProgressFile {
             tracing::warn!(%error, "the scrubber starts again");
             Vec::new()
         });
+
         let mut pass = Pass::default();
         let mut damaged = Vec::new();
         for line in lines {
@@ -61,6 +62,7 @@ impl ProgressFile {
                 Line::Damaged(place) => damaged.push(place),
             }
         }
+
         *self.pass.lock() = pass;
         *self.written.lock().await = format(pass, &damaged);
         damaged
@@ -76,10 +78,12 @@ impl ProgressFile {
             all.take(DAMAGED_MAX).collect()
         };
         let content = format(*self.pass.lock(), &damaged);
+
         let level = repairs.core.committed.borrow().image.feature(RECORD_VERSION).unwrap_or(0);
         if content == *written || level < OPERATIONS_LEVEL {
             return Ok(());
         }
+
         let disk = Arc::clone(&repairs.core.env.disk);
         let path = path(repairs);
         let bytes = content.clone();

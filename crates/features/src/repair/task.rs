@@ -8,11 +8,11 @@ use std::time::Duration;
 use chronik_core::event::{Event, Severity};
 use chronik_core::replication::Replication;
 use chronik_core::tasks::Backoff;
-use chronik_log::{Damage, Log, ReadError, RepairScope, UnprovenTransaction};
+use chronik_log::{Damage, DiskError, Log, ReadError, RepairScope, UnprovenTransaction};
 use chronik_types::{ErrorCode, Offset, TopicPartition};
 
 use crate::repair::copy::SegmentCopy;
-use crate::repair::{DamagedSegment, Obstacle, Repairs, describe_offsets, handover};
+use crate::repair::{DamagedSegment, Obstacle, Repairs, SuspectLog, describe_offsets, handover};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 /// Damaged segments are read again after this many attempts, because their damage can change.
@@ -22,69 +22,95 @@ const PAUSE_IF_INTACT: Duration = Duration::from_millis(500);
 /// The bytes of one blocking step of a check.
 const STEP_BYTES: u64 = 16 << 20;
 
+/// The reason why a log cannot be opened.
+#[derive(Debug, thiserror::Error)]
+enum OpenError {
+    #[error("{0}")]
+    Storage(String),
+    /// Its missing files cannot be created.
+    #[error(transparent)]
+    Disk(#[from] DiskError),
+}
+
+/// Repairs a log, and meanwhile hands its leadership to an intact replica.
 pub(super) async fn run(repairs: Arc<Repairs>, tp: TopicPartition) {
-    let topic =
-        repairs.core.committed.borrow().image.topic(tp.topic_id).map(|t| Arc::clone(&t.name));
-    let mut task = Task { repairs: &repairs, tp, topic: topic.unwrap_or_default(), found: false };
+    let topic = repairs
+        .core
+        .committed
+        .borrow()
+        .image
+        .topic(tp.topic_id)
+        .map(|topic| Arc::clone(&topic.name));
+    let mut task = RepairTask {
+        repairs: &repairs,
+        tp,
+        topic: topic.unwrap_or_default(),
+        has_found_damage: false,
+    };
     tokio::select! {
         biased;
         () = task.run() => {}
         never = handover::run(&repairs, tp) => match never {},
     }
+
     // The scrubber reports a file that cannot be written.
     _ = repairs.progress.save(&repairs).await;
 }
 
-struct Task<'b> {
+struct RepairTask<'b> {
     repairs: &'b Arc<Repairs>,
     tp: TopicPartition,
     topic: Arc<str>,
-    /// Whether the task has found damage.
-    found: bool,
+    has_found_damage: bool,
 }
 
-impl Task<'_> {
+impl RepairTask<'_> {
     async fn run(&mut self) {
         let repairs = self.repairs;
         let tp = self.tp;
         let Some(wake) = repairs.with_log(tp, |log| Arc::clone(&log.wake)) else { return };
+
         let mut backoff = BACKOFF;
         for attempt in (1..=ATTEMPTS_PER_CHECK).cycle() {
             let skip = repairs.with_log(tp, |log| log.skip.take()).flatten();
             let failure = match self.open().await {
                 Ok(Some(log)) => {
                     let checks_again = attempt == ATTEMPTS_PER_CHECK;
-                    self.attempt(&log, skip.clone(), checks_again)
-                        .await
-                        .err()
-                        .map(|e| e.to_string())
+                    let result = self.attempt(&log, skip.clone(), checks_again).await;
+                    result.err().map(|error| error.to_string())
                 }
-                Ok(None) => return drop(repairs.state.lock().logs.remove(&tp)),
-                Err(why) => Some(why),
+                Ok(None) => {
+                    repairs.state.lock().logs.remove(&tp);
+                    return;
+                }
+                Err(error) => Some(error.to_string()),
             };
-            if !self.found && failure.is_none() {
+
+            if !self.has_found_damage && failure.is_none() {
                 tokio::time::sleep(PAUSE_IF_INTACT).await;
             }
             if self.end_attempt(failure, skip, !backoff.is_longest()) {
                 return;
             }
+
             _ = repairs.progress.save(self.repairs).await;
             // A request of an operator or a new suspect ends the wait.
             let _timed_out = tokio::time::timeout(backoff.step(), wake.notified()).await;
         }
     }
 
-    /// Returns whether the log is intact, so that the task ends. An operator waits for the next attempt
-    /// if it `is_soon` and the log was busy.
+    /// Records the end of an attempt. Returns whether the log is intact, so that the task ends.
     fn end_attempt(
         &self,
         failure: Option<String>,
         skip: Option<Range<Offset>>,
-        is_soon: bool,
+        retries_soon: bool,
     ) -> bool {
         let mut state = self.repairs.state.lock();
         let Some(log) = state.logs.get_mut(&self.tp) else { return true };
-        if let Some(why) = failure.as_ref().filter(|_| failure != log.failure) {
+        if let Some(why) = &failure
+            && failure != log.failure
+        {
             tracing::error!(
                 topic = &*self.topic,
                 partition = self.tp.partition,
@@ -92,14 +118,18 @@ impl Task<'_> {
                 "log cannot be checked"
             );
         }
-        let is_busy = log.segments.values().any(|s| s.obstacle == Some(Obstacle::Busy));
-        if is_busy && is_soon {
-            log.skip = log.skip.take().or(skip);
+
+        // A log is usually busy only for a moment, so the request of an operator stays open for the
+        // next attempt.
+        let is_busy = log.segments.values().any(|segment| segment.obstacle == Some(Obstacle::Busy));
+        let keeps_request = is_busy && retries_soon;
+        if keeps_request && log.skip.is_none() {
+            log.skip = skip;
         }
-        log.is_running = (is_busy && is_soon)
-            || log.skip.is_some()
-            || (failure.is_none() && !log.suspects.is_empty());
+        log.is_running =
+            keeps_request || log.skip.is_some() || (failure.is_none() && !log.suspects.is_empty());
         log.failure = failure;
+
         let is_intact = !log.is_running && log.failure.is_none() && log.segments.is_empty();
         if is_intact {
             state.logs.remove(&self.tp);
@@ -108,33 +138,15 @@ impl Task<'_> {
     }
 
     /// The log; `None` if this broker has no replica of the partition.
-    async fn open(&self) -> Result<Option<Arc<Log>>, String> {
+    async fn open(&self) -> Result<Option<Arc<Log>>, OpenError> {
         let repairs = Arc::clone(self.repairs);
         let tp = self.tp;
         let topic = Arc::clone(&self.topic);
-        chronik_env::blocking(move || {
-            let open = || match repairs.core.partitions.replica_by_id(tp) {
-                Ok(partition) => Ok(Some(Arc::clone(&partition.log))),
-                Err(error) if error.code != ErrorCode::KafkaStorageError => Ok(None),
-                Err(error) => Err(error.message.unwrap_or_default().into_owned()),
-            };
-            open().or_else(|_| {
-                repairs
-                    .core
-                    .storage
-                    .make_openable(tp, &topic)
-                    .map_err(|error| error.to_string())?;
-                repairs.with_log(tp, |log| log.suspects.insert(Offset(i64::MAX)));
-                let opened = open();
-                resume(&repairs, tp, &topic);
-                opened
-            })
-        })
-        .await
+        chronik_env::blocking(move || open_damaged(&repairs, tp, &topic)).await
     }
 
-    /// Checks the suspects, and repairs the damaged segments, the newest first: its damage can prevent
-    /// appends. A skip begins with the oldest; see [`RepairScope::Skip`].
+    /// Checks the suspects, and repairs the damaged segments, the newest first: its damage can
+    /// prevent appends. A skip begins with the oldest; see [`RepairScope::Skip`].
     async fn attempt(
         &mut self,
         log: &Arc<Log>,
@@ -144,50 +156,45 @@ impl Task<'_> {
         let repairs = self.repairs;
         let tp = self.tp;
         let own = log.offsets();
-        repairs.with_log(tp, |log| {
-            // Retention and truncations remove damage, too.
-            let is_removed = |damage: &Damage| {
-                let Range { start, end } = damage.offsets;
-                start < end && (start < own.start || end > own.end)
-            };
-            let segments = log.segments.iter();
-            let changed = segments.filter(|(_, s)| checks_again || s.damage.iter().any(is_removed));
-            log.suspects.extend(changed.map(|(base, _)| *base));
-        });
+        repairs.with_log(tp, |state| state.suspect_outdated(own.start..own.end, checks_again));
+
+        // The segments that this attempt could not improve.
         let mut tried = BTreeSet::new();
         loop {
             while let Some(offset) =
-                repairs.with_log(tp, |log| log.suspects.first().copied()).flatten()
+                repairs.with_log(tp, |state| state.suspects.first().copied()).flatten()
             {
                 self.check(log, offset).await?;
             }
-            let next = repairs.with_log(tp, |log| {
-                let mut segments = log.segments.iter().filter(|(base, _)| !tried.contains(*base));
+
+            let next = repairs.with_log(tp, |state| {
+                let mut segments = state.segments.iter().filter(|(base, _)| !tried.contains(*base));
                 let (base, segment) =
                     if skip.is_some() { segments.next() } else { segments.next_back() }?;
                 Some((*base, segment.damage.clone()))
             });
             let Some((base, before)) = next.flatten() else { return Ok(()) };
+
             let mut copy = SegmentCopy::new(self.repairs, Arc::clone(log), skip.clone());
-            let repaired = copy.run(&before).await;
-            if repaired == Ok(RepairScope::FromStart) {
-                repairs.with_log(tp, |log| log.suspects.extend(log.segments.keys()));
-            }
-            if let Err(obstacle) = repaired {
-                tried.insert(base);
-                if let (Some(_), Obstacle::Failed(cause)) = (&skip, &obstacle) {
-                    repairs.count(tp, |totals| totals.skip_error = Some(cause.clone()));
+            match copy.run(&before).await {
+                // This repair can have replaced other damaged segments too.
+                Ok(RepairScope::FromStart) => {
+                    repairs.with_log(tp, |state| state.suspects.extend(state.segments.keys()));
                 }
-                let changed = repairs.with_log(tp, |log| {
-                    let known = &mut log.segments.get_mut(&base)?.obstacle;
-                    (known.replace(obstacle.clone()).as_ref() != Some(&obstacle)).then_some(())
-                });
-                if changed.flatten().is_some() {
-                    tracing::warn!(topic = &*self.topic, partition = tp.partition, %obstacle, "damage is not repaired");
+                Ok(_) => {}
+                Err(obstacle) => {
+                    tried.insert(base);
+                    if skip.is_some()
+                        && let Obstacle::Failed(cause) = &obstacle
+                    {
+                        repairs.count(tp, |totals| totals.skip_error = Some(cause.clone()));
+                    }
+                    self.record_obstacle(base, &obstacle);
+                    continue;
                 }
-                continue;
             }
             self.report_unproven(copy.unproven);
+
             // A new segment can have replaced a missing one.
             let mut after = self.check(log, base).await?;
             for damage in before.iter().filter(|damage| damage.segment != base) {
@@ -197,6 +204,20 @@ impl Task<'_> {
                 tried.insert(base);
             }
             self.report_repair(&before, &after, &copy.skipped);
+        }
+    }
+
+    /// Records why the segment at `base` is not repaired, and logs a reason that is new.
+    fn record_obstacle(&self, base: Offset, obstacle: &Obstacle) {
+        let is_new = self.repairs.with_log(self.tp, |state| {
+            let Some(segment) = state.segments.get_mut(&base) else { return false };
+            let previous = segment.obstacle.replace(obstacle.clone());
+            previous.as_ref() != Some(obstacle)
+        });
+        if is_new == Some(true) {
+            let topic = &*self.topic;
+            let partition = self.tp.partition;
+            tracing::warn!(topic, partition, %obstacle, "damage is not repaired");
         }
     }
 
@@ -212,23 +233,15 @@ impl Task<'_> {
             }
         };
         drop(slot);
-        let known = repairs.with_log(tp, |log| {
-            log.suspects.remove(&offset);
-            let known = [offset, base].map(|key| log.segments.remove(&key));
-            let known = known.into_iter().flatten().last();
-            if !damage.is_empty() {
-                let obstacle = known.as_ref().and_then(|known| known.obstacle.clone());
-                log.segments.insert(base, DamagedSegment { damage: damage.clone(), obstacle });
-            }
-            known.map(|known| known.damage)
-        });
-        let known = known.flatten().unwrap_or_default();
+
+        let known = repairs.with_log(tp, |state| state.record_check(offset, base, &damage));
+        let known = known.unwrap_or_default();
         let is_new = |damage: &&Damage| {
             let Range { start, end } = damage.offsets;
             !known.iter().any(|known| known.offsets.start <= start && end <= known.offsets.end)
         };
         for Damage { file, position, offsets, .. } in damage.iter().filter(is_new) {
-            self.found = true;
+            self.has_found_damage = true;
             self.repairs.metrics.damages.inc();
             let place = format!(
                 "{} in {}, from byte {position}",
@@ -242,9 +255,10 @@ impl Task<'_> {
 
     fn report_repair(&self, before: &[Damage], after: &[Damage], skipped: &[Range<Offset>]) {
         let count = |offsets: &Range<Offset>| offsets.end.since(offsets.start).unsigned_abs();
-        let total = |damage: &[Damage]| damage.iter().map(|one| count(&one.offsets)).sum::<u64>();
+        let total = |damage: &[Damage]| damage.iter().map(|part| count(&part.offsets)).sum::<u64>();
         let skipped_records = skipped.iter().map(count).sum();
         let repaired = total(before).saturating_sub(total(after)).saturating_sub(skipped_records);
+
         let metrics = &self.repairs.metrics;
         metrics.repaired_records.inc_by(repaired);
         metrics.skipped_records.inc_by(skipped_records);
@@ -252,6 +266,7 @@ impl Task<'_> {
             totals.repaired_records += repaired;
             totals.skipped_records += skipped_records;
         });
+
         for offsets in skipped {
             let offsets = describe_offsets(offsets);
             self.event(Severity::Bad, &format!("skipped {offsets} at the request of an operator"));
@@ -270,10 +285,18 @@ impl Task<'_> {
         let partition = self.tp.partition;
         for UnprovenTransaction { producer_id, offsets } in &unproven {
             let offsets = describe_offsets(offsets);
-            tracing::warn!(topic, partition, %producer_id, offsets, "the marker of a transaction may have been skipped");
+            tracing::warn!(
+                topic,
+                partition,
+                %producer_id,
+                offsets,
+                "the marker of a transaction may have been skipped"
+            );
         }
+
         if !unproven.is_empty() {
-            let what = "may have skipped the markers of transactions, which can have the wrong result; the log of the node names them";
+            let what = "may have skipped the markers of transactions, which can have the wrong \
+                        result; the log of the node names them";
             self.event(Severity::Warn, what);
         }
         self.repairs.count(self.tp, |totals| totals.unproven_transactions.extend(unproven));
@@ -290,6 +313,63 @@ impl Task<'_> {
         let about = vec![format!("topic/{topic}"), format!("node/{node}")];
         let event = Event { about, severity, text };
         self.repairs.core.add_event(event);
+    }
+}
+
+impl SuspectLog {
+    /// Requests another check of the segments with damage outside the offsets of the log, because
+    /// retention and truncations remove damage too. With `checks_all`, of all damaged segments.
+    fn suspect_outdated(&mut self, log_offsets: Range<Offset>, checks_all: bool) {
+        let is_removed = |damage: &Damage| {
+            let Range { start, end } = damage.offsets;
+            start < end && (start < log_offsets.start || end > log_offsets.end)
+        };
+        for (base, segment) in &self.segments {
+            if checks_all || segment.damage.iter().any(is_removed) {
+                self.suspects.insert(*base);
+            }
+        }
+    }
+
+    /// Records the damage of the segment at `base`, which contains the suspect `offset`. Returns
+    /// the damage that was known before.
+    fn record_check(&mut self, offset: Offset, base: Offset, damage: &[Damage]) -> Vec<Damage> {
+        self.suspects.remove(&offset);
+        // The suspect can be the base offset of a segment that was replaced since its last check.
+        let at_offset = self.segments.remove(&offset);
+        let known = self.segments.remove(&base).or(at_offset);
+
+        if !damage.is_empty() {
+            let obstacle = known.as_ref().and_then(|known| known.obstacle.clone());
+            self.segments.insert(base, DamagedSegment { damage: damage.to_vec(), obstacle });
+        }
+        known.map(|known| known.damage).unwrap_or_default()
+    }
+}
+
+/// Opens a log, if necessary after creating the missing files that prevent it. Blocks.
+fn open_damaged(
+    repairs: &Arc<Repairs>,
+    tp: TopicPartition,
+    topic: &str,
+) -> Result<Option<Arc<Log>>, OpenError> {
+    if let Ok(log) = open_replica(repairs, tp) {
+        return Ok(log);
+    }
+
+    repairs.core.storage.make_openable(tp, topic)?;
+    // The highest offset selects the last segment for a check.
+    repairs.with_log(tp, |state| state.suspects.insert(Offset(i64::MAX)));
+    let opened = open_replica(repairs, tp);
+    resume(repairs, tp, topic);
+    opened
+}
+
+fn open_replica(repairs: &Repairs, tp: TopicPartition) -> Result<Option<Arc<Log>>, OpenError> {
+    match repairs.core.partitions.replica_by_id(tp) {
+        Ok(partition) => Ok(Some(Arc::clone(&partition.log))),
+        Err(error) if error.code != ErrorCode::KafkaStorageError => Ok(None),
+        Err(error) => Err(OpenError::Storage(error.message.unwrap_or_default().into_owned())),
     }
 }
 
