@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use chronik_types::Offset;
 
-use crate::damage::scan::{DamageScan, Extent, FlushedLog, Part};
+use crate::damage::scan::{DamageScan, FlushedLog, Part};
 use crate::error::ReadError;
 use crate::log::Log;
 use crate::segment::path_of;
@@ -24,7 +24,7 @@ pub struct Damage {
     pub offsets: Range<Offset>,
 }
 
-/// See the module.
+/// The running check of one segment. It reads in steps, so that the caller can limit its rate.
 pub struct SegmentCheck {
     log: Arc<Log>,
     flushed: FlushedLog,
@@ -49,18 +49,25 @@ impl Log {
         let Some(extent) = extents.find(|extent| extent.bytes.is_some()).cloned() else {
             return Ok(None);
         };
-        let is_before =
-            |first: &&Extent| first.bytes.is_none() && first.offsets.end == extent.offsets.start;
-        let missing = flushed.extents.first().filter(is_before).map(|first| Damage {
-            file: path_of(&flushed.dir, first.offsets.start, "log"),
-            segment: first.offsets.start,
-            position: 0,
-            offsets: first.offsets.clone(),
-        });
+
+        // The offsets before the first segment have no file to scan, so the check of that segment reports them.
+        let mut damage = Vec::new();
+        if let Some(missing) = flushed.extents.first()
+            && missing.bytes.is_none()
+            && missing.offsets.end == extent.offsets.start
+        {
+            damage.push(Damage {
+                file: path_of(&flushed.dir, missing.offsets.start, "log"),
+                segment: missing.offsets.start,
+                position: 0,
+                offsets: missing.offsets.clone(),
+            });
+        }
+
         Ok(Some(SegmentCheck {
             log: Arc::clone(self),
             scan: DamageScan::open(self, &flushed, &extent)?,
-            damage: missing.into_iter().collect(),
+            damage,
             offsets: extent.offsets,
             is_active: extent.is_active,
             flushed,
@@ -105,7 +112,7 @@ impl SegmentCheck {
     }
 
     fn add(&mut self, offsets: Range<Offset>, bytes: &Range<u64>) {
-        let from = offsets.start.max(self.flushed.start).min(offsets.end);
+        // If a closed segment ends cleanly but too early, the remaining offsets belong to a missing file after it.
         let is_after_file = bytes.is_empty()
             && bytes.start > 0
             && bytes.start == self.scan.position()
@@ -114,20 +121,27 @@ impl SegmentCheck {
         let segment = if is_after_file { offsets.start } else { self.offsets.start };
         let file = path_of(&self.flushed.dir, segment, "log");
         let position = if is_after_file { 0 } else { bytes.start };
+
+        // Records below the log start offset are not needed.
+        let from = offsets.start.max(self.flushed.start).min(offsets.end);
         self.damage.push(Damage { file, segment, position, offsets: from..offsets.end });
     }
 
     fn finish(&mut self) -> Result<Vec<Damage>, ReadError> {
         let log = &self.log;
-        let base = self.offsets.start;
-        let now =
-            log.flushed()?.filter(|now| self.damage.is_empty() || now.continues(&self.flushed));
-        let now = now.ok_or(ReadError::Changed)?;
+        let now = log.flushed()?.ok_or(ReadError::Changed)?;
+        if !self.damage.is_empty() && !now.continues(&self.flushed) {
+            // A file that has changed during the scan can look damaged.
+            return Err(ReadError::Changed);
+        }
         if self.offsets.end <= now.start && !self.is_active {
             // Retention removes the segment.
             return Ok(Vec::new());
         }
-        if self.damage.iter().all(|damage| damage.segment < base) {
+
+        let base = self.offsets.start;
+        let is_segment_intact = self.damage.iter().all(|damage| damage.segment < base);
+        if is_segment_intact {
             // An operator can have put back an intact file.
             log.shared.files.forget(&self.scan.path);
             log.lock().unflushable_segment.take_if(|segment| *segment == base);

@@ -47,6 +47,7 @@ impl Log {
         let committed =
             if mutations::repair_above_high_watermark() { own.end } else { own.high_watermark };
         let offsets = offsets.start.max(own.start)..offsets.end.min(committed);
+
         let mut chunks = Vec::new();
         let mut from = offsets.start;
         if let Some(flushed) = self.flushed()? {
@@ -58,6 +59,8 @@ impl Log {
                 from = from.max(extent.offsets.end);
             }
         }
+
+        // The segments have none of the batches, so the tail must have the remaining offsets.
         if chunks.is_empty() && from < offsets.end {
             let state = self.lock();
             let tail = state.written.as_ref().map(|written| &written.tail);
@@ -65,6 +68,7 @@ impl Log {
             let limit = ReadLimit { max_bytes, end: committed, at_least_one: true };
             chunks = tail.ok_or(ReadError::Changed)?.read(from, &limit).chunks;
         }
+
         let version = self.source_version();
         if version != before {
             return Err(ReadError::Changed);
@@ -79,6 +83,7 @@ impl Log {
         })
     }
 
+    /// Reads the first run of intact batches in `offsets` from one segment, and reports damage that it meets.
     fn read_extent(
         &self,
         flushed: &FlushedLog,
@@ -88,6 +93,8 @@ impl Log {
     ) -> Result<Vec<Bytes>, DiskError> {
         let base = extent.offsets.start;
         let mut scan = DamageScan::open(self, flushed, extent)?;
+
+        // The index only saves time. If it cannot be read, the scan begins at the start of the segment.
         let segment = Segment { base, bytes: extent.bytes.unwrap_or(0), max_timestamp: None };
         let files = &self.shared.files;
         if let Ok((_, Some(entry))) =
@@ -95,6 +102,7 @@ impl Log {
         {
             scan.skip_to(u64::try_from(entry.position).unwrap_or(0))?;
         }
+
         let mut chunks = Vec::new();
         let mut bytes = 0;
         while bytes < max_bytes {

@@ -14,7 +14,8 @@ use crate::damage::scan::FlushedLog;
 use crate::transactions::AbortedTransaction;
 
 /// Batches without records for `offsets`, one for each leader epoch. The markers of `aborted` transactions
-/// are restored, because consumers would otherwise receive their records. So are the `commits` that fit, which leave the list.
+/// are restored, because consumers would otherwise receive their records. Each of the `commits` that fits into
+/// the offsets is restored too, and removed from the list.
 pub(super) fn cover(
     log: &FlushedLog,
     offsets: Range<Offset>,
@@ -26,22 +27,24 @@ pub(super) fn cover(
     while at < offsets.end {
         let (epoch, next_epoch) = log.epoch_at(at);
         let epoch = epoch.unwrap_or(LeaderEpoch::ZERO);
+
         let next_aborted = aborted.iter().find(|transaction| transaction.last_offset >= at);
-        // The epoch of an abort is unknown. 0 fences no producer.
-        let ended = match next_aborted.filter(|aborted| aborted.last_offset == at) {
-            Some(aborted) => {
-                Some((TransactionResult::Abort, aborted.producer_id, ProducerEpoch(0)))
+        let restored = match next_aborted {
+            Some(aborted) if aborted.last_offset == at => {
+                // The producer epoch of an abort is unknown. 0 fences no producer.
+                marker(TransactionResult::Abort, aborted.producer_id, ProducerEpoch(0), at, epoch)
             }
-            None => commits
-                .extract_if(.., |commit| commit.offsets.contains(&at))
-                .next()
-                .map(|commit| (TransactionResult::Commit, commit.producer_id, commit.epoch)),
+            _ => take_commit(commits, at).and_then(|commit| {
+                marker(TransactionResult::Commit, commit.producer_id, commit.epoch, at, epoch)
+            }),
         };
-        if let Some(marker) = ended.and_then(|ended| marker(ended, at, epoch)) {
+        if let Some(marker) = restored {
             batches.push(marker);
             at = at.next();
             continue;
         }
+
+        // A placeholder ends before the next leader epoch and before the next abort marker.
         let next_marker = next_aborted.map(|aborted| aborted.last_offset).filter(|next| *next > at);
         let end = next_epoch.into_iter().chain(next_marker).fold(offsets.end, Offset::min);
         let delta = i32::try_from(end.since(at) - 1).unwrap_or(i32::MAX);
@@ -51,8 +54,16 @@ pub(super) fn cover(
     batches
 }
 
+/// Removes the first commit whose marker can be at this offset.
+fn take_commit(commits: &mut Vec<LostCommit>, at: Offset) -> Option<LostCommit> {
+    let index = commits.iter().position(|commit| commit.offsets.contains(&at))?;
+    Some(commits.remove(index))
+}
+
 fn marker(
-    (result, producer_id, producer_epoch): (TransactionResult, ProducerId, ProducerEpoch),
+    result: TransactionResult,
+    producer_id: ProducerId,
+    producer_epoch: ProducerEpoch,
     at: Offset,
     epoch: LeaderEpoch,
 ) -> Option<Bytes> {

@@ -30,6 +30,9 @@ use crate::log::Log;
 use crate::mutations;
 use crate::read::split_placeholder;
 
+/// The bytes of the old segment that one step reads.
+const STEP_BYTES: u64 = 16 * READ_BYTES;
+
 /// The records that a repair replaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RepairScope {
@@ -57,19 +60,29 @@ pub enum RepairStep {
     Finished,
 }
 
-/// See the module. The log is not compacted while this exists.
+/// The origin of the last copied batch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct LastCopy {
+    source: BrokerId,
+    version: SourceVersion,
+    /// The offset after the batch.
+    end: Offset,
+}
+
+/// A running repair of one log. The log is not compacted while this exists.
 pub struct Repair {
     log: Arc<Log>,
     id: LogId,
     flushed: FlushedLog,
     scope: RepairScope,
+    /// The old segments that are still to be written again.
     waiting: VecDeque<Extent>,
     current: Option<RepairedSegment>,
+    /// The new segments that are synced, under temporary names.
     written: Vec<RepairedSegment>,
     /// The offsets that [`RepairStep::Needs`] names.
     needed: Range<Offset>,
-    /// The origin of the last copied batch, and its end offset.
-    source: Option<(BrokerId, SourceVersion, Offset)>,
+    last_copy: Option<LastCopy>,
     /// The first copied offset.
     copied_from: Option<Offset>,
     /// The offset below which the copied records can lack tombstones and markers.
@@ -87,7 +100,12 @@ impl Log {
     pub fn repair_scope(&self, damage: &Damage, version: SourceVersion) -> RepairScope {
         let Range { start, end } = damage.offsets;
         let own = self.position();
-        let fits = (version.purged_end <= start || start <= own.start) && own.purged.end <= end;
+
+        // The new log changes to the other replica at `start`, and back to this one at `end`.
+        let source_has_tombstones = version.purged_end <= start || start <= own.start;
+        let own_has_tombstones = own.purged.end <= end;
+        let fits = source_has_tombstones && own_has_tombstones;
+
         let is_range = start == end || fits || mutations::repair_range_of_compacted_log();
         if is_range && !mutations::discard_whole_replica() {
             RepairScope::Range
@@ -105,14 +123,17 @@ impl Log {
         damage: &Damage,
         scope: RepairScope,
     ) -> Result<Repair, RepairError> {
+        // A copy from the start replaces segments up to the purged end offset, so the segments must reach it.
         let purged_end = self.position().purged.end;
         if scope == RepairScope::FromStart && purged_end > self.lock().flushed_end() {
             self.flush()?;
         }
+
         let _files = self.lock_files();
         let flushed = self.flushed()?.ok_or(RepairError::Changed)?;
         let state = self.lock();
         let written = state.written.as_ref().ok_or(RepairError::Changed)?;
+
         let end = damage.offsets.end.max(written.compaction.purged.end);
         let waiting: VecDeque<Extent> = match scope {
             RepairScope::FromStart => {
@@ -125,11 +146,13 @@ impl Log {
         if waiting.is_empty() || (scope == RepairScope::FromStart && !is_complete) {
             return Err(RepairError::Changed);
         }
+
         if !self.shared.compactions.exclude(written.id) {
             // Ends the compaction at its next step.
             written.bump_generation();
             return Err(RepairError::Changed);
         }
+
         Ok(Repair {
             log: Arc::clone(self),
             id: written.id,
@@ -139,7 +162,7 @@ impl Log {
             waiting,
             current: None,
             written: Vec::new(),
-            source: None,
+            last_copy: None,
             copied_from: None,
             purged_end: Offset::ZERO,
             has_gap: false,
@@ -172,28 +195,24 @@ impl Repair {
         }
         let Some(current) = &mut self.current else {
             let Some(extent) = self.waiting.pop_front() else { return self.commit() };
-            let mut current = RepairedSegment::open(&self.log, &self.flushed, extent)?;
-            match self.scope {
-                RepairScope::FromStart => self.needed = current.copy_all()?,
-                RepairScope::Skip => current.prepare_skip()?,
-                RepairScope::Range | RepairScope::AnyCopy => {}
-            }
-            self.current = Some(current);
+            self.begin_segment(extent)?;
             return Ok(RepairStep::Worked);
         };
+
         if !self.needed.is_empty() {
             if self.scope == RepairScope::FromStart || !current.ends_before(&self.needed) {
                 return Ok(RepairStep::Needs(self.needed.clone()));
             }
-            // The new segment can replace an index that has entries after its end.
+            // The new segment ends here. The transaction index that it replaces can have entries for later offsets.
             match current.leave_gap(&self.needed) {
-                // Only a skip needs them.
+                // Only a skip needs these entries.
                 Err(RepairError::UnreadableIndex(_)) => {}
                 kept => kept?,
             }
             self.needed.start = self.needed.end;
         }
-        let until = current.position() + 16 * READ_BYTES;
+
+        let until = current.position() + STEP_BYTES;
         while current.position() < until && self.needed.is_empty() {
             match current.next_part()? {
                 Some(Part::Intact(header, batch)) => current.add(&header, batch)?,
@@ -210,13 +229,27 @@ impl Repair {
         Ok(RepairStep::Worked)
     }
 
+    fn begin_segment(&mut self, extent: Extent) -> Result<(), RepairError> {
+        let mut segment = RepairedSegment::open(&self.log, &self.flushed, extent)?;
+        match self.scope {
+            RepairScope::FromStart => self.needed = segment.copy_all()?,
+            RepairScope::Skip => segment.prepare_skip()?,
+            RepairScope::Range | RepairScope::AnyCopy => {}
+        }
+        self.current = Some(segment);
+        Ok(())
+    }
+
     /// The first needed offset that the `copy` of the replica `source` provides; `None` if it has none
     /// that this log can use.
     #[must_use]
     pub fn first_of(&self, source: BrokerId, copy: &IntactBatches) -> Option<Offset> {
         let (header, batch) = batches(copy.chunks.first()?).next()?.ok()?;
         let at = header.base_offset.max(self.needed.start);
-        let continues = self.source == Some((source, copy.version, at));
+
+        // Where the new log changes to this source, the source must have all later tombstones. There is no change at
+        // the log start, or after a batch of the same source and version.
+        let continues = self.last_copy == Some(LastCopy { source, version: copy.version, end: at });
         let has_tombstones = at <= self.flushed.start || copy.version.purged_end <= at || continues;
         let fits = match self.scope {
             RepairScope::Range => {
@@ -231,12 +264,18 @@ impl Repair {
 
     /// Whether a batch of another replica can be the one at the offset `at`.
     fn is_usable(&self, header: &BatchHeader, batch: &[u8], at: Offset) -> bool {
-        let starts =
+        let contains_offset = (header.base_offset..header.next_offset()).contains(&at);
+        if !contains_offset || at >= self.needed.end {
+            return false;
+        }
+
+        // A placeholder can be shortened at both ends, and the first batch of a log can begin below its start.
+        let start_fits =
             header.base_offset == at || header.is_placeholder() || at <= self.flushed.start;
-        let ends = header.next_offset() <= self.needed.end || header.is_placeholder();
-        let is_same = self.flushed.has_epoch_of(header) || mutations::repair_above_high_watermark();
-        let contains = (header.base_offset..header.next_offset()).contains(&at);
-        starts && ends && is_same && contains && at < self.needed.end && verify_crc(batch).is_ok()
+        let end_fits = header.next_offset() <= self.needed.end || header.is_placeholder();
+        let has_same_epoch =
+            self.flushed.has_epoch_of(header) || mutations::repair_above_high_watermark();
+        start_fits && end_fits && has_same_epoch && verify_crc(batch).is_ok()
     }
 
     /// Adds the batches of the replica `source`. Needed records before them are given up. Blocks.
@@ -247,6 +286,7 @@ impl Repair {
         let first = self.first_of(source, copy).ok_or(RepairError::NoCopy)?;
         self.give_up(first)?;
         self.copied_from.get_or_insert(first);
+
         let sliced = copy.chunks.iter().flat_map(|chunk| {
             batches(chunk).flatten().map(|(header, batch)| (header, chunk.slice_ref(batch)))
         });
@@ -255,6 +295,7 @@ impl Repair {
             if !self.is_usable(&header, &batch, start) {
                 break;
             }
+
             // Placeholders have other boundaries in each replica.
             if header.next_offset() > end {
                 header.last_offset_delta =
@@ -265,11 +306,13 @@ impl Repair {
             }
             let batch = split_placeholder(&header, start).unwrap_or(batch);
             let header = BatchHeader::of(&batch).map_err(|_| RepairError::NoCopy)?;
+
             let current = self.current.as_mut().ok_or(RepairError::Changed)?;
             current.add_copy(&header, batch)?;
             self.needed.start = header.next_offset();
         }
-        self.source = Some((source, copy.version, self.needed.start));
+
+        self.last_copy = Some(LastCopy { source, version: copy.version, end: self.needed.start });
         if copy.version.purged_end > first {
             self.purged_end = self.purged_end.max(copy.version.purged_end.min(self.needed.start));
         }
@@ -289,6 +332,7 @@ impl Repair {
         if self.scope == RepairScope::FromStart {
             return Err(RepairError::NoCopy);
         }
+
         let current = self.current.as_mut().ok_or(RepairError::Changed)?;
         current.keep_damaged_bytes()?;
         self.needed.start = lost.end;

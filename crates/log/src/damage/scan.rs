@@ -54,16 +54,23 @@ impl Log {
         let start = state.offsets.start();
         let list = segments.list();
         let (Some(dir), Some(first)) = (&segments.dir, list.first()) else { return Ok(None) };
-        let missing = Extent { offsets: start..first.base, bytes: None, is_active: false };
-        let extents = list.iter().enumerate().map(|(index, segment)| Extent {
-            offsets: segment.base..segments.end_of(index),
-            bytes: Some(segment.bytes),
-            is_active: index + 1 == list.len(),
-        });
+
+        let mut extents = Vec::with_capacity(list.len() + 1);
+        if start < first.base {
+            extents.push(Extent { offsets: start..first.base, bytes: None, is_active: false });
+        }
+        for (index, segment) in list.iter().enumerate() {
+            extents.push(Extent {
+                offsets: segment.base..segments.end_of(index),
+                bytes: Some(segment.bytes),
+                is_active: index + 1 == list.len(),
+            });
+        }
+
         Ok(Some(FlushedLog {
             dir: Arc::clone(dir),
             start,
-            extents: (start < first.base).then_some(missing).into_iter().chain(extents).collect(),
+            extents: extents.into(),
             generation: written.generation.load(Ordering::Acquire),
             epochs: state.epochs.entries().into(),
         }))
@@ -105,7 +112,7 @@ pub(super) enum Part {
     },
 }
 
-/// See the module.
+/// Divides a segment into intact batches and the damaged parts between them.
 pub(super) struct DamageScan {
     pub(super) path: PathBuf,
     log: FlushedLog,
@@ -116,26 +123,32 @@ pub(super) struct DamageScan {
     offsets: Range<Offset>,
     /// The file is missing, and no part has shown it yet.
     is_missing: bool,
+    /// The result of the last read, which began at the position `window_at`.
     window: Bytes,
     window_at: u64,
 }
 
 impl DamageScan {
     /// Opens the file by its name: an open file can have been removed or replaced.
-    pub(super) fn open(of: &Log, log: &FlushedLog, extent: &Extent) -> Result<Self, DiskError> {
-        let path = path_of(&log.dir, extent.offsets.start, "log");
-        let opened = extent.bytes.map(|_| of.shared.env.disk.open(&path, OpenMode::READ));
+    pub(super) fn open(
+        log: &Log,
+        flushed: &FlushedLog,
+        extent: &Extent,
+    ) -> Result<Self, DiskError> {
+        let path = path_of(&flushed.dir, extent.offsets.start, "log");
+        let opened = extent.bytes.map(|_| log.shared.env.disk.open(&path, OpenMode::READ));
         let file = match opened.transpose().map_err(DiskError::io(&path)) {
             Err(error) if error.damaged_segment().is_some() => None,
             opened => opened?,
         };
+
         let file_bytes = file.as_ref().map_or(Ok(0), |file| file.len());
         Ok(Self {
             file_bytes: file_bytes.map_err(DiskError::io(&path))?,
             is_missing: file.is_none(),
             positions: 0..extent.bytes.unwrap_or(0),
             offsets: extent.offsets.clone(),
-            log: log.clone(),
+            log: flushed.clone(),
             window: Bytes::new(),
             window_at: 0,
             file,
@@ -173,6 +186,7 @@ impl DamageScan {
         if self.positions.is_empty() && self.offsets.is_empty() && !is_missing {
             return Ok(None);
         }
+
         let first = self.header_at(at)?;
         if let Some(header) = first.filter(|header| header.base_offset == from)
             && let Some(batch) = self.intact(at, &header)?
@@ -181,8 +195,9 @@ impl DamageScan {
             self.offsets.start = header.next_offset();
             return Ok(Some(Part::Intact(header, batch)));
         }
-        let found = self.search(first)?;
-        let (position, offset) = found.unwrap_or((self.positions.end, self.offsets.end));
+
+        let next_intact = self.search(first)?;
+        let (position, offset) = next_intact.unwrap_or((self.positions.end, self.offsets.end));
         self.positions.start = position;
         self.offsets.start = offset;
         let bytes = at.min(self.file_bytes)..position.min(self.file_bytes);
@@ -193,6 +208,8 @@ impl DamageScan {
     fn search(&mut self, damaged: Option<BatchHeader>) -> Result<Option<(u64, Offset)>, DiskError> {
         let from = self.positions.start;
         let offset = self.offsets.start;
+
+        // If only the records of a batch are damaged, its header shows where the next batch begins.
         if let Some(damaged) = damaged {
             let at = from + u64::from(damaged.batch_bytes);
             let next = Offset(offset.0.saturating_add(i64::from(damaged.last_offset_delta) + 1));
@@ -203,6 +220,8 @@ impl DamageScan {
                 return Ok(Some((at, next)));
             }
         }
+
+        // Otherwise the next batch can begin at any byte.
         let end = self.positions.end.min(self.file_bytes);
         for at in from..end {
             let Some(header) = self.header_at(at)? else { continue };
@@ -238,6 +257,7 @@ impl DamageScan {
         {
             return Ok(None);
         }
+
         let range = self.fill(at, bytes)?;
         let batch = self.window.slice(range);
         Ok(verify_crc(&batch).is_ok().then_some(batch))
@@ -257,7 +277,11 @@ impl DamageScan {
     fn fill(&mut self, at: u64, bytes: u64) -> Result<Range<usize>, DiskError> {
         let file_end = self.file_bytes.min(self.positions.end);
         let end = (at + bytes).min(file_end);
-        let Some(file) = self.file.as_ref().filter(|_| at < end) else { return Ok(0..0) };
+        let Some(file) = &self.file else { return Ok(0..0) };
+        if at >= end {
+            return Ok(0..0);
+        }
+
         if at < self.window_at || end > self.window_at + self.window.len() as u64 {
             let len = ((at + READ_BYTES).clamp(end, file_end) - at) as usize;
             self.window = match file.read_bytes(len, at).map_err(DiskError::io(&self.path)) {
@@ -275,6 +299,7 @@ fn readable(file: &dyn DiskFile, at: u64, len: usize) -> Bytes {
     let mut bytes = vec![0; len];
     let first = (SECTOR_BYTES - (at % SECTOR_BYTES as u64) as usize).min(len);
     let (head, rest) = bytes.split_at_mut(first);
+
     let mut position = at;
     for sector in std::iter::once(head).chain(rest.chunks_mut(SECTOR_BYTES)) {
         if file.read_exact_at(sector, position).is_err() {

@@ -10,7 +10,7 @@ use crate::error::DiskError;
 use crate::log::Log;
 use crate::volume::Volume;
 
-/// See the module.
+/// The queue of segments in which a read or a flush has met damage.
 #[derive(Default)]
 pub(crate) struct Suspects {
     /// The base offsets of the segments; none for a log that cannot be opened.

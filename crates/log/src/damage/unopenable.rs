@@ -23,17 +23,21 @@ impl Volume {
     pub fn make_openable(&self, partition: TopicPartition, topic: &str) -> Result<(), DiskError> {
         let shared = &self.shared;
         let _files = shared.file_locks.all();
-        let found = shared.registry.read().unopened.get(&partition).and_then(|(_, recovered)| {
-            let flushed = recovered.flushed.as_ref()?;
-            Some((replay(partition, recovered).ok()?.start, flushed.active_segment?))
-        });
-        let Some((start, (base, bytes))) = found.filter(|_| !shared.is_stopped()) else {
+        let journaled =
+            shared.registry.read().unopened.get(&partition).and_then(|(_, recovered)| {
+                let flushed = recovered.flushed.as_ref()?;
+                Some((replay(partition, recovered).ok()?.start, flushed.active_segment?))
+            });
+        let Some((start, (base, bytes))) = journaled else { return Ok(()) };
+        if shared.is_stopped() {
             return Ok(());
-        };
+        }
+
         let name = dir_name(topic, partition.partition);
         let dir = shared.dirs.find(&name).unwrap_or_else(|| shared.dirs.assign(&name));
         shared.dirs.set_committed(&name);
         shared.restore_dir(&dir, partition, start)?;
+
         let path = path_of(&dir, base, "log");
         let extend = || {
             let file = shared.env.disk.open(&path, OpenMode::CREATE)?;
@@ -62,9 +66,11 @@ impl SharedVolume {
         if !disk.read_dir(dir).map_err(DiskError::io(dir))?.is_empty() {
             return Ok(());
         }
+
         let snapshot = path_of(dir, start, "noproducers");
         disk.open(&snapshot, OpenMode::CREATE).map_err(DiskError::io(&snapshot))?;
         self.sync_dir(dir)?;
+
         let metadata = dir.join(checkpoint::PARTITION_METADATA);
         let text = checkpoint::partition_metadata(partition.topic_id);
         disk.write_atomically(&metadata, text.as_bytes()).map_err(DiskError::io(&metadata))

@@ -6,7 +6,7 @@ use std::ops::Range;
 use chronik_protocol::batch::BatchHeader;
 use chronik_types::{Offset, ProducerId};
 
-use crate::damage::known_transactions::{KnownTransactions, Open, follow};
+use crate::damage::known_transactions::{KnownTransactions, OpenByProducer, follow};
 
 /// A transaction that can have the wrong result after a skip.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,10 +19,10 @@ pub struct UnprovenTransaction {
 
 /// The transactions that are open at the end of a new segment so far.
 pub(super) struct OpenTransactions {
-    now: Open,
-    /// See [`KnownTransactions::end`].
+    now: OpenByProducer,
+    /// The offset at which the transactions in `at_end` are known to be open.
     end: Offset,
-    at_end: Open,
+    at_end: OpenByProducer,
 }
 
 impl OpenTransactions {
@@ -34,15 +34,19 @@ impl OpenTransactions {
         follow(&mut self.now, header);
     }
 
-    /// Removes those that are not known to be open after the `lost` offsets.
+    /// Removes and returns the transactions that are not known to be open after the `lost` offsets.
     pub(super) fn take_unproven(&mut self, lost: &Range<Offset>) -> Vec<UnprovenTransaction> {
-        let unproven = self.now.extract_if(.., |id, (first, _)| {
-            lost.end > self.end || self.at_end.get(id).is_none_or(|(start, _)| start > first)
+        let unproven = self.now.extract_if(.., |producer_id, open| {
+            // A transaction with a later first offset is another one of the same producer.
+            let at_end = self.at_end.get(producer_id);
+            let stays_open = at_end.is_some_and(|later| later.first_offset <= open.first_offset);
+            lost.end > self.end || !stays_open
         });
-        let named = |(producer_id, (first, _))| UnprovenTransaction {
-            producer_id,
-            offsets: first..lost.start,
-        };
-        unproven.map(named).collect()
+        unproven
+            .map(|(producer_id, open)| UnprovenTransaction {
+                producer_id,
+                offsets: open.first_offset..lost.start,
+            })
+            .collect()
     }
 }

@@ -14,16 +14,25 @@ use crate::compaction::replacement::Replacing;
 use crate::compaction::swap;
 use crate::damage::repair::{Repair, RepairStep};
 use crate::error::{FlushError, RepairError, StorageStopped};
-use crate::segment::{SEGMENT_SUFFIXES, file_name};
+use crate::segment::{SEGMENT_SUFFIXES, Segment, file_name};
+
+/// A new segment, which replaces the old ones from its base offset up to `end`.
+struct Replacement {
+    segment: Segment,
+    end: Offset,
+}
 
 impl Repair {
+    /// Replaces the damaged segments as soon as the journal allows it.
     pub(super) fn commit(&mut self) -> Result<RepairStep, RepairError> {
+        // A repair that has restored no record and leaves a gap would improve nothing.
         if self.has_gap && self.copied_from.is_none() {
             return Err(RepairError::NoCopy);
         }
         if !self.journal_compaction_state()? {
             return Ok(RepairStep::JournalPending);
         }
+
         self.replace()?;
         self.is_finished = true;
         if let Err(error) = self.flush() {
@@ -32,8 +41,10 @@ impl Repair {
         Ok(RepairStep::Finished)
     }
 
+    /// Flushes the log, unless the journal already has its compaction state.
     fn flush(&self) -> Result<(), FlushError> {
-        if self.log.lock().written.as_ref().is_none_or(|w| w.compaction.is_journaled()) {
+        if self.log.lock().written.as_ref().is_none_or(|written| written.compaction.is_journaled())
+        {
             return Ok(());
         }
         self.log.flush()
@@ -44,13 +55,17 @@ impl Repair {
         if self.log.shared.is_stopped() {
             return Err(StorageStopped.into());
         }
+
         {
             let mut state = self.log.lock();
             let written = state.written.as_mut().ok_or(RepairError::Changed)?;
             let compaction = &mut written.compaction;
             compaction.purged.end = compaction.purged.end.max(self.purged_end);
-            let compacted_end = compaction.compacted_end;
-            compaction.compacted_end = compacted_end.min(self.copied_from.unwrap_or(compacted_end));
+            if let Some(copied_from) = self.copied_from {
+                // The other replica can have compacted less than this one.
+                compaction.compacted_end = compaction.compacted_end.min(copied_from);
+            }
+
             if !written.truncation_is_durable()
                 || !written.start_is_durable()
                 || written.durable_ticket < written.flush_ticket
@@ -61,7 +76,9 @@ impl Repair {
                 return Ok(true);
             }
         }
+
         match self.flush() {
+            // The damage itself prevents the flush, so the replacement must come first.
             Err(FlushError::Disk(error)) if error.damaged_segment().is_some() => {}
             flushed => flushed?,
         }
@@ -69,50 +86,80 @@ impl Repair {
         Ok(false)
     }
 
+    /// Puts the new segments in place of the old ones, on disk and then in memory.
+    ///
+    /// This loses no record that was flushed during the repair:
+    /// the files are locked and have not been replaced since the repair began, and the
+    /// new segments are synced first, with the batches that were flushed meanwhile.
     fn replace(&mut self) -> Result<(), RepairError> {
+        debug_assert!(
+            self.waiting.is_empty() && self.current.is_none(),
+            "a repair replaces segments before it has written all of them"
+        );
         let log = Arc::clone(&self.log);
-        let shared = &log.shared;
-        let dir = Arc::clone(&self.flushed.dir);
         let _files = log.lock_files();
-        let now = log.flushed()?.filter(|now| now.continues(&self.flushed));
-        let now = now.filter(|_| !shared.is_stopped()).ok_or(RepairError::Changed)?;
-        let mut replaced = Vec::new();
+        let now = log.flushed()?.ok_or(RepairError::Changed)?;
+        if !now.continues(&self.flushed) || log.shared.is_stopped() {
+            return Err(RepairError::Changed);
+        }
+
+        let mut replacements = Vec::new();
         for repaired in &mut self.written {
             let segment = repaired.finish(&now)?;
             // An empty segment replaces itself.
-            replaced.push((segment, repaired.offsets.end.max(segment.base.next())));
+            let end = repaired.offsets.end.max(segment.base.next());
+            replacements.push(Replacement { segment, end });
         }
-        shared.sync_dir(&dir)?;
+        log.shared.sync_dir(&self.flushed.dir)?;
+
         let _replacing = Replacing::begin(&log);
+        // A reader can still need the tombstones and markers that the copied batches lack.
         if self.purged_end > Offset::ZERO && !log.may_purge(self.purged_end) {
             return Err(RepairError::Changed);
         }
-        let swapped = match replaced.as_slice() {
-            [(segment, end)] => {
-                swap::decide(&shared.env, &dir, segment.base, *end)?;
-                shared.sync_dir(&dir)?;
-                swap::complete(&shared.env, &dir, segment.base, *end)
+        self.swap_files(&replacements)?;
+        self.update_segments(replacements)
+    }
+
+    /// Renames the new files. If that fails halfway, the volume stops.
+    fn swap_files(&self, replacements: &[Replacement]) -> Result<(), RepairError> {
+        let shared = &self.log.shared;
+        let dir = &self.flushed.dir;
+        let swapped = match replacements {
+            [Replacement { segment, end }] => {
+                swap::decide(&shared.env, dir, segment.base, *end)?;
+                shared.sync_dir(dir)?;
+                swap::complete(&shared.env, dir, segment.base, *end)
             }
-            _ => swap::replace_all(&shared.env, &dir),
+            _ => swap::replace_all(&shared.env, dir),
         };
         if let Err(error) = swapped {
             shared.stop(format!("failed to replace segments: {error}"));
             return Err(error.into());
         }
-        shared.files.forget_below(&dir);
-        let mut state = log.lock();
+
+        shared.files.forget_below(dir);
+        Ok(())
+    }
+
+    /// Makes the state of the log describe the new files.
+    fn update_segments(&self, replacements: Vec<Replacement>) -> Result<(), RepairError> {
+        let mut state = self.log.lock();
         state.unflushable_segment = None;
         let written = state.written.as_mut().ok_or(RepairError::Changed)?;
         let active = written.segments.active_segment();
-        for (segment, end) in replaced {
+
+        for Replacement { segment, end } in replacements {
             written.segments.replace(segment, end);
             let names = SEGMENT_SUFFIXES.map(|suffix| file_name(segment.base, suffix));
             written.segments.forget_removed(&names.into());
             // The batches in memory can have other boundaries than those in the new segment.
             written.tail.drop_below(end.min(written.segments.end()));
         }
+
         written.segments.active = None;
         if written.segments.active_segment() != active {
+            // The next flush must journal the new length of the last segment.
             written.compaction.forget_journaled();
         }
         Ok(())

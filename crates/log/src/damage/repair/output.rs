@@ -21,7 +21,7 @@ use crate::log::Log;
 use crate::segment::{Segment, path_of};
 use crate::transactions::AbortedTransaction;
 
-/// See the module.
+/// The scan of an old segment, and the new segment that receives its intact batches and the copied ones.
 pub(super) struct RepairedSegment {
     log: Arc<Log>,
     flushed: FlushedLog,
@@ -37,7 +37,7 @@ pub(super) struct RepairedSegment {
     aborted: Vec<AbortedTransaction>,
     /// The markers that lost offsets must still get.
     commits: Vec<LostCommit>,
-    /// Only for a skip.
+    /// The open transactions at the end of the new segment. Only a skip tracks them.
     open: Option<OpenTransactions>,
     /// The first offset and the bytes of the current damage, until they are kept in a file.
     damaged: Option<(Offset, Range<u64>)>,
@@ -142,7 +142,9 @@ impl RepairedSegment {
             self.offsets.start = self.offsets.start.min(header.base_offset);
         }
         self.cover(self.offsets.end..header.base_offset.min(self.flushed.start))?;
+
         if header.is_placeholder() {
+            // A placeholder restores no record, so the damaged bytes can be all that is left of them.
             self.keep_damaged_bytes()?;
         }
         self.add(header, batch)
@@ -162,9 +164,14 @@ impl RepairedSegment {
     }
 
     pub(super) fn add(&mut self, header: &BatchHeader, bytes: Bytes) -> Result<(), RepairError> {
-        let found = self.aborted.binary_search_by_key(&header.last_offset(), |t| t.last_offset);
-        let aborted = found.ok().and_then(|index| self.aborted.get(index)).copied();
-        let aborted = aborted.filter(|_| header.attributes.is_control());
+        // An abort marker keeps its entry in the transaction index.
+        let position =
+            self.aborted.binary_search_by_key(&header.last_offset(), |entry| entry.last_offset);
+        let aborted = match position {
+            Ok(index) if header.attributes.is_control() => self.aborted.get(index).copied(),
+            _ => None,
+        };
+
         if let Some(open) = &mut self.open {
             open.add(header);
         }
@@ -184,12 +191,14 @@ impl RepairedSegment {
     fn create(&self) -> Result<SegmentOutput, RepairError> {
         let log = &self.log;
         let dir = &self.flushed.dir;
-        let bytes = self.extent.bytes.unwrap_or(0);
         let shared = &log.shared;
+
         // With this lock, the directory belongs to this log and not to a new one of the same name.
         let _files = log.lock_files();
         let now = log.flushed()?.filter(|now| now.continues(&self.flushed));
         shared.restore_dir(dir, log.partition, now.ok_or(RepairError::Changed)?.start)?;
+
+        let bytes = self.extent.bytes.unwrap_or(0);
         let free = shared.env.disk.free_bytes(dir).map_err(DiskError::io(dir))?;
         if free < bytes.saturating_add(shared.options.journal.free_bytes_floor) {
             return Err(RepairError::DiskFull { bytes });
@@ -203,7 +212,9 @@ impl RepairedSegment {
         else {
             return Ok(());
         };
+        // Creating the output also restores a missing directory.
         self.output()?;
+
         let path = path_of(&self.flushed.dir, offset, "damaged");
         let opened = self.log.shared.env.disk.open(&path, OpenMode::CREATE);
         let file = opened.map_err(DiskError::io(&path))?;
@@ -225,29 +236,37 @@ impl RepairedSegment {
     /// Adds the batches that were flushed to the old segment during the repair, and syncs the files. The
     /// caller has locked the files.
     pub(super) fn finish(&mut self, now: &FlushedLog) -> Result<Segment, RepairError> {
-        let extent = now.from(self.extent.offsets.start).first();
+        let current = now.from(self.extent.offsets.start).first().ok_or(RepairError::Changed)?;
         // Retention can have removed the segment.
-        let extent = extent.filter(|extent| {
-            extent.offsets.start < self.extent.offsets.end
-                || **extent == self.extent
-                || self.extent.is_active
-        });
-        let extent = extent.ok_or(RepairError::Changed)?;
-        if self.extent.is_active && extent.offsets != self.extent.offsets {
-            if extent.offsets.start != self.extent.offsets.start {
-                return Err(RepairError::Changed);
-            }
-            let later = Self::open(&self.log, now, extent.clone())?;
-            let mut scan = later.scan.after(&self.extent);
-            self.aborted = later.aborted;
-            while let Some(part) = scan.next()? {
-                let Part::Intact(header, batch) = part else { return Err(RepairError::Changed) };
-                self.add(&header, batch)?;
-            }
+        let still_exists = current.offsets.start < self.extent.offsets.end
+            || *current == self.extent
+            || self.extent.is_active;
+        if !still_exists {
+            return Err(RepairError::Changed);
         }
+        if self.extent.is_active && current.offsets != self.extent.offsets {
+            self.add_newly_flushed(now, current)?;
+        }
+
         let output = self.output.as_mut().ok_or(RepairError::Changed)?;
         let segment = output.finish()?;
         output.sync()?;
         Ok(segment)
+    }
+
+    /// Adds the batches by which the active segment has grown to the extent `grown`.
+    fn add_newly_flushed(&mut self, now: &FlushedLog, grown: &Extent) -> Result<(), RepairError> {
+        if grown.offsets.start != self.extent.offsets.start {
+            return Err(RepairError::Changed);
+        }
+
+        let reopened = Self::open(&self.log, now, grown.clone())?;
+        let mut scan = reopened.scan.after(&self.extent);
+        self.aborted = reopened.aborted;
+        while let Some(part) = scan.next()? {
+            let Part::Intact(header, batch) = part else { return Err(RepairError::Changed) };
+            self.add(&header, batch)?;
+        }
+        Ok(())
     }
 }

@@ -284,10 +284,9 @@ fn a_transaction_that_compaction_has_removed_needs_no_marker() {
         for extent in
             flushed.extents.iter().filter(|it| it.offsets.start < log.log.position().purged.end)
         {
-            for (id, (first, _)) in
-                KnownTransactions::load(&log.log, &flushed, extent).unwrap().at_start
+            for (id, open) in KnownTransactions::load(&log.log, &flushed, extent).unwrap().at_start
             {
-                let offsets = first..extent.offsets.start;
+                let offsets = open.first_offset..extent.offsets.start;
                 assert!(
                     remaining
                         .iter()
