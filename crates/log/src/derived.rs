@@ -81,11 +81,12 @@ impl Log {
         let view = self.segment_view(base.max(self.start()))?;
         let viewed = view.segments().first().filter(|viewed| viewed.segment.base == base);
         let viewed = viewed.ok_or(ReadError::Changed)?;
+
         let check = || {
-            let (indexes, has_transactions) = self.check_indexes(&view, viewed)?;
+            let indexes = self.check_indexes(&view, viewed)?;
             let snapshots = self.check_snapshots(&view, base..=viewed.end)?;
-            let aborted = self.check_transaction_index(&view, viewed, has_transactions)?;
-            Ok(indexes + snapshots + aborted + self.check_checkpoints(&view)?)
+            let aborted = self.check_transaction_index(&view, viewed, indexes.has_transactions)?;
+            Ok(indexes.damaged_files + snapshots + aborted + self.check_checkpoints(&view)?)
         };
         check().map_err(|error| if view.has_changed() { ReadError::Changed } else { error })
     }
@@ -96,10 +97,14 @@ impl Log {
         if rebuilds.suspects.lock().is_empty() {
             return;
         }
+
         let dir = self.lock().written.as_ref().and_then(|written| written.segments.dir.clone());
-        let (Some(dir), Some(mut failures)) = (dir, rebuilds.failures.try_lock()) else { return };
+        // If another reader is rebuilding files, this one continues without waiting.
+        let Some(mut failures) = rebuilds.failures.try_lock() else { return };
+        let Some(dir) = dir else { return };
         let now = self.shared.env.clock.monotonic();
         failures.retain(|_, at| now.since(*at) < RETRY_AFTER);
+
         let suspects = rebuilds.suspects.lock().remove(&dir).unwrap_or_default();
         for suspect in suspects {
             let key = (Arc::clone(&dir), suspect);
@@ -132,15 +137,20 @@ impl Log {
         action: impl FnOnce(&mut WrittenLog) -> T,
     ) -> Result<T, ReadError> {
         let mut state = self.lock();
-        let is_current = !state.closed && !view.has_changed();
-        state.written.as_deref_mut().filter(|_| is_current).map(action).ok_or(ReadError::Changed)
+        if state.closed || view.has_changed() {
+            return Err(ReadError::Changed);
+        }
+        state.written.as_deref_mut().map(action).ok_or(ReadError::Changed)
     }
 
     /// Locks the files of the log, so that those of the segments in `view` can be replaced.
     fn lock_viewed_files(&self, view: &SegmentView) -> Result<FileGuard<'_>, ReadError> {
         let files = self.lock_files();
         let may_write = self.if_unchanged(view, |written| written.truncation_is_durable())?;
-        (may_write && !self.shared.is_stopped()).then_some(files).ok_or(ReadError::Changed)
+        if !may_write || self.shared.is_stopped() {
+            return Err(ReadError::Changed);
+        }
+        Ok(files)
     }
 }
 
@@ -162,6 +172,7 @@ impl SharedVolume {
         let written = self.env.disk.write_atomically(path, bytes);
         self.files.forget(path);
         written.map_err(DiskError::io(path))?;
+
         if is_damaged {
             tracing::warn!(?path, "rebuilt a damaged or missing file; no record is affected");
             self.rebuilds.rebuilt_files.fetch_add(1, Ordering::Relaxed);

@@ -58,7 +58,7 @@ impl Log {
         Ok(loader.load()?.producers.first_open_transaction().is_none_or(|first| first >= end))
     }
 
-    /// Returns the number of damaged files.
+    /// Rebuilds the transaction index of a segment if it has wrong entries. Returns the number of damaged files.
     pub(super) fn check_transaction_index(
         &self,
         view: &SegmentView,
@@ -68,15 +68,19 @@ impl Log {
         let base = viewed.segment.base;
         let path = path_of(view.dir(), base, "txnindex");
         self.shared.files.forget(&path);
-        let intact = match has_transactions {
-            true => self.intact_aborted(view, viewed, base)?,
-            false => Some(Vec::new()),
+
+        let aborted = if !has_transactions {
+            Vec::new()
+        } else if let Some(stored) = self.intact_aborted(view, viewed, base)? {
+            stored
+        } else {
+            self.derive_segment(view, viewed)?
         };
-        let aborted = intact.map_or_else(|| self.derive_segment(view, viewed), Ok)?;
-        match self.shared.read_derived(&path) == txn_index::encode_all(&aborted) {
-            true => Ok(0),
-            false => self.replace_aborted(view, viewed, &aborted),
+
+        if self.shared.read_derived(&path) == txn_index::encode_all(&aborted) {
+            return Ok(0);
         }
+        self.replace_aborted(view, viewed, &aborted)
     }
 
     /// The entries of the file, if those from `from` on are correct.
@@ -93,13 +97,16 @@ impl Log {
                 (written.segments.aborted_checksum(base), end)
             })
         };
+
         let (mut checksum, mut end) = known()?;
         let from = from.max(base);
         if checksum.from > from {
+            // The checksum does not cover these entries yet, so it is extended from the batches.
             let (markers, aborted) = self.derive_aborted(view, from..checksum.from, false)?;
             self.if_unchanged(view, |written| written.segments.learn_aborted(&markers, &aborted))?;
             (checksum, end) = known()?;
         }
+
         let bytes = read_index(&self.shared.files, &path_of(view.dir(), base, "txnindex"));
         let mut stored = txn_index::decode(&bytes.unwrap_or_default(), base, end);
         let is_intact = AbortedChecksum::of(checksum.from, &stored) == checksum;
@@ -148,31 +155,39 @@ impl Log {
         let _files = self.lock_viewed_files(view)?;
         let current = self.if_unchanged(view, |written| written.segments.find(base))?;
         let (_, end, is_closed) = current.ok_or(ReadError::Changed)?;
+
+        // A flush can have extended the segment before the files were locked.
         let mut aborted = aborted.to_vec();
         let flushed = viewed.end..end;
         if !flushed.is_empty() {
             let (_, newer) = self.derive_aborted(view, flushed.clone(), true)?;
-            aborted.extend(newer.into_iter().filter(|t| flushed.contains(&t.last_offset)));
+            aborted.extend(newer.into_iter().filter(|entry| flushed.contains(&entry.last_offset)));
         }
+
         let path = path_of(view.dir(), base, "txnindex");
         let bytes = self.shared.read_derived(&path);
         let stored = txn_index::decode(&bytes, base, end);
         let is_whole = !is_closed || stored.len() * txn_index::ENTRY_BYTES == bytes.len();
         // Compaction keeps the entries of transactions whose first records it has removed.
         let is_compacted = self.config().cleanup_compact || base < self.position().compacted_end;
-        let is_listed = |transaction: &AbortedTransaction| {
-            let at = stored.binary_search_by_key(&transaction.last_offset, |t| t.last_offset);
-            let entry = at.ok().and_then(|at| stored.get(at));
-            entry.is_some_and(|entry| entry.producer_id == transaction.producer_id)
-        };
-        let is_intact =
-            is_whole && (stored == aborted || is_compacted && aborted.iter().all(is_listed));
-        let written =
+        let has_entries = stored == aborted
+            || (is_compacted && aborted.iter().all(|transaction| is_listed(&stored, transaction)));
+        let is_intact = is_whole && has_entries;
+
+        // The state in memory is updated also if the file cannot be written.
+        let replaced =
             self.shared.replace_derived(&path, &txn_index::encode_all(&aborted), !is_intact);
         self.if_unchanged(view, |written| {
             written.segments.set_aborted(base, &aborted);
             written.segments.reload_active(base);
         })?;
-        Ok(written?)
+        Ok(replaced?)
     }
+}
+
+/// Whether an index has an entry with the marker and the producer of `transaction`.
+fn is_listed(index: &[AbortedTransaction], transaction: &AbortedTransaction) -> bool {
+    let position = index.binary_search_by_key(&transaction.last_offset, |entry| entry.last_offset);
+    let entry = position.ok().and_then(|position| index.get(position));
+    entry.is_some_and(|entry| entry.producer_id == transaction.producer_id)
 }

@@ -22,11 +22,13 @@ impl Log {
         selected.map(|at| self.check_snapshot(view, at)).sum()
     }
 
+    /// Rebuilds the snapshot in Kafka's format from ours, or both from the batches if ours cannot be read.
     fn check_snapshot(&self, view: &SegmentView, at: Offset) -> Result<usize, ReadError> {
         let shared = &self.shared;
         let dir = view.dir();
         let ours = path_of(dir, at, "producers");
         let kafkas = path_of(dir, at, "snapshot");
+
         let files = match producer_snapshot::read(&shared.env, dir, at)? {
             // A `.noproducers` file has no counterpart in Kafka's format.
             Some(_) if shared.read_derived(&ours).is_empty() => return Ok(0),
@@ -43,12 +45,15 @@ impl Log {
         if files.iter().all(|(path, bytes)| shared.read_derived(path) == *bytes) {
             return Ok(0);
         }
+
         let _files = self.lock_viewed_files(view)?;
         if !self.if_unchanged(view, |written| written.segments.snapshots.contains(&at))? {
             return Ok(0);
         }
         for (index, (path, bytes)) in files.iter().enumerate() {
-            shared.replace_derived(path, bytes, index == 0)?;
+            // Both files are one snapshot, which is reported once.
+            let is_damaged = index == 0;
+            shared.replace_derived(path, bytes, is_damaged)?;
         }
         Ok(1)
     }
