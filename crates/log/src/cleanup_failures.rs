@@ -24,10 +24,18 @@ pub struct CleanupFailure {
     pub since: Timestamp,
     /// The last error.
     pub error: String,
+    /// Whether the failure is reported: it has happened twice, or no attempt follows.
     lasts: bool,
 }
 
-/// See the module.
+/// Whether failed work is attempted again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Retry {
+    Later,
+    Never,
+}
+
+/// The current failure of retention, and that of compaction, of each log.
 #[derive(Debug, Default)]
 pub(crate) struct CleanupFailures(Mutex<BTreeMap<(TopicPartition, Cleanup), CleanupFailure>>);
 
@@ -35,10 +43,11 @@ impl CleanupFailures {
     /// Records and logs a failure. It lasts if it is not repeated, or if the previous attempt has failed too.
     pub(crate) fn failed(
         &self,
-        (partition, cleanup): (TopicPartition, Cleanup),
+        partition: TopicPartition,
+        cleanup: Cleanup,
         now: Timestamp,
         error: &dyn Display,
-        is_repeated: bool,
+        retry: Retry,
     ) {
         let error = error.to_string();
         let mut failures = self.0.lock();
@@ -46,8 +55,9 @@ impl CleanupFailures {
         if earlier.is_none() {
             tracing::warn!(%partition, ?cleanup, error, "old records are not removed");
         }
+
         let since = earlier.unwrap_or(now);
-        let lasts = earlier.is_some() || !is_repeated;
+        let lasts = earlier.is_some() || retry == Retry::Never;
         failures.insert((partition, cleanup), CleanupFailure { partition, since, error, lasts });
     }
 

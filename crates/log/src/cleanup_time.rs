@@ -1,7 +1,7 @@
 //! The time of day by which retention and compaction remove records.
 //!
-//! **Invariant:** it is never later than the clock of this node. One that is behind is not corrected, because the others
-//! can be the wrong ones, and a deletion cannot be undone.
+//! **Invariant:** it is never later than the clock of this node. A clock that is behind is not corrected, because
+//! the clocks of the other nodes can be the wrong ones, and a deletion cannot be undone.
 
 use chronik_types::{Monotonic, Timestamp};
 
@@ -16,7 +16,7 @@ pub(crate) struct ConfirmedTime {
 }
 
 impl SharedVolume {
-    /// See [`Storage::cleanup_time`].
+    /// The time of day, but no later than the confirmed time plus the time that has elapsed since.
     pub(crate) fn cleanup_time(&self) -> Timestamp {
         let clock = &self.env.clock;
         let Some(confirmed) = *self.confirmed_time.lock() else { return clock.wall() };

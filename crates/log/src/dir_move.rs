@@ -23,7 +23,7 @@ mod handover;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use chronik_env::Env;
+use chronik_env::{DirEntry, Env};
 use chronik_types::{Offset, PartitionId, TopicPartition};
 
 pub use self::copy::{DirMove, DirMoveStep};
@@ -96,6 +96,7 @@ impl Volume {
         let known = shared.dirs.paths().into_iter().find(|dir| dir == target);
         let target = &known.ok_or_else(|| DirMoveError::UnknownDir(target.to_owned()))?;
         let name = dir_name(topic, partition.partition);
+
         let _moving = shared.moving.lock();
         if shared.is_stopped() {
             return Err(StorageStopped.into());
@@ -103,13 +104,16 @@ impl Volume {
         if shared.dirs.moves.lock().get(&name).is_some_and(|pending| pending.target == *target) {
             return Ok(());
         }
+        // The log is in the target already, so the request only cancels an earlier one.
         if self.has_log(partition)
             && shared.dirs.find(&name).is_some_and(|dir| dir.parent() == Some(target))
         {
             return Ok(shared.discard_move(&name)?);
         }
+
         shared.check_space(target, self.log_size(partition, topic).bytes)?;
         shared.discard_move(&name)?;
+
         let copy = target.join(MOVING).join(&name);
         shared.env.disk.create_dir_all_durably(&copy).map_err(DiskError::io(&copy))?;
         shared.dirs.moves.lock().insert(name, PendingMove::new(&shared.env, target));
@@ -136,6 +140,7 @@ impl Volume {
         if !self.shared.dirs.moves.lock().contains_key(&name) {
             return Ok(());
         }
+
         let _moving = self.shared.moving.lock();
         if self.shared.is_stopped() {
             return Err(StorageStopped.into());
@@ -165,14 +170,15 @@ impl SharedVolume {
     /// Gives a complete copy that is in no journal its former name, in place of the empty request.
     pub(crate) fn restore_copy(&self, dir: &Path, copy: &Path) -> Result<(), DiskError> {
         let disk = &self.env.disk;
-        // This also creates its parent.
+        // The rename needs the parent of `copy`, and no directory of that name. The request contains no file.
         disk.create_dir_all_durably(copy)
             .and_then(|()| disk.remove_dir_all(copy))
             .map_err(DiskError::io(copy))?;
         self.rename_copy(dir, copy)
     }
 
-    /// Ends a request. A flush round removes its copy. The caller holds `moving`.
+    /// Ends a request. A flush round removes its copy, which is safe because no log uses a directory in `.moving`.
+    /// The caller holds `moving`.
     fn discard_move(&self, name: &str) -> Result<(), DiskError> {
         let Some(pending) = self.dirs.moves.lock().remove(name) else { return Ok(()) };
         let discarded =
@@ -208,26 +214,35 @@ pub(crate) fn recover(
     env: &Env,
     data_dirs: &[PathBuf],
 ) -> Result<BTreeMap<String, PendingMove>, DiskError> {
-    let list = |dir: &Path| match env.disk.exists(dir) {
-        // A process crash can have left a rename in the page cache only.
-        true => {
-            env.disk.sync_dir(dir).and_then(|()| env.disk.read_dir(dir)).map_err(DiskError::io(dir))
-        }
-        false => Ok(Vec::new()),
-    };
     let mut requests = BTreeMap::new();
     for target in data_dirs {
-        for request in list(&target.join(MOVING))?.into_iter().filter(|entry| entry.is_dir) {
+        for request in
+            list_durably(env, &target.join(MOVING))?.into_iter().filter(|entry| entry.is_dir)
+        {
             requests.insert(request.name, PendingMove::new(env, target));
         }
-        for copy in list(&target.join(MOVED))? {
-            for source in
-                data_dirs.iter().filter(|source| env.disk.exists(&source.join(&copy.name)))
-            {
-                discard(env, &source.join(&copy.name), source)?;
+
+        // A copy reaches `.moved` only when it is complete and synced, and no flush changes the source after that.
+        // So the source can be deleted.
+        for copy in list_durably(env, &target.join(MOVED))? {
+            for data_dir in data_dirs {
+                let source = data_dir.join(&copy.name);
+                if env.disk.exists(&source) {
+                    discard(env, &source, data_dir)?;
+                }
             }
             rename_durably(env, &target.join(MOVED).join(&copy.name), &target.join(&copy.name))?;
         }
     }
     Ok(requests)
+}
+
+/// The entries of a directory; none if it is missing. Syncs the directory first, because a process crash can have
+/// left a rename in the page cache only.
+fn list_durably(env: &Env, dir: &Path) -> Result<Vec<DirEntry>, DiskError> {
+    if !env.disk.exists(dir) {
+        return Ok(Vec::new());
+    }
+    env.disk.sync_dir(dir).map_err(DiskError::io(dir))?;
+    env.disk.read_dir(dir).map_err(DiskError::io(dir))
 }

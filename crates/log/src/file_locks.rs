@@ -13,7 +13,7 @@ use crate::log::Log;
 
 const LOCKS: usize = 4096;
 
-/// See the module.
+/// The file locks of one volume: one lock for all logs, and a fixed number that are chosen by the name of a log.
 pub(crate) struct FileLocks {
     all: RwLock<()>,
     names: Vec<Mutex<()>>,
@@ -43,6 +43,7 @@ impl FileLocks {
         let mut indexes: Vec<_> = logs.into_iter().map(index).collect();
         indexes.sort_unstable();
         indexes.dedup();
+
         let all = self.all.read();
         let names = indexes.into_iter().filter_map(|index| self.names.get(index));
         FileGuard { _names: names.map(Mutex::lock).collect(), _all: all }
@@ -72,8 +73,12 @@ impl Log {
             let volume = &self.volume().shared;
             let files = volume.file_locks.of([self]);
             let mut state = self.lock();
+            // The log can have moved to another volume during the wait.
             if volume.owns(self) {
-                state.written.iter_mut().for_each(|written| written.frozen_for = None);
+                // The caller can change files, which invalidates the copy of a move in its last step.
+                if let Some(written) = &mut state.written {
+                    written.frozen_for = None;
+                }
                 return files;
             }
         }

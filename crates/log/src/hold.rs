@@ -11,7 +11,7 @@ use chronik_types::Offset;
 
 use crate::log::{Log, LogState};
 
-/// See the module.
+/// Keeps retention and compaction of a log below an offset, until it is dropped.
 pub struct Hold {
     log: Arc<Log>,
     from: Offset,
@@ -28,7 +28,9 @@ impl Log {
     /// Sets the offset from which the records stay as they are while the configuration says that the log has a reader.
     pub fn set_reader_position(&self, position: Offset) {
         let mut state = self.lock();
-        if std::mem::replace(&mut state.reader_position, position) < position {
+        let has_advanced = position > state.reader_position;
+        state.reader_position = position;
+        if has_advanced {
             self.schedule_compaction(&mut state);
         }
     }

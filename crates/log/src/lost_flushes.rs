@@ -38,19 +38,24 @@ pub fn rebuild_flush_records(
             let unknown =
                 RecoveredLog { partition, flushed: None, records: Vec::new(), dropped: false };
             let log = logs.get(&partition).copied().unwrap_or(&unknown);
-            rebuilt.extend(rebuild(env, &dir, log)?.map(|record| (partition, record)));
+            if let Some(record) = rebuild(env, &dir, log)? {
+                rebuilt.insert(partition, record);
+            }
         }
     }
     Ok(rebuilt)
 }
 
+/// The flush record that describes the segments in `dir`; `None` if the journal has precedence.
 fn rebuild(env: &Env, dir: &Path, log: &RecoveredLog) -> Result<Option<FlushRecord>, DiskError> {
+    // The segments can still have the records that the journal has removed, and these must not return.
     let is_removal = |record: &JournalRecord| {
         matches!(record, JournalRecord::TruncateTo { .. } | JournalRecord::ResetTo { .. })
     };
     if log.dropped || log.records.iter().any(|(_, record)| is_removal(record)) {
         return Ok(None);
     }
+
     let mut rebuilt = log.flushed.clone().unwrap_or_default();
     let flushed_end = rebuilt.end;
     read_files(env, dir, &mut rebuilt)?;
@@ -65,9 +70,10 @@ fn rebuild(env: &Env, dir: &Path, log: &RecoveredLog) -> Result<Option<FlushReco
     rebuilt.purged.end = rebuilt.purged.end.max(closed_end);
 
     // The segments replace the journal records before the first append that reaches beyond them.
-    let is_beyond = |record: &JournalRecord| matches!(record, JournalRecord::Append { last_offset, .. } if *last_offset >= rebuilt.end);
-    let first_beyond =
-        log.records.iter().find(|(_, record)| is_beyond(record)).map(|(lsn, _)| *lsn);
+    let first_beyond = log.records.iter().find_map(|(lsn, record)| match record {
+        JournalRecord::Append { last_offset, .. } if *last_offset >= rebuilt.end => Some(*lsn),
+        _ => None,
+    });
     let replaced =
         log.records.iter().map(|(lsn, _)| *lsn).take_while(|lsn| Some(*lsn) != first_beyond);
     rebuilt.lsn = replaced.last().unwrap_or(rebuilt.lsn);
@@ -111,6 +117,7 @@ fn read_files(env: &Env, dir: &Path, record: &mut FlushRecord) -> Result<(), Dis
     for (epoch, start) in checkpoint::read_leader_epochs(env, dir).unwrap_or_default() {
         add_newer(&mut epochs, epoch, start);
     }
+
     for (base, bytes) in segments.into_iter().rev() {
         // This spares the read of a whole segment for each log that has lost nothing.
         if record.active_segment == Some((base, bytes)) {

@@ -105,6 +105,7 @@ impl ProducerLoader {
     /// Loads the state. Blocks; reads nothing if the log never had a producer.
     pub(crate) fn load(&self) -> Result<LoadedProducers, DiskError> {
         let Some(dir) = &self.dir else { return Ok(LoadedProducers::default()) };
+
         let mut is_damaged = false;
         for at in self.snapshots.iter().copied() {
             let Some(producers) = producer_snapshot::read(&self.shared.env, dir, at)? else {
@@ -112,6 +113,7 @@ impl ProducerLoader {
                 is_damaged = true;
                 continue;
             };
+
             let loaded = self.replay(dir, at, producers, is_damaged)?;
             // Compaction can have removed the marker of a transaction that is open in an old snapshot.
             let stays_open =
@@ -121,6 +123,7 @@ impl ProducerLoader {
             }
             return Ok(loaded);
         }
+
         self.replay(dir, self.base, Producers::default(), is_damaged)
     }
 
@@ -159,15 +162,17 @@ impl ProducerLoader {
             Some(at) => SegmentScan::new(&file, &path, at, segment.bytes),
             None => SegmentScan::new(&file, &path, 0, segment.bytes).starting_at(segment.base),
         };
+
         let now = self.shared.env.clock.wall().0;
         while let Some((at, header)) = scan.next()? {
             loaded.is_compacted |= header.is_placeholder();
             if header.base_offset >= loaded.from {
                 let producers = &mut loaded.producers;
-                let control = header.attributes.is_control();
-                let begins = header.attributes.is_transactional()
+                // A batch that begins or ends a transaction is always read, which checks its checksum.
+                let ends_transaction = header.attributes.is_control();
+                let begins_transaction = header.attributes.is_transactional()
                     && !producers.is_in_transaction(header.producer_id);
-                let is_read = verifies || control || begins;
+                let is_read = verifies || ends_transaction || begins_transaction;
                 let batch = if is_read { scan.batch(at, &header)? } else { Vec::new() };
                 if let Some(ended) = producers.apply(&header, parse_marker(&header, &batch), now) {
                     loaded.aborted.extend(aborted(&ended, producers.first_open_transaction()));

@@ -16,7 +16,7 @@ use std::sync::atomic::Ordering;
 
 use chronik_types::Offset;
 
-use crate::cleanup_failures::Cleanup;
+use crate::cleanup_failures::{Cleanup, Retry};
 use crate::config::LogConfig;
 use crate::error::{DiskError, ReadError, TruncateError};
 use crate::log::{Log, WrittenLog};
@@ -102,7 +102,7 @@ impl Volume {
             if shared.is_stopped() {
                 break;
             }
-            let (work, earlier_errors) = ((log.partition, Cleanup::Retention), report.errors.len());
+            let earlier_errors = report.errors.len();
             // First those of the last round: a start offset that advances now is not durable yet.
             shared.remove_below_start(&log, &mut report);
             let moved = log.apply_retention();
@@ -120,9 +120,13 @@ impl Volume {
                 Err(error) => report.errors.push(error),
             }
             match report.errors.get(earlier_errors).filter(|_| !log.lock().closed) {
-                Some(error) => {
-                    shared.cleanup_failures.failed(work, shared.env.clock.wall(), error, true)
-                }
+                Some(error) => shared.cleanup_failures.failed(
+                    log.partition,
+                    Cleanup::Retention,
+                    shared.env.clock.wall(),
+                    error,
+                    Retry::Later,
+                ),
                 None => shared.cleanup_failures.end(log.partition, Cleanup::Retention),
             }
         }

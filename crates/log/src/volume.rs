@@ -31,7 +31,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::admission::{Admission, AdmissionOutcome, AppendPermit};
 use crate::cache::BatchCache;
-use crate::cleanup_failures::{Cleanup, CleanupFailures};
+use crate::cleanup_failures::{Cleanup, CleanupFailures, Retry};
 use crate::cleanup_time::ConfirmedTime;
 use crate::compaction::schedule::CompactionSchedule;
 use crate::completions::{self, JournalCompletions};
@@ -55,6 +55,13 @@ use crate::verification::Verifications;
 use crate::volume_health::VolumeHealth;
 use crate::votes::VoteStore;
 use crate::write_caching::CachedLogs;
+
+/// The most journal space that a record without a batch or leader epochs takes.
+const SMALL_RECORD_BYTES_MAX: usize = 64;
+/// The most journal space that a `FLUSHED` record takes without its leader epochs.
+const FLUSH_RECORD_BYTES_MAX: usize = 96;
+/// The most journal space that each leader epoch in a `FLUSHED` record takes.
+pub(crate) const EPOCH_ENTRY_BYTES_MAX: usize = 16;
 
 /// The result of the recovery of a volume.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -103,6 +110,23 @@ impl LogRegistry {
         self.open.keys().chain(others).copied()
     }
 
+    /// Takes what the journal has of a log, and lists the log as recovering. `None` for a new log.
+    fn begin_opening(
+        &mut self,
+        partition: TopicPartition,
+    ) -> Result<Option<(LogId, RecoveredLog)>, LogError> {
+        if self.open.contains_key(&partition) {
+            return Err(LogError::AlreadyOpen(partition));
+        }
+
+        let unopened = self.unopened.remove(&partition);
+        if unopened.is_some() {
+            self.recovering.insert(partition);
+        }
+        self.shrink();
+        Ok(unopened)
+    }
+
     /// Whether the partition has a log from an earlier run that is not open yet.
     fn is_from_earlier_run(&self, partition: TopicPartition) -> bool {
         self.unopened.contains_key(&partition) || self.recovering.contains(&partition)
@@ -132,7 +156,7 @@ pub(crate) struct SharedVolume {
     pub(crate) counters: FlushCounters,
     pub(crate) compactions: CompactionSchedule,
     pub(crate) cleanup_failures: Arc<CleanupFailures>,
-    /// See [`Storage::confirm_time`](crate::Storage::confirm_time).
+    /// The time of day according to most nodes, which limits retention and compaction.
     pub(crate) confirmed_time: Arc<Mutex<Option<ConfirmedTime>>>,
     pub(crate) rebuilds: Rebuilds,
     pub(crate) suspects: Arc<Suspects>,
@@ -161,17 +185,33 @@ impl SharedVolume {
     pub(crate) fn stop(&self, reason: String) {
         self.stopping.store(true, Ordering::Release);
         tracing::error!(%reason, "storage stopped");
-        self.stopped.send_if_modified(|stopped| {
-            let first = stopped.is_none();
-            if first {
-                *stopped = Some(reason.into());
-            }
-            first
-        });
+        self.publish_stop(&reason);
+
         self.admission.stop();
         self.votes.stop();
         self.flush_needed.notify_one();
         self.progress.notify_waiters();
+    }
+
+    /// Publishes why the volume has stopped, unless there is an earlier reason.
+    fn publish_stop(&self, reason: &str) {
+        self.stopped.send_if_modified(|stopped| {
+            let is_first = stopped.is_none();
+            if is_first {
+                *stopped = Some(reason.into());
+            }
+            is_first
+        });
+    }
+
+    /// Reports a log that cannot be opened. A corrupt log needs a repair; any other one gets no retention.
+    fn report_unopenable(&self, partition: TopicPartition, error: &LogError) {
+        if error.is_corruption() {
+            self.suspects.add(partition, None);
+        } else {
+            let now = self.env.clock.wall();
+            self.cleanup_failures.failed(partition, Cleanup::Retention, now, error, Retry::Later);
+        }
     }
 
     /// Whether a log belongs to this volume. That can change unless the log or its files are locked.
@@ -219,7 +259,8 @@ impl SharedVolume {
         if class != WriteClass::Metadata {
             return self.submit_records(class, written, vec![record]);
         }
-        // The quorum cannot repeat a truncation, and stops the node. Its next append waits for space.
+        // The quorum cannot repeat a refused truncation, and would stop the node. So its record takes the space for
+        // reclaiming the journal, and its next append waits instead.
         let reservation = self.journal.reserve_for_reclaim(record_bytes_max(&record))?;
         Ok(self.submit(reservation, class, written, vec![record]))
     }
@@ -312,15 +353,15 @@ pub(crate) fn record_bytes_max(record: &JournalRecord) -> usize {
     match record {
         JournalRecord::Append { batch, .. } => batch.len(),
         JournalRecord::Flushed(flush_record) => flushed_bytes(flush_record),
-        _ => 64,
+        _ => SMALL_RECORD_BYTES_MAX,
     }
 }
 
 fn flushed_bytes(flush_record: &FlushRecord) -> usize {
-    96 + 16 * flush_record.epochs.len()
+    FLUSH_RECORD_BYTES_MAX + EPOCH_ENTRY_BYTES_MAX * flush_record.epochs.len()
 }
 
-/// See the module. Clones share the volume.
+/// One journal with its partition logs and its data directories. Clones share the volume.
 #[derive(Clone)]
 pub struct Volume {
     pub(crate) shared: Arc<SharedVolume>,
@@ -338,7 +379,7 @@ impl Volume {
         Self::open_beside(env, options, None)
     }
 
-    /// The same for a volume that shares its cache and its notifications with `primary`.
+    /// Opens a volume that shares its cache and its notifications with `primary`.
     pub(crate) fn open_beside(
         env: Env,
         options: Options,
@@ -347,12 +388,12 @@ impl Volume {
         let (sink, pending) = completions::channel();
         let (prepared, opened) = PreparedVolume::read(env, options)?;
         let journal = opened.start(Box::new(sink)).map_err(OpenError::Thread)?;
-        let (storage, report) = prepared.into_volume(journal, primary);
-        let completions = pending.into_completions(Arc::clone(&storage.shared));
-        Ok((storage, completions, report))
+        let (volume, report) = prepared.into_volume(journal, primary);
+        let completions = pending.into_completions(Arc::clone(&volume.shared));
+        Ok((volume, completions, report))
     }
 
-    /// See [`Journal::raise_format`].
+    /// Lets the journal write a newer format; see [`Journal::raise_format`].
     pub fn raise_journal_format(&self, format: chronik_journal::JournalFormat) {
         self.shared.journal.raise_format(format);
     }
@@ -368,10 +409,10 @@ impl Volume {
     ) -> Result<(Self, JournalCompletions, RecoveryReport, JournalWriter), OpenError> {
         let (sink, pending) = completions::channel();
         let (prepared, opened) = PreparedVolume::read(env, options)?;
-        let core = opened.into_writer(Box::new(sink));
-        let (storage, report) = prepared.into_volume(core.journal(), None);
-        let completions = pending.into_completions(Arc::clone(&storage.shared));
-        Ok((storage, completions, report, core))
+        let writer = opened.into_writer(Box::new(sink));
+        let (volume, report) = prepared.into_volume(writer.journal(), None);
+        let completions = pending.into_completions(Arc::clone(&volume.shared));
+        Ok((volume, completions, report, writer))
     }
 
     /// The partitions whose logs have been written, in this run or earlier.
@@ -403,18 +444,8 @@ impl Volume {
         if shared.is_stopped() {
             return Err(StorageStopped.into());
         }
-        let unopened = {
-            let mut registry = shared.registry.write();
-            if registry.open.contains_key(&partition) {
-                return Err(LogError::AlreadyOpen(partition));
-            }
-            let unopened = registry.unopened.remove(&partition);
-            if unopened.is_some() {
-                registry.recovering.insert(partition);
-            }
-            registry.shrink();
-            unopened
-        };
+
+        let unopened = shared.registry.write().begin_opening(partition)?;
         let (state, id) = match &unopened {
             None => (new_state(config), None),
             Some((id, recovered)) => {
@@ -424,18 +455,13 @@ impl Volume {
                         let mut registry = shared.registry.write();
                         registry.recovering.remove(&partition);
                         registry.unopened.extend(unopened.map(|log| (partition, log)));
-                        if error.is_corruption() {
-                            shared.suspects.add(partition, None);
-                        } else {
-                            let work = (partition, Cleanup::Retention);
-                            let now = shared.env.clock.wall();
-                            shared.cleanup_failures.failed(work, now, &error, true);
-                        }
+                        shared.report_unopenable(partition, &error);
                         return Err(error);
                     }
                 }
             }
         };
+
         let oldest = state.written.as_ref().and_then(|written| written.oldest_unflushed);
         let log = Log::new(self.clone(), partition, topic_name.into(), class, listener, state);
         let log = Arc::new(log);
@@ -446,6 +472,7 @@ impl Volume {
             registry.by_id.insert(id, Arc::clone(&log));
         }
         drop(registry);
+
         shared.cleanup_failures.end(partition, Cleanup::Retention);
         log.schedule_compaction(&mut log.lock());
         if let (Some(lsn), Some(id)) = (oldest, id) {
@@ -502,6 +529,7 @@ impl Volume {
             AdmissionOutcome::Granted(permit) => return Ok(permit),
             AdmissionOutcome::Queued(granted) => granted,
         };
+
         self.shared.flush_needed.notify_one();
         let timeout = deadline.since(self.shared.env.clock.monotonic());
         match tokio::time::timeout(timeout, granted).await {
@@ -587,17 +615,16 @@ impl Volume {
             log.journal_withheld();
         }
         self.shared.journal.shutdown();
+
         self.shared.admission.stop();
         self.shared.votes.stop();
-        self.shared.stopped.send_if_modified(|stopped| {
-            let first = stopped.is_none();
-            stopped.get_or_insert_with(|| "shutdown".into());
-            first
-        });
+        self.shared.publish_stop("shutdown");
         self.shared.progress.notify_waiters();
+
+        // Waits for running moves and flushes to end. Later ones find that the storage has stopped.
         drop(self.shared.moving.lock());
-        // Waits for running flushes to end. Later ones find that the storage has stopped.
         drop(self.shared.file_locks.all());
+
         *self.shared.registry.write() = LogRegistry::default();
         self.shared.dirty.clear();
         self.shared.direct_writes.clear();
@@ -649,6 +676,7 @@ impl PreparedVolume {
             replayed_bytes: recovery.bytes_read,
             logs: unopened.len(),
         };
+
         let admission = Admission::new(journal.clone(), options.unflushed_bytes_max);
         let shared = SharedVolume {
             files: OpenFiles::new(Arc::clone(&env.disk), options.open_files_max),
@@ -699,6 +727,7 @@ impl PreparedVolume {
             progress: Notify::new(),
             own_files: Mutex::default(),
         };
+
         if !shared.deletions.lock().is_empty() {
             shared.request_flush();
         }

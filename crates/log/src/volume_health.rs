@@ -9,17 +9,17 @@ use crate::volume::{SharedVolume, Volume};
 /// Whether a volume that has not stopped completes writes. The owner of the volume determines that.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum VolumeHealth {
-    /// It does.
+    /// Writes complete.
     #[default]
     Working,
-    /// It does, but had stalled so recently that it should not get new work.
+    /// Writes complete, but the volume had stalled so recently that it should not get new work.
     Recovered,
-    /// It does not.
+    /// Writes do not complete.
     Stalled,
 }
 
 impl SharedVolume {
-    /// See [`Volume::check_mounted`].
+    /// Stops the volume if the lock file of a data directory is gone or replaced, as after an unmount.
     pub(crate) fn check_mounted(&self) -> Result<(), DiskError> {
         let displaced = self
             .locks
@@ -28,6 +28,7 @@ impl SharedVolume {
             .find(|(_, lock)| lock.is_displaced())
             .map(|(dir, _)| dir.clone());
         let Some(dir) = displaced else { return Ok(()) };
+
         let reason =
             std::io::Error::other("its file .lock is gone or replaced; was the disk unmounted?");
         let error = DiskError::io(&dir)(reason);
@@ -87,7 +88,7 @@ impl Volume {
         self.shared.is_stopped() || self.health() == VolumeHealth::Stalled
     }
 
-    /// As [`Volume::unless_offline`], for a read.
+    /// Runs a read, which fails as soon as the volume is offline.
     ///
     /// # Errors
     /// That of the read, or one that names the data directory.

@@ -28,15 +28,16 @@ use crate::flush::{FlushExtent, FlushReport, FlushScope, LOGS_PER_BATCH};
 use crate::log::{Log, LogState, WrittenLog};
 use crate::volume::SharedVolume;
 
-/// With [`WriteCaching::All`], as multiples of [`Options::unsynced_bytes_max`](crate::Options::unsynced_bytes_max): the
-/// bytes of a log that are written without waiting for their time, and the limit above which appends wait for the disk.
+/// With [`WriteCaching::All`], the cached appends of a log are written before they are due when they reach this
+/// multiple of [`Options::unsynced_bytes_max`](crate::Options::unsynced_bytes_max).
 const WRITE_FACTOR: usize = 2;
+/// Above this multiple of the same option, appends wait for the disk.
 const LIMIT_FACTOR: usize = 16;
 
 /// `write.caching`: the replicas that acknowledge an append when it is in the memory of their process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum WriteCaching {
-    /// None.
+    /// No replica: an append is acknowledged when it is durable.
     #[default]
     Off,
     /// The leader. Its records are journaled at once.
@@ -45,7 +46,7 @@ pub enum WriteCaching {
     All,
 }
 
-/// The logs with cached appends, each once, by a time at or before that of its oldest one.
+/// The logs with cached appends. Each log is listed once, no later than the time at which its oldest append is due.
 #[derive(Default)]
 pub(crate) struct CachedLogs(Mutex<BTreeMap<(Monotonic, LogId), Arc<Log>>>);
 
@@ -56,7 +57,7 @@ impl CachedLogs {
     }
 
     pub(crate) fn clear(&self) {
-        // The last reference of a log takes other locks.
+        // Dropping the last reference to a log takes other locks, so this lock is released first.
         let logs = std::mem::take(&mut *self.0.lock());
         drop(logs);
     }
@@ -82,29 +83,37 @@ impl SharedVolume {
             FlushScope::Pressure => self.options.flush_small_bytes / 2,
             FlushScope::All => 0,
         };
+
         while !self.is_stopped() {
             let is_early = scope == FlushScope::All
                 || self.cache_is_filling()
                 || self.admission.is_contended();
             let until = if is_early { now.after(self.options.cached_time) } else { now };
-            let mut logs = Vec::new();
-            let mut bytes = 0;
-            while logs.len() < LOGS_PER_BATCH
-                && bytes < self.admission.bytes_max() / 8
-                && let Some(log) = self.cached.pop(until)
-            {
-                if let Some(due) = log.take_cached(until, small_bytes) {
-                    bytes += due;
-                    logs.push(log);
-                }
-            }
+            let logs = self.take_due_logs(until, small_bytes);
             if logs.is_empty() {
                 return;
             }
+
             self.lock_and_flush(&logs, FlushExtent::Cached, report);
             // A log that could not be written now must not keep its appends any longer.
             logs.iter().for_each(|log| log.journal_overdue(until));
         }
+    }
+
+    /// Takes the logs for one flush from those whose cached appends are due by `until`.
+    fn take_due_logs(&self, until: Monotonic, small_bytes: usize) -> Vec<Arc<Log>> {
+        let mut logs = Vec::new();
+        let mut bytes = 0;
+        while logs.len() < LOGS_PER_BATCH
+            && bytes < self.admission.bytes_max() / 8
+            && let Some(log) = self.cached.pop(until)
+        {
+            if let Some(due_bytes) = log.take_cached(until, small_bytes) {
+                bytes += due_bytes;
+                logs.push(log);
+            }
+        }
+        logs
     }
 }
 
@@ -125,22 +134,27 @@ impl Log {
             // During a change of the volume it can be unknown for long which journal keeps the log.
             written.deferred.is_none()
                 && self.shared.has_durable_group()
-                && written.producers.loaded().is_some_and(|p| p.first_open_transaction().is_none())
+                && written
+                    .producers
+                    .loaded()
+                    .is_some_and(|producers| producers.first_open_transaction().is_none())
                 && written.transactions.markers_are_durable(state.offsets.durable())
                 && written.tail.bytes(state.offsets.durable(), state.offsets.end()) <= bytes_max
         })
     }
 
-    /// Requests the write of the withheld appends, of which the last one is cached, if they are large enough. Otherwise
-    /// it is scheduled.
+    /// Schedules the write of the withheld appends for the time at which they are due. If their `bytes` are many, it
+    /// also requests a direct write at once.
     pub(crate) fn schedule_cached(self: &Arc<Self>, written: &mut WrittenLog, bytes: usize) {
         let shared = &self.shared;
         if bytes >= shared.options.unsynced_bytes_max * WRITE_FACTOR && written.is_all_durable() {
             shared.direct_writes.push(self);
         }
-        let Some(due) = written.withheld.due().filter(|_| !written.is_in_cached_logs) else {
+
+        let Some(due) = written.withheld.due() else { return };
+        if written.is_in_cached_logs {
             return;
-        };
+        }
         written.is_in_cached_logs = true;
         let mut logs = shared.cached.0.lock();
         logs.insert((due, written.id), Arc::clone(self));
@@ -150,7 +164,8 @@ impl Log {
         }
     }
 
-    /// Called when the log has left [`CachedLogs`]. Returns the bytes that are due for a segment; fewer are journaled.
+    /// Called when the log has left [`CachedLogs`]. Returns the bytes that the caller must flush to a segment.
+    /// `None` if no append is due, or if the appends go to the journal, as those below `small_bytes` do.
     fn take_cached(self: &Arc<Self>, until: Monotonic, small_bytes: usize) -> Option<usize> {
         let mut state = self.lock();
         let end = state.offsets.end();
@@ -160,6 +175,7 @@ impl Log {
             self.schedule_cached(written, 0);
             return None;
         }
+
         let bytes = written.withheld_bytes(end);
         // A first flush takes many syncs, which the due appends of other logs would wait for.
         if bytes < small_bytes || (small_bytes > 0 && written.segments.dir.is_none()) {

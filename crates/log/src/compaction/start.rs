@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chronik_journal::LogId;
 
-use crate::cleanup_failures::Cleanup;
+use crate::cleanup_failures::{Cleanup, Retry};
 use crate::compaction::run::{Compaction, CompactionOptions};
 use crate::compaction::selection::must_close_segment;
 use crate::error::{CompactionError, DiskError};
@@ -69,8 +69,9 @@ impl SharedVolume {
             CompactionError::UnreadableBatch { .. } | CompactionError::Disk(DiskError::Corrupt(_))
         );
         if !matches!(error, CompactionError::Cancelled | CompactionError::Stopped(_)) {
-            let work = (log.partition, Cleanup::Compaction);
-            self.cleanup_failures.failed(work, self.env.clock.wall(), error, !is_permanent);
+            let retry = if is_permanent { Retry::Never } else { Retry::Later };
+            let now = self.env.clock.wall();
+            self.cleanup_failures.failed(log.partition, Cleanup::Compaction, now, error, retry);
         }
         if is_permanent {
             let (topic, partition) = (log.topic(), log.partition.partition);

@@ -1,8 +1,8 @@
 //! The copy of a moving log, and the change to it.
 //!
 //! **Invariants**
-//! - Without the lock of the files, only bytes are copied that change with the generation of the log alone: the
-//!   flushed batches, and the indexes of closed segments. After such a change, the copy starts again.
+//! - Without the lock of the files, only the flushed batches and the indexes of closed segments are copied. These
+//!   bytes change only together with the generation of the log, and then the copy starts again.
 //! - With the lock no file changes, and the copy becomes equal to the source.
 
 use std::collections::BTreeMap;
@@ -44,7 +44,7 @@ pub struct DirMove {
     copying: Arc<()>,
     name: String,
     /// The request, and the version of the segments, for which `copied` is valid.
-    valid_for: Option<(u64, u64)>,
+    valid_for: Option<CopyIdentity>,
     /// The synced bytes of each file of the copy that are equal to the source.
     copied: BTreeMap<String, u64>,
 }
@@ -67,6 +67,13 @@ pub enum DirMoveStep {
     Ended,
 }
 
+/// Copied bytes stay valid while neither of these values changes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct CopyIdentity {
+    request_id: u64,
+    source_version: u64,
+}
+
 /// The flushed part of the log at one moment.
 struct Source {
     dir: Arc<Path>,
@@ -85,17 +92,16 @@ impl DirMove {
 
     pub(crate) fn to(log: Arc<Log>, target: Volume, storage: Option<Storage>) -> Self {
         let name = dir_name(&log.topic, log.partition.partition);
-        let (copying, copied) = Default::default();
         Self {
             log,
             target,
             storage,
             handover: None,
             has_flushed: false,
-            copying,
+            copying: Arc::default(),
             name,
             valid_for: None,
-            copied,
+            copied: BTreeMap::new(),
         }
     }
 
@@ -111,6 +117,7 @@ impl DirMove {
             }
             return Ok(step);
         }
+
         let shared = Arc::clone(&self.target.shared);
         let _moving = shared.moving.lock();
         if shared.is_stopped() || self.log.shared.is_stopped() {
@@ -118,6 +125,7 @@ impl DirMove {
         }
         let pending = shared.dirs.moves.lock().get(&self.name).cloned();
         let Some(pending) = pending else { return Ok(DirMoveStep::Ended) };
+
         let source = self.source().or_else(|| {
             // A first flush that began before the request can be creating the directory elsewhere.
             let _files = self.log.shared.file_locks.all();
@@ -126,24 +134,18 @@ impl DirMove {
         let copy = pending.target.join(MOVING).join(&self.name);
         let changes_volume = !shared.owns(&self.log);
         let Some(source) = source else {
-            return match changes_volume {
-                true => self.change_volume(None, &copy, &pending.target),
-                false => Ok(DirMoveStep::Ended),
-            };
+            if changes_volume {
+                return self.change_volume(None, &copy, &pending.target);
+            }
+            return Ok(DirMoveStep::Ended);
         };
         if source.dir.parent() == Some(&pending.target) {
             shared.discard_move(&self.name)?;
             return Ok(DirMoveStep::Ended);
         }
+
         shared.check_space(&pending.target, bytes_max)?;
-        if self.valid_for.replace((pending.id, source.version))
-            != Some((pending.id, source.version))
-        {
-            self.copied.clear();
-        }
-        if let Some(written) = &mut self.log.lock().written {
-            written.copies = Arc::downgrade(&self.copying);
-        }
+        self.prepare_copy(CopyIdentity { request_id: pending.id, source_version: source.version });
         let bytes = match self.copy_segments(&source, &copy, bytes_max) {
             Ok(bytes) => bytes,
             // Retention or a truncation can have removed a file.
@@ -153,21 +155,42 @@ impl DirMove {
             Err(error) => return Err(error.into()),
         };
         self.publish_progress(&source);
-        if bytes < bytes_max && changes_volume {
-            if std::mem::replace(&mut self.has_flushed, true) {
+        if bytes >= bytes_max {
+            return Ok(DirMoveStep::Copied(bytes));
+        }
+
+        // The copy has caught up with the segments.
+        if changes_volume {
+            if self.has_flushed {
                 return self.change_volume(Some(source.version), &copy, &pending.target);
             }
-            // Most of the tail is then copied without a lock.
+            // After a flush, the next step copies most of the tail without a lock.
+            self.has_flushed = true;
             self.flush();
-        } else if bytes < bytes_max && self.finish(source.version, &copy, &pending.target)? {
+        } else if self.finish(source.version, &copy, &pending.target)? {
             return Ok(DirMoveStep::Moved(pending.target));
         }
         Ok(DirMoveStep::Copied(bytes))
     }
 
+    /// Starts the copy again if it is outdated, and keeps compactions from beginning.
+    fn prepare_copy(&mut self, identity: CopyIdentity) {
+        if self.valid_for != Some(identity) {
+            self.valid_for = Some(identity);
+            self.copied.clear();
+        }
+        if let Some(written) = &mut self.log.lock().written {
+            written.copies = Arc::downgrade(&self.copying);
+        }
+    }
+
+    /// The current segments; `None` if the log is deleted or has no directory.
     fn source(&self) -> Option<Source> {
         let state = self.log.lock_readable();
-        let written = state.written.as_ref().filter(|_| !state.closed)?;
+        if state.closed {
+            return None;
+        }
+        let written = state.written.as_ref()?;
         Some(Source {
             dir: written.segments.dir.clone()?,
             segments: written.segments.list().to_vec(),
@@ -175,8 +198,9 @@ impl DirMove {
         })
     }
 
+    /// A number that changes when bytes of segments are replaced, but not when whole segments are removed.
     fn version(&self, written: &WrittenLog) -> u64 {
-        // The rebuild of an index changes no generation. It is rare, so those of all logs count.
+        // The rebuild of an index changes no generation. Rebuilds are rare, so those of all logs count.
         written.generation.load(Ordering::Acquire) - written.removals
             + self.log.shared.rebuilds.rebuilt_files()
     }
@@ -218,6 +242,8 @@ impl DirMove {
         let to = copy.join(&name);
         let input = disk.open(&from, OpenMode::READ).map_err(DiskError::io(&from))?;
         let output = disk.open(&to, OpenMode::CREATE).map_err(DiskError::io(&to))?;
+
+        // Later bytes of the copy are left from an earlier attempt, and can differ from the source.
         let mut position = self.copied(&name).min(end);
         output.set_len(position).map_err(DiskError::io(&to))?;
         while position < end {
@@ -226,6 +252,7 @@ impl DirMove {
             output.write_all_at(&[IoSlice::new(&chunk)], position).map_err(DiskError::io(&to))?;
             position += len;
         }
+
         output.sync_data().map_err(DiskError::io(&to))?;
         self.copied.insert(name, end);
         Ok(())
@@ -250,16 +277,18 @@ impl DirMove {
         }
     }
 
-    /// Step 2. The result is valid if no file has changed meanwhile.
+    /// Step 2: makes the copy equal to the source, and syncs it. The result is valid if no file has changed meanwhile.
     fn complete_copy(&mut self, source: &Path, copy: &Path) -> Result<(), DiskError> {
         let disk = Arc::clone(&self.log.shared.env.disk);
         let stale = self.log.lock().written.as_ref().map(|written| written.segments.stale.clone());
         let mut files = self.list(source)?;
-        // They would become valid with the `FLUSHED` record of another journal.
+        // Stale files are left out: they would become valid with the `FLUSHED` record of another journal.
         files.retain(|file| {
             mutations::move_stale_files()
                 || !stale.as_ref().is_some_and(|stale| stale.contains(&file.name))
         });
+
+        // Only the copy loses files here: those that the source no longer has.
         for obsolete in self.list(copy)? {
             if files.binary_search_by(|file| file.name.cmp(&obsolete.name)).is_err() {
                 let path = copy.join(&obsolete.name);
@@ -267,6 +296,7 @@ impl DirMove {
                 self.copied.remove(&obsolete.name);
             }
         }
+
         // The change cancels a compaction, which writes its temporary files without the lock.
         for file in files.into_iter().filter(|file| !file.name.ends_with(".cleaned")) {
             if self.copied.get(&file.name) != Some(&file.len) {
@@ -287,7 +317,7 @@ impl DirMove {
         }
     }
 
-    /// Step 2 and the begin of the handover. `version` is `None` for a log without a directory.
+    /// Completes the copy and begins the handover. `version` is `None` for a log without a directory.
     fn change_volume(
         &mut self,
         version: Option<u64>,
@@ -296,9 +326,10 @@ impl DirMove {
     ) -> Result<DirMoveStep, DirMoveError> {
         let log = Arc::clone(&self.log);
         let target = self.target.clone();
-        let Some(storage) = self.storage.clone().filter(|_| !log.lock().closed) else {
+        let Some(storage) = self.storage.clone() else { return Ok(DirMoveStep::Ended) };
+        if log.lock().closed {
             return Ok(DirMoveStep::Ended);
-        };
+        }
         // A handover would stop a volume that still counts as stalled.
         if [log.volume(), &target].iter().any(|volume| volume.health() == VolumeHealth::Stalled) {
             return Ok(DirMoveStep::Busy);
@@ -307,35 +338,56 @@ impl DirMove {
             self.flush();
             return Ok(DirMoveStep::Busy);
         }
+
         let Some(_frozen) = Frozen::begin(&log, &target) else { return Ok(DirMoveStep::Busy) };
         let source = self.source();
         if source.as_ref().map(|source| source.version) != version {
             return Ok(DirMoveStep::Copied(0));
         }
-        let is_current = |this: &Self, state: &LogState| {
-            let written = state.written.as_deref();
-            let with_dir = written.filter(|written| written.segments.dir.is_some());
-            !state.closed
-                && written.is_none_or(|written| written.frozen_for.is_some())
-                && with_dir.map(|written| this.version(written)) == version
-        };
+
         // No volume is locked while the other one is used, because either can hang.
         let copied = source.as_ref().map_or(Ok(()), |source| self.complete_copy(&source.dir, copy));
         self.forget_unstable(source.as_ref());
-        if !is_current(self, &log.lock()) {
+        // A change of the files can have caused an error of the copy, so it is checked first.
+        if !self.is_still_frozen(&log.lock(), version) {
             return Ok(DirMoveStep::Busy);
         }
         copied?;
-        let shared = &target.shared;
+
+        self.begin_handover(&storage, version, copy, data_dir)
+    }
+
+    /// Whether no file has changed since the log was frozen with this `version` of its segments.
+    fn is_still_frozen(&self, state: &LogState, version: Option<u64>) -> bool {
+        let written = state.written.as_deref();
+        let with_dir = written.filter(|written| written.segments.dir.is_some());
+        !state.closed
+            && written.is_none_or(|written| written.frozen_for.is_some())
+            && with_dir.map(|written| self.version(written)) == version
+    }
+
+    /// Gives the complete copy the name of the log, and submits the frozen log to the journal of the target. If the
+    /// handover cannot begin, the copy gets its former name back.
+    fn begin_handover(
+        &mut self,
+        storage: &Storage,
+        version: Option<u64>,
+        copy: &Path,
+        data_dir: &Path,
+    ) -> Result<DirMoveStep, DirMoveError> {
+        let shared = &self.target.shared;
         let _files = shared.file_locks.all();
         if let Some(other) = shared.dirs.find(&self.name) {
+            // A pending deletion can free the name. Otherwise the directory is kept under another name.
             if !shared.deletions.lock().is_empty() {
                 return Ok(DirMoveStep::Busy);
             }
             let stray = shared.rename_dir(&other, STRAY_SUFFIX)?;
             tracing::warn!(dir = ?other, ?stray, "renamed a directory that belongs to no known log");
         }
-        let dir = source.map(|_| data_dir.join(&self.name));
+
+        let has_dir = version.is_some();
+        let dir = has_dir.then(|| data_dir.join(&self.name));
         if let Some(dir) = &dir {
             shared.rename_copy(copy, dir)?;
             // The request remains, because the start after a crash can keep the log in the source.
@@ -343,9 +395,10 @@ impl DirMove {
                 tracing::warn!(%error, "a crash would cancel the move of a replica");
             }
         }
+
         self.handover =
-            Handover::begin(&storage, &log, (&target, data_dir), dir.as_deref(), |state| {
-                is_current(self, state)
+            Handover::begin(storage, &self.log, &self.target, data_dir, dir.as_deref(), |state| {
+                self.is_still_frozen(state, version)
             });
         match (&self.handover, dir) {
             (Some(_), Some(_)) => shared.dirs.moved(&self.name, data_dir),
@@ -366,10 +419,13 @@ impl DirMove {
 
     /// After [`DirMoveStep::SourceFailed`]: states that no start will use the log in the source.
     pub fn give_up_source(&mut self) {
-        self.handover.iter_mut().for_each(Handover::give_up_source);
+        if let Some(handover) = &mut self.handover {
+            handover.give_up_source();
+        }
     }
 
-    /// Steps 2 to 5. Returns `false` if the log was deleted, or its segments are no longer those of `version`.
+    /// Steps 2 to 5 of a move within one volume: completes the copy, and changes the log to it.
+    /// Returns `false` if the log was deleted, or its segments are no longer those of `version`.
     fn finish(&mut self, version: u64, copy: &Path, target: &Path) -> Result<bool, DirMoveError> {
         let log = Arc::clone(&self.log);
         let shared = &log.shared;
@@ -381,22 +437,27 @@ impl DirMove {
         let Some(source) = self.source().filter(|now| now.version == version) else {
             return Ok(false);
         };
+
         self.complete_copy(&source.dir, copy)?;
         let moved = target.join(MOVED);
         disk.create_dir_all_durably(&moved).map_err(DiskError::io(&moved))?;
+
         {
             let state = &mut *log.lock();
-            let Some(written) = state.written.as_mut().filter(|_| !state.closed) else {
+            if state.closed {
                 return Ok(false);
-            };
+            }
+            let Some(written) = &mut state.written else { return Ok(false) };
             written.compaction.is_replacing = true;
             written.bump_generation();
         }
+
         let changed = self.change_dir(&source.dir, copy, target);
         if let Err(error) = &changed {
             // It is unknown which directory the next start will use, so neither may change.
             shared.stop(format!("failed to move a log to another data directory: {error}"));
         }
+
         if let Some(written) = &mut log.lock().written {
             written.compaction.is_replacing = false;
             if changed.is_ok() {
@@ -404,16 +465,19 @@ impl DirMove {
             }
         }
         log.replaced.notify_all();
-        Ok(changed.map(|()| true)?)
+        changed?;
+        Ok(true)
     }
 
-    /// Steps 3 to 5.
+    /// Steps 3 to 5: puts the copy in place of the source. The source can be deleted because the caller has synced
+    /// a complete copy with the files locked, and each start after the first rename uses that copy.
     fn change_dir(&self, source: &Path, copy: &Path, target: &Path) -> Result<(), DiskError> {
         let shared = &self.log.shared;
         let decided = target.join(MOVED).join(&self.name);
         rename_durably(&shared.env, copy, &decided)?;
         let discarded = discard(&shared.env, source, source.parent().unwrap_or(Path::new(".")))?;
         rename_durably(&shared.env, &decided, &target.join(&self.name))?;
+
         shared.files.forget_below(source);
         shared.dirs.forget(source);
         shared.dirs.moved(&self.name, target);
@@ -429,12 +493,12 @@ impl Source {
     fn stable_bytes(&self, name: &str, len: u64) -> Option<u64> {
         let (base, suffix) = parse_file_name(name)?;
         let at = self.segments.binary_search_by_key(&base, |segment| segment.base).ok()?;
-        match suffix {
-            "log" => Some(self.segments.get(at)?.bytes.min(len)),
-            _ => {
-                (SEGMENT_SUFFIXES.contains(&suffix) && at + 1 < self.segments.len()).then_some(len)
-            }
+        if suffix == "log" {
+            return Some(self.segments.get(at)?.bytes.min(len));
         }
+
+        let is_closed = at + 1 < self.segments.len();
+        (is_closed && SEGMENT_SUFFIXES.contains(&suffix)).then_some(len)
     }
 
     /// Whether no file of `earlier` has been removed or replaced.

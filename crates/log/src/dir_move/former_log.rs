@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use chronik_journal::{FlushRecord, JournalRecord, LogId, RecoveredLog};
+use chronik_journal::{FlushRecord, JournalRecord, LogId, Lsn, RecoveredLog};
 use chronik_types::Offset;
 
 use crate::config::LogConfig;
@@ -13,7 +13,7 @@ use crate::log::Log;
 use crate::recovery;
 use crate::volume::Volume;
 
-/// See the module.
+/// The log as the journal of the source still has it, after the open log has changed to the target.
 pub(super) struct FormerLog {
     /// Receives the completions of the source's journal.
     stand_in: Arc<Log>,
@@ -25,7 +25,8 @@ impl FormerLog {
     /// Takes the place of `log` in its current volume.
     pub(super) fn new(
         log: &Log,
-        (id, dir): (LogId, Option<Arc<Path>>),
+        id: LogId,
+        dir: Option<Arc<Path>>,
         records: Vec<JournalRecord>,
     ) -> Self {
         let stand_in = log.volume().stand_in(log.partition, Arc::clone(&log.topic), id);
@@ -35,6 +36,7 @@ impl FormerLog {
             written.segments.dir = dir;
         }
         drop(state);
+
         log.shared.register(id, &stand_in);
         log.shared.registry.write().dropping.insert(log.partition, id);
         Self { stand_in, records }
@@ -44,7 +46,8 @@ impl FormerLog {
         self.stand_in.volume()
     }
 
-    /// Deletes the log. Returns whether that is durable.
+    /// Deletes the log in the source, and returns whether that is durable. The state of the log must be durable in
+    /// the journal of the target.
     pub(super) fn release(&self) -> Result<bool, StorageStopped> {
         let log = &self.stand_in;
         let mut state = self.stand_in.lock();
@@ -55,8 +58,9 @@ impl FormerLog {
         if log.shared.is_stopped() {
             return Err(StorageStopped);
         }
+
         if !written.is_dropped {
-            // The journal has stopped before the volume, which follows.
+            // This fails if the journal has stopped. The volume then stops too, which a later call reports.
             let Ok(ticket) = log.shared.submit_drop(log.class, written) else { return Ok(false) };
             let dir = written.segments.dir.clone();
             drop(state);
@@ -75,13 +79,17 @@ impl FormerLog {
         let former = &self.stand_in;
         let mut state = self.stand_in.lock();
         let source = &former.volume().shared;
-        let written =
-            state.written.as_mut().filter(|_| !source.is_stopped()).ok_or(StorageStopped)?;
+        let written = state.written.as_mut().ok_or(StorageStopped)?;
+        if source.is_stopped() {
+            return Err(StorageStopped);
+        }
         if written.is_dropped {
             return Ok(true);
         }
+
         if written.submitted_ticket == 0 {
-            // It has no effect, but its position is above all records of the log. Without space, the next call tries again.
+            // This record has no effect, but provides an LSN above all records of the log. If the journal has no
+            // space, the next call tries again.
             _ = source.submit_record(
                 former.class,
                 written,
@@ -92,10 +100,19 @@ impl FormerLog {
         if !written.is_all_durable() {
             return Ok(false);
         }
+
         let id = written.id;
         let lsn = written.durable_lsn;
-        let partition = former.partition;
         drop(state);
+        self.recover_at(id, lsn);
+        Ok(true)
+    }
+
+    /// Gives the stand-in the state from the handover, as if a recovery had found all its records at `lsn`.
+    fn recover_at(&mut self, id: LogId, lsn: Lsn) {
+        let former = &self.stand_in;
+        let source = &former.volume().shared;
+        let partition = former.partition;
         let mut recovered =
             RecoveredLog { partition, flushed: None, records: Vec::new(), dropped: false };
         for record in std::mem::take(&mut self.records) {
@@ -106,13 +123,14 @@ impl FormerLog {
                 record => recovered.records.push((lsn, record)),
             }
         }
+
+        // The default retention must not remove records of a topic that has other settings.
         let config = Arc::new(LogConfig { cleanup_delete: false, ..LogConfig::default() });
         match recovery::recover(source, id, &recovered, &former.topic, config) {
             Ok(mut restored) => {
-                restored
-                    .written
-                    .iter_mut()
-                    .for_each(|written| written.oldest_unflushed = Some(lsn));
+                if let Some(written) = &mut restored.written {
+                    written.oldest_unflushed = Some(lsn);
+                }
                 *former.lock() = restored;
                 source.dirty.insert(lsn, id, former);
                 source.request_flush_if_needed();
@@ -121,6 +139,5 @@ impl FormerLog {
                 tracing::error!(%partition, %error, "a log keeps its journal from reusing files until the next start")
             }
         }
-        Ok(true)
     }
 }

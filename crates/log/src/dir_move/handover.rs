@@ -21,12 +21,12 @@ use super::former_log::FormerLog;
 use super::{DirMoveError, DirMoveStep};
 use crate::direct_write::WithheldAppends;
 use crate::error::StorageStopped;
-use crate::log::{Log, LogState};
+use crate::log::{Log, LogState, WrittenLog};
 use crate::mutations;
 use crate::storage::Storage;
-use crate::volume::{SharedVolume, Volume};
+use crate::volume::{EPOCH_ENTRY_BYTES_MAX, SharedVolume, Volume};
 
-/// A handover after step 2.
+/// A handover whose log has been submitted to the journal of the target (step 2).
 pub(super) struct Handover {
     log: Arc<Log>,
     data_dir: PathBuf,
@@ -36,7 +36,7 @@ pub(super) struct Handover {
 }
 
 /// Keeps the files of a log unchanged, without a lock: flushes skip it, and no compaction or repair begins. Other
-/// changes end [`WrittenLog::frozen_for`](crate::log::WrittenLog::frozen_for).
+/// changes end [`WrittenLog::frozen_for`].
 pub(super) struct Frozen<'l> {
     log: &'l Log,
     source: Arc<SharedVolume>,
@@ -60,27 +60,34 @@ impl<'l> Frozen<'l> {
 
 impl Drop for Frozen<'_> {
     fn drop(&mut self) {
-        self.log.lock().written.iter_mut().for_each(|written| written.frozen_for = None);
-        self.id.into_iter().for_each(|id| self.source.compactions.ended(id));
+        if let Some(written) = &mut self.log.lock().written {
+            written.frozen_for = None;
+        }
+        if let Some(id) = self.id {
+            self.source.compactions.ended(id);
+        }
         self.source.request_flush_if_needed();
     }
 }
 
-/// Whether one group of the target's journal can take the tail. The entries are smaller than their batches.
+/// Whether one group of the target's journal can take the tail.
 pub(super) fn fits(state: &LogState, target: &Volume) -> bool {
     state.written.as_ref().is_none_or(|written| {
         let batches = written.tail.bytes(written.segments.end(), state.offsets.end());
-        2 * batches + 16 * state.epochs.entries().len() <= target.append_bytes_max()
+        let epochs = EPOCH_ENTRY_BYTES_MAX * state.epochs.entries().len();
+        // Each batch also needs a journal entry, which is smaller than the batch.
+        2 * batches + epochs <= target.append_bytes_max()
     })
 }
 
 impl Handover {
-    /// Step 2. The log is [`Frozen`]. `None` if nothing has changed, because the copy in
+    /// Step 2: changes the [`Frozen`] log to the volume `target`. `None` if nothing has changed, because the copy in
     /// `dir` is not current or the journal does not take the log now.
     pub(super) fn begin(
         storage: &Storage,
         log: &Arc<Log>,
-        (target, data_dir): (&Volume, &Path),
+        target: &Volume,
+        data_dir: &Path,
         dir: Option<&Path>,
         is_current: impl Fn(&LogState) -> bool,
     ) -> Option<Self> {
@@ -93,12 +100,15 @@ impl Handover {
         {
             return None;
         }
+
         let source = log.volume().clone();
         let partition = log.partition;
-        let former = match state.written.is_some() {
-            true => Some(adopt(log, state, &target.shared, dir)?),
-            false => None,
+        let former = if state.written.is_some() {
+            Some(adopt(log, state, &target.shared, dir)?)
+        } else {
+            None
         };
+
         log.shared.set(target.clone());
         target.shared.registry.write().open.insert(partition, Arc::clone(log));
         source.shared.registry.write().close(partition);
@@ -114,20 +124,16 @@ impl Handover {
         self.is_source_given_up = true;
     }
 
-    /// Steps 3 and 4.
+    /// Steps 3 and 4: drops the log in the source, and then reports the records in the target as durable.
     pub(super) fn step(&mut self) -> Result<DirMoveStep, DirMoveError> {
         let Some(former) = &mut self.former else {
             return Ok(DirMoveStep::Moved(self.data_dir.clone()));
         };
+
         let source = former.volume().clone();
         let target = self.log.volume();
-        for stalled in
-            [&source, target].into_iter().filter(|it| it.is_offline() && it.failure().is_none())
-        {
-            stalled.fail(
-                "it has stalled in the last step of a move between data directories".to_owned(),
-            );
-        }
+        fail_if_stalled(&source);
+        fail_if_stalled(target);
         if target.is_offline() {
             return if former.restore()? {
                 Err(StorageStopped.into())
@@ -135,6 +141,9 @@ impl Handover {
                 Ok(DirMoveStep::JournalPending)
             };
         }
+
+        // The source can drop the log as soon as one record is durable in the target, because the first group there
+        // has the whole state.
         let is_adopted = self.log.lock().written.as_ref().is_some_and(|written| {
             written.deferred.as_ref().is_none_or(|deferred| !deferred.is_empty())
         });
@@ -150,27 +159,43 @@ impl Handover {
                 return Ok(DirMoveStep::SourceFailed(source.dirs().pop().unwrap_or_default()));
             }
         }
+
+        self.report_deferred();
+        self.former = None;
+        Ok(DirMoveStep::Moved(self.data_dir.clone()))
+    }
+
+    /// Reports the records that only the target has as durable. No start can choose the log in the source any more.
+    fn report_deferred(&self) {
         let mut state = self.log.lock();
         let deferred = state.written.as_mut().and_then(|written| written.deferred.take());
         let durable = self.log.apply_durable(&mut state, &deferred.unwrap_or_default());
         drop(state);
+
         if let Some(durable) = durable {
             self.log.notify_durable(durable);
         }
         self.log.shared.progress.notify_waiters();
         self.log.shared.request_flush_if_needed();
-        self.former = None;
-        self.step()
+    }
+}
+
+/// Stops a stalled volume, so that the other volume of the handover does not wait for it.
+fn fail_if_stalled(volume: &Volume) {
+    if volume.is_offline() && volume.failure().is_none() {
+        let reason = "it has stalled in the last step of a move between data directories";
+        volume.fail(reason.to_owned());
     }
 }
 
 /// Submits the state of a log to the journal of `target`. Returns what remains in the source.
 fn adopt(
     log: &Arc<Log>,
-    LogState { offsets, epochs, written, .. }: &mut LogState,
+    state: &mut LogState,
     target: &SharedVolume,
     dir: Option<&Path>,
 ) -> Option<FormerLog> {
+    let LogState { offsets, epochs, written, .. } = state;
     let written = written.as_mut()?;
     let source = &log.shared;
     let flushed_end = written.segments.end();
@@ -179,9 +204,9 @@ fn adopt(
         target.journal.reserve_for_reclaim(written.tail.bytes(flushed_end, end)).ok()?;
     let records = written.state_records(offsets, epochs, Lsn::ZERO);
 
-    // Cached appends are acknowledged, and the target can hang.
+    // Cached appends are acknowledged already. The source journals them, because the target can hang.
     source.journal_withheld(log.class, written);
-    let former = FormerLog::new(log, (written.id, written.segments.dir.take()), records.clone());
+    let former = FormerLog::new(log, written.id, written.segments.dir.take(), records.clone());
     if let Some(oldest) = written.oldest_unflushed.take() {
         source.dirty.remove(oldest, written.id);
     }
@@ -191,9 +216,25 @@ fn adopt(
     written.memory = target.admission.charge_recovered(written.tail.charge(flushed_end, end));
     written.segments.dir = dir.map(Arc::from);
     written.bump_generation();
+
     let needs_no_flush = records.len() == 1;
     let ticket = target.submit(reservation, log.class, written, records);
-    // Positions and tickets are those of one journal.
+    reset_tickets(written, ticket);
+    written.unpinned_tickets = if needs_no_flush { vec![ticket] } else { Vec::new() };
+    written.withheld = WithheldAppends::default();
+    written.withheld.written(flushed_end, 0, ticket);
+    written.is_in_cached_logs = false;
+
+    let compaction = &mut written.compaction;
+    compaction.journaled = (compaction.purged, compaction.compacted_end);
+    compaction.is_scheduled = false;
+    written.deferred = Some(Vec::new());
+    Some(former)
+}
+
+/// Forgets the LSNs and tickets of the source, which mean nothing in another journal. `ticket` is that of the
+/// submission with the whole state.
+fn reset_tickets(written: &mut WrittenLog, ticket: u64) {
     written.durable_lsn = Lsn::ZERO;
     written.durable_ticket = 0;
     written.oldest_after_plan = None;
@@ -201,13 +242,4 @@ fn adopt(
     written.copy_ticket = ticket;
     written.flush_ticket = ticket;
     written.truncate_ticket = 0;
-    written.unpinned_tickets = Vec::from_iter(needs_no_flush.then_some(ticket));
-    written.withheld = WithheldAppends::default();
-    written.withheld.written(flushed_end, 0, ticket);
-    written.is_in_cached_logs = false;
-    let compaction = &mut written.compaction;
-    compaction.journaled = (compaction.purged, compaction.compacted_end);
-    compaction.is_scheduled = false;
-    written.deferred = Some(Vec::new());
-    Some(former)
 }

@@ -37,6 +37,23 @@ impl Volume {
         Some((replayed.epochs.latest(), replayed.end))
     }
 
+    /// Deletes the logs for which another volume has the `best` copy. That copy has at least the same leader epoch, and
+    /// in the same epoch at least the same end offset.
+    fn delete_superseded(&self, best: &BTreeMap<TopicPartition, &Self>) -> Result<(), LogError> {
+        let mut superseded = BTreeSet::new();
+        for (&partition, keeper) in best {
+            if !Arc::ptr_eq(&keeper.shared, &self.shared) && self.has_log(partition) {
+                superseded.insert(partition);
+            }
+        }
+
+        let mut dirs = self.shared.dirs.find_partitions(&self.shared.env, &superseded);
+        for partition in superseded {
+            self.delete_found(partition, || dirs.remove(&partition))?;
+        }
+        Ok(())
+    }
+
     /// Continues the move whose copy has the name of a log, but is not in the journal.
     fn resume_move(
         &self,
@@ -49,10 +66,11 @@ impl Volume {
             .deletions
             .lock()
             .iter()
-            .any(|it| matches!(it, Deletion::Rename(of) if *of == dir));
+            .any(|deletion| matches!(deletion, Deletion::Rename(deleted) if *deleted == dir));
         if is_deleted || !partition_of(&shared.env, &dir).is_some_and(is_elsewhere) {
             return Ok(());
         }
+
         let data_dir = dir.parent().unwrap_or(Path::new("."));
         shared.restore_copy(&dir, &data_dir.join(MOVING).join(name))?;
         shared.dirs.forget(&dir);
@@ -68,55 +86,69 @@ impl Storage {
         if volumes.len() < 2 {
             return;
         }
-        let mut copies: BTreeMap<TopicPartition, Vec<&Volume>> = BTreeMap::new();
-        for volume in &volumes {
-            for partition in volume.unopened_logs() {
-                copies.entry(partition).or_default().push(volume);
+
+        let mut journaled = BTreeSet::new();
+        let mut contested = BTreeSet::new();
+        for partition in volumes.iter().flat_map(Volume::unopened_logs) {
+            if !journaled.insert(partition) {
+                contested.insert(partition);
             }
         }
-        let names: Vec<_> = volumes.iter().flat_map(|volume| volume.shared.dirs.names()).collect();
-        let mut seen = BTreeSet::new();
-        let repeated: BTreeSet<_> = names.iter().filter(|name| !seen.insert(*name)).collect();
-        // Of equal logs, the last one with a directory stays. One lacks it after a separation, or if `journal skip` has
-        // lost its deletion after a move.
-        let contested: BTreeSet<_> = copies
-            .iter()
-            .filter(|(_, all)| all.len() > 1)
-            .map(|(partition, _)| *partition)
-            .collect();
-        let dirs_by_volume: Vec<_> = volumes
-            .iter()
-            .map(|volume| volume.shared.dirs.find_partitions(&volume.shared.env, &contested))
-            .collect();
-        let best = |partition: TopicPartition| {
-            let all =
-                volumes.iter().zip(&dirs_by_volume).filter(|(volume, _)| volume.has_log(partition));
-            let (volume, _) = all.max_by_key(|(volume, dirs)| {
-                (volume.extent(partition), dirs.contains_key(&partition))
-            })?;
-            Some(volume)
-        };
-        let kept: Vec<_> = contested
-            .iter()
-            .filter_map(|partition| Some((*partition, best(*partition)?)))
-            .collect();
+        let repeated = repeated_dir_names(&volumes);
+        let best = best_copies(&volumes, &contested);
+
         for volume in &volumes {
             let is_elsewhere =
-                |partition| copies.contains_key(&partition) && !volume.has_log(partition);
+                |partition| journaled.contains(&partition) && !volume.has_log(partition);
             if let Err(error) =
                 repeated.iter().try_for_each(|name| volume.resume_move(name, is_elsewhere))
             {
                 volume.fail(format!("failed to continue a move: {error}"));
             }
-            let others = kept.iter().filter(|(partition, best)| {
-                !Arc::ptr_eq(&best.shared, &volume.shared) && volume.has_log(*partition)
-            });
-            let others: BTreeSet<_> = others.map(|(partition, _)| *partition).collect();
-            let mut dirs = volume.shared.dirs.find_partitions(&volume.shared.env, &others);
-            let delete = |partition| volume.delete_found(partition, || dirs.remove(&partition));
-            if let Err(error) = others.into_iter().try_for_each(delete) {
+            if let Err(error) = volume.delete_superseded(&best) {
                 volume.fail(format!("failed to delete a log that another volume has: {error}"));
             }
         }
     }
+}
+
+/// The names of the directories of logs that exist in more than one volume.
+fn repeated_dir_names(volumes: &[Volume]) -> BTreeSet<String> {
+    let mut seen = BTreeSet::new();
+    let mut repeated = BTreeSet::new();
+    for name in volumes.iter().flat_map(|volume| volume.shared.dirs.names()) {
+        if seen.contains(&name) {
+            repeated.insert(name);
+        } else {
+            seen.insert(name);
+        }
+    }
+    repeated
+}
+
+/// For each contested partition, the volume whose log has the highest leader epoch, and then the highest end offset.
+///
+/// Of equal logs, the last one with a directory wins. A log lacks its directory after a separation, or if
+/// `journal skip` has lost its deletion after a move.
+fn best_copies<'v>(
+    volumes: &'v [Volume],
+    contested: &BTreeSet<TopicPartition>,
+) -> BTreeMap<TopicPartition, &'v Volume> {
+    let dirs_by_volume: Vec<_> = volumes
+        .iter()
+        .map(|volume| volume.shared.dirs.find_partitions(&volume.shared.env, contested))
+        .collect();
+
+    let mut best = BTreeMap::new();
+    for &partition in contested {
+        let winner = volumes
+            .iter()
+            .zip(&dirs_by_volume)
+            .filter(|(volume, _)| volume.has_log(partition))
+            .max_by_key(|(volume, dirs)| (volume.extent(partition), dirs.contains_key(&partition)));
+        if let Some((volume, _)) = winner {
+            best.insert(partition, volume);
+        }
+    }
+    best
 }

@@ -14,7 +14,8 @@ use crate::storage::Storage;
 use crate::volume::Volume;
 
 impl Storage {
-    /// As [`Volume::request_dir_move`].
+    /// Requests the move of a log to the data directory `target`, durably, in place of an earlier request in any
+    /// volume. Blocks.
     ///
     /// # Errors
     /// See [`DirMoveError`].
@@ -36,6 +37,7 @@ impl Storage {
         if !volume.has_log(partition) {
             volume.shared.check_space(target, self.log_size(partition, topic).bytes)?;
         }
+
         volume.request_dir_move(partition, topic, target)?;
         let mut others = self.online().filter(|other| !Arc::ptr_eq(&other.shared, &volume.shared));
         others.try_for_each(|other| other.cancel_dir_move(topic, partition.partition))
@@ -56,7 +58,7 @@ impl Storage {
             .collect()
     }
 
-    /// As [`Volume::cancel_dir_move`].
+    /// Cancels the move of a log and removes its copy, in all volumes that are online. Blocks.
     ///
     /// # Errors
     /// If the copy cannot be renamed.
@@ -82,7 +84,7 @@ impl Storage {
         }
     }
 
-    /// As [`Volume::log_size`]. Nothing is known about a log that is offline.
+    /// The size of a log, and of its copy during a move. Nothing is known about a log that is offline.
     #[must_use]
     pub fn log_size(&self, partition: TopicPartition, topic: &str) -> LogSize {
         let target = self.target_of(&dir_name(topic, partition.partition));
@@ -95,6 +97,7 @@ impl Storage {
         }
     }
 
+    /// The volume with a request to move the log whose directory has this name.
     fn target_of(&self, name: &str) -> Option<Volume> {
         let has_request = |volume: &&Volume| {
             !volume.shared.is_stopped() && volume.shared.dirs.moves.lock().contains_key(name)

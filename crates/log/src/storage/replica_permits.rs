@@ -11,11 +11,12 @@ use chronik_types::{Monotonic, TopicPartition};
 use crate::admission::AppendPermit;
 use crate::error::{AdmitError, StorageStopped};
 use crate::storage::Storage;
+use crate::volume::Volume;
 
 /// No deadline: a follower that waits too long is removed from the in-sync set.
 const NEVER: Monotonic = Monotonic(Duration::from_secs(u32::MAX as u64));
 
-/// See the module.
+/// One permit for each volume that receives a part of a message.
 pub struct ReplicaPermits {
     /// The number of the volume of each part.
     volumes: Vec<usize>,
@@ -44,16 +45,14 @@ impl Storage {
         let mut bytes = BTreeMap::new();
         let routes = self.routes.read();
         for (partition, part_bytes) in parts {
-            // A new log exchanges the permit of any volume that can grant one.
-            let mut all = routes.volumes.iter().enumerate();
-            let own = all.clone().find(|(_, volume)| volume.has_log(partition));
-            let with_space = || all.find(|(_, volume)| !volume.was_full() && !volume.is_offline());
-            let (at, volume) = own.or_else(with_space).unwrap_or((0, &self.primary));
+            let (at, volume) =
+                admitting_volume(&routes.volumes, partition).unwrap_or((0, &self.primary));
             volumes.push(at);
             let (_, sum) = bytes.entry(at).or_insert_with(|| (volume.clone(), 0));
             *sum = part_bytes.saturating_add(*sum).min(buffer_bytes);
         }
         drop(routes);
+
         async move {
             let mut permits = BTreeMap::new();
             // All streams wait in the same order, so they cannot wait for each other's permits.
@@ -71,4 +70,12 @@ impl Storage {
             ReplicaPermits { volumes, permits }
         }
     }
+}
+
+/// The volume of the log of `partition`, with its number. A new log has no volume yet, so it takes the permit of any
+/// volume that can grant one, and exchanges the permit later.
+fn admitting_volume(volumes: &[Volume], partition: TopicPartition) -> Option<(usize, &Volume)> {
+    let mut numbered = volumes.iter().enumerate();
+    let with_log = numbered.clone().find(|(_, volume)| volume.has_log(partition));
+    with_log.or_else(|| numbered.find(|(_, volume)| !volume.was_full() && !volume.is_offline()))
 }

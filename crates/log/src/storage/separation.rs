@@ -9,15 +9,15 @@
 //!
 //! **Invariant:** no segment of another log is read or written, and no log is opened. A damaged one stays as it is.
 
-use std::collections::BTreeSet;
-use std::io::IoSlice;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, IoSlice};
 use std::path::Path;
 use std::sync::Arc;
 
 use chronik_env::{Env, OpenMode};
 use chronik_journal::{
-    DurableGroup, DurableSink, FlushRecord, JournalError, JournalOpenError, JournalOptions,
-    JournalRecord, Lsn, RecoveredLog, ReserveError, StepOutcome, WriteClass,
+    DurableGroup, DurableSink, FlushRecord, Journal, JournalError, JournalOpenError,
+    JournalOptions, JournalRecord, JournalWriter, Lsn, ReserveError, StepOutcome, WriteClass,
 };
 use chronik_types::{DirectoryId, TopicId, TopicPartition};
 use parking_lot::Mutex;
@@ -47,10 +47,10 @@ pub enum SeparationError {
     /// The new journal cannot be created.
     #[error(transparent)]
     Journal(#[from] JournalOpenError),
-    /// It does not take a record.
+    /// The new journal does not take a record.
     #[error(transparent)]
     Refused(#[from] ReserveError),
-    /// It cannot be written.
+    /// The new journal cannot be written.
     #[error("cannot write its journal: {0}")]
     Write(String),
 }
@@ -63,7 +63,8 @@ impl Storage {
         dirs.names().iter().any(|name| dirs.find(name).is_some_and(|log| log.parent() == Some(dir)))
     }
 
-    /// Steps 1 to 3; [`Storage::open_volume`] must follow. While logs can be opened, `dir` must have none. Blocks.
+    /// Gives the data directory `dir` its own journal (steps 1 to 3); [`Storage::open_volume`] must follow. If other
+    /// tasks can open logs meanwhile, `dir` must have no log. Blocks.
     ///
     /// # Errors
     /// See [`SeparationError`]. If it is unknown whether a step has had its effect, the primary volume stops.
@@ -74,44 +75,54 @@ impl Storage {
         while shared.deletions.lock().iter().any(Deletion::is_ready) && !shared.is_stopped() {
             shared.continue_deletions()?;
         }
+
         let _moving = shared.moving.lock();
         let _files = shared.file_locks.all();
         let all = shared.registry.read().partitions().collect();
         let mut dirs = shared.dirs.find_partitions(env, &all);
-        let separated: BTreeSet<_> =
-            self.volumes().iter().skip(1).flat_map(Volume::unopened_logs).collect();
-        let lacks_dir = |partition: &TopicPartition, log: &RecoveredLog| {
-            let needs_files =
-                || replay(*partition, log).is_ok_and(|it| !it.reset && it.start < it.flushed_end);
-            !dirs.contains_key(partition) && !separated.contains(partition) && needs_files()
-        };
-        let is_damaged =
-            shared.registry.read().unopened.iter().any(|(tp, (_, log))| lacks_dir(tp, log));
-        if is_damaged || shared.journal_has_gaps {
+        if self.lacks_log_dir(&dirs) || shared.journal_has_gaps {
             return Err(SeparationError::Damaged);
         }
         dirs.retain(|_, log| log.parent() == Some(dir));
         if dirs.keys().any(|partition| !shared.registry.read().unopened.contains_key(partition)) {
             return Err(SeparationError::InUse);
         }
+
         if let Some(metadata) = dirs.remove(&TopicPartition::METADATA) {
             shared.move_to_first_dir(&metadata)?;
         }
+
         let mut options = self.options_of(dir, id).journal;
         options.dir.set_extension("new");
         shared.write_journal(options.clone(), &dirs.into_keys().collect())?;
         rename_durably(env, &options.dir, &dir.join(VOLUME_JOURNAL)).inspect_err(|error| {
             shared.stop(format!("failed to create the journal of a volume: {error}"))
         })?;
+
         shared.dirs.remove(dir);
         shared.journal.forget_data_dir(dir);
         shared.locks.lock().retain(|(locked, _)| locked != dir);
         Ok(())
     }
+
+    /// Whether an unopened log of the primary volume has flushed records, but is neither among the `dirs` nor in
+    /// another volume.
+    fn lacks_log_dir(&self, dirs: &BTreeMap<TopicPartition, Arc<Path>>) -> bool {
+        let separated: BTreeSet<_> =
+            self.volumes().iter().skip(1).flat_map(Volume::unopened_logs).collect();
+        let registry = self.primary.shared.registry.read();
+        registry.unopened.iter().any(|(partition, (_, log))| {
+            if dirs.contains_key(partition) || separated.contains(partition) {
+                return false;
+            }
+            replay(*partition, log)
+                .is_ok_and(|replayed| !replayed.reset && replayed.start < replayed.flushed_end)
+        })
+    }
 }
 
 impl SharedVolume {
-    /// Step 1, with the steps of any move. The log is not open.
+    /// Step 1: moves a log to the first data directory, with the same renames as any move. The log is not open.
     fn move_to_first_dir(&self, source: &Arc<Path>) -> Result<(), DiskError> {
         let env = &self.env;
         let paths = self.dirs.paths();
@@ -119,34 +130,28 @@ impl SharedVolume {
         let Some(first) = paths.first() else { return Ok(()) };
         let copy = first.join(MOVING).join(&*name);
         let moved = first.join(MOVED);
+
         create_empty(env, &copy)?;
         for file in env.disk.read_dir(source).map_err(DiskError::io(source))? {
             let from = source.join(&file.name);
             let to = copy.join(&file.name);
-            let copy_file = || {
-                let input = env.disk.open(&from, OpenMode::READ)?;
-                let output = env.disk.open(&to, OpenMode::CREATE)?;
-                for position in (0..file.len).step_by(CHUNK_BYTES as usize) {
-                    let chunk = input
-                        .read_bytes(CHUNK_BYTES.min(file.len - position) as usize, position)?;
-                    output.write_all_at(&[IoSlice::new(&chunk)], position)?;
-                }
-                output.sync_data()
-            };
-            copy_file().map_err(DiskError::io(&from))?;
+            copy_file(env, &from, &to, file.len).map_err(DiskError::io(&from))?;
         }
         env.disk.sync_dir(&copy).map_err(DiskError::io(&copy))?;
+
+        // The copy is complete and synced, so `recover` can delete the source, as it would after a crash.
         env.disk.create_dir_all_durably(&moved).map_err(DiskError::io(&moved))?;
         rename_durably(env, &copy, &moved.join(&*name))
             .and_then(|()| dir_move::recover(env, &paths))
             .inspect_err(|error| self.stop(format!("failed to move the metadata log: {error}")))?;
+
         self.dirs.moves.lock().remove(&*name);
         self.dirs.forget(source);
         self.dirs.moved(&name, first);
         Ok(())
     }
 
-    /// Step 2.
+    /// Step 2: writes a new, sealed journal with the records of these unopened logs.
     fn write_journal(
         &self,
         options: JournalOptions,
@@ -157,6 +162,27 @@ impl SharedVolume {
         let (_, opened) = chronik_journal::open(&self.env, options)?;
         let mut writer = opened.into_writer(Box::new(FailureSink(Arc::clone(&failure))));
         let journal = writer.journal();
+
+        self.submit_logs(&journal, logs)?;
+        if write_queued(&mut writer) == StepOutcome::WaitingForSpace {
+            return Err(ReserveError::DiskFull.into());
+        }
+        journal.shutdown();
+        write_queued(&mut writer);
+
+        let failure: Option<String> = failure.lock().take();
+        match failure {
+            Some(error) => Err(SeparationError::Write(error)),
+            None => Ok(()),
+        }
+    }
+
+    /// Submits the recovered records of these logs to another journal.
+    fn submit_logs(
+        &self,
+        journal: &Journal,
+        logs: &BTreeSet<TopicPartition>,
+    ) -> Result<(), ReserveError> {
         let submit = |id, record: JournalRecord| {
             let reservation = journal.reserve_for_reclaim(record_bytes_max(&record))?;
             Ok::<_, ReserveError>(journal.submit(
@@ -166,33 +192,50 @@ impl SharedVolume {
                 vec![record],
             ))
         };
-        // Without a record it would have no file, and would look like one that has lost its files.
+
+        // Without a record, the journal would have no file, and would look like one that has lost its files.
         submit(
             journal.new_log(TopicPartition { topic_id: TopicId::default(), partition: 0 }),
             JournalRecord::Drop,
         )?;
+
         let registry = self.registry.read();
         for (_, log) in logs.iter().filter_map(|partition| registry.unopened.get(partition)) {
             let id = journal.new_log(log.partition);
             if let Some(flushed) = log.flushed.clone() {
                 submit(id, JournalRecord::Flushed(FlushRecord { lsn: Lsn::ZERO, ..flushed }))?;
             }
-            log.records.iter().try_for_each(|(_, record)| submit(id, record.clone()).map(drop))?;
+            for (_, record) in &log.records {
+                submit(id, record.clone())?;
+            }
         }
-        drop(registry);
-        let mut run =
-            || std::iter::repeat_with(|| writer.step()).find(|step| *step != StepOutcome::Durable);
-        if run() == Some(StepOutcome::WaitingForSpace) {
-            return Err(ReserveError::DiskFull.into());
-        }
-        journal.shutdown();
-        run();
-        let failure: Option<String> = failure.lock().take();
-        failure.map_or(Ok(()), |error| Err(SeparationError::Write(error)))
+        Ok(())
     }
 }
 
-/// Creates a directory, in place of one from an interrupted attempt.
+/// Writes groups until a step makes none durable, and returns the outcome of that step.
+fn write_queued(writer: &mut JournalWriter) -> StepOutcome {
+    loop {
+        let outcome = writer.step();
+        if outcome != StepOutcome::Durable {
+            return outcome;
+        }
+    }
+}
+
+/// Copies a file of `len` bytes, and syncs the copy.
+fn copy_file(env: &Env, from: &Path, to: &Path, len: u64) -> io::Result<()> {
+    let input = env.disk.open(from, OpenMode::READ)?;
+    let output = env.disk.open(to, OpenMode::CREATE)?;
+    for position in (0..len).step_by(CHUNK_BYTES as usize) {
+        let chunk = input.read_bytes(CHUNK_BYTES.min(len - position) as usize, position)?;
+        output.write_all_at(&[IoSlice::new(&chunk)], position)?;
+    }
+    output.sync_data()
+}
+
+/// Creates a directory, in place of one from an interrupted attempt. That one has only copies, because the attempt
+/// has not reached the rename that decides.
 fn create_empty(env: &Env, dir: &Path) -> Result<(), DiskError> {
     if env.disk.exists(dir) {
         env.disk.remove_dir_all(dir).map_err(DiskError::io(dir))?;
