@@ -45,17 +45,22 @@ impl Journal {
         // An error of one read does not prove damage.
         let mut read = || self.read_groups(file, last_group, &mut check.checked_bytes);
         let error = read().or_else(|_| read()).err();
+
+        // A file that was recycled during the read looks damaged, but no recovery needs it.
         let is_live = self.recovered_files().contains(&sequence);
-        check.damage =
-            error.filter(|_| is_live).map(|error| (file.path.clone(), error.to_string()));
+        if is_live && let Some(error) = error {
+            check.damage = Some((file.path.clone(), error.to_string()));
+        }
         check
     }
 
+    /// Verifies the header of a file and its groups up to `last_group`, and adds the size of the groups to `bytes`.
     fn read_groups(&self, file: &LiveFile, last_group: u64, bytes: &mut u64) -> io::Result<()> {
         let disk = &*self.shared.disk;
         let HeaderBlock::Valid(header) = read_block(&read_first_block(disk, &file.path)?) else {
             return Err(io::Error::other("its header is invalid"));
         };
+
         let mut reader = FileReader::open(disk, &file.path, header)?;
         let mut position = HEADER_BYTES;
         for number in header.first_group..=last_group {

@@ -18,7 +18,8 @@ struct Contiguous {
     is_cut: bool,
 }
 
-/// Removes the gaps of a log, which is kept in the files up to `kept_through`.
+/// Removes the gaps of a log. In the journal files up to `kept_through`, appends without a batch fill them. In later
+/// files, the records after a gap are dropped, because the log copies them from its leader.
 pub fn close(log: &mut RecoveredLog, kept_through: u64) {
     let end = log.flushed.as_ref().map_or(Offset::ZERO, |flushed| flushed.end);
     let mut closed = Contiguous { records: Vec::new(), end, is_cut: false };
@@ -58,11 +59,12 @@ fn proven_end(record: &JournalRecord) -> Offset {
 }
 
 impl Contiguous {
+    /// Adds a record, unless a gap separates it from the end of the log.
     fn add(&mut self, lsn: Lsn, record: JournalRecord) {
         match record {
             JournalRecord::Append { base_offset, last_offset, .. } => {
                 if base_offset < self.end && !self.is_cut {
-                    // The entry of this truncation is lost.
+                    // A log appends below its end only after a truncation, so the entry of that truncation is lost.
                     self.truncate(lsn, base_offset);
                 }
                 self.is_cut = base_offset != self.end;
@@ -78,6 +80,7 @@ impl Contiguous {
             JournalRecord::EpochStart { start, .. } if start == self.end => self.is_cut = false,
             _ => {}
         }
+
         if !self.is_cut {
             self.records.push((lsn, record));
         }
@@ -97,9 +100,14 @@ impl Contiguous {
         }
     }
 
+    /// Ends the log exactly at `end`.
     fn truncate(&mut self, lsn: Lsn, end: Offset) {
-        // A truncation removes whole batches, and one that stands for lost offsets can replace several.
-        let begins_below = |record: &&JournalRecord| matches!(record, JournalRecord::Append { base_offset, .. } if *base_offset < end);
+        // A truncation removes whole batches, but `end` can be within an append that stands for several lost ones.
+        // That append is removed, and its offsets below `end` are filled again.
+        let begins_below = |record: &&JournalRecord| match record {
+            JournalRecord::Append { base_offset, .. } => *base_offset < end,
+            _ => false,
+        };
         let last = self.records.iter().map(|(_, record)| record).rfind(begins_below);
         let split = last.and_then(lost_offsets).filter(|lost| end < lost.end);
 

@@ -36,9 +36,14 @@ pub(crate) enum Stage {
 
 impl GroupWrite {
     pub(crate) fn new(group: Group, handle: FileHandle, clock: Arc<dyn Clock>) -> Self {
-        let write_time = Duration::ZERO;
-        let sync_time = Duration::ZERO;
-        Self { group, handle, clock, stage: Stage::Built, write_time, sync_time }
+        Self {
+            group,
+            handle,
+            clock,
+            stage: Stage::Built,
+            write_time: Duration::ZERO,
+            sync_time: Duration::ZERO,
+        }
     }
 
     /// Makes the next call of the disk: the write, then the sync. Returns whether another one remains.
@@ -65,11 +70,12 @@ impl GroupWrite {
 
     fn write(&mut self) -> Result<(), WriterError> {
         let group = &self.group;
-        let FileHandle { direct_io, file, path } = &mut self.handle;
         let mut slices = Vec::with_capacity(group.payloads.len() + 2);
         slices.push(IoSlice::new(&group.head));
         slices.extend(group.payloads.iter().map(|payload| IoSlice::new(payload)));
         slices.push(IoSlice::new(ZEROS.get(..group.padding).unwrap_or(&ZEROS)));
+
+        let FileHandle { direct_io, file, path } = &mut self.handle;
         let position = u64::from(group.position);
         let written = direct_io.write(file, path, &slices, position);
         written.map_err(|error| WriterError::write(path, position, error))

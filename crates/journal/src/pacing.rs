@@ -30,12 +30,13 @@ impl JournalWriter {
         self.group_time > SLOW_GROUP_TIME
     }
 
-    /// [`Self::begin`], unless it is too early.
+    /// Begins the next group, unless it is too early or nothing can be written.
     pub(crate) fn begin_when_due(&mut self) -> Result<GroupWrite, Pause> {
         let delay = self.delay();
         if !delay.is_zero() {
             return Err(Pause::For(delay));
         }
+
         self.begin().map_err(|outcome| match outcome {
             StepOutcome::Stopped => Pause::Stopped,
             StepOutcome::Idle if self.queue.is_empty() => Pause::UntilSubmission,
@@ -45,10 +46,13 @@ impl JournalWriter {
         })
     }
 
+    /// The time until the next group may begin.
     fn delay(&self) -> Duration {
-        let Some(newest) = self.in_flight.back().filter(|_| !self.stopped) else {
+        if self.stopped {
             return Duration::ZERO;
-        };
+        }
+        let Some(newest) = self.in_flight.back() else { return Duration::ZERO };
+
         let handles = u32::try_from(GROUPS_IN_FLIGHT_MAX).unwrap_or(u32::MAX);
         let due = match self.in_flight.iter().find(|flight| flight.is_refused()) {
             Some(refused) => refused.since.after(FULL_DISK_BACKOFF),

@@ -24,7 +24,7 @@ pub type FlushRebuilder<'a> = &'a dyn Fn(
 #[derive(Debug)]
 pub struct SkipPlan {
     dir: PathBuf,
-    /// With `damage`.
+    /// The damage that earlier skips have accepted, and the new `damage`.
     accepted: AcceptedDamage,
     newest_file: u64,
     /// The damaged parts.
@@ -69,28 +69,30 @@ impl SkipPlan {
             loaded.map_err(|error| JournalOpenError::Io { path: dir.clone(), error })?;
 
         // A damaged header or a missing file ends a scan before it reads a group.
-        let mut found = Vec::new();
+        let mut new_damage = Vec::new();
         let mut scan = loop {
             match recovery::scan(disk, options, &accepted.for_trial()) {
                 Err(JournalOpenError::Corrupt { damage, .. }) if !accepted.contains(damage) => {
                     accepted.add(damage);
-                    found.push(damage);
+                    new_damage.push(damage);
                 }
                 other => break other?,
             }
         };
-        let mut has_unknown_entries = !found.is_empty();
+
+        let mut has_unknown_entries = !new_damage.is_empty();
         for (damage, has_entries) in scan.damaged_groups.iter().copied() {
             if !accepted.contains(damage) {
                 accepted.add(damage);
-                found.push(damage);
+                new_damage.push(damage);
                 has_unknown_entries |= !has_entries;
             }
         }
 
         let newest_file = scan.directory.live.keys().next_back().copied();
         let mut rebuilt = Vec::new();
-        if let Some(file) = newest_file.filter(|_| has_unknown_entries) {
+        if has_unknown_entries && let Some(file) = newest_file {
+            // Flush records can be among the unknown entries.
             rebuilt = rebuild_flushes(scan, file, rebuild)
                 .map_err(|error| JournalOpenError::Io { path: dir.clone(), error })?;
             scan = recovery::scan(disk, options, &trial_with(&accepted, &rebuilt))?;
@@ -101,7 +103,7 @@ impl SkipPlan {
             dir,
             accepted,
             newest_file: newest_file.unwrap_or(0),
-            damage: found,
+            damage: new_damage,
             has_unknown_entries,
             rebuilt,
             losses: logs().filter_map(|(id, log)| LogLoss::of(*id, log)).collect(),
@@ -131,10 +133,11 @@ impl SkipPlan {
         if self.damage.is_empty() {
             return Ok(());
         }
+
         let mut accepted = self.accepted.clone();
-        accepted
-            .rebuilt
-            .extend(self.rebuilt.iter().filter(|flush| keeps_segments(flush.partition)).cloned());
+        for flush in self.rebuilt.iter().filter(|flush| keeps_segments(flush.partition)) {
+            accepted.rebuilt.push(flush.clone());
+        }
         for loss in self.losses.iter().filter(|loss| keeps_later_records(loss.partition)) {
             accepted.keep(loss.log, self.newest_file);
         }
@@ -166,15 +169,19 @@ fn rebuild_flushes(
         logs.insert(log.partition, log);
     }
 
-    let with_log = |(partition, record)| {
-        let log =
-            ids.get(&partition).copied().unwrap_or_else(|| scan.replay.table.new_log(partition));
-        RebuiltFlush { file, log, partition, record }
-    };
-    Ok(rebuild(&logs)?.into_iter().map(with_log).collect())
+    let mut rebuilt = Vec::new();
+    for (partition, record) in rebuild(&logs)? {
+        let log = match ids.get(&partition) {
+            Some(id) => *id,
+            None => scan.replay.table.new_log(partition),
+        };
+        rebuilt.push(RebuiltFlush { file, log, partition, record });
+    }
+    Ok(rebuilt)
 }
 
 impl LogLoss {
+    /// The lost offsets of a log, with adjacent ranges joined; `None` if it has lost none.
     fn of(id: LogId, log: &RecoveredLog) -> Option<Self> {
         let mut offsets: Vec<Range<Offset>> = Vec::new();
         let mut last = Offset::UNKNOWN;
@@ -188,12 +195,11 @@ impl LogLoss {
                 _ => offsets.push(lost),
             }
         }
-        (!offsets.is_empty()).then_some(Self {
-            log: id,
-            partition: log.partition,
-            offsets,
-            last_offset: last,
-        })
+
+        if offsets.is_empty() {
+            return None;
+        }
+        Some(Self { log: id, partition: log.partition, offsets, last_offset: last })
     }
 }
 

@@ -32,9 +32,8 @@ impl FileReader {
         let directory = rest.split_to(header.directory_bytes as usize);
         let difference = salted(header.salt, &directory) ^ header.directory_crc;
         let directory = corrected(directory, difference, CORRECTED_DIRECTORY_BYTES);
-        let Some((mut entries, layout)) =
-            directory.and_then(|it| self.decode_directory(&header, &it))
-        else {
+        let Some(directory) = directory else { return Ok(None) };
+        let Some((mut entries, layout)) = self.decode_directory(&header, &directory) else {
             return Ok(None);
         };
 
@@ -50,13 +49,23 @@ impl FileReader {
 
     /// Tries each value of each byte, because the CRC does not cover the whole header.
     fn corrected_header(&self, block: &[u8], position: u32) -> Option<FrameHeader> {
-        let found: [u8; FRAME_BYTES] = *block.first_chunk()?;
-        let mut changes = (0..FRAME_BYTES).flat_map(|at| (0..=u8::MAX).map(move |bits| (at, bits)));
-        changes.find_map(|(at, bits)| {
-            let mut candidate = found;
-            *candidate.get_mut(at)? ^= bits;
-            FrameHeader::decode(&candidate, self.header.salt, self.header.sequence, position)
-        })
+        let stored: [u8; FRAME_BYTES] = *block.first_chunk()?;
+        for at in 0..FRAME_BYTES {
+            for flipped_bits in 0..=u8::MAX {
+                let mut candidate = stored;
+                *candidate.get_mut(at)? ^= flipped_bits;
+                let header = FrameHeader::decode(
+                    &candidate,
+                    self.header.salt,
+                    self.header.sequence,
+                    position,
+                );
+                if header.is_some() {
+                    return header;
+                }
+            }
+        }
+        None
     }
 }
 
@@ -65,6 +74,10 @@ fn corrected(bytes: Bytes, difference: u32, bytes_max: usize) -> Option<Bytes> {
     if difference == 0 {
         return Some(bytes);
     }
-    let mut copy = (bytes.len() <= bytes_max).then(|| bytes.to_vec())?;
+    if bytes.len() > bytes_max {
+        return None;
+    }
+
+    let mut copy = bytes.to_vec();
     correct_byte(&mut copy, difference).then(|| copy.into())
 }
