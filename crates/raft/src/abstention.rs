@@ -54,11 +54,15 @@ impl AbstentionStatus {
     /// The command that continues without a majority, if there is none.
     #[must_use]
     pub fn command(&self) -> Option<String> {
+        if !self.is_blocked {
+            return None;
+        }
+
         let mut command = format!("chronik quorum recover --abstaining {}", list(&self.abstaining));
         if !self.silent.is_empty() {
             command += &format!(" --lost {}", list(&self.silent));
         }
-        self.is_blocked.then_some(command)
+        Some(command)
     }
 }
 
@@ -71,6 +75,19 @@ impl fmt::Display for AbstentionStatus {
             (None, true, silent) => write!(f, "it waits for node {}", list(silent)),
         }
     }
+}
+
+fn warn_of_abstention(status: &AbstentionStatus) {
+    let remedy = match status.command() {
+        Some(command) => format!(
+            ". Start all voters that still have their data. If no leader is elected, stop all \
+             nodes and run `{command}` on the best one (docs/operations.md#a-voter-that-abstains)"
+        ),
+        None => String::new(),
+    };
+    tracing::warn!(
+        "this node may have lost entries of the metadata log, and does not vote; {status}{remedy}"
+    );
 }
 
 fn list(nodes: &[BrokerId]) -> String {
@@ -118,6 +135,7 @@ impl Abstention {
         }
         let _guard = self.changing.lock().await;
         self.status.send_modify(|status| _ = status.get_or_insert_default());
+
         let disk = Arc::clone(&self.env.disk);
         let path = self.dir.join(chronik_journal::ABSTAIN);
         chronik_env::blocking(move || {
@@ -132,6 +150,7 @@ impl Abstention {
         if !self.is_active() {
             return Ok(false);
         }
+
         let disk = Arc::clone(&self.env.disk);
         let dir = self.dir.clone();
         chronik_env::blocking(move || {
@@ -142,6 +161,7 @@ impl Abstention {
             disk.sync_dir(&dir)
         })
         .await?;
+
         self.status.send_replace(None);
         Ok(true)
     }
@@ -156,8 +176,9 @@ impl MetadataNode {
 
     /// Whether this node responds to requests for its vote.
     pub(crate) fn may_vote(&self) -> bool {
-        self.abstention()
-            .is_none_or(|status| status.is_one_of_two || self.possible_voters().is_empty())
+        let Some(status) = self.abstention() else { return true };
+        // With two voters, each majority contains the intact one. A single voter can elect no other node.
+        status.is_one_of_two || self.possible_voters().is_empty()
     }
 
     /// Whether this node acknowledges the entries of `leader`.
@@ -174,6 +195,7 @@ impl MetadataNode {
         if last >= Some(entry) || self.store.term() > term {
             return Ok(());
         }
+
         if !self.abstention.is_active() {
             tracing::warn!(
                 acknowledged = entry.index,
@@ -212,16 +234,19 @@ impl MetadataNode {
         });
     }
 
+    /// Asks the other voters for a leader and publishes the result, repeatedly, until the abstention ends.
     async fn search_leader(&self) {
         let began = self.env.clock.monotonic();
         let mut next_log_at = began.after(FIRST_LOG_DELAY);
         let mut named = Named::default();
         while self.abstention.is_active() {
             // An earlier lease can depend on acknowledgements of this node.
-            let found = self.ask_voters(began.after(self.lease_time), &mut named).await;
-            // A log that has lost the addition of the other voter would elect this node alone.
-            if found.is_one_of_two && self.raft.voter_ids().count() > 1 {
-                // The other voter cannot win with a shorter log, and grants no vote with a longer one.
+            let latest = self.ask_voters(began.after(self.lease_time), &mut named).await;
+
+            // One of two voters must start elections, because the other voter cannot win with a shorter log. That is
+            // safe, because the other voter grants no vote if its log is longer. The membership must list both: with
+            // a log that has lost the addition of the other voter, this node would elect itself alone.
+            if latest.is_one_of_two && self.raft.voter_ids().count() > 1 {
                 self.raft.runtime_config().elect(true);
             }
             if self.is_elected()
@@ -229,24 +254,19 @@ impl MetadataNode {
             {
                 tracing::warn!(%error, "cannot remove the file `abstain` of the journal; retrying");
             }
+
             self.abstention.status.send_modify(|status| {
                 if let Some(status) = status {
-                    *status = AbstentionStatus { leader: found.leader.or(status.leader), ..found };
+                    *status =
+                        AbstentionStatus { leader: latest.leader.or(status.leader), ..latest };
                 }
             });
             let now = self.env.clock.monotonic();
-            if let Some(status) = self.abstention().filter(|_| now >= next_log_at) {
+            if now >= next_log_at
+                && let Some(status) = self.abstention()
+            {
                 next_log_at = now.after(LOG_INTERVAL);
-                let remedy = status.command().map(|command| {
-                    format!(
-                        ". Start all voters that still have their data. If no leader is elected, stop all nodes \
-                         and run `{command}` on the best one (docs/operations.md#a-voter-that-abstains)"
-                    )
-                });
-                tracing::warn!(
-                    "this node may have lost entries of the metadata log, and does not vote; {status}{}",
-                    remedy.unwrap_or_default()
-                );
+                warn_of_abstention(&status);
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
@@ -255,13 +275,14 @@ impl MetadataNode {
     /// Sends a join request to all voters. Only a leader with a lease accepts it, in every release. Its
     /// response counts if the request is sent after `earliest`.
     async fn ask_voters(&self, earliest: Monotonic, named: &mut Named) -> AbstentionStatus {
-        let counts = self.env.clock.monotonic() >= earliest;
+        let may_trust_lease = self.env.clock.monotonic() >= earliest;
         let mut voters = self.possible_voters();
         let Named { leader, voters: others } = std::mem::take(named);
         voters.extend(others.into_iter().chain(leader).filter(|voter| *voter != self.node_id));
         let requests = voters.iter().map(|&voter| async move {
             (voter, self.send_join_request(voter, REQUEST_TIMEOUT).await)
         });
+
         let mut status = AbstentionStatus { abstaining: vec![self.node_id], ..Default::default() };
         let mut intact = 0;
         let mut has_leader = false;
@@ -280,17 +301,20 @@ impl MetadataNode {
                     if response.error.is_empty() {
                         has_leader = true;
                         named.leader = Some(voter);
-                        status.leader = counts.then_some(voter);
+                        status.leader = may_trust_lease.then_some(voter);
                     }
                 }
             }
         }
         status.abstaining.sort();
+
         voters.extend(named.voters.iter().filter(|voter| **voter != self.node_id));
         // Releases before 0.11.0 name no voters.
         let is_voter = named.voters.is_empty() || named.voters.contains(&self.node_id);
         let has_only_other = voters.len() == 1 && intact == 1;
         status.is_one_of_two = has_only_other && is_voter;
+
+        // `voters` lacks this node, which counts for the size of the quorum but gives no vote.
         let has_majority = has_only_other || intact > voters.len().div_ceil(2);
         status.is_blocked = !has_leader && !has_majority;
         status

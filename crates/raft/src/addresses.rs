@@ -35,7 +35,7 @@ impl MetadataNode {
     pub(crate) fn stored_endpoints(&self) -> BTreeMap<BrokerId, String> {
         let members = self.members().into_iter();
         let mut endpoints: BTreeMap<_, _> =
-            members.map(|one| (one.node_id, one.member.endpoint)).collect();
+            members.map(|known| (known.node_id, known.member.endpoint)).collect();
         let is_current = endpoints.remove(&self.node_id).as_ref() == Some(&self.own.endpoint);
         if is_current || mutations::stored_address_wins() { endpoints } else { BTreeMap::new() }
     }
@@ -62,6 +62,7 @@ impl MetadataNode {
             // The addresses that bootstrap servers have provided are newer than those in the log.
             let mut seen = node.stored_endpoints();
             seen.retain(|id, _| node.voters.contains(id) && !mutations::stored_address_wins());
+
             loop {
                 let stored = node.stored_endpoints();
                 for (id, endpoint) in &stored {
@@ -83,6 +84,7 @@ impl MetadataNode {
         if !self.has_moved() {
             return Ok(());
         }
+
         // These contain no stored address from before the move.
         let addresses = self.peers.addresses();
         let members = self.members().into_iter().map(|known| {
@@ -106,13 +108,16 @@ impl MetadataNode {
         let moves = self.member(node).is_some_and(|known| {
             known.member.directory == from.directory_id && known.member.endpoint != endpoint
         });
-        let address = self.peers.addresses().remove(&node);
-        let Some(address) = address.filter(|_| moves && !mutations::move_while_responding()) else {
+        if !moves || mutations::move_while_responding() {
             return Ok(());
-        };
+        }
+        let Some(address) = self.peers.addresses().remove(&node) else { return Ok(()) };
+
         let deadline = self.env.clock.monotonic().after(PROBE_TIMEOUT);
         match self.peers.call_at(&address, Channel::Raft, probe_request(), deadline).await {
-            Ok((found, _)) if found.node_id == node && found.incarnation != from.incarnation => {
+            Ok((responder, _))
+                if responder.node_id == node && responder.incarnation != from.incarnation =>
+            {
                 let address = format_endpoint(&address.host, address.port);
                 Err(MembershipError::AddressInUse { node, address })
             }

@@ -65,24 +65,30 @@ impl MetadataNode {
         if end > Some(self.committed().borrow().end()) {
             return Err(io::Error::other("the damaged entries are not committed yet"));
         }
-        let replace = async {
-            let is_damaged = self.snapshots.check(&self.env).await?.1.is_some();
-            if is_damaged || end > Some(self.snapshots.end()) {
-                self.write_snapshot().await?;
-            }
-            // The entry at the start offset stays in the log.
-            let start = end.unwrap_or(Offset::ZERO).min(Offset(self.snapshots.end().0 - 1));
-            while self.store.log().start() < start {
-                let index = u64::try_from(start.0).unwrap_or(0);
-                self.raft.trigger().purge_log(index).await.map_err(io::Error::other)?;
-                tokio::time::sleep(POLL_INTERVAL).await;
-            }
-            Ok::<_, io::Error>(())
-        };
+
+        let replace = self.replace_by_snapshot(end);
         tokio::time::timeout(PURGE_TIMEOUT, replace).await.map_err(|_| {
             io::Error::other("a new snapshot has not replaced the entries yet; check the disk")
         })??;
         rewrite_segments(&self.store).await
+    }
+
+    /// Provides an intact snapshot that contains the damaged entries, which end at `damage_end`, and purges them.
+    async fn replace_by_snapshot(&self, damage_end: Option<Offset>) -> io::Result<()> {
+        let (_, snapshot_damage) = self.snapshots.check(&self.env).await?;
+        if snapshot_damage.is_some() || damage_end > Some(self.snapshots.end()) {
+            self.write_snapshot().await?;
+        }
+
+        // The purge loses nothing, because it ends within the snapshot. The entry at the start offset stays in the log.
+        let last_in_snapshot = Offset(self.snapshots.end().0 - 1);
+        let start = damage_end.unwrap_or(Offset::ZERO).min(last_in_snapshot);
+        while self.store.log().start() < start {
+            let index = u64::try_from(start.0).unwrap_or(0);
+            self.raft.trigger().purge_log(index).await.map_err(io::Error::other)?;
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
     }
 
     /// Writes a snapshot of at least the current image.
@@ -101,34 +107,36 @@ impl MetadataNode {
 
 /// Reads all segments of `log`.
 pub(crate) async fn check_log(log: &Arc<Log>) -> io::Result<FileCheck> {
-    let mut found = FileCheck::default();
+    let mut total = FileCheck::default();
     let mut next = Some(log.start());
     while let Some(offset) = next {
-        match check_segment(log, offset, &mut found).await {
+        match check_segment(log, offset, &mut total).await {
             Ok(following) => next = following,
+            // The same segment is checked again.
             Err(ReadError::Changed) => {}
             Err(error) => return Err(io::Error::other(error)),
         }
     }
-    Ok(found)
+    Ok(total)
 }
 
 /// Checks the segment that contains `offset`, and returns an offset of the next one.
 async fn check_segment(
     log: &Arc<Log>,
     offset: Offset,
-    found: &mut FileCheck,
+    total: &mut FileCheck,
 ) -> Result<Option<Offset>, ReadError> {
     let log = Arc::clone(log);
     let Some(mut check) = chronik_env::blocking(move || log.check_segment(offset)).await? else {
         return Ok(None);
     };
+
     loop {
         let result;
         (result, check) = chronik_env::blocking(move || (check.step(STEP_BYTES), check)).await;
         if let Some(damage) = result? {
-            found.checked_bytes += check.checked_bytes();
-            found.damage.extend(damage);
+            total.checked_bytes += check.checked_bytes();
+            total.damage.extend(damage);
             let end = check.offsets().end;
             return Ok((!check.is_active() && end > offset).then_some(end));
         }
@@ -141,34 +149,41 @@ pub(crate) async fn rewrite_segments(store: &LogStore) -> io::Result<()> {
     // A repair covers the whole segment.
     damage.dedup_by_key(|damage| damage.segment);
     for damage in damage.into_iter().rev() {
-        let log = Arc::clone(store.log());
-        let begun = chronik_env::blocking(move || log.begin_repair(&damage, RepairScope::Range));
-        let mut repair = begun.await.map_err(io::Error::other)?;
-        let mut copy: Option<IntactBatches> = None;
-        loop {
-            let step;
-            (step, repair) = chronik_env::blocking(move || {
-                let filled = copy.map_or(Ok(()), |copy| repair.fill(BrokerId::NONE, &copy));
-                (filled.and_then(|()| repair.step()), repair)
-            })
-            .await;
-            copy = None;
-            match step.map_err(io::Error::other)? {
-                RepairStep::Worked => {}
-                RepairStep::JournalPending => tokio::time::sleep(POLL_INTERVAL).await,
-                RepairStep::Finished => break,
-                // Of the purged entry, only the log id is needed.
-                RepairStep::Needs(offsets) => {
-                    let purged = store.last_purged();
-                    let purged = purged.filter(|last| offset_of(last.index) == offsets.start);
-                    let purged = purged.ok_or_else(|| {
-                        io::Error::other("no snapshot contains the damaged entries yet")
-                    })?;
-                    let chunks = vec![store.blank_batch(purged)?.freeze()];
-                    copy = Some(IntactBatches { chunks, ..IntactBatches::default() });
-                }
-            }
-        }
+        rewrite_segment(store, damage).await?;
     }
     Ok(())
+}
+
+async fn rewrite_segment(store: &LogStore, damage: Damage) -> io::Result<()> {
+    let log = Arc::clone(store.log());
+    let begun = chronik_env::blocking(move || log.begin_repair(&damage, RepairScope::Range));
+    let mut repair = begun.await.map_err(io::Error::other)?;
+
+    let mut copy: Option<IntactBatches> = None;
+    loop {
+        let step;
+        (step, repair) = chronik_env::blocking(move || {
+            let filled = copy.map_or(Ok(()), |copy| repair.fill(BrokerId::NONE, &copy));
+            (filled.and_then(|()| repair.step()), repair)
+        })
+        .await;
+        copy = None;
+
+        match step.map_err(io::Error::other)? {
+            RepairStep::Worked => {}
+            RepairStep::JournalPending => tokio::time::sleep(POLL_INTERVAL).await,
+            RepairStep::Finished => return Ok(()),
+            RepairStep::Needs(offsets) => copy = Some(blank_for_purged(store, offsets.start)?),
+        }
+    }
+}
+
+/// A blank entry in place of the last purged one, which must be at `offset`. That entry stays in the log only for its
+/// log ID; the snapshot has its content.
+fn blank_for_purged(store: &LogStore, offset: Offset) -> io::Result<IntactBatches> {
+    let Some(purged) = store.last_purged().filter(|last| offset_of(last.index) == offset) else {
+        return Err(io::Error::other("no snapshot contains the damaged entries yet"));
+    };
+    let chunks = vec![store.blank_batch(purged)?.freeze()];
+    Ok(IntactBatches { chunks, ..IntactBatches::default() })
 }

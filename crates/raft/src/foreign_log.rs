@@ -20,6 +20,17 @@ pub(crate) const REFUSAL: &str = "the leader has another metadata log";
 /// A refused node repeats its request several times within this time.
 const REPORT_TIME: Duration = Duration::from_secs(10);
 
+/// The refusal of a node with another metadata log. That node shows the text.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{} than this node, which keeps its own. If node {leader} has started without its disk, mount \
+     that and restart it; otherwise see docs/operations.md#two-metadata-logs",
+    REFUSAL
+)]
+pub(crate) struct ForeignLogError {
+    leader: BrokerId,
+}
+
 /// The time at which this leader has last refused each node.
 #[derive(Clone, Default)]
 pub(crate) struct ForeignLogs(Arc<Mutex<BTreeMap<BrokerId, Monotonic>>>);
@@ -27,7 +38,7 @@ pub(crate) struct ForeignLogs(Arc<Mutex<BTreeMap<BrokerId, Monotonic>>>);
 impl MetadataNode {
     /// The directories of all members, according to the log of this node.
     pub(crate) fn member_directories(&self) -> Vec<DirectoryId> {
-        self.members().into_iter().map(|one| one.member.directory).collect()
+        self.members().into_iter().map(|known| known.member.directory).collect()
     }
 
     /// Checks the `directories` of the members in the log of `node`, which has none while that log is empty.
@@ -36,7 +47,7 @@ impl MetadataNode {
         &self,
         node: BrokerId,
         directories: &[DirectoryId],
-    ) -> Result<(), String> {
+    ) -> Result<(), ForeignLogError> {
         let own = self.member_directories();
         let is_foreign = !directories.is_empty() && directories.iter().all(|id| !own.contains(id));
         let mut refused = self.foreign_logs.0.lock();
@@ -46,11 +57,7 @@ impl MetadataNode {
         }
 
         refused.insert(node, self.env.clock.monotonic());
-        Err(format!(
-            "{REFUSAL} than this node, which keeps its own. If node {} has started without its disk, mount that and \
-             restart it; otherwise see docs/operations.md#two-metadata-logs",
-            self.node_id
-        ))
+        Err(ForeignLogError { leader: self.node_id })
     }
 
     /// The nodes that this leader refuses, because they have another metadata log.

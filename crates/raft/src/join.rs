@@ -171,7 +171,8 @@ impl MetadataNode {
         // Read once: a node that is elected after the checks must not add the sender unchecked.
         let is_leader = self.is_elected();
         if is_leader {
-            self.check_same_log(from.node_id, &members).map_err(MessageError)?;
+            self.check_same_log(from.node_id, &members)
+                .map_err(|error| MessageError(error.to_string()))?;
         }
 
         let known = self.member(from.node_id).map(|known| known.member.directory);

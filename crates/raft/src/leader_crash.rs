@@ -52,14 +52,20 @@ impl MetadataNode {
         Ok(())
     }
 
+    /// Stops honoring the lease of the leader of `vote`, and asks for pre-votes until the vote changes. `rank` is the
+    /// position of this node among the other voters.
     async fn replace(&self, vote: Vote, rank: u32) -> Result<(), Fatal<TypeConfig>> {
         let leader = vote.leader_id.voted_for;
         tracing::info!(leader, "the leader of the metadata quorum refuses connections");
+
         // openraft ends a lease early only for a transfer, and then for the rest of the term. A transfer
         // to the leader itself has no other effect.
         let end_of_lease = TransferLeaderRequest::new(vote, leader, None);
         let _never_refused = self.raft.handle_transfer_leader(end_of_lease).await?;
+
         tokio::time::sleep(TURN * rank).await;
+        // A false alarm loses no entry, because the winner needs the votes of a majority as usual. A node that abstains
+        // can lack committed entries, so it is no candidate.
         while !self.abstention.is_active()
             && self.has_crashed(broker_of(leader))
             && self.vote().await? == vote
@@ -72,7 +78,8 @@ impl MetadataNode {
 
     /// Whether the leader refuses connections, and has sent nothing since.
     fn has_crashed(&self, leader: BrokerId) -> bool {
-        let since = self.suspicions().borrow().get(&leader).and_then(|it| it.refusing_since);
+        let since =
+            self.suspicions().borrow().get(&leader).and_then(|suspicion| suspicion.refusing_since);
         since.is_some_and(|since| !self.previous_leader.has_contact_after(since))
     }
 

@@ -21,11 +21,12 @@ use openraft::type_config::alias::SnapshotOf;
 use openraft::{EntryPayload, Membership, SnapshotMeta};
 
 use crate::abstention::Abstention;
+use crate::log_store::LogStore;
 use crate::node::StartError;
 use crate::snapshot_file::SnapshotFiles;
 use crate::stored_state::StoredState;
 use crate::type_config::{
-    LogId, Member, StoredMembership, TypeConfig, broker_of, epoch_of, epoch_of_term, log_id,
+    Entry, LogId, Member, StoredMembership, TypeConfig, broker_of, epoch_of, epoch_of_term, log_id,
     node_of, offset_of,
 };
 
@@ -79,18 +80,31 @@ impl StoredQuorum {
             stored.membership = snapshot.meta.last_membership.membership().clone();
             stored.image = snapshot.snapshot;
         }
+
         let Some(store) = store else { return Ok(stored) };
-        let last_in_log = store.last_log_id();
-        // A log that ends before the snapshot, in term or offset, is left over from its installation.
-        let end = last_in_log.filter(|_| last_in_log > stored.last);
-        let end = end.map_or(Offset::ZERO, |last| offset_of(last.index).next());
-        let end = lost_from.map_or(end, |from| from.min(end));
+        let log_end = match store.last_log_id() {
+            Some(last) if Some(last) > stored.last => offset_of(last.index).next(),
+            // A log that ends before the snapshot, in term or offset, is left over from its installation.
+            _ => Offset::ZERO,
+        };
+        let end = lost_from.map_or(log_end, |from| from.min(log_end));
+        stored.replay(&store, end, lost).await?;
+        Ok(stored)
+    }
+
+    /// Applies the entries of the log below `end`, except the `lost` ones.
+    async fn replay(
+        &mut self,
+        store: &LogStore,
+        end: Offset,
+        lost: &[Range<Offset>],
+    ) -> io::Result<()> {
         let mut follows_loss = false;
-        while stored.end() < end {
-            let from = stored.end();
+        while self.end() < end {
+            let from = self.end();
             let next_lost = lost.iter().find(|offsets| offsets.end > from);
             if let Some(offsets) = next_lost.filter(|offsets| offsets.start <= from) {
-                stored.last = Some(log_id(stored.last_epoch(), Offset(offsets.end.0 - 1)));
+                self.last = Some(log_id(self.last_epoch(), Offset(offsets.end.0 - 1)));
                 follows_loss = true;
                 continue;
             }
@@ -98,27 +112,31 @@ impl StoredQuorum {
             let readable_end = next_lost.map_or(end, |offsets| offsets.start.min(end));
             let until = Offset(from.0.saturating_add(READ_ENTRIES)).min(readable_end);
             for read in store.reader().read_disk(from, until).await? {
-                match read.entry.payload {
-                    EntryPayload::Blank => {}
-                    EntryPayload::Membership(membership) => stored.membership = membership,
-                    EntryPayload::Normal(proposal) => {
-                        let batch = proposal.batch().map_err(io::Error::other)?;
-                        if follows_loss {
-                            stored.image.apply_after_loss(&batch);
-                        } else {
-                            stored.image.apply_batch(&batch).map_err(io::Error::other)?;
-                        }
-                    }
-                }
-                stored.last = Some(read.entry.log_id);
+                self.apply(read.entry, follows_loss)?;
             }
-            if stored.end() != until {
-                return Err(
-                    io::Error::other(format!("entries from offset {from} on are missing")).into()
-                );
+            if self.end() != until {
+                return Err(io::Error::other(format!("entries from offset {from} on are missing")));
             }
         }
-        Ok(stored)
+        Ok(())
+    }
+
+    /// Applies the next entry. After a loss, its records can refer to objects that the image lacks.
+    fn apply(&mut self, entry: Entry, follows_loss: bool) -> io::Result<()> {
+        match entry.payload {
+            EntryPayload::Blank => {}
+            EntryPayload::Membership(membership) => self.membership = membership,
+            EntryPayload::Normal(proposal) => {
+                let batch = proposal.batch().map_err(io::Error::other)?;
+                if follows_loss {
+                    self.image.apply_after_loss(&batch);
+                } else {
+                    self.image.apply_batch(&batch).map_err(io::Error::other)?;
+                }
+            }
+        }
+        self.last = Some(entry.log_id);
+        Ok(())
     }
 
     /// Whether the node may have lost entries, and does not vote.
@@ -199,12 +217,14 @@ impl StoredQuorum {
         let members: BTreeMap<_, _> = members.collect();
         let membership = Membership::new(vec![BTreeSet::from([node_of(node)])], members);
         let membership = membership.map_err(io::Error::other)?;
+
         let offset = Offset(self.end().0.saturating_add(OFFSET_STEP));
         let last = Some(log_id(epoch_of_term(self.recovery_term()), offset));
         let meta = SnapshotMeta {
             last_log_id: last,
             last_membership: StoredMembership::new(last, membership),
         };
+
         if self.damage.is_some() {
             // A damaged snapshot can have a higher offset.
             self.files.set_aside(env, offset)?;

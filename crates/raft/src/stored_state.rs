@@ -26,7 +26,7 @@ use crate::type_config::{LogId, epoch_of, offset_of};
 use crate::vote_codec;
 use crate::voted_marker::VotedMarker;
 
-/// See the module.
+/// The metadata log and its snapshot on the disk of a node, with the damage that was found in them.
 pub(crate) struct StoredState {
     env: Env,
     storage: Volume,
@@ -37,13 +37,19 @@ pub(crate) struct StoredState {
     pub term: u64,
     /// `None` if there is no intact one.
     pub snapshot: Option<Snapshot>,
-    /// The offset after the entries of a damaged snapshot, and the damage.
-    damaged_snapshot: Option<(Offset, String)>,
+    damaged_snapshot: Option<DamagedSnapshot>,
     /// `None` if the log cannot be opened, or does not continue the snapshot.
     pub store: Option<LogStore>,
     /// Whether entries that the snapshot contains are damaged in the log.
     has_covered_damage: bool,
     pub loss: Option<Loss>,
+}
+
+/// The newest snapshot, if it cannot be read.
+struct DamagedSnapshot {
+    /// The offset after its entries.
+    end: Offset,
+    cause: String,
 }
 
 /// Entries that this node cannot read any more.
@@ -74,15 +80,17 @@ impl StoredState {
             has_covered_damage: false,
             loss: None,
         };
+
         // An error of one read does not prove damage.
         match state.files.load_newest(env).or_else(|_| state.files.load_newest(env)) {
             Ok(snapshot) => state.snapshot = snapshot,
             Err(error) => {
-                let end = state.files.damaged_end(env, &error);
-                let text = error.to_string();
-                state.damaged_snapshot = Some((end.ok_or(error)?, text));
+                let cause = error.to_string();
+                let end = state.files.damaged_end(env, &error).ok_or(error)?;
+                state.damaged_snapshot = Some(DamagedSnapshot { end, cause });
             }
         }
+
         match state.open_store() {
             Ok(store) => {
                 if state.marker.is_set() && store.is_empty() && !state.abstention.is_active() {
@@ -119,6 +127,7 @@ impl StoredState {
         )?)
     }
 
+    /// The last entry that the intact snapshot contains.
     fn last(&self) -> Option<LogId> {
         self.snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id)
     }
@@ -127,6 +136,7 @@ impl StoredState {
         self.last().map_or(Offset::ZERO, |last| offset_of(last.index).next())
     }
 
+    /// Records a loss, unless one is recorded already.
     fn lose(&mut self, from: Offset, cause: String) {
         self.loss.get_or_insert(Loss { from, cause });
     }
@@ -135,22 +145,29 @@ impl StoredState {
     async fn examine(&mut self, store: LogStore) -> io::Result<()> {
         let log = Arc::clone(store.log());
         let covered = self.snapshot_end();
-        let damaged_snapshot = self.damaged_snapshot.clone();
         if log.start() > Offset::ZERO && log.start() >= covered {
-            let missing = format!("no snapshot contains the entries up to offset {}", log.start());
-            self.lose(covered, damaged_snapshot.map_or(missing, |(_, cause)| cause));
+            let cause = match &self.damaged_snapshot {
+                Some(snapshot) => snapshot.cause.clone(),
+                None => format!("no snapshot contains the entries up to offset {}", log.start()),
+            };
+            self.lose(covered, cause);
             return Ok(());
         }
+
         let mut damage = check_log(&log).await?.damage;
         if !damage.is_empty() {
+            // An error of one read does not prove damage.
             damage = check_log(&log).await?.damage;
         }
+
+        // A log that ends within the snapshot, or diverges from it, has no entry that the node needs.
         let is_obsolete = self.last().is_some_and(|last| {
             log.end() <= covered || log.epoch_at(offset_of(last.index)) != epoch_of(&last)
         });
         if is_obsolete && !damage.is_empty() {
             return Ok(());
         }
+
         for damage in damage {
             let is_covered = damage.offsets.is_empty() || damage.offsets.end <= covered;
             self.has_covered_damage |= is_covered || damage.offsets.start < covered;
@@ -161,7 +178,12 @@ impl StoredState {
                 self.lose(damage.offsets.start.max(covered), cause);
             }
         }
-        if let Some((_, cause)) = damaged_snapshot.filter(|(end, _)| log.end() < *end) {
+
+        // The log replaces a damaged snapshot only if it has all entries of that snapshot.
+        if let Some(snapshot) = &self.damaged_snapshot
+            && log.end() < snapshot.end
+        {
+            let cause = snapshot.cause.clone();
             self.lose(log.end(), cause);
         }
         self.store = Some(store);
@@ -183,31 +205,32 @@ impl StoredState {
             );
             self.abstention.begin().await?;
         }
+
+        // After a loss, entries can be given up: another voter is configured, and the abstention is durable, so this
+        // node cannot help to elect a leader that lacks them. Without a loss, the snapshot supersedes all that is removed.
         let lost_from = self.loss.as_ref().map(|loss| loss.from);
         let can_truncate = lost_from > Some(self.snapshot_end()) && !self.has_covered_damage;
         let mut store = match self.store.take() {
             Some(store) if lost_from.is_none() || can_truncate => store,
-            _ => {
-                let storage = self.storage.clone();
-                let retire = move || storage.retire_orphaned_log(TopicPartition::METADATA);
-                chronik_env::blocking(retire).await?;
-                tracing::warn!("the damaged metadata log is renamed with the suffix -stray");
-                self.has_covered_damage = false;
-                self.open_store()?
-            }
+            _ => self.replace_log().await?,
         };
         if let Some(from) = lost_from.filter(|from| *from < store.log().end()) {
             let log = Arc::clone(store.log());
             chronik_env::blocking(move || log.truncate(from)).await.map_err(io::Error::other)?;
         }
-        if let Some((_, cause)) = &self.damaged_snapshot {
+
+        if let Some(DamagedSnapshot { cause, .. }) = &self.damaged_snapshot {
             tracing::warn!(
                 cause,
                 "the damaged metadata snapshot is renamed with the suffix .damaged"
             );
             self.files.set_aside(&self.env, Offset::ZERO)?;
         }
-        if let Some(last) = self.last().filter(|_| self.has_covered_damage) {
+
+        // The purge loses nothing, because the intact snapshot contains all entries up to `last`.
+        if self.has_covered_damage
+            && let Some(last) = self.last()
+        {
             tracing::warn!("the metadata log has damaged entries; its snapshot replaces them");
             store.purge(last).await?;
             // The log can be read from its new start on, and the next check repeats the repair.
@@ -215,11 +238,23 @@ impl StoredState {
                 tracing::warn!(%error, "the damaged segment of the metadata log is not written again");
             }
         }
+
         if store.is_empty() && !self.marker.is_set() {
             // This directory has never taken part in the quorum.
             self.abstention.end().await?;
         }
         Ok(store)
+    }
+
+    /// Keeps the directory of the log under another name, and opens an empty log.
+    async fn replace_log(&mut self) -> Result<LogStore, StartError> {
+        let storage = self.storage.clone();
+        let retire = move || storage.retire_orphaned_log(TopicPartition::METADATA);
+        chronik_env::blocking(retire).await?;
+        tracing::warn!("the damaged metadata log is renamed with the suffix -stray");
+
+        self.has_covered_damage = false;
+        self.open_store()
     }
 }
 
