@@ -33,11 +33,10 @@ impl Share {
             Self::ReplacedLeaders => entry.now.first() != entry.before.first(),
             Self::Replicas | Self::Leaders => true,
         };
-        match is_included && !entry.is_fixed {
-            true if self.is_replica() => &entry.now,
-            true => entry.now.get(..1).unwrap_or_default(),
-            false => &[],
+        if !is_included || entry.is_fixed {
+            return &[];
         }
+        if self.is_replica() { &entry.now } else { entry.now.get(..1).unwrap_or_default() }
     }
 
     fn can_pass(self, layout: &Layout, entry: &Entry, from: usize, to: usize) -> bool {
@@ -53,8 +52,7 @@ pub(crate) fn even_out(layout: &mut Layout, share: Share) {
     let mut givers = layout.active.clone();
     let mut search = Search::new(layout, share);
     while let Some(from) = givers.iter().copied().max_by_key(|node| search.count(*node)) {
-        let path = search.direct(from).map(|to| vec![(from, to)]).or_else(|| search.chain(from));
-        if !path.is_some_and(|path| path.into_iter().all(|(from, to)| search.pass(from, to))) {
+        if !search.give_away(from) {
             givers.retain(|node| *node != from);
         }
     }
@@ -79,6 +77,16 @@ impl<'l> Search<'l> {
         search
     }
 
+    /// Passes one replica or leadership from `giver` to a broker with at least two less. Returns whether it could.
+    fn give_away(&mut self, giver: usize) -> bool {
+        if let Some(to) = self.direct(giver) {
+            return self.pass(giver, to);
+        }
+        let Some(steps) = self.chain(giver) else { return false };
+        steps.into_iter().all(|(from, to)| self.pass(from, to))
+    }
+
+    /// Lists an entry for each broker that can pass it on.
     fn append(&mut self, index: usize) {
         let Some(entry) = self.layout.entries.get(index) else { return };
         for node in self.share.holders(entry) {
@@ -122,7 +130,11 @@ impl<'l> Search<'l> {
     /// The steps of a shortest chain to a broker with at least two less.
     fn chain(&mut self, start: usize) -> Option<Vec<(usize, usize)>> {
         let limit = self.count(start).checked_sub(1)?;
-        self.layout.active.iter().find(|node| self.count(**node) < limit)?;
+        if self.layout.active.iter().all(|node| self.count(*node) >= limit) {
+            return None;
+        }
+
+        // A search in breadth. The queue has brokers, each with the steps that reach it.
         let mut unvisited = self.layout.active.clone();
         unvisited.retain(|node| *node != start);
         let mut queue = VecDeque::from([(start, Vec::new())]);
@@ -139,12 +151,14 @@ impl<'l> Search<'l> {
 
     fn pass(&mut self, from: usize, to: usize) -> bool {
         let Some(entry) = self.candidate(from, to) else { return false };
-        match self.share.is_replica() {
-            true => self.layout.replace(entry, from, to),
-            false => self.layout.change(entry, |replicas| {
+        if self.share.is_replica() {
+            self.layout.replace(entry, from, to);
+        } else {
+            // The first replica is the preferred leader.
+            self.layout.change(entry, |replicas| {
                 replicas.retain(|node| *node != to);
                 replicas.insert(0, to);
-            }),
+            });
         }
         self.append(entry);
         true

@@ -66,6 +66,7 @@ impl Layout {
         }
         let active = (0..).zip(&nodes).filter(|(_, node)| node.state == State::Active);
         let active = active.map(|(position, _)| position).collect();
+
         let mut layout = Self { nodes, entries: Vec::with_capacity(partitions.len()), active };
         for index in interleaved(partitions) {
             let Some(partition) = partitions.get(index) else { continue };
@@ -76,13 +77,13 @@ impl Layout {
                 })
             };
             let before: Vec<usize> = partition.replicas.iter().map(position).collect();
-            // A move ends only when all replicas are in sync.
-            let waits = before.iter().any(|node| layout.node(*node).state == State::Absent);
-            let now = before.clone();
-            let is_fixed = partition.is_fixed || waits;
-            // The sum of the sizes on a broker cannot overflow.
+
+            // A move ends only when all replicas are in sync, so it would wait for an absent broker.
+            let has_absent = before.iter().any(|node| layout.node(*node).state == State::Absent);
+            let is_fixed = partition.is_fixed || has_absent;
+            // With this limit, the sum of the sizes on a broker cannot overflow.
             let bytes = partition.bytes.min(u64::MAX / 4 / partitions.len() as u64);
-            let entry = Entry { partition: index, before, now, bytes, is_fixed };
+            let entry = Entry { partition: index, now: before.clone(), before, bytes, is_fixed };
             count(&mut layout.nodes, &entry, 1);
             layout.entries.push(entry);
         }
@@ -123,18 +124,18 @@ impl Layout {
     /// Puts `to` in the place of `from`.
     pub fn replace(&mut self, entry: usize, from: usize, to: usize) {
         self.change(entry, |replicas| {
+            debug_assert!(!replicas.contains(&to), "a broker gets a second replica of a partition");
             replicas.iter_mut().filter(|node| **node == from).for_each(|node| *node = to);
         });
     }
 
     pub fn moves(&self) -> Vec<Move> {
-        let changed = self.entries.iter().filter(|entry| entry.is_changed());
-        let one = |entry: &Entry| Move {
-            partition: entry.partition,
-            replicas: entry.now.iter().map(|node| self.node(*node).id).collect(),
-        };
-        let mut moves: Vec<Move> = changed.map(one).collect();
-        moves.sort_unstable_by_key(|one| one.partition);
+        let mut moves = Vec::new();
+        for entry in self.entries.iter().filter(|entry| entry.is_changed()) {
+            let replicas = entry.now.iter().map(|node| self.node(*node).id).collect();
+            moves.push(Move { partition: entry.partition, replicas });
+        }
+        moves.sort_unstable_by_key(|planned| planned.partition);
         moves
     }
 }
@@ -156,14 +157,18 @@ fn count(nodes: &mut [Node], entry: &Entry, sign: i8) {
 fn interleaved(partitions: &[Partition]) -> impl Iterator<Item = usize> {
     /// 2^32 divided by the golden ratio: its multiples spread the topics with few partitions evenly.
     const STEP: u64 = 0x9e37_79b9;
+
     let mut keys = Vec::with_capacity(partitions.len());
     for (number, topic) in (1_u64..).zip(partitions.chunk_by(|a, b| a.topic == b.topic)) {
         let shift = number.wrapping_mul(STEP) % (1 << 32);
         let length = topic.len() as u64;
         for index in 0..length {
-            keys.push((((index << 32) + shift) / length, keys.len()));
+            // A fraction of the topic, in units of 2^-32.
+            let relative_position = ((index << 32) + shift) / length;
+            keys.push((relative_position, keys.len()));
         }
     }
+
     keys.sort_unstable();
     keys.into_iter().map(|(_, position)| position)
 }
