@@ -16,7 +16,9 @@ use std::time::Duration;
 
 use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
 use chronik_coordinator::group::GroupPosition;
+use chronik_coordinator_runtime::share_groups;
 use chronik_core::control::kind;
+use chronik_metadata::MetadataImage;
 use chronik_types::{BrokerId, Offset, Timestamp, TopicPartition};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -62,6 +64,13 @@ pub struct PartitionLag {
 
 type Position = (TopicPartition, Offset);
 
+/// A consumer group or a share group in one partition.
+struct GroupReader {
+    position: GroupPosition,
+    /// The records after the position that a share group has completed.
+    completed: i64,
+}
+
 /// The state between measurements.
 #[derive(Default)]
 pub struct LagMeter {
@@ -81,53 +90,79 @@ impl LagMeter {
             return Vec::new();
         }
         let image = monitoring.core.image();
-        let committed =
-            monitoring.coordinators.groups.positions(&image).await.into_iter().map(|one| (one, 0));
-        let of_queues =
-            chronik_coordinator_runtime::share_groups::positions(&monitoring.coordinators)
-                .await
-                .into_iter()
-                .filter_map(|one| {
-                    let group = one.key.group;
-                    let tp = one.key.tp;
-                    let topic = image.topic(tp.topic_id)?.name.clone();
-                    Some((GroupPosition { group, topic, tp, offset: one.start }, one.completed))
-                });
-        let positions: Vec<(GroupPosition, i64)> = committed.chain(of_queues).collect();
+        let readers = group_readers(monitoring, &image).await;
+
         let mut by_leader: BTreeMap<BrokerId, BTreeSet<Position>> = BTreeMap::new();
         // A fenced broker remains the leader of partitions with one replica.
         let can_respond = |leader| image.broker(leader).is_some_and(|broker| !broker.fenced);
-        for (GroupPosition { tp, offset, .. }, _) in &positions {
+        for reader in &readers {
+            let GroupPosition { tp, offset, .. } = &reader.position;
             if let Some(state) = image.partition(*tp).filter(|state| can_respond(state.leader)) {
                 by_leader.entry(state.leader).or_default().insert((*tp, *offset));
             }
         }
         let known = self.times.lock().clone();
-        let requests =
-            by_leader.into_iter().map(|(leader, at)| request(monitoring, leader, at, &known));
-        let found: HashMap<_, _> = join_all(requests).await.into_iter().flatten().collect();
+        let unread_at = request_all(monitoring, by_leader, &known).await;
+
         let now = monitoring.core.env.clock.wall();
         let mut times = HashMap::new();
-        let lag_of = |(position, completed): (GroupPosition, i64)| {
+        let mut lags = Vec::with_capacity(readers.len());
+        for GroupReader { position, completed } in readers {
             let at = (position.tp, position.offset);
-            let lag = found.get(&at).map(|unread| {
+            let lag = unread_at.get(&at).map(|unread| {
                 let unfinished = unread.end.since(position.offset).saturating_sub(completed);
                 let records = unfinished.min(unread.end.since(unread.start)).max(0);
                 if records == 0 || unread.has_no_records {
                     return Lag { records, ..Lag::NONE };
                 }
+
                 let time = unread.time_ms.map(Timestamp).or_else(|| known.get(&at).copied());
-                times.extend(time.map(|time| (at, time)));
+                if let Some(time) = time {
+                    times.insert(at, time);
+                }
                 // Records can have no timestamp.
                 let time = time.filter(|time| time.0 >= 0);
                 Lag { records, millis: time.map(|time| now.millis_since(time).max(0)) }
             });
-            PartitionLag { position, lag }
-        };
-        let lags = positions.into_iter().map(lag_of).collect();
+            lags.push(PartitionLag { position, lag });
+        }
+
         *self.times.lock() = times;
         lags
     }
+}
+
+/// The committed offsets of the consumer groups of this coordinator, and the start offsets of its share groups.
+async fn group_readers(monitoring: &Monitoring, image: &MetadataImage) -> Vec<GroupReader> {
+    let mut readers = Vec::new();
+    for position in monitoring.coordinators.groups.positions(image).await {
+        readers.push(GroupReader { position, completed: 0 });
+    }
+
+    for share in share_groups::positions(&monitoring.coordinators).await {
+        let tp = share.key.tp;
+        let Some(topic) = image.topic(tp.topic_id) else { continue };
+        let position = GroupPosition {
+            group: share.key.group,
+            topic: topic.name.clone(),
+            tp,
+            offset: share.start,
+        };
+        readers.push(GroupReader { position, completed: share.completed });
+    }
+    readers
+}
+
+/// Asks all leaders at once. The time of a record is not requested if it is `known`.
+async fn request_all(
+    monitoring: &Monitoring,
+    by_leader: BTreeMap<BrokerId, BTreeSet<Position>>,
+    known: &HashMap<Position, Timestamp>,
+) -> HashMap<Position, Unread> {
+    let requests = by_leader
+        .into_iter()
+        .map(|(leader, positions)| request(monitoring, leader, positions, known));
+    join_all(requests).await.into_iter().flatten().collect()
 }
 
 /// The responses of one leader, until it fails to respond.
@@ -178,13 +213,7 @@ pub async fn high_watermarks(
             by_leader.entry(state.leader).or_default().insert((*tp, Offset(i64::MAX)));
         }
     }
-    let known = HashMap::new();
-    let requests =
-        by_leader.into_iter().map(|(leader, at)| request(monitoring, leader, at, &known));
-    join_all(requests)
-        .await
-        .into_iter()
-        .flatten()
-        .map(|((tp, _), unread)| (tp, unread.end))
-        .collect()
+
+    let unread_at = request_all(monitoring, by_leader, &HashMap::new()).await;
+    unread_at.into_iter().map(|((tp, _), unread)| (tp, unread.end)).collect()
 }

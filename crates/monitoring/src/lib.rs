@@ -30,7 +30,7 @@ use crate::metrics::Metrics;
 use crate::problems::watch::ProblemWatch;
 use crate::unsupported::UnsupportedRequests;
 
-/// See the module.
+/// The metrics, the event log and the list of problems of one node.
 pub struct Monitoring {
     core: Arc<Core>,
     coordinators: Arc<Coordinators>,

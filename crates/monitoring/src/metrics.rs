@@ -95,6 +95,7 @@ impl Metrics {
             produced_bytes: Counter::default(),
             fetched_bytes: Counter::default(),
         };
+
         let registry = root.sub_registry_with_prefix(PREFIX);
         registry.register("requests", "Completed requests by API", metrics.requests.clone());
         registry.register(
@@ -142,22 +143,19 @@ pub fn register_collectors(root: &mut Registry, monitoring: &Arc<Monitoring>) {
     }
     let help = "Kinds of access that other hosts have without protection";
     root.sub_registry_with_prefix(PREFIX).register("exposures", help, exposures);
-    register(
-        root,
-        Box::new(ImageMetrics {
-            metadata: monitoring.core.metadata.clone(),
-            node_id: monitoring.core.options.node_id,
-            static_configs: Arc::clone(&monitoring.core.options.static_configs),
-            counted: Mutex::default(),
-        }),
-    );
-    register(
-        root,
-        Box::new(limits::DecompressionMetrics(Arc::clone(&monitoring.core.options.decompression))),
-    );
-    register(root, Box::new(StorageMetrics { storage: monitoring.core.storage.clone() }));
+
+    let core = &monitoring.core;
+    let image = ImageMetrics {
+        metadata: core.metadata.clone(),
+        node_id: core.options.node_id,
+        static_configs: Arc::clone(&core.options.static_configs),
+        counted: Mutex::default(),
+    };
+    register(root, Box::new(image));
+    register(root, Box::new(limits::DecompressionMetrics(Arc::clone(&core.options.decompression))));
+    register(root, Box::new(StorageMetrics { storage: core.storage.clone() }));
     register(root, Box::new(NodeMetrics(Arc::downgrade(monitoring))));
-    root.register_collector(Box::new(QuorumMetrics(monitoring.core.metadata.clone())));
+    root.register_collector(Box::new(QuorumMetrics(core.metadata.clone())));
 }
 
 /// Registers metrics whose names get the prefix.
@@ -179,7 +177,9 @@ pub async fn refresh(monitoring: Arc<Monitoring>) {
 /// Measures topics and groups for scrapes, until the node stops. A stalled disk does not delay the lag, and a dead
 /// leader does not delay the sizes.
 pub(crate) async fn measure(monitoring: Arc<Monitoring>) {
-    let (monitoring, clock) = (&monitoring, &*monitoring.core.env.clock);
+    let monitoring = &monitoring;
+    let clock = &*monitoring.core.env.clock;
+
     let meter = Arc::new(Mutex::new(TopicMeter::default()));
     let topics = monitoring.metrics.topics.run(clock, || {
         let monitoring = Arc::clone(monitoring);

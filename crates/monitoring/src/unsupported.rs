@@ -49,10 +49,12 @@ pub fn refuse(
     let version = prefix.api_version;
     let min = key.api().min;
     let max = key.api().max;
+
     let requests = &monitoring.unsupported_requests;
     if requests.log.allows(&*monitoring.core.env.clock) {
         tracing::warn!(%client, %host, api, version, min, max, "unsupported version of a request; closing the connection");
     }
+
     let text = format!(
         "Client \"{client}\" at {host} sent {api} in version {version}; supported are {min} to {max}."
     );
@@ -62,5 +64,6 @@ pub fn refuse(
 /// The client ID has the same place and form in all versions.
 fn client_id(frame: &[u8]) -> Option<&str> {
     let (length, rest) = frame.get(RequestPrefix::BYTES..)?.split_first_chunk()?;
-    str::from_utf8(rest.get(..usize::try_from(i16::from_be_bytes(*length)).ok()?)?).ok()
+    let length = usize::try_from(i16::from_be_bytes(*length)).ok()?;
+    str::from_utf8(rest.get(..length)?).ok()
 }

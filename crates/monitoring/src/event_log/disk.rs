@@ -27,16 +27,13 @@ impl DiskWatch {
         let syncs = journal.sync_times.since(&before.sync_times);
         let times = DiskTimes::new(monitoring.core.options.node_id.0, &writes, &syncs);
         *monitoring.metrics.disk_times.lock() = times;
+
         let millis = (journal.slow_sync_micros - before.slow_sync_micros) / 1_000;
-        match journal.slow_syncs - before.slow_syncs {
-            0 => {}
-            1 => monitoring
-                .core
-                .add_node_event(Severity::Warn, format!("A disk sync took {millis} ms.")),
-            count => {
-                let text = format!("{count} disk syncs took {millis} ms.");
-                monitoring.core.add_node_event(Severity::Warn, text);
-            }
-        }
+        let text = match journal.slow_syncs - before.slow_syncs {
+            0 => return,
+            1 => format!("A disk sync took {millis} ms."),
+            count => format!("{count} disk syncs took {millis} ms."),
+        };
+        monitoring.core.add_node_event(Severity::Warn, text);
     }
 }

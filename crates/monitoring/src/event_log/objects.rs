@@ -15,7 +15,7 @@ use crate::lag::{Lag, PartitionLag};
 /// Limit of the topics and of the lagging groups in a summary.
 const OBJECTS_MAX: usize = 20;
 
-/// The part of a summary.
+/// The topics and groups in the summary of one minute.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Objects {
     produced_records: u64,
@@ -53,15 +53,19 @@ impl ObjectSummarizer {
             let totals = topic.totals();
             let traffic = totals.since(before.get(&topic.id).copied().unwrap_or_default());
             self.totals.insert(topic.id, totals);
-            busy.extend((traffic.bytes() > 0).then_some((&topic.name, traffic)));
+            if traffic.bytes() > 0 {
+                busy.push((&topic.name, traffic));
+            }
         }
         let produced_records = busy.iter().map(|(_, traffic)| traffic.produced_records).sum();
         keep_first(&mut busy, OBJECTS_MAX, |(_, traffic)| Reverse(traffic.bytes()));
         let topics = busy.into_iter().map(|(name, traffic)| (name.to_string(), traffic)).collect();
+
         // A group that reads the event log would otherwise cause the next summary.
-        let lags: Vec<_> = lags.iter().filter(|one| !is_internal(&one.position.topic)).collect();
+        let lags: Vec<_> = lags.iter().filter(|lag| !is_internal(&lag.position.topic)).collect();
         let committed_records = self.advance(&lags);
         let groups = self.groups(&lags);
+
         let lagging = groups.iter().filter(|(_, group)| group.lag > 0);
         let listed = lagging.map(|(id, group)| (id.clone(), group.lag)).collect();
         let before = std::mem::replace(&mut self.listed, listed);
@@ -69,29 +73,34 @@ impl ObjectSummarizer {
         Objects { produced_records, committed_records, topics, groups, has_changed }
     }
 
-    /// Offsets that were moved back or appeared do not count.
+    /// Stores the positions of the groups, and returns by how many offsets they have advanced. Positions that are new or
+    /// were moved back do not count.
     fn advance(&mut self, lags: &[&PartitionLag]) -> u64 {
         let before = std::mem::take(&mut self.offsets);
-        let steps = lags.iter().map(|PartitionLag { position, .. }| {
+        let mut advanced = 0_u64;
+        for PartitionLag { position, .. } in lags {
             let key = (Arc::clone(&position.group), position.tp);
             let step = before.get(&key).map_or(0, |before| position.offset.since(*before));
             self.offsets.insert(key, position.offset);
-            u64::try_from(step).unwrap_or(0)
-        });
-        steps.fold(0, u64::saturating_add)
+            advanced = advanced.saturating_add(u64::try_from(step).unwrap_or(0));
+        }
+        advanced
     }
 
+    /// The groups with the most unread records, and those of the last summary that have caught up.
     fn groups(&self, lags: &[&PartitionLag]) -> BTreeMap<String, GroupLag> {
         let totals =
             lags.chunk_by(|a, b| a.position.group == b.position.group).filter_map(|lags| {
                 let id = &*lags.first()?.position.group;
-                let total = Lag::total(lags.iter().filter_map(|one| one.lag))?;
+                let total = Lag::total(lags.iter().filter_map(|partition| partition.lag))?;
                 (id.len() <= NAME_BYTES_MAX).then_some((id, total))
             });
+
         let (mut lagging, mut current): (Vec<_>, Vec<_>) =
             totals.partition(|(_, lag)| lag.records > 0);
         keep_first(&mut lagging, OBJECTS_MAX, |(_, lag)| Reverse(lag.records));
         current.retain(|(id, _)| self.listed.contains_key(*id));
+
         let groups = lagging.into_iter().chain(current).map(|(id, Lag { records, millis })| {
             (id.to_owned(), GroupLag { lag: records, behind_ms: millis })
         });

@@ -41,6 +41,16 @@ pub struct Unread {
     pub start: Offset,
 }
 
+/// The offsets of a partition that this broker leads.
+struct LeaderOffsets {
+    /// The log start offset.
+    start: Offset,
+    /// The high watermark.
+    end: Offset,
+    /// `None` for a partition without records.
+    log: Option<Arc<Log>>,
+}
+
 /// Handles [`kind::DESCRIBE_UNREAD`]; `None` if the message is malformed.
 pub(crate) async fn handle(core: &Core, message: &Message) -> Option<Message> {
     let positions: Vec<_> = control::decode_request(kind::DESCRIBE_UNREAD, message).ok()?;
@@ -53,20 +63,24 @@ pub(super) async fn describe(core: &Core, positions: &[ReadPosition]) -> Vec<Opt
     let deadline = clock.monotonic().after(READ_TIME_MAX);
     let mut segment_reads = 0;
     let mut results = Vec::with_capacity(positions.len());
+
     // Each request begins elsewhere, so that the limits do not always affect the same positions.
     let first =
         (clock.monotonic().0.as_micros() as usize).checked_rem(positions.len()).unwrap_or(0);
     for position in positions.iter().cycle().skip(first).take(positions.len()) {
         tokio::task::consume_budget().await;
         let tp = TopicPartition { topic_id: position.topic_id, partition: position.partition };
-        let Some((start, end, log)) = offsets_of(core, tp) else {
+        let Some(LeaderOffsets { start, end, log }) = offsets_of(core, tp) else {
             results.push(None);
             continue;
         };
+
         let mut unread = Unread { end, time_ms: None, has_no_records: false, start };
         // The first unread record changes while retention deletes unread ones.
         let needs_time = position.needs_time || position.offset < start;
-        if let Some(log) = log.filter(|_| needs_time && position.offset < end)
+        if let Some(log) = log
+            && needs_time
+            && position.offset < end
             && segment_reads < SEGMENT_READS_MAX
             && clock.monotonic() < deadline
         {
@@ -76,23 +90,30 @@ pub(super) async fn describe(core: &Core, positions: &[ReadPosition]) -> Vec<Opt
         }
         results.push(Some(unread));
     }
+
     results.rotate_right(first);
     results
 }
 
 /// The log start offset and the high watermark of a partition that this broker leads. A partition without records is not
 /// opened.
-fn offsets_of(core: &Core, tp: TopicPartition) -> Option<(Offset, Offset, Option<Arc<Log>>)> {
+fn offsets_of(core: &Core, tp: TopicPartition) -> Option<LeaderOffsets> {
     if !core.storage.has_log(tp) && !core.partitions.has_older(&core.image(), tp) {
         let image = &core.committed.borrow().image;
         let leads = image.partition(tp)?.leader == core.options.node_id;
-        return leads.then_some((Offset::ZERO, Offset::ZERO, None));
+        return leads.then_some(LeaderOffsets {
+            start: Offset::ZERO,
+            end: Offset::ZERO,
+            log: None,
+        });
     }
+
     let partition = core.partitions.by_id(tp).ok()?;
+    if !partition.is_high_watermark_current() {
+        return None;
+    }
     let log = Arc::clone(&partition.log);
-    partition
-        .is_high_watermark_current()
-        .then(|| (partition.log_start(), log.high_watermark(), Some(log)))
+    Some(LeaderOffsets { start: partition.log_start(), end: log.high_watermark(), log: Some(log) })
 }
 
 /// Finds the first batch of an application from an offset on. Returns the number of reads from segments.
@@ -105,15 +126,18 @@ async fn read_time(core: &Core, log: &Arc<Log>, from: Offset, unread: &mut Unrea
         if unread.has_no_records {
             break;
         }
+
         let Ok((fetched, source)) =
             core.reader.read(log, Visibility::Replicated, from, limit).await
         else {
             return segment_reads + 1;
         };
         segment_reads += usize::from(source == Source::Segment);
+
         let all = fetched.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
         let mut headers = all.map(|(header, _)| header);
-        let first = headers.find(|one| one.record_count > 0 && !one.attributes.is_control());
+        let first =
+            headers.find(|header| header.record_count > 0 && !header.attributes.is_control());
         unread.time_ms = first.map(|header| header.max_timestamp);
         if unread.time_ms.is_some() {
             break;

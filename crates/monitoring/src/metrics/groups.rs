@@ -29,22 +29,15 @@ struct Row {
 impl GroupSeries {
     /// The partitions of each group and topic follow each other in `lags`.
     pub fn new(lags: &[PartitionLag], options: &Options) -> Self {
-        let row = |lags: &[PartitionLag]| {
-            let position = &lags.first()?.position;
-            let group = Arc::clone(&position.group);
-            let topic = Arc::clone(&position.topic);
-            let lag = Lag::total(lags.iter().filter_map(|one| one.lag))?;
-            Some(Row { group, topic, partition: Some(position.tp.partition), lag })
-        };
         let limit = options.metric_series_max;
         let topics = lags.chunk_by(|a, b| {
             let a = &a.position;
             let b = &b.position;
             a.tp.topic_id == b.tp.topic_id && a.group == b.group
         });
-        let partitions = || limited(lags.chunks(1).filter_map(row), limit);
+        let partitions = || limited(lags.chunks(1).filter_map(Row::total), limit);
         Self {
-            topics: limited(topics.filter_map(row), limit),
+            topics: limited(topics.filter_map(Row::total), limit),
             partitions: options.partition_metrics.then(partitions),
         }
     }
@@ -61,6 +54,17 @@ fn limited(rows: impl Iterator<Item = Row>, limit: usize) -> Vec<Row> {
 }
 
 impl Row {
+    /// The total of `lags`, with the labels of the first one; `None` if no lag is known.
+    fn total(lags: &[PartitionLag]) -> Option<Self> {
+        let position = &lags.first()?.position;
+        Some(Self {
+            group: Arc::clone(&position.group),
+            topic: Arc::clone(&position.topic),
+            partition: Some(position.tp.partition),
+            lag: Lag::total(lags.iter().filter_map(|partition| partition.lag))?,
+        })
+    }
+
     fn topic_labels(&self) -> Labels<'_, 2> {
         [("group", Label::Text(&self.group)), ("topic", Label::Text(&self.topic))]
     }
@@ -73,13 +77,15 @@ impl Row {
 
 fn encode<const N: usize>(
     encoder: &mut DescriptorEncoder<'_>,
-    (prefix, by): (&str, &str),
+    prefix: &str,
+    by: &str,
     rows: &[Row],
     labels: fn(&Row) -> Labels<'_, N>,
 ) -> fmt::Result {
     let help = format!("Offsets after the committed ones, by {by}; reported by the coordinator");
     let records = rows.iter().map(|row| (labels(row), row.lag.records));
     gauges(encoder, (&format!("{prefix}_records"), &help), records)?;
+
     let help = format!("Age of the oldest unread record, by {by}; reported by the coordinator");
     let seconds = rows.iter().filter_map(|row| Some((labels(row), row.lag.millis? as f64 / 1e3)));
     gauges(encoder, (&format!("{prefix}_seconds"), &help), seconds)
@@ -87,9 +93,14 @@ fn encode<const N: usize>(
 
 impl Collector for GroupSeries {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        encode(&mut encoder, ("group_lag", "group and topic"), &self.topics, Row::topic_labels)?;
+        encode(&mut encoder, "group_lag", "group and topic", &self.topics, Row::topic_labels)?;
         let Some(rows) = &self.partitions else { return Ok(()) };
-        let names = ("group_partition_lag", "group and partition");
-        encode(&mut encoder, names, rows, Row::partition_labels)
+        encode(
+            &mut encoder,
+            "group_partition_lag",
+            "group and partition",
+            rows,
+            Row::partition_labels,
+        )
     }
 }

@@ -18,6 +18,7 @@ impl Collector for DecompressionMetrics {
         let name = "decompression_reserved_bytes";
         let help = "Part of memory.decompressed.bytes that is in use";
         reserved.encode(encoder.encode_descriptor(name, help, None, reserved.metric_type())?)?;
+
         let large = ConstCounter::new(self.0.large_runs());
         let help =
             "Batches that were decompressed with low priority because of their unusual ratio";

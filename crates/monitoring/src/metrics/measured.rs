@@ -28,11 +28,11 @@ const PAUSE_FACTOR: u32 = 50;
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 
-/// See the module. Clones share the state.
+/// Series that a task measures when a scrape requests it. Clones share the state.
 #[derive(Debug, Default)]
 pub(crate) struct Measured<T> {
     requested: Arc<Notify>,
-    /// With the time at which it ended.
+    /// The time at which the newest measurement ended, and its result.
     newest: watch::Sender<(Option<Monotonic>, Arc<T>)>,
 }
 

@@ -20,6 +20,7 @@ pub(super) fn encode(monitoring: &Monitoring, encoder: &mut DescriptorEncoder<'_
     for problem in &problems {
         *counts.entry((&problem.kind, problem.severity().name())).or_default() += 1;
     }
+
     let help = "Problems of the whole cluster as this node sees them, by kind and severity";
     let mut family = encoder.encode_descriptor("problems", help, None, MetricType::Gauge)?;
     for ((kind, severity), count) in counts {

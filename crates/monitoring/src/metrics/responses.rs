@@ -30,7 +30,9 @@ impl Responses {
 
     /// Counts a response once for each of its different error codes.
     pub fn add(&self, api: ApiKey, error_codes: &[i16]) {
-        if let Some(count) = self.successful.get(api.index()).filter(|_| error_codes.is_empty()) {
+        if error_codes.is_empty()
+            && let Some(count) = self.successful.get(api.index())
+        {
             count.fetch_add(1, Relaxed);
         }
         for code in error_codes {

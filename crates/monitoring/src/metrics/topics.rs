@@ -23,8 +23,15 @@ pub struct TopicSeries {
     other_traffic: TopicTraffic,
     sizes: Vec<(Arc<str>, u64)>,
     partitions: Option<Vec<PartitionRow>>,
-    /// Directories with their free and total bytes.
-    disks: Vec<(String, u64, u64)>,
+    disks: Vec<DiskRow>,
+}
+
+/// The space of the disk of a data or journal directory.
+#[derive(Debug)]
+struct DiskRow {
+    dir: String,
+    free_bytes: u64,
+    total_bytes: u64,
 }
 
 #[derive(Debug)]
@@ -55,6 +62,7 @@ impl TopicMeter {
         let limit = core.options.metric_series_max;
         let traffic = self.traffic(core.metrics.traffic.topics(&image), limit);
         let mut partitions = self.partitions(core, &image);
+
         let mut by_topic: BTreeMap<Arc<str>, u64> = BTreeMap::new();
         for row in &partitions {
             *by_topic.entry(Arc::clone(&row.topic)).or_default() += row.bytes;
@@ -62,6 +70,7 @@ impl TopicMeter {
         let mut sizes: Vec<_> = by_topic.into_iter().collect();
         let others = keep_first(&mut sizes, limit, |(_, bytes)| Reverse(*bytes));
         sizes.push((OTHER.into(), others.iter().map(|(_, bytes)| bytes).sum()));
+
         let partitions = core.options.partition_metrics.then(|| {
             let others = keep_first(&mut partitions, limit, |row| Reverse(row.bytes));
             let bytes = others.iter().map(|row| row.bytes).sum();
@@ -73,6 +82,7 @@ impl TopicMeter {
             });
             partitions
         });
+
         let other_traffic = self.other_traffic;
         TopicSeries { traffic, other_traffic, sizes, partitions, disks: disks(core) }
     }
@@ -81,6 +91,7 @@ impl TopicMeter {
     fn traffic(&mut self, all: Vec<Arc<TopicCounters>>, limit: usize) -> Vec<Arc<TopicCounters>> {
         let mut listed: Vec<_> = all.into_iter().map(|topic| (topic.totals(), topic)).collect();
         let others = keep_first(&mut listed, limit, |(totals, _)| Reverse(totals.bytes()));
+
         let last = std::mem::take(&mut self.last);
         for (topics, is_listed) in [(&listed, true), (&others, false)] {
             for (totals, topic) in topics {
@@ -107,25 +118,30 @@ impl TopicMeter {
                     *self.unopened.entry(tp).or_insert(known.get(&tp).copied().unwrap_or_else(read))
                 }
             };
+
             let leads = image.partition(tp)?.leader == core.options.node_id;
-            let end = log.filter(|_| leads).map(|log| log.high_watermark().0);
+            let end = if leads { log.map(|log| log.high_watermark().0) } else { None };
             Some(PartitionRow { topic, partition: Some(tp.partition), bytes, end })
         };
         core.storage.written_logs().into_iter().filter_map(row).collect()
     }
 }
 
-fn disks(core: &Core) -> Vec<(String, u64, u64)> {
+fn disks(core: &Core) -> Vec<DiskRow> {
     let options = &core.options;
     let disk = &core.env.disk;
     let dirs: BTreeSet<_> = options.log_dirs.iter().chain(&options.journal_dir).collect();
     let space = dirs.into_iter().filter_map(|dir| {
-        Some((dir.display().to_string(), disk.free_bytes(dir).ok()?, disk.total_bytes(dir).ok()?))
+        Some(DiskRow {
+            dir: dir.display().to_string(),
+            free_bytes: disk.free_bytes(dir).ok()?,
+            total_bytes: disk.total_bytes(dir).ok()?,
+        })
     });
     space.collect()
 }
 
-/// The encoder fails at a larger gauge.
+/// Limits a size to `i64::MAX`, because the encoder fails at a larger gauge.
 fn signed(bytes: u64) -> i64 {
     i64::try_from(bytes).unwrap_or(i64::MAX)
 }
@@ -152,12 +168,14 @@ impl Collector for TopicSeries {
         counters(encoder, ("topic_produced_records", help), of(|totals| totals.produced_records))?;
         let help = "Bytes of record batches sent to clients other than the console, by topic";
         counters(encoder, ("topic_consumed_bytes", help), of(|totals| totals.consumed_bytes))?;
+
         let sizes = self.sizes.iter().map(|(name, bytes)| (topic(name), signed(*bytes)));
         gauges(
             encoder,
             ("topic_size_bytes", "Bytes of the replicas on this node, by topic"),
             sizes,
         )?;
+
         if let Some(rows) = &self.partitions {
             let sizes = rows.iter().map(|row| (row.labels(), signed(row.bytes)));
             gauges(encoder, ("partition_size_bytes", "Bytes of the replica on this node"), sizes)?;
@@ -165,11 +183,12 @@ impl Collector for TopicSeries {
             let help = "High watermark of a partition led by this broker";
             gauges(encoder, ("partition_end_offset", help), ends)?;
         }
+
         let dir = |dir| [("dir", Label::Text(dir))];
-        let free = self.disks.iter().map(|(path, free, _)| (dir(path), signed(*free)));
+        let free = self.disks.iter().map(|row| (dir(&row.dir), signed(row.free_bytes)));
         let help = "Free space of the disk of a data or journal directory";
         gauges(encoder, ("disk_free_bytes", help), free)?;
-        let total = self.disks.iter().map(|(path, _, total)| (dir(path), signed(*total)));
+        let total = self.disks.iter().map(|row| (dir(&row.dir), signed(row.total_bytes)));
         let help = "Size of the disk of a data or journal directory";
         gauges(encoder, ("disk_total_bytes", help), total)
     }

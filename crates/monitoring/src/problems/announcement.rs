@@ -20,25 +20,36 @@ pub enum Announcement {
     Ended(Problem),
 }
 
-/// The problems of the last list by ID, with the time of their first occurrence and their announced state.
+/// The problems of the last list, by ID.
 #[derive(Default)]
-pub struct Announcer(BTreeMap<String, (Monotonic, Option<Problem>)>);
+pub struct Announcer(BTreeMap<String, Tracked>);
+
+struct Tracked {
+    first_seen: Monotonic,
+    /// The problem as it was last announced.
+    announced: Option<Problem>,
+}
 
 impl Announcer {
     pub fn changes(&mut self, problems: &[Problem], now: Monotonic) -> Vec<Announcement> {
         let mut before = std::mem::take(&mut self.0);
         let mut changes = Vec::new();
         for problem in problems {
-            let (first, mut announced) = before.remove(&problem.id).unwrap_or((now, None));
-            let is_known = |known: &Problem| known.affected_nodes().eq(problem.affected_nodes());
-            if now.since(first) >= DELAY && !announced.as_ref().is_some_and(is_known) {
-                announced = Some(problem.clone());
+            let mut tracked =
+                before.remove(&problem.id).unwrap_or(Tracked { first_seen: now, announced: None });
+            let is_announced = tracked
+                .announced
+                .as_ref()
+                .is_some_and(|announced| announced.affected_nodes().eq(problem.affected_nodes()));
+            if now.since(tracked.first_seen) >= DELAY && !is_announced {
+                tracked.announced = Some(problem.clone());
                 changes.push(Announcement::Began(problem.clone()));
             }
-            self.0.insert(problem.id.clone(), (first, announced));
+            self.0.insert(problem.id.clone(), tracked);
         }
-        changes
-            .extend(before.into_values().filter_map(|(_, known)| known.map(Announcement::Ended)));
+
+        let ended = before.into_values().filter_map(|tracked| tracked.announced);
+        changes.extend(ended.map(Announcement::Ended));
         changes
     }
 }
@@ -62,6 +73,7 @@ impl Announcement {
             (_, Severity::Warn) => (event::Severity::Warn, ""),
             (_, Severity::Notice) => (event::Severity::Info, ""),
         };
+
         let mut about: Vec<_> = problem.objects.iter().take(OBJECTS_MAX).cloned().collect();
         if about.is_empty() {
             about.push("cluster".to_owned());

@@ -59,35 +59,38 @@ pub struct Evidence<'e> {
 pub fn diagnose(evidence: &Evidence<'_>) -> Vec<Problem> {
     let is_down = |node: &BrokerId| evidence.is_silent(*node) && evidence.witness(*node).is_none();
     let down: BTreeSet<_> = evidence.contacts.keys().copied().filter(is_down).collect();
-    let mut found = Vec::from_iter(nodes_down(&down));
-    found.extend(network_partition(evidence, &down));
+    let mut problems = Vec::from_iter(nodes_down(&down));
+    problems.extend(network_partition(evidence, &down));
+
     let mut reported = BTreeSet::new();
     let faults = evidence.reports().flat_map(|(_, report)| &report.faults);
-    found.extend(faults.filter(|fault| reported.insert(&fault.id)).cloned());
+    problems.extend(faults.filter(|fault| reported.insert(&fault.id)).cloned());
+
     let has_quorum = has_quorum(evidence);
     if !has_quorum {
-        let text = "The metadata quorum has no leader, so topics, leaders and in-sync replicas cannot change.";
-        let cause = cause_among(&found, evidence.voters);
-        // A node cannot be replaced without a quorum.
-        for problem in found.iter_mut().filter(|problem| problem.is(&NODE_DOWN)) {
-            problem.remedy = format!("Start the missing nodes. {}", NO_QUORUM.remedy);
-        }
-        found.push(Problem { cause, ..Problem::new(&NO_QUORUM, text.to_owned()) });
+        add_no_quorum(&mut problems, evidence.voters);
     }
-    let inactive = inactive_nodes(evidence, &down, &found);
-    found.extend(inactive);
+    let inactive = inactive_nodes(evidence, &down, &problems);
+    problems.extend(inactive);
     for (problem, missing) in partitions::problems(evidence, &down, has_quorum) {
-        found.push(Problem { cause: cause_among(&found, &missing), ..problem });
+        problems.push(Problem { cause: cause_among(&problems, &missing), ..problem });
     }
-    blame_coordinators(&mut found);
-    found.extend(evidence.uneven.filter(|_| down.is_empty()).cloned());
-    found.extend(mixed_versions(evidence));
-    for problem in &mut found {
+    blame_coordinators(&mut problems);
+
+    if down.is_empty()
+        && let Some(uneven) = evidence.uneven
+    {
+        problems.push(uneven.clone());
+    }
+    problems.extend(mixed_versions(evidence));
+
+    // All nodes show the earliest start that any of them knows.
+    for problem in &mut problems {
         let starts = evidence.reports().flat_map(|(_, report)| &report.starts);
         let starts = starts.filter(|start| start.id == problem.id).map(|start| start.since_ms);
         problem.since_ms = starts.chain(problem.since_ms).chain([evidence.now.0]).min();
     }
-    ordered(found)
+    ordered(problems)
 }
 
 impl Evidence<'_> {
@@ -112,9 +115,24 @@ impl Evidence<'_> {
     }
 }
 
+fn add_no_quorum(problems: &mut Vec<Problem>, voters: &BTreeSet<BrokerId>) {
+    // A node cannot be replaced without a quorum.
+    for problem in problems.iter_mut().filter(|problem| problem.is(&NODE_DOWN)) {
+        problem.remedy = format!("Start the missing nodes. {}", NO_QUORUM.remedy);
+    }
+
+    let text =
+        "The metadata quorum has no leader, so topics, leaders and in-sync replicas cannot change.";
+    let cause = cause_among(problems, voters);
+    problems.push(Problem { cause, ..Problem::new(&NO_QUORUM, text.to_owned()) });
+}
+
 fn nodes_down(down: &BTreeSet<BrokerId>) -> Option<Problem> {
+    if down.is_empty() {
+        return None;
+    }
     let text = format!("{} {} not respond.", subject(down), by_count(down.len(), "does", "do"));
-    (!down.is_empty()).then(|| Problem::new(&NODE_DOWN, text).nodes(down.iter().copied()))
+    Some(Problem::new(&NODE_DOWN, text).nodes(down.iter().copied()))
 }
 
 /// The nodes at the start of a sentence.
@@ -139,12 +157,16 @@ fn network_partition(evidence: &Evidence<'_>, down: &BTreeSet<BrokerId>) -> Opti
             links.extend(silent.map(|to| (from.min(to), from.max(to))));
         }
     }
+    if links.is_empty() {
+        return None;
+    }
+
     let named = links.iter().take(LINKS_MAX).map(|(a, b)| format!("between nodes {a} and {b}"));
     let named = named.collect::<Vec<_>>().join(", ");
     let others = if links.len() > LINKS_MAX { ", and between others" } else { "" };
     let text = format!("The network fails {named}{others}, although the nodes run.");
     let nodes: BTreeSet<_> = links.iter().flat_map(|(a, b)| [*a, *b]).collect();
-    (!links.is_empty()).then(|| Problem::new(&NETWORK_PARTITION, text).nodes(nodes))
+    Some(Problem::new(&NETWORK_PARTITION, text).nodes(nodes))
 }
 
 fn has_quorum(evidence: &Evidence<'_>) -> bool {
@@ -169,25 +191,30 @@ fn has_quorum(evidence: &Evidence<'_>) -> bool {
 fn inactive_nodes(
     evidence: &Evidence<'_>,
     down: &BTreeSet<BrokerId>,
-    found: &[Problem],
+    problems: &[Problem],
 ) -> Option<Problem> {
     let inactive = evidence.image.brokers().filter(|broker| !broker.is_active());
     let nodes: BTreeSet<_> =
         inactive.map(|broker| broker.id).filter(|node| !down.contains(node)).collect();
+    if nodes.is_empty() {
+        return None;
+    }
+
     let verbs = by_count(nodes.len(), "runs, but is", "run, but are");
     let text = format!("{} {verbs} not active in the cluster.", subject(&nodes));
-    let cause = cause_among(found, &nodes);
+    let cause = cause_among(problems, &nodes);
     let problem = Problem { cause, ..Problem::new(&NODE_INACTIVE, text) };
-    (!nodes.is_empty()).then(|| problem.nodes(nodes))
+    Some(problem.nodes(nodes))
 }
 
 /// Transactions wait while their coordinators cannot write. They must not be aborted then, because they can be committed.
-fn blame_coordinators(found: &mut [Problem]) {
+fn blame_coordinators(problems: &mut [Problem]) {
     let topic = format!("topic/{TRANSACTION_STATE}");
-    let is_blocking =
-        |one: &&Problem| one.severity() == Severity::Bad && one.objects.contains(&topic);
-    let cause = found.iter().find(is_blocking).map(Problem::root);
-    for problem in found.iter_mut().filter(|problem| problem.is(&HANGING_TRANSACTION)) {
+    let is_blocking = |problem: &&Problem| {
+        problem.severity() == Severity::Bad && problem.objects.contains(&topic)
+    };
+    let cause = problems.iter().find(is_blocking).map(Problem::root);
+    for problem in problems.iter_mut().filter(|problem| problem.is(&HANGING_TRANSACTION)) {
         problem.cause.clone_from(&cause);
     }
 }
@@ -202,41 +229,48 @@ fn mixed_versions(evidence: &Evidence<'_>) -> Option<Problem> {
         };
         versions.entry(version).or_default().insert(*node);
     }
+    if versions.len() < 2 {
+        return None;
+    }
+
     let parts =
         versions.iter().map(|(version, nodes)| format!("{version} on {}", name_nodes(nodes)));
     let text =
         format!("The nodes run different versions: {}.", parts.collect::<Vec<_>>().join("; "));
+
     let numbers = |version: &str| -> Vec<u32> {
         version.split('.').map(|part| part.parse().unwrap_or(0)).collect()
     };
     let newest = versions.keys().copied().max_by_key(|version| numbers(version))?;
     versions.remove(newest);
     let outdated: BTreeSet<_> = versions.into_values().flatten().collect();
-    (!outdated.is_empty()).then(|| Problem::new(&MIXED_VERSIONS, text).nodes(outdated))
+    Some(Problem::new(&MIXED_VERSIONS, text).nodes(outdated))
 }
 
 /// The ID of the problem that explains why one of `nodes` does not do its work.
-fn cause_among(found: &[Problem], nodes: &BTreeSet<BrokerId>) -> Option<String> {
+fn cause_among(problems: &[Problem], nodes: &BTreeSet<BrokerId>) -> Option<String> {
     let causes =
         [NODE_DOWN, DIRECTORY_OFFLINE, DISK_STALLED, DISK_FULL, NETWORK_PARTITION, NODE_INACTIVE];
     let cause = causes.iter().find_map(|kind| {
-        let mut of_kind = found.iter().filter(|problem| problem.is(kind));
+        let mut of_kind = problems.iter().filter(|problem| problem.is(kind));
         of_kind.find(|problem| problem.affected_nodes().any(|node| nodes.contains(&node)))
     })?;
     Some(cause.root())
 }
 
-fn ordered(found: Vec<Problem>) -> Vec<Problem> {
-    let ids: BTreeSet<_> = found.iter().map(|problem| problem.id.clone()).collect();
+/// Puts each cause before its consequences, and sorts these groups by their most severe problem.
+fn ordered(problems: Vec<Problem>) -> Vec<Problem> {
+    let ids: BTreeSet<_> = problems.iter().map(|problem| problem.id.clone()).collect();
     let has_cause = |problem: &Problem| problem.cause.as_ref().is_some_and(|id| ids.contains(id));
-    let (consequences, causes): (Vec<_>, Vec<_>) = found.into_iter().partition(has_cause);
-    let with_consequences = |cause: Problem| {
+    let (consequences, causes): (Vec<_>, Vec<_>) = problems.into_iter().partition(has_cause);
+
+    let mut groups: Vec<Vec<Problem>> = Vec::new();
+    for cause in causes {
+        let id = Some(cause.id.clone());
         let mut group = vec![cause];
-        let id = group.first().map(|cause| cause.id.clone());
-        group.extend(consequences.iter().filter(|one| one.cause == id).cloned());
-        group
-    };
-    let mut groups: Vec<_> = causes.into_iter().map(with_consequences).collect();
+        group.extend(consequences.iter().filter(|problem| problem.cause == id).cloned());
+        groups.push(group);
+    }
     groups.sort_by_key(|group| group.iter().map(|problem| problem.severity().rank()).min());
     groups.concat()
 }

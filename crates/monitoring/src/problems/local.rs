@@ -55,6 +55,7 @@ pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
     faults.extend(
         overridden_settings(&monitoring.core.options.controller(), &image).iter().map(overridden),
     );
+
     let others = [known(monitoring), faults.clone()].concat();
     faults.extend(monitoring.core.failures.problems(monitoring.core.options.node_id, &others));
     faults
@@ -82,11 +83,15 @@ fn abstention(monitoring: &Monitoring) -> Option<Problem> {
 fn foreign_metadata(monitoring: &Monitoring) -> Option<Problem> {
     let node = monitoring.core.options.node_id;
     let others = BTreeSet::from_iter(monitoring.core.metadata.nodes_with_foreign_log());
+    if others.is_empty() {
+        return None;
+    }
+
     let text = format!(
         "The controller, node {node}, has another metadata log than {}, although the cluster ID is the same.",
         name_nodes(&others)
     );
-    (!others.is_empty()).then(|| Problem::of_node(&FOREIGN_METADATA, node, text))
+    Some(Problem::of_node(&FOREIGN_METADATA, node, text))
 }
 
 fn file_limit(monitoring: &Monitoring) -> Option<Problem> {
@@ -106,10 +111,14 @@ fn file_limit(monitoring: &Monitoring) -> Option<Problem> {
 fn unsupported_clients(monitoring: &Monitoring) -> Option<Problem> {
     const SHOWN: usize = 3;
     let mut recent = monitoring.unsupported_requests.recent(monitoring.core.now());
+    if recent.is_empty() {
+        return None;
+    }
+
     recent.truncate(SHOWN);
     let node = monitoring.core.options.node_id;
     let text = format!("Node {node} disconnects clients. {}", recent.join(" "));
-    (!recent.is_empty()).then(|| Problem::new(&UNSUPPORTED_CLIENT, text).subject(node))
+    Some(Problem::new(&UNSUPPORTED_CLIENT, text).subject(node))
 }
 
 fn stalled_disk(monitoring: &Monitoring) -> Option<Problem> {
@@ -117,11 +126,9 @@ fn stalled_disk(monitoring: &Monitoring) -> Option<Problem> {
     let clock = &monitoring.core.env.clock;
     let health = monitoring.core.disk_health();
     let text = if health.is_stalled() {
-        let detail = match monitoring
-            .core
-            .disk_watch
-            .stalled_directory(monitoring.core.storage.primary(), clock.monotonic())
-        {
+        let primary = monitoring.core.storage.primary();
+        let stalled = monitoring.core.disk_watch.stalled_directory(primary, clock.monotonic());
+        let detail = match stalled {
             Some((directory, Some(error))) => format!(" In {}: {error}.", directory.display()),
             Some((directory, None)) => format!(" A write in {} waits.", directory.display()),
             None => String::new(),
@@ -134,6 +141,7 @@ fn stalled_disk(monitoring: &Monitoring) -> Option<Problem> {
     } else {
         return None;
     };
+
     let waited = i64::try_from(health.waited.as_millis()).unwrap_or(0);
     let since = Timestamp(clock.wall().0.saturating_sub(waited));
     Some(Problem::of_node(&DISK_STALLED, node, text).since(since))
@@ -158,11 +166,13 @@ fn offline_directories(monitoring: &Monitoring) -> Vec<Problem> {
         }
         problem
     };
+
     let mut problems = Vec::new();
     for (dir, reason) in core.storage.failed_dirs() {
         let what = format!("is offline: {}", reason.trim_end_matches('.'));
         problems.push(with_last_resort(&DIRECTORY_OFFLINE, &dir, &what));
     }
+
     for volume in core.storage.volumes().iter().skip(1).filter(|volume| volume.failure().is_none())
     {
         let Some(dir) = volume.dirs().pop() else { continue };
@@ -191,7 +201,8 @@ fn offline_directories(monitoring: &Monitoring) -> Vec<Problem> {
     problems
 }
 
-/// Names the partitions without another in-sync replica. They keep their leader in a stall, so no other problem does.
+/// Names the partitions without another in-sync replica. They keep their leader in a stall, so no other problem
+/// names them.
 fn only_replicas(monitoring: &Monitoring, volume: &Volume) -> Option<String> {
     let core = &monitoring.core;
     let image = monitoring.core.image();
@@ -215,6 +226,10 @@ fn only_replicas(monitoring: &Monitoring, volume: &Volume) -> Option<String> {
 /// Partitions whose election waits for replicas that could be the best. Only the leader of the quorum knows them.
 fn awaited_replicas(monitoring: &Monitoring) -> Option<Problem> {
     let Waiting { partitions, topics, nodes } = monitoring.core.unclean_recovery.waiting();
+    if partitions == 0 {
+        return None;
+    }
+
     let image = monitoring.core.image();
     let topics = topics.into_iter().filter_map(|id| Some(&*image.topic(id)?.name));
     let text = format!(
@@ -223,7 +238,7 @@ fn awaited_replicas(monitoring: &Monitoring) -> Option<Problem> {
         by_count(partitions, "partition has", "partitions have"),
         name_nodes(&nodes)
     );
-    (partitions > 0).then(|| Problem::new(&REPLICAS_AWAITED, text).nodes(nodes).topics(topics))
+    Some(Problem::new(&REPLICAS_AWAITED, text).nodes(nodes).topics(topics))
 }
 
 /// The problem of each full directory, or else of the one with the least free space.
@@ -237,8 +252,8 @@ fn disk_space(monitoring: &Monitoring) -> Vec<Problem> {
         // If the filesystem does not report its free space, there is no limit.
         let free = disk.free_bytes(directory).ok()?;
         let total = disk.total_bytes(directory).ok()?;
-        // A full disk stays so until it has a margin above the floor.
-        // It can be the journal in this directory.
+        // The storage knows which disks are full, because they stay so until they have a margin above the floor. The
+        // path that it reports can be that of the journal within this directory.
         let is_full = full.iter().any(|full| full.starts_with(directory));
         let floor = if is_full { u64::MAX } else { options.free_bytes_floor };
         let problem = space(options.node_id, directory, free, total, floor, is_alone)?;
@@ -266,7 +281,7 @@ fn is_little(monitoring: &Monitoring, free: u64) -> bool {
         || free < logs.iter().filter_map(size).sum::<u64>()
 }
 
-/// `is_alone`: the node has no other volume.
+/// The problem of a disk that is full or nearly full. `is_alone` means that the node has no other volume.
 pub fn space(
     node: BrokerId,
     directory: &Path,
@@ -281,8 +296,9 @@ pub fn space(
         let text = format!("{disk} is full, so the node accepts no records{scope}.");
         return Some(Problem::of_node(&DISK_FULL, node, text));
     }
-    // The floor is not usable.
+
     let text = format!("{disk} has less than 10 % of its space left.");
+    // The space below the floor is not usable.
     let is_low = free - floor < total.saturating_sub(floor) / 10;
     is_low.then(|| Problem::of_node(&DISK_NEARLY_FULL, node, text))
 }
@@ -308,10 +324,14 @@ fn overridden(setting: &OverriddenSetting) -> Problem {
 fn blocked_journal(monitoring: &Monitoring) -> Option<Problem> {
     let node = monitoring.core.options.node_id;
     let count = monitoring.core.storage.logs_blocking_journal().len();
+    if count == 0 {
+        return None;
+    }
+
     let logs =
         by_count(count, "log that cannot be opened keeps", "logs that cannot be opened keep");
     let text = format!("{count} {logs} the journal of node {node} from shrinking.");
-    (count > 0).then(|| Problem::of_node(&JOURNAL_BLOCKED, node, text))
+    Some(Problem::of_node(&JOURNAL_BLOCKED, node, text))
 }
 
 /// The problem has the error of the oldest failure.
@@ -337,7 +357,13 @@ fn hanging_transactions(monitoring: &Monitoring) -> Option<Problem> {
         i64::try_from(monitoring.core.options.transactions.timeout_max.as_millis()).ok()?;
     let latest = Timestamp(monitoring.core.env.clock.wall().0.saturating_sub(timeout));
     let mut partitions = monitoring.core.partitions.all_open();
-    partitions.retain(|one| one.is_leader() && one.log.transactions_idle_since(latest) > 0);
+    partitions.retain(|partition| {
+        partition.is_leader() && partition.log.transactions_idle_since(latest) > 0
+    });
+    if partitions.is_empty() {
+        return None;
+    }
+
     let image = monitoring.core.image();
     let topics: BTreeSet<_> = partitions.iter().map(|partition| partition.tp.topic_id).collect();
     let topics = topics.into_iter().filter_map(|id| Some(&*image.topic(id)?.name));
@@ -347,7 +373,7 @@ fn hanging_transactions(monitoring: &Monitoring) -> Option<Problem> {
         "A hanging transaction stops read_committed consumers in {count} {} of node {node}.",
         by_count(count, "partition", "partitions")
     );
-    (count > 0).then(|| Problem::new(&HANGING_TRANSACTION, text).subject(node).topics(topics))
+    Some(Problem::new(&HANGING_TRANSACTION, text).subject(node).topics(topics))
 }
 
 pub fn certificate(
@@ -363,12 +389,17 @@ pub fn certificate(
         let problem = Problem::of_node(&CERTIFICATE_EXPIRED, node, text);
         return Some(problem.subject(listener).since(valid.end));
     }
+
+    let notice_ms = EXPIRY_NOTICE_MS.min(valid.end.millis_since(valid.start) / 5);
+    if left >= notice_ms {
+        return None;
+    }
+
     let time = match left / HOUR_MS {
         ..2 => "less than 2 hours".to_owned(),
         hours @ ..48 => format!("{hours} hours"),
         hours => format!("{} days", hours / 24),
     };
     let text = format!("{certificate} expires in {time}.");
-    let is_soon = left < EXPIRY_NOTICE_MS.min(valid.end.millis_since(valid.start) / 5);
-    is_soon.then(|| Problem::of_node(&CERTIFICATE_EXPIRING, node, text).subject(listener))
+    Some(Problem::of_node(&CERTIFICATE_EXPIRING, node, text).subject(listener))
 }

@@ -11,7 +11,9 @@ use super::kinds::{BELOW_MIN_ISR, PARTITIONS_OFFLINE, UNDER_REPLICATED};
 
 /// Whether each partition has a leader and all its replicas in sync.
 pub fn are_in_sync(image: &MetadataImage) -> bool {
-    image.partitions().all(|(_, _, one)| one.has_leader() && one.isr.len() >= one.replicas.len())
+    image.partitions().all(|(_, _, partition)| {
+        partition.has_leader() && partition.isr.len() >= partition.replicas.len()
+    })
 }
 
 /// The partitions with one kind of problem.
@@ -35,7 +37,10 @@ pub(super) fn problems(
     if evidence.is_in_sync && down.is_empty() {
         return Vec::new();
     }
-    let [mut offline, mut blocked, mut lacking] = <[Affected<'_>; 3]>::default();
+
+    let mut offline = Affected::default();
+    let mut blocked = Affected::default();
+    let mut lacking = Affected::default();
     for topic in evidence.image.topics() {
         let min_isr = evidence.min_isr.of(topic);
         for (_, partition) in topic.partitions.iter() {
@@ -52,6 +57,7 @@ pub(super) fn problems(
             } else {
                 continue;
             };
+
             affected.count += 1;
             if affected.topics.last() != Some(&&*topic.name) {
                 affected.topics.push(&topic.name);
@@ -62,6 +68,7 @@ pub(super) fn problems(
             affected.missing.extend(partition.replicas.iter().filter(is_missing));
         }
     }
+
     let problems = [
         offline.problem(&PARTITIONS_OFFLINE, "no leader and cannot be read or written"),
         blocked.problem(&BELOW_MIN_ISR, "too few in-sync replicas for writes with acks=all"),

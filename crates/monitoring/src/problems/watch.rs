@@ -34,7 +34,7 @@ const PAUSE: Duration = Duration::from_secs(6);
 /// The first protocol version with reports.
 const REPORT_VERSION: u32 = 3;
 
-/// See the module.
+/// The list of problems as this node sees it, and the state of the checks that keep it current.
 #[derive(Default)]
 pub(crate) struct ProblemWatch {
     /// Locked during a check.
@@ -47,11 +47,23 @@ pub(crate) struct ProblemWatch {
 /// The state between checks.
 #[derive(Default)]
 struct Checker {
-    /// Whether each node responds, and since when.
-    responding: BTreeMap<BrokerId, (bool, Monotonic)>,
-    /// The end of the last image, and whether its partitions are in sync.
-    in_sync: Option<(Offset, bool)>,
-    /// The problem if that image is uneven.
+    responding: BTreeMap<BrokerId, Responding>,
+    /// Kept while the image does not change, because it takes a visit of all partitions.
+    image_facts: Option<ImageFacts>,
+}
+
+/// Whether a node responds, and since when that has been so.
+struct Responding {
+    responds: bool,
+    since: Monotonic,
+}
+
+/// The part of the evidence that depends only on the metadata image.
+#[derive(Clone)]
+struct ImageFacts {
+    /// The end offset of the image.
+    end: Offset,
+    is_in_sync: bool,
     uneven: Option<Problem>,
 }
 
@@ -76,39 +88,42 @@ impl ProblemWatch {
 
 /// Checks the cluster and announces changes until the node stops.
 pub(crate) async fn run(monitoring: Arc<Monitoring>) {
+    futures_util::future::join(measure_faults(&monitoring), announce_changes(&monitoring)).await;
+}
+
+async fn measure_faults(monitoring: &Arc<Monitoring>) {
     let watch = &monitoring.problems;
-    let measure = async {
-        loop {
-            let own = Arc::clone(&monitoring);
-            let faults = chronik_env::blocking(move || local::measured(&own)).await;
-            watch.measured.send_replace(Some(faults));
-            tokio::time::sleep(MEASURE_INTERVAL).await;
-        }
-    };
-    let announce = async {
-        let mut announcer = Announcer::default();
-        let mut written = BTreeSet::new();
-        loop {
-            let problems = current(&monitoring).await;
-            for change in announcer.changes(&problems, monitoring.core.now()) {
-                change.log();
-                // The node that wrote the start also writes the end, even if another one has taken over.
-                let is_own = match &change {
-                    Announcement::Began(problem) if watch.last.lock().writes_events => {
-                        written.insert(problem.id.clone());
-                        true
-                    }
-                    Announcement::Began(_) => false,
-                    Announcement::Ended(problem) => written.remove(&problem.id),
-                };
-                if is_own {
-                    monitoring.core.add_event(change.event());
+    loop {
+        let own = Arc::clone(monitoring);
+        let faults = chronik_env::blocking(move || local::measured(&own)).await;
+        watch.measured.send_replace(Some(faults));
+        tokio::time::sleep(MEASURE_INTERVAL).await;
+    }
+}
+
+async fn announce_changes(monitoring: &Monitoring) {
+    let watch = &monitoring.problems;
+    let mut announcer = Announcer::default();
+    let mut written = BTreeSet::new();
+    loop {
+        let problems = current(monitoring).await;
+        for change in announcer.changes(&problems, monitoring.core.now()) {
+            change.log();
+            // The node that wrote the start also writes the end, even if another one has taken over.
+            let is_own = match &change {
+                Announcement::Began(problem) if watch.last.lock().writes_events => {
+                    written.insert(problem.id.clone());
+                    true
                 }
+                Announcement::Began(_) => false,
+                Announcement::Ended(problem) => written.remove(&problem.id),
+            };
+            if is_own {
+                monitoring.core.add_event(change.event());
             }
-            tokio::time::sleep(CHECK_INTERVAL).await;
         }
-    };
-    futures_util::future::join(measure, announce).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
 }
 
 /// The problems according to a check that begins after this call.
@@ -138,8 +153,10 @@ fn own_report(monitoring: &Monitoring) -> NodeReport {
     let watch = &monitoring.problems;
     let mut faults = local::known(monitoring);
     faults.extend(watch.measured.borrow().iter().flatten().cloned());
+
     let last = watch.last.lock();
-    let start = |one: &Problem| Some(Start { id: one.id.clone(), since_ms: one.since_ms? });
+    let start =
+        |problem: &Problem| Some(Start { id: problem.id.clone(), since_ms: problem.since_ms? });
     let age = monitoring.core.now().since(last.began);
     NodeReport {
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -194,33 +211,46 @@ fn compare_clocks(
     clocks
 }
 
+fn reports(
+    responses: &BTreeMap<BrokerId, Response>,
+) -> impl Iterator<Item = (BrokerId, &NodeReport)> {
+    responses.iter().filter_map(|(node, response)| match response {
+        Response::Report(report) => Some((*node, report)),
+        Response::Older | Response::Silent => None,
+    })
+}
+
+/// The node that writes the events: the one with the lowest ID, if possible among those without a severe fault.
+fn event_writer(responses: &BTreeMap<BrokerId, Response>) -> Option<BrokerId> {
+    let (writer, _) = reports(responses).min_by_key(|(node, report)| {
+        let is_failing = report.faults.iter().any(|fault| fault.severity() == Severity::Bad);
+        (is_failing, *node)
+    })?;
+    Some(writer)
+}
+
 impl Checker {
     async fn check(&mut self, monitoring: &Monitoring) -> Outcome {
         let me = monitoring.core.options.node_id;
         let clock = &monitoring.core.env.clock;
         let asked_at = clock.wall();
         let began = clock.monotonic();
-        let members = monitoring.core.metadata.members().into_iter();
-        let voters: BTreeSet<_> = members.filter(|one| one.voter).map(|one| one.node_id).collect();
-        let mut others = voters.clone();
-        others.extend(monitoring.core.committed.borrow().image.brokers().map(|broker| broker.id));
-        others.remove(&me);
-        let responding = &self.responding;
-        let requests = others.iter().map(|node| async move {
-            let was_silent = responding.get(node).is_some_and(|(responds, _)| !responds);
-            let timeout = if was_silent { SILENT_TIMEOUT } else { TIMEOUT };
-            (*node, request_report(monitoring, *node, timeout).await)
-        });
 
-        let mut responses: BTreeMap<_, _> = join_all(requests).await.into_iter().collect();
+        let members = monitoring.core.metadata.members().into_iter();
+        let voters: BTreeSet<_> =
+            members.filter(|member| member.voter).map(|member| member.node_id).collect();
+        let mut responses = self.request_reports(monitoring, &voters).await;
         let clocks = compare_clocks(monitoring, &responses, asked_at, began);
-        let ids = |is_silent: bool| {
-            let nodes =
-                responses.iter().filter(|(_, one)| (**one == Response::Silent) == is_silent);
-            nodes.map(|(node, _)| node.0).collect::<Vec<_>>()
-        };
-        let reached = ids(false);
-        let silent = ids(true);
+
+        let mut reached = Vec::new();
+        let mut silent = Vec::new();
+        for (node, response) in &responses {
+            match response {
+                Response::Report(_) | Response::Older => reached.push(node.0),
+                Response::Silent => silent.push(node.0),
+            }
+        }
+
         let mut own = NodeReport {
             reached: reached.clone(),
             silent: silent.clone(),
@@ -228,34 +258,59 @@ impl Checker {
         };
         own.faults.extend(clocks.problems());
         responses.insert(me, Response::Report(own));
-        let reports = || {
-            responses.iter().filter_map(|(node, response)| match response {
-                Response::Report(report) => Some((*node, report)),
-                Response::Older | Response::Silent => None,
-            })
-        };
-        let lease_holder = reports().find(|(_, report)| report.has_lease).map(|(node, _)| node.0);
-        let is_failing =
-            |report: &NodeReport| report.faults.iter().any(|one| one.severity() == Severity::Bad);
-        let writer = reports().min_by_key(|(node, report)| (is_failing(report), *node));
-        let writes_events = writer.is_some_and(|(node, _)| node == me);
+        let lease_holder =
+            reports(&responses).find(|(_, report)| report.has_lease).map(|(node, _)| node.0);
+        let writes_events = event_writer(&responses) == Some(me);
+
         let now = clock.monotonic();
         if now.since(monitoring.problems.last.lock().began) > PAUSE {
+            // This node does not know which nodes would have responded during its pause.
             self.responding.clear();
         }
         let contacts = self.contacts(responses, now);
+        let problems = self.find_problems(monitoring, contacts, voters).await;
+        Outcome { began, reached, silent, lease_holder, problems, writes_events }
+    }
+
+    /// Asks all other voters and registered brokers at once.
+    async fn request_reports(
+        &self,
+        monitoring: &Monitoring,
+        voters: &BTreeSet<BrokerId>,
+    ) -> BTreeMap<BrokerId, Response> {
+        let mut others = voters.clone();
+        others.extend(monitoring.core.committed.borrow().image.brokers().map(|broker| broker.id));
+        others.remove(&monitoring.core.options.node_id);
+
+        let requests = others.iter().map(|node| async move {
+            let was_silent = self.responding.get(node).is_some_and(|last| !last.responds);
+            let timeout = if was_silent { SILENT_TIMEOUT } else { TIMEOUT };
+            (*node, request_report(monitoring, *node, timeout).await)
+        });
+        join_all(requests).await.into_iter().collect()
+    }
+
+    /// Runs the diagnosis with the committed image, on a thread that can block, because it can visit all partitions.
+    async fn find_problems(
+        &mut self,
+        monitoring: &Monitoring,
+        contacts: BTreeMap<BrokerId, Contact>,
+        voters: BTreeSet<BrokerId>,
+    ) -> Vec<Problem> {
+        let me = monitoring.core.options.node_id;
         let (image, end) = {
             let committed = monitoring.core.committed.borrow();
             (committed.image.clone(), committed.end())
         };
         let min_isr = MinIsr::new(&image, me, &monitoring.core.options.static_configs);
-        let known = self.in_sync.filter(|(known, _)| *known == end);
-        let known = known.map(|(_, it)| (it, self.uneven.clone()));
-        let now = clock.wall();
-        // This can visit all partitions.
+        let known = self.image_facts.as_ref().filter(|facts| facts.end == end).cloned();
+        let now = monitoring.core.env.clock.wall();
+
         let diagnosis = chronik_env::blocking(move || {
-            let (is_in_sync, uneven) = known.unwrap_or_else(|| {
-                (partitions::are_in_sync(&image), balance::uneven(&image, &min_isr))
+            let facts = known.unwrap_or_else(|| ImageFacts {
+                end,
+                is_in_sync: partitions::are_in_sync(&image),
+                uneven: balance::uneven(&image, &min_isr),
             });
             let problems = diagnose(&Evidence {
                 now,
@@ -263,16 +318,15 @@ impl Checker {
                 contacts: &contacts,
                 voters: &voters,
                 image: &image,
-                is_in_sync,
-                uneven: uneven.as_ref(),
+                is_in_sync: facts.is_in_sync,
+                uneven: facts.uneven.as_ref(),
                 min_isr: &min_isr,
             });
-            (problems, is_in_sync, uneven)
+            (problems, facts)
         });
-        let (problems, is_in_sync, uneven) = diagnosis.await;
-        self.in_sync = Some((end, is_in_sync));
-        self.uneven = uneven;
-        Outcome { began, reached, silent, lease_holder, problems, writes_events }
+        let (problems, facts) = diagnosis.await;
+        self.image_facts = Some(facts);
+        problems
     }
 
     /// Adds to each response for how long the node has been in its state.
@@ -282,13 +336,16 @@ impl Checker {
         now: Monotonic,
     ) -> BTreeMap<BrokerId, Contact> {
         let before = std::mem::take(&mut self.responding);
-        let contact = |(node, response): (BrokerId, Response)| {
+        let mut contacts = BTreeMap::new();
+        for (node, response) in responses {
             let responds = response != Response::Silent;
-            let same = before.get(&node).filter(|(responded, _)| *responded == responds);
-            let since = same.map_or(now, |(_, since)| *since);
-            self.responding.insert(node, (responds, since));
-            (node, Contact { response, unchanged_for: now.since(since) })
-        };
-        responses.into_iter().map(contact).collect()
+            let since = match before.get(&node) {
+                Some(last) if last.responds == responds => last.since,
+                _ => now,
+            };
+            self.responding.insert(node, Responding { responds, since });
+            contacts.insert(node, Contact { response, unchanged_for: now.since(since) });
+        }
+        contacts
     }
 }
