@@ -45,10 +45,14 @@ impl ChildKind {
     pub async fn spawn(self) -> io::Result<(Child, tokio::net::UnixStream)> {
         let (own, other) = UnixStream::pair()?;
         own.set_nonblocking(true)?;
+
         let mut command = Command::new(platform::current().own_program()?);
         command.arg0(self.name).env_clear().envs([ALLOCATOR_SETTING]);
-        command.envs(platform::is_forced_portable().then_some((platform::FORCE_PORTABLE, "1")));
+        if platform::is_forced_portable() {
+            command.env(platform::FORCE_PORTABLE, "1");
+        }
         command.stdin(OwnedFd::from(other)).stdout(Stdio::null()).stderr(Stdio::null());
+
         let child =
             crate::blocking(move || command.spawn().map(|child| Child(Some(child)))).await?;
         Ok((child, tokio::net::UnixStream::from_std(own)?))

@@ -22,7 +22,7 @@ const ORDINARY_BYTES: usize = 4 << 20;
 /// The bytes of one permit.
 const UNIT: usize = 1 << 10;
 
-/// See the module.
+/// The limit for the decompressed bytes of a process, with one half for ordinary work and one for large work.
 #[derive(Debug)]
 pub struct DecompressionBudget {
     ordinary: Arc<Semaphore>,

@@ -43,10 +43,10 @@ pub(crate) trait Platform: Sync {
     /// The flag of `open` for direct I/O. Fails as a filesystem without direct I/O does, with `InvalidInput`.
     fn direct_flag(&self) -> io::Result<i32>;
 
-    /// See [`DiskFile::drop_cache`](crate::DiskFile::drop_cache).
+    /// Removes the clean pages of a file from the page cache, where the system can.
     fn drop_cache(&self, file: &File) -> io::Result<()>;
 
-    /// See [`DiskFile::start_writeback`](crate::DiskFile::start_writeback).
+    /// Starts to write the dirty pages in `range`, where the system can. This makes nothing durable.
     fn start_writeback(&self, file: &File, range: Range<u64>);
 
     /// A non-blocking descriptor for which each write of 8 bytes is a new event.
@@ -81,7 +81,10 @@ pub(crate) trait Platform: Sync {
 
 /// The implementation for this process.
 pub(crate) fn current() -> &'static dyn Platform {
-    ALL.first().copied().filter(|_| !is_forced_portable()).unwrap_or(&Portable)
+    if is_forced_portable() {
+        return &Portable;
+    }
+    ALL.first().copied().unwrap_or(&Portable)
 }
 
 pub(crate) fn is_forced_portable() -> bool {

@@ -35,7 +35,9 @@ pub use self::sim::{SimStore, StoreFaults};
 /// The result of a call.
 pub type StoreFuture<'s, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 's>>;
 
-/// See the module. Names consist of ASCII letters, digits, `.`, `-` and `_`, with `/` between their parts.
+/// A bucket or a directory with immutable objects.
+///
+/// Names consist of ASCII letters, digits, `.`, `-` and `_`, with `/` between their parts.
 pub trait ObjectStore: Send + Sync {
     /// Stores the chunks as one object, durably.
     fn put<'s>(&'s self, name: &'s str, chunks: Vec<Bytes>) -> StoreFuture<'s, ()>;

@@ -12,11 +12,11 @@ const SLOW_RESPONSE: Duration = Duration::from_micros(750);
 
 /// The stream of a connection.
 pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
-    /// See [`chronik_env::net::acknowledge`].
+    /// Makes the kernel acknowledge the received bytes now.
     fn acknowledge(&self);
 }
 
-/// See the module.
+/// Measures whether the last response of a connection was slow.
 #[derive(Default)]
 pub(crate) struct QuickAcks {
     unanswered_since: Option<Instant>,
@@ -27,8 +27,9 @@ impl QuickAcks {
     /// Records one turn of the connection. Returns whether its received bytes must be acknowledged now.
     pub(crate) fn are_due(&mut self, has_received: bool, has_sent: bool) -> bool {
         if has_sent {
-            let since = self.unanswered_since.take();
-            self.is_slow = since.map_or(self.is_slow, |since| since.elapsed() >= SLOW_RESPONSE);
+            if let Some(since) = self.unanswered_since.take() {
+                self.is_slow = since.elapsed() >= SLOW_RESPONSE;
+            }
         } else if has_received {
             self.unanswered_since.get_or_insert_with(Instant::now);
         }

@@ -73,6 +73,8 @@ impl CrashDetector {
         }
     }
 
+    /// Connects to a node while it refuses, up to [`PROBES_MAX`] times. From the second refusal on, it counts
+    /// as crashed.
     async fn probe(&self, node: BrokerId) {
         let mut last_refused = None;
         for attempt in 0..PROBES_MAX {

@@ -18,12 +18,14 @@ pub(super) fn select(url: &Uri, variables: &Variables) -> Result<Option<(String,
             (!value.is_empty()).then_some((name, value))
         })
     };
+
     let host = normalize(url.host().unwrap_or_default());
     let exceptions = read("no_proxy").map(|(_, list)| list).unwrap_or_default();
     let mut exceptions = exceptions.split([',', ' ', '\t']);
     if is_this_machine(&host) || exceptions.any(|entry| matches(&normalize(entry), &host)) {
         return Ok(None);
     }
+
     let scheme = url.scheme_str().unwrap_or("http").to_lowercase();
     let Some((name, value)) = read(&format!("{scheme}_proxy")).or_else(|| read("all_proxy")) else {
         return Ok(None);
@@ -47,6 +49,7 @@ fn is_this_machine(host: &str) -> bool {
     if let Ok(address) = host.parse::<IpAddr>().map(|address| address.to_canonical()) {
         return address.is_loopback() || address.is_unspecified();
     }
+
     // Resolvers also accept `127.1`.
     let is_number = |part: &str| part.parse::<u32>().is_ok();
     let is_short_form =

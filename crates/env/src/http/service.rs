@@ -51,6 +51,7 @@ impl Service {
             .max_redirects(0)
             .timeout_global(Some(timeout))
             .http_status_as_error(false);
+
         let agent = match tls {
             Some(tls) => {
                 let connector = Connector::<()>::chain(
@@ -79,15 +80,18 @@ impl Service {
         headers: &[(&str, &str)],
         body: Option<&str>,
     ) -> Result<(u16, Vec<u8>), String> {
-        let request = Request::builder().method(method).uri(format!("{}{target}", self.url));
-        let request =
-            headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let mut request = Request::builder().method(method).uri(format!("{}{target}", self.url));
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
+
         let response = match body {
             Some(body) => request.body(body).map(|request| self.agent.run(request)),
             None => request.body(()).map(|request| self.agent.run(request)),
         };
         let failed = |error: Error| describe(&error, self.proxy_variable.as_deref());
         let response = response.map_err(|error| error.to_string())?.map_err(failed)?;
+
         let status = response.status().as_u16();
         if let Some(location) = redirect(&response) {
             return Err(format!("HTTP status {status}: the address is now {location}"));
@@ -114,6 +118,7 @@ impl<In: Transport> Connector<In> for TlsConnector {
         if !details.needs_tls() || transport.is_tls() {
             return Ok(Some(Either::A(transport)));
         }
+
         let host = details.uri.host().unwrap_or_default().replace(['[', ']'], "");
         let name = ServerName::try_from(host).map_err(|_| Error::Tls("invalid host name"))?;
         let connection = ClientConnection::new(Arc::clone(&self.0), name)?;

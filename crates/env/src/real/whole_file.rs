@@ -14,6 +14,7 @@ use super::descriptors::{self, WRITE_WAIT};
 /// reads a key store for each listener, and again to detect changes.
 static STREAMS: Mutex<BTreeMap<(u64, u64), Vec<u8>>> = Mutex::new(BTreeMap::new());
 
+/// Reads a file or a stream of at most `bytes_max`.
 #[expect(clippy::disallowed_methods, reason = "the only access to the filesystem")]
 pub(super) fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
     let metadata = fs::metadata(path)?;
@@ -26,11 +27,13 @@ pub(super) fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
         let file = descriptors::wait_for(WRITE_WAIT, || File::open(path))?;
         return read_to_end(file, metadata.len(), bytes_max);
     }
+
     let identity = (metadata.dev(), metadata.ino());
     let streams = || STREAMS.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(bytes) = streams().get(&identity) {
         return check_length(bytes.len() as u64, bytes_max).map(|()| bytes.clone());
     }
+
     // Standard input cannot be opened by name if it is a socket, or a pipe of another user.
     let input = io::stdin().as_fd().try_clone_to_owned().map(File::from).ok();
     let is_same = |input: &File| input.metadata().is_ok_and(|m| (m.dev(), m.ino()) == identity);
@@ -38,6 +41,7 @@ pub(super) fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
         (Err(_), Some(input)) => input,
         (opened, _) => opened?,
     };
+
     let bytes = read_to_end(stream, 0, bytes_max)?;
     streams().insert(identity, bytes.clone());
     Ok(bytes)

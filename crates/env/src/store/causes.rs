@@ -48,6 +48,7 @@ pub(super) fn of_request(error: &object_store::Error, server: &str) -> (StoreErr
         let (status, body) = response.split_once(": ").unwrap_or((response, ""));
         return of_response(status, body);
     }
+
     // Azure deletes in batches, whose parts have their own status.
     match error {
         object_store::Error::NotFound { .. } => return (NotFound, cause),
@@ -55,6 +56,7 @@ pub(super) fn of_request(error: &object_store::Error, server: &str) -> (StoreErr
         | object_store::Error::Unauthenticated { .. } => return (Denied, cause),
         _ => {}
     }
+
     let text = match find::<HttpError>(error).map(HttpError::kind) {
         Some(HttpErrorKind::Timeout) => format!("{server} does not respond in time"),
         Some(HttpErrorKind::Connect) if cause.contains("certificate") => format!(
@@ -79,7 +81,16 @@ fn of_response(status: &str, body: &str) -> (StoreErrorKind, String) {
     let message =
         element(body, "Message").or_else(|| field(body, &["/error_description", "/error/message"]));
     let number = status.split(' ').next().unwrap_or_default();
-    let (kind, cause) = match (code.as_deref().unwrap_or_default(), number) {
+    let (kind, cause) = classify(code.as_deref().unwrap_or_default(), number, body);
+
+    let details = [Some(format!("HTTP {status}")), code, message];
+    let details: Vec<_> = details.into_iter().flatten().collect();
+    (kind, format!("{cause} ({})", details.join(": ")))
+}
+
+/// The kind and the explanation of a refusal, by the error code of the service or else by the HTTP status.
+fn classify(code: &str, status_number: &str, body: &str) -> (StoreErrorKind, &'static str) {
+    match (code, status_number) {
         ("NoSuchBucket" | "ContainerNotFound", _) => {
             (Other, "the bucket does not exist; create it, or correct remote.log.storage.url")
         }
@@ -107,10 +118,7 @@ fn of_response(status: &str, body: &str) -> (StoreErrorKind, String) {
         (_, "416") => (NotFound, "the object is too short"),
         (_, "429" | "503") => (Throttled, "the server is overloaded or unavailable"),
         _ => (Other, "the server has refused the request"),
-    };
-    let details = [Some(format!("HTTP {status}")), code, message];
-    let details: Vec<_> = details.into_iter().flatten().collect();
-    (kind, format!("{cause} ({})", details.join(": ")))
+    }
 }
 
 /// The first text at one of these JSON pointers. Token services answer as in RFC 6749, and Google nests its errors.

@@ -74,6 +74,7 @@ pub(super) fn build(
     if !server.parse::<Uri>().is_ok_and(|url| url.host().is_some_and(|host| !host.is_empty())) {
         return Err(other(format!("the endpoint {server} is not a valid URL")));
     }
+
     let is_http = server.starts_with("http://");
     let exchanges_token = matches!(
         bucket.service,
@@ -85,7 +86,8 @@ pub(super) fn build(
         options(is_http, variables)?.with_no_system_certificates(is_http && !exchanges_token);
     let connector = Connector(tls);
     let retry = RetryConfig { max_retries: 0, ..RetryConfig::default() };
-    let built: (object_store::Result<Box<dyn Client>>, _) = match &bucket.service {
+
+    let (built, source): (object_store::Result<Box<dyn Client>>, _) = match &bucket.service {
         Service::S3(s3) => {
             let builder = AmazonS3Builder::new()
                 .with_client_options(options)
@@ -124,19 +126,20 @@ pub(super) fn build(
             (builder.build().map(|client| Box::new(client) as _), source)
         }
     };
-    let key = match &bucket.service {
-        Service::Azure { credentials: AzureCredentials::Key(_), .. } => Some("secret.key"),
-        Service::Azure { credentials: AzureCredentials::Signature(_), .. } => Some("session.token"),
-        Service::Google { key_file: Some(_) } => Some("key.file"),
-        _ => None,
+
+    let client = built.map_err(|error| build_failure(&bucket.service, &error))?;
+    Ok((client, source))
+}
+
+/// The error for a client that cannot be built. It names the setting with the credentials, if the library parses them.
+fn build_failure(service: &Service, error: &object_store::Error) -> StoreError {
+    let key = match service {
+        Service::Azure { credentials: AzureCredentials::Key(_), .. } => "secret.key",
+        Service::Azure { credentials: AzureCredentials::Signature(_), .. } => "session.token",
+        Service::Google { key_file: Some(_) } => "key.file",
+        _ => return invalid(error),
     };
-    let explain = |error| match key {
-        Some(key) => {
-            other(format!("remote.log.storage.{key} is malformed: {}", invalid(&error).message))
-        }
-        None => invalid(&error),
-    };
-    Ok((built.0.map_err(explain)?, built.1))
+    other(format!("remote.log.storage.{key} is malformed: {}", invalid(error).message))
 }
 
 pub(super) async fn aws_key(region: &str, credentials: &Credentials) -> Result<AwsKey, StoreError> {
@@ -152,6 +155,7 @@ pub(super) async fn aws_key(region: &str, credentials: &Credentials) -> Result<A
         credentials,
     );
     let client = builder.build().map_err(|error| invalid(&error))?;
+
     let key = client
         .credentials()
         .get_credential()
@@ -200,7 +204,7 @@ impl HttpConnector for Connector {
 }
 
 fn with_bucket(builder: AmazonS3Builder, name: &str, server: &str, s3: &S3) -> AmazonS3Builder {
-    let builder = builder
+    let mut builder = builder
         // Ceph signs the colon after a tenant with its escape.
         .with_bucket_name(name.replace(':', "%3A"))
         .with_region(&s3.region)
@@ -212,9 +216,14 @@ fn with_bucket(builder: AmazonS3Builder, name: &str, server: &str, s3: &S3) -> A
         })
         // Some servers lack DeleteObjects, and its errors are inside a successful response.
         .with_disable_bulk_delete(true);
-    let builder =
-        if s3.has_checksums { builder.with_checksum_algorithm(Checksum::SHA256) } else { builder };
-    s3.kms_key.iter().fold(builder, AmazonS3Builder::with_sse_kms_encryption)
+
+    if s3.has_checksums {
+        builder = builder.with_checksum_algorithm(Checksum::SHA256);
+    }
+    if let Some(key) = &s3.kms_key {
+        builder = builder.with_sse_kms_encryption(key);
+    }
+    builder
 }
 
 fn with_azure_credentials(
@@ -233,24 +242,25 @@ fn with_azure_credentials(
             "the configuration",
         ),
         AzureCredentials::Workload { token_file, client, tenant, authority } => {
-            let builder = builder
+            let mut builder = builder
                 .with_credential_type("workload_identity")
-                .with_federated_token_file(token_file);
-            let builder = builder.with_client_id(client).with_tenant_id(tenant);
-            (
-                authority.iter().fold(builder, MicrosoftAzureBuilder::with_authority_host),
-                "Microsoft Entra ID",
-            )
+                .with_federated_token_file(token_file)
+                .with_client_id(client)
+                .with_tenant_id(tenant);
+            if let Some(authority) = authority {
+                builder = builder.with_authority_host(authority);
+            }
+            (builder, "Microsoft Entra ID")
         }
         AzureCredentials::Instance { client, endpoint } => {
-            let builder = client.iter().fold(
-                builder.with_credential_type("managed_identity"),
-                MicrosoftAzureBuilder::with_client_id,
-            );
-            (
-                endpoint.iter().fold(builder, MicrosoftAzureBuilder::with_msi_endpoint),
-                "the instance metadata service",
-            )
+            let mut builder = builder.with_credential_type("managed_identity");
+            if let Some(client) = client {
+                builder = builder.with_client_id(client);
+            }
+            if let Some(endpoint) = endpoint {
+                builder = builder.with_msi_endpoint(endpoint);
+            }
+            (builder, "the instance metadata service")
         }
     }
 }
@@ -269,7 +279,8 @@ fn with_google_credentials(
             "the key of the service account",
         ));
     }
-    // The library would prefer it to the metadata server.
+
+    // The library would prefer a personal login of `gcloud` to the metadata server.
     let login = variables("HOME")
         .map(|home| format!("{home}/.config/gcloud/application_default_credentials.json"));
     match login.filter(|path| RealDisk.exists(path.as_ref())) {
@@ -292,12 +303,17 @@ fn with_proxy(
             (!value.is_empty()).then_some((name, value))
         })
     };
+
     let exceptions = read("no_proxy").map(|(_, list)| list).unwrap_or_default();
     let proxy = read(if is_http { "http_proxy" } else { "https_proxy" });
-    let Some((name, url)) = proxy.or_else(|| read("all_proxy")).filter(|_| exceptions != "*")
-    else {
-        return Ok(options.with_proxy_url("http://unused.invalid").with_proxy_excludes(ALL_HOSTS));
+    let (name, url) = match proxy.or_else(|| read("all_proxy")) {
+        Some(proxy) if exceptions != "*" => proxy,
+        _ => {
+            let options = options.with_proxy_url("http://unused.invalid");
+            return Ok(options.with_proxy_excludes(ALL_HOSTS));
+        }
     };
+
     if ureq::Proxy::new(&url).is_err() {
         // The value can contain a password.
         return Err(other(format!(
@@ -314,11 +330,12 @@ fn with_credentials(
 ) -> (AmazonS3Builder, &'static str) {
     match credentials {
         Credentials::Static(AwsKey { id, secret, session_token }) => {
-            let builder = builder.with_access_key_id(id).with_secret_access_key(secret.expose());
-            (
-                session_token.iter().map(Secret::expose).fold(builder, AmazonS3Builder::with_token),
-                "the configuration",
-            )
+            let mut builder =
+                builder.with_access_key_id(id).with_secret_access_key(secret.expose());
+            if let Some(token) = session_token {
+                builder = builder.with_token(token.expose());
+            }
+            (builder, "the configuration")
         }
         Credentials::WebIdentity { token_file, role, session } => (
             builder
@@ -338,10 +355,13 @@ fn with_credentials(
                 .with_config(Key::ContainerAuthorizationTokenFile, token_file),
             "the agent of the container",
         ),
-        Credentials::Instance { endpoint } => (
-            endpoint.iter().fold(builder, AmazonS3Builder::with_metadata_endpoint),
-            "the instance metadata service",
-        ),
+        Credentials::Instance { endpoint } => {
+            let builder = match endpoint {
+                Some(endpoint) => builder.with_metadata_endpoint(endpoint),
+                None => builder,
+            };
+            (builder, "the instance metadata service")
+        }
     }
 }
 

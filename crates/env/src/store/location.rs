@@ -146,17 +146,20 @@ impl Credentials {
                 format!("{source} requires the environment variable {name}, which {setter}")
             })
         };
+
         match source {
             "web-identity" => {
                 let setter = "EKS sets for a service account with a role";
                 Ok(Self::WebIdentity {
                     token_file: required("AWS_WEB_IDENTITY_TOKEN_FILE", setter)?,
                     role: required("AWS_ROLE_ARN", setter)?,
-                    session: variable("AWS_ROLE_SESSION_NAME").unwrap_or_else(|| "chronik".to_owned()),
+                    session: variable("AWS_ROLE_SESSION_NAME")
+                        .unwrap_or_else(|| "chronik".to_owned()),
                 })
             }
             "container" => {
-                let setter = "EKS Pod Identity sets, or AWS_CONTAINER_CREDENTIALS_RELATIVE_URI of ECS";
+                let setter =
+                    "EKS Pod Identity sets, or AWS_CONTAINER_CREDENTIALS_RELATIVE_URI of ECS";
                 Ok(match variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") {
                     Some(path) => Self::ContainerPath { path },
                     None => Self::ContainerUrl {
@@ -165,12 +168,18 @@ impl Credentials {
                     },
                 })
             }
-            "instance" if variable("AWS_EC2_METADATA_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true")) => {
-                Err("AWS_EC2_METADATA_DISABLED=true forbids the instance metadata service; remove the variable, or choose another source".to_owned())
-            }
             "instance" => {
+                let disabled = variable("AWS_EC2_METADATA_DISABLED");
+                if disabled.is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+                    let reason = "AWS_EC2_METADATA_DISABLED=true forbids the instance metadata \
+                                  service; remove the variable, or choose another source";
+                    return Err(reason.to_owned());
+                }
+
                 let endpoint = variable("AWS_EC2_METADATA_SERVICE_ENDPOINT");
-                Ok(Self::Instance { endpoint: endpoint.map(|url| url.trim_end_matches('/').to_owned()) })
+                Ok(Self::Instance {
+                    endpoint: endpoint.map(|url| url.trim_end_matches('/').to_owned()),
+                })
             }
             _ => Err(format!("{source} is not web-identity, container or instance")),
         }

@@ -170,6 +170,7 @@ impl State {
             let kind = if is_throttled { StoreErrorKind::Throttled } else { StoreErrorKind::Other };
             return Err(error(kind, "the request has failed"));
         }
+
         let result = apply(self);
         if self.rng.chance(self.faults.lost_response_rate) {
             return Err(error(StoreErrorKind::Other, "the response is lost"));
@@ -183,7 +184,10 @@ impl State {
     }
 
     fn find(&mut self, name: &str) -> Option<Bytes> {
-        self.mounted().get(name).cloned().filter(|_| !self.lost.contains(name))
+        if self.lost.contains(name) {
+            return None;
+        }
+        self.mounted().get(name).cloned()
     }
 
     fn is_listed(&self) -> bool {
@@ -194,6 +198,7 @@ impl State {
         if content.is_empty() || !self.rng.chance(self.faults.corruption_rate) {
             return content;
         }
+
         let at = self.rng.below(content.len() as u64) as usize;
         if self.rng.chance(0.5) {
             return content.slice(..at);
@@ -224,6 +229,7 @@ impl ObjectStore for SimStore {
             let object = Some((name.to_owned(), chunks.concat().into()));
             let mut sent = SentPut { store: self, object };
             self.arrive().await;
+
             let object = sent.object.take();
             let apply = |state: &mut State| {
                 if state.rng.chance(state.faults.late_put_rate) {
@@ -266,6 +272,7 @@ impl ObjectStore for SimStore {
             let start = token.map_or(Bound::Included(prefix.as_str()), Bound::Excluded);
             let rest = state.mounted().range::<str, _>((start, Bound::Unbounded));
             let mut rest = rest.map(|(name, _)| name).take_while(|name| name.starts_with(&prefix));
+
             let mut names: Vec<_> = rest.by_ref().take(PAGE_NAMES).cloned().collect();
             let next = rest.next().and(names.last().cloned());
             names.retain(|name| state.is_listed() && !state.lost.contains(name));
