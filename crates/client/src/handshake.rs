@@ -50,6 +50,7 @@ impl<T: Transport> Handshake<'_, T> {
             client_software_version: env!("CARGO_PKG_VERSION").into(),
             ..Default::default()
         };
+
         let mut reason = String::new();
         for version in API_VERSIONS_VERSIONS {
             let frame = self.exchange(version, &request).await?;
@@ -77,28 +78,29 @@ impl<T: Transport> Handshake<'_, T> {
         version: i16,
     ) -> Result<Option<Duration>, ConnectFailure> {
         let Some(tokens) = tokens else { return self.authenticate(credentials, version).await };
-        let password = tokens.get().await.map_err(ConnectFailure::Login)?;
-        let result = self
-            .authenticate(&ClientCredentials { password, ..credentials.clone() }, version)
-            .await;
+
+        let password =
+            tokens.get().await.map_err(|error| ConnectFailure::Login(error.to_string()))?;
+        let with_token = ClientCredentials { password, ..credentials.clone() };
+        let result = self.authenticate(&with_token, version).await;
         if matches!(result, Err(ConnectFailure::Login(_))) {
             tokens.discard().await;
         }
         result
     }
 
-    async fn authenticate(
+    /// Tells the broker the mechanism of the login that follows.
+    async fn select_mechanism(
         &mut self,
         credentials: &ClientCredentials,
-        version: i16,
-    ) -> Result<Option<Duration>, ConnectFailure> {
-        let malformed = |error: DecodeError| ConnectFailure::NotKafka(error.to_string());
+    ) -> Result<(), ConnectFailure> {
         let mechanism = credentials.mechanism.name();
         let handshake = SaslHandshakeRequest { mechanism: mechanism.into() };
         let frame = self.exchange(HANDSHAKE_VERSION, &handshake).await?;
         let response =
             header::decode_response::<SaslHandshakeRequest<'_>>(&frame, HANDSHAKE_VERSION);
         let (_, response) = response.map_err(malformed)?;
+
         if response.error_code != ErrorCode::None.code() {
             let supported = response.mechanisms.join(", ");
             return Err(ConnectFailure::Login(match supported.is_empty() {
@@ -106,6 +108,16 @@ impl<T: Transport> Handshake<'_, T> {
                 false => format!("the listener does not support {mechanism}, but {supported}"),
             }));
         }
+        Ok(())
+    }
+
+    async fn authenticate(
+        &mut self,
+        credentials: &ClientCredentials,
+        version: i16,
+    ) -> Result<Option<Duration>, ConnectFailure> {
+        self.select_mechanism(credentials).await?;
+
         let mut nonce = [0; NONCE_BYTES];
         aws_lc_rs::rand::fill(&mut nonce).map_err(io::Error::other)?;
         let (mut exchange, mut message) = ClientExchange::begin(credentials, nonce);
@@ -116,6 +128,7 @@ impl<T: Transport> Handshake<'_, T> {
             let (_, response) = response.map_err(malformed)?;
             Rejection::check(response.error_code, response.error_message.as_deref())
                 .map_err(|rejection| ConnectFailure::Login(rejection.to_string()))?;
+
             let next = exchange.step(&response.auth_bytes);
             match next.map_err(|error| ConnectFailure::Login(error.to_string()))? {
                 Some(next) => message = next,
@@ -134,8 +147,9 @@ impl<T: Transport> Handshake<'_, T> {
         let version = versions.map_or(0, |(_, max)| MetadataRequest::MAX.min(*max));
         let request = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
         let frame = self.exchange(version, &request).await?;
-        let (_, response) = header::decode_response::<MetadataRequest<'_>>(&frame, version)
-            .map_err(|error| ConnectFailure::NotKafka(error.to_string()))?;
+        let (_, response) =
+            header::decode_response::<MetadataRequest<'_>>(&frame, version).map_err(malformed)?;
+
         match response.cluster_id.unwrap_or_default() {
             found if found == expected => Ok(()),
             found => Err(ConnectFailure::OtherCluster {
@@ -154,6 +168,10 @@ impl<T: Transport> Handshake<'_, T> {
         let frame = header::encode_request(CORRELATION_ID, Some(self.client_id), version, request);
         self.transport.round_trip(frame.map_err(io::Error::other)?.freeze()).await
     }
+}
+
+fn malformed(error: DecodeError) -> ConnectFailure {
+    ConnectFailure::NotKafka(error.to_string())
 }
 
 /// The version of SaslAuthenticate for a broker. Kafka has the one with sessions since 2.2.

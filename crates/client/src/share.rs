@@ -40,7 +40,7 @@ use crate::{
 
 /// How long a broker waits for records before it sends an empty response. Acknowledgements wait for the response.
 const MAX_WAIT: Duration = Duration::from_millis(500);
-/// The same while other leaders wait for their turn.
+/// Replaces [`MAX_WAIT`] while other leaders wait for their turn.
 const TURN_WAIT: Duration = Duration::from_millis(50);
 
 /// Options of a share consumer.
@@ -125,18 +125,22 @@ pub struct ShareConsumer {
     /// By leader.
     sessions: BTreeMap<i32, Session>,
     session_count: u64,
-    /// The leader of the last fetch. The first one is random, so that members with a short life serve all.
+    /// The leader of the last fetch. The first leader is random, so that short-lived members do
+    /// not all read from the same one.
     last_asked: Option<i32>,
     tasks: JoinSet<Completed>,
     ready: VecDeque<Vec<Delivery>>,
     confirmations: Confirmations,
     lock_duration: Duration,
-    /// Finding the leaders: they are needed, a task is running, and the attempts since a partition failed.
+    /// Whether the leaders must be looked up again.
     needs_leaders: bool,
+    /// Whether a task is looking up the leaders.
     is_locating: bool,
+    /// The attempts to find the leaders since a partition failed.
     retry: Option<Retry>,
-    /// The reason of the last attempt, and the leader that has failed last.
+    /// The last transient error. The caller gets it when the time for attempts is over.
     error: Option<Error>,
+    /// The leader that has failed last.
     failing: Option<i32>,
 }
 
@@ -188,6 +192,7 @@ impl ShareConsumer {
             if let Some(deliveries) = self.ready.pop_front() {
                 return Ok(deliveries);
             }
+
             self.locate();
             self.start_fetches();
             self.start_acknowledgements();
@@ -215,6 +220,7 @@ impl ShareConsumer {
     pub async fn renew(&mut self, deliveries: &[Delivery]) -> Result<(), Error> {
         // A broker that rejects a renewal also rejects the outcomes beside it.
         self.commit().await?;
+
         let ready = std::mem::take(&mut self.ready);
         for deliveries in ready.iter().map(Vec::as_slice).chain([deliveries]) {
             self.add_acknowledgements(deliveries, acknowledgements::RENEW);
@@ -250,14 +256,21 @@ impl ShareConsumer {
     /// Sends the acknowledgements, releases all other records, and leaves the group. If the cluster does not respond, locks
     /// and membership expire.
     pub async fn close(mut self) -> Confirmations {
-        while !matches!(self.complete_exchange().await, Ok(false)) {}
+        self.finish_exchanges().await;
+
         // The end of a session releases its records.
         for leader in Vec::from_iter(self.sessions.keys().copied()) {
             self.start(leader, Purpose::Close);
         }
-        while !matches!(self.complete_exchange().await, Ok(false)) {}
+        self.finish_exchanges().await;
+
         self.heartbeats.leave().await;
         self.confirmations
+    }
+
+    /// Waits until no session has a request in flight, and ignores errors.
+    async fn finish_exchanges(&mut self) {
+        while !matches!(self.complete_exchange().await, Ok(false)) {}
     }
 
     /// Returns the number of records whose session has ended.
@@ -266,29 +279,45 @@ impl ShareConsumer {
         for part in deliveries.chunk_by(|a, b| a.session == b.session) {
             let id = part.first().map(|first| first.session);
             match self.sessions.values_mut().find(|session| Some(session.id) == id) {
-                Some(session) => part.iter().for_each(|one| session.acknowledge(one, kind)),
+                Some(session) => {
+                    for delivery in part {
+                        session.acknowledge(delivery, kind);
+                    }
+                }
                 None => lost += part.len() as u64,
             }
         }
         lost
     }
 
-    /// Starts a fetch at each leader without a request. With an exact limit they divide it, or take turns if it is
-    /// lower than their number: a record that is acquired and released has lost an attempt.
-    fn start_fetches(&mut self) {
-        let ShareOptions { max_records, is_exact } = self.options;
+    /// The leaders without a request in flight, beginning after the one that was asked last.
+    fn idle_leaders_in_turn(&self) -> Vec<i32> {
         let is_idle = |leader: &i32| !self.sessions.get(leader).is_some_and(Session::is_busy);
         let mut idle = Vec::from_iter(self.assigned.keys().copied().filter(is_idle));
-        let any =
-            || idle.get(self.control.env().rng.below(idle.len().max(1) as u64) as usize).copied();
-        let last_asked = self.last_asked.or_else(any);
+
+        let last_asked = self.last_asked.or_else(|| {
+            let random_index = self.control.env().rng.below(idle.len().max(1) as u64);
+            idle.get(random_index as usize).copied()
+        });
         idle.sort_by_key(|leader| Some(*leader) <= last_asked);
+        idle
+    }
+
+    /// Starts a fetch at each leader without a request.
+    ///
+    /// An exact limit is divided among the leaders; they take turns if it is lower than their
+    /// number. Fetching more and releasing the surplus would cost those records an attempt.
+    fn start_fetches(&mut self) {
+        let ShareOptions { max_records, is_exact } = self.options;
+        let idle = self.idle_leaders_in_turn();
+
         let requested = self.sessions.values().map(Session::requested_records);
         let requested = requested.fold(0, i32::saturating_add);
         let mut left = usize::try_from(max_records.saturating_sub(requested)).unwrap_or(0);
         let takes_turns =
             is_exact && usize::try_from(max_records).unwrap_or(0) < self.assigned.len();
         let wait = if takes_turns { TURN_WAIT } else { MAX_WAIT };
+
         for (asked, leader) in idle.iter().enumerate() {
             let part = left.div_ceil(idle.len() - asked);
             left -= part;
@@ -316,6 +345,7 @@ impl ShareConsumer {
         let member = self.heartbeats.member();
         let assigned = self.assigned.get(&leader);
         let Some(exchange) = Exchange::begin(session, member, purpose, assigned) else { return };
+
         let client = self.leaders.clone();
         self.tasks.spawn(async move {
             Completed::Exchanged { leader, exchanged: exchange.run(&client, leader).await }
@@ -327,10 +357,12 @@ impl ShareConsumer {
         if self.is_locating || !std::mem::take(&mut self.needs_leaders) {
             return;
         }
+
         self.is_locating = true;
         let client = self.control.clone();
         let member = self.heartbeats.member();
         let attempts = self.retry.take();
+
         self.tasks.spawn(async move {
             let is_first = attempts.is_none();
             let mut retry = attempts.unwrap_or_else(|| Retry::new(client.env(), client.timeout()));
@@ -359,9 +391,16 @@ impl ShareConsumer {
                 self.is_locating = false;
                 self.retry = in_time.then_some(retry);
                 let assignment = self.heartbeats.assignment();
-                let located = metadata.and_then(|found| self.set_leaders(&assignment, &found));
-                located.or_else(|error| self.fail(error))?;
-                self.error.take_if(|_| !in_time).map_or(Ok(()), Err)
+                let located =
+                    metadata.and_then(|metadata| self.set_leaders(&assignment, &metadata));
+                if let Err(error) = located {
+                    self.fail(error)?;
+                }
+
+                if !in_time && let Some(error) = self.error.take() {
+                    return Err(error);
+                }
+                Ok(())
             }
             Completed::Exchanged { leader, exchanged } => self.receive(leader, exchanged),
         }
@@ -388,6 +427,7 @@ impl ShareConsumer {
                 }
             }
         }
+
         // The topic is deleted, or this broker does not know it yet.
         self.needs_leaders |= !missing.is_empty();
         result
@@ -396,6 +436,7 @@ impl ShareConsumer {
     fn receive(&mut self, leader: i32, mut exchanged: Exchanged) -> Result<(), Error> {
         self.confirmations.add(std::mem::take(&mut exchanged.confirmations));
         self.lock_duration = exchanged.lock_duration.unwrap_or(self.lock_duration);
+
         if let Some(session) = self.sessions.get_mut(&leader)
             && let Err(unsent) = session.complete(&mut exchanged)
         {
@@ -403,10 +444,12 @@ impl ShareConsumer {
             self.confirmations.fail(unsent, "the session with the leader has ended");
             self.assigned.remove(&leader);
         }
+
         if let Some(partitions) = self.assigned.get_mut(&leader) {
             partitions.retain(|key, _| !exchanged.failed.contains(key));
         }
         self.assigned.retain(|_, partitions| !partitions.is_empty());
+
         if !exchanged.deliveries.is_empty() {
             self.ready.push_back(exchanged.deliveries);
         }
@@ -414,8 +457,11 @@ impl ShareConsumer {
             self.failing = Some(leader);
             return self.fail(error);
         }
-        let is_failing = |other: i32| other != leader && self.assigned.contains_key(&other);
-        if !(self.needs_leaders || self.is_locating || self.failing.is_some_and(is_failing)) {
+
+        // The time limit for attempts restarts only when no other partition is still failing.
+        let is_other_failing =
+            self.failing.is_some_and(|other| other != leader && self.assigned.contains_key(&other));
+        if !self.needs_leaders && !self.is_locating && !is_other_failing {
             self.retry = None;
             self.error = None;
             self.failing = None;

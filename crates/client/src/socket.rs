@@ -116,6 +116,7 @@ async fn write_requests(
             let Some(request) = request else { return Ok(()) };
             writer.write(request).await?;
         }
+
         // An idle connection needs no session.
         let Some(request) = outgoing.recv().await else { return Ok(()) };
         let mut handshake = Handshake { transport: &mut writer, client_id: &current.client_id };
@@ -125,6 +126,8 @@ async fn write_requests(
         session = renew.map(|renew| Session { renew, ..current });
         writer.write(request).await?;
     }
+
+    // There is no login, or its session does not end.
     while let Some(request) = outgoing.recv().await {
         writer.write(request).await?;
     }
@@ -162,6 +165,7 @@ async fn read_frame(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Bytes> 
         let reason = format!("it announces {length} bytes");
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, reason));
     }
+
     let mut frame = BytesMut::with_capacity(length.min(RESPONSE_BYTES_AHEAD));
     let mut body = stream.take(length as u64);
     while frame.len() < length {
@@ -170,7 +174,8 @@ async fn read_frame(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Bytes> 
             _ if prefix.to_be_bytes().starts_with(&TLS_ALERT) => {
                 return Err(io::Error::other(UnexpectedTls));
             }
-            ended => return Err(ended.err().unwrap_or(io::ErrorKind::UnexpectedEof.into())),
+            Ok(_) => return Err(io::ErrorKind::UnexpectedEof.into()),
+            Err(error) => return Err(error),
         }
     }
     Ok(frame.freeze())

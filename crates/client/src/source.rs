@@ -41,8 +41,10 @@ impl Options {
         fn borrowed(certificates: &[Vec<u8>]) -> Vec<Cow<'_, [u8]>> {
             certificates.iter().map(Cow::from).collect()
         }
+
         let bootstrap = self.bootstrap.iter().map(|address| address.to_string().into());
         let mut source = MirrorSource { bootstrap: bootstrap.collect(), ..Default::default() };
+
         if let Some(ClientTls { stores, .. }) = &self.connection.security.tls {
             let keys = stores.keys.iter();
             let keys =
@@ -52,11 +54,13 @@ impl Options {
             source.trusted = stores.trusted.as_deref().map(borrowed);
             source.keys = keys.collect();
         }
+
         if let Some(login) = &self.connection.security.login {
             source.mechanism = login.mechanism.name().into();
             source.user = (&login.user).into();
             source.password = login.password.expose().into();
         }
+
         match self.connection.security.tokens.as_ref().map(|tokens| &tokens.source) {
             Some(TokenSource::Provider { url, client_id, secret, scope, extensions }) => {
                 source.user = client_id.into();
@@ -73,7 +77,8 @@ impl Options {
                     key.session_token.as_ref().map_or("", Secret::expose).into();
             }
             Some(TokenSource::Msk { region, login: AwsLogin::Role(role) }) => {
-                (source.aws_region, source.aws_credentials) = (region.into(), role.into())
+                source.aws_region = region.into();
+                source.aws_credentials = role.into();
             }
             None => {}
         }
@@ -104,19 +109,25 @@ fn token_source(source: &MirrorSource<'_>) -> Option<TokenSource> {
     let id = source.user.to_string();
     let secret = Secret::new(&*source.password);
     if !source.token_url.is_empty() {
-        let [url, scope, extensions] =
-            [&source.token_url, &source.token_scope, &source.token_extensions]
-                .map(ToString::to_string);
-        return Some(TokenSource::Provider { url, client_id: id, secret, scope, extensions });
+        return Some(TokenSource::Provider {
+            url: source.token_url.to_string(),
+            client_id: id,
+            secret,
+            scope: source.token_scope.to_string(),
+            extensions: source.token_extensions.to_string(),
+        });
     }
+    if source.aws_region.is_empty() {
+        return None;
+    }
+
     let session_token =
         (!source.aws_session_token.is_empty()).then(|| Secret::new(&*source.aws_session_token));
     let login = match &*source.aws_credentials {
         "" => AwsLogin::Key(AwsKey { id, secret, session_token }),
         role => AwsLogin::Role(role.to_owned()),
     };
-    (!source.aws_region.is_empty())
-        .then(|| TokenSource::Msk { region: source.aws_region.to_string(), login })
+    Some(TokenSource::Msk { region: source.aws_region.to_string(), login })
 }
 
 fn login(source: &MirrorSource<'_>) -> Result<ClientCredentials, InvalidSource> {
@@ -132,11 +143,13 @@ fn tls(source: &MirrorSource<'_>) -> Result<ClientTls, InvalidSource> {
     fn owned(certificates: &[Cow<'_, [u8]>]) -> Vec<CertificateDer<'static>> {
         certificates.iter().map(|der| der.to_vec().into()).collect()
     }
-    let entry = |one: &MirrorKey<'_>| {
-        let key = PrivateKeyDer::try_from(one.key.to_vec()).map_err(InvalidSource::Key)?;
-        Ok(KeyEntry { key, chain: owned(&one.chain) })
+
+    let entry = |stored: &MirrorKey<'_>| {
+        let key = PrivateKeyDer::try_from(stored.key.to_vec()).map_err(InvalidSource::Key)?;
+        Ok(KeyEntry { key, chain: owned(&stored.chain) })
     };
     let keys = source.keys.iter().map(entry).collect::<Result<Vec<_>, InvalidSource>>()?;
+
     let trusted = source.trusted.as_deref().map(owned);
     Ok(ClientTls::new(TlsSettings {
         trusted: trusted.map(|trusted| StoreContents { keys: Vec::new(), trusted }),

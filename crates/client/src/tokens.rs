@@ -51,6 +51,27 @@ pub enum AwsLogin {
     Role(String),
 }
 
+/// The reason why a login has no token.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TokenError {
+    #[error("no token from {url}: {reason}")]
+    Provider { url: String, reason: ProviderError },
+    /// The key of the role is not available.
+    #[error("{0}")]
+    AwsRole(String),
+}
+
+/// The failure of a request to an identity provider.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ProviderError {
+    #[error("{0}")]
+    Http(String),
+    #[error("the response is not JSON")]
+    NotJson,
+    #[error("the response has no access_token")]
+    NoToken,
+}
+
 /// The tokens of one source, which all connections of a client share.
 pub struct Tokens {
     pub(crate) source: TokenSource,
@@ -78,28 +99,23 @@ impl Tokens {
     }
 
     /// The token for a login, followed by its extensions.
-    pub(crate) async fn get(&self) -> Result<Secret, String> {
+    pub(crate) async fn get(&self) -> Result<Secret, TokenError> {
         let mut current = self.current.lock().await;
         let now = self.clock.monotonic();
-        if let Some((token, _)) = current.as_ref().filter(|(_, until)| now < *until) {
+        if let Some((token, renew_at)) = current.as_ref()
+            && now < *renew_at
+        {
             return Ok(token.clone());
         }
+
         let (token, lifetime) = match self.source.clone() {
             TokenSource::Provider { url, client_id, secret, scope, extensions } => {
                 let request = move || {
-                    request(&url, (&client_id, &secret), &scope)
-                        .map_err(|reason| format!("no token from {url}: {reason}"))
+                    request_token(&url, &client_id, &secret, &scope)
+                        .map_err(|reason| TokenError::Provider { url, reason })
                 };
                 let (token, lifetime) = chronik_env::blocking(request).await?;
-                let extensions =
-                    extensions.split(',').map(str::trim).filter(|pair| !pair.is_empty());
-                (
-                    Secret::new(
-                        Vec::from_iter([token.expose()].into_iter().chain(extensions))
-                            .join("\u{1}"),
-                    ),
-                    lifetime,
-                )
+                (with_extensions(&token, &extensions), lifetime)
             }
             TokenSource::Msk { region, login } => {
                 let key = match login {
@@ -107,35 +123,49 @@ impl Tokens {
                     AwsLogin::Role(source) => {
                         let role = Credentials::of_role(&source, &|name| {
                             env_var(name).filter(|value| !value.is_empty())
-                        })?;
-                        aws_key(&region, &role).await.map_err(|error| error.message)?
+                        })
+                        .map_err(TokenError::AwsRole)?;
+                        aws_key(&region, &role)
+                            .await
+                            .map_err(|error| TokenError::AwsRole(error.message))?
                     }
                 };
                 // The key of a role can end before the signature.
                 (aws::msk_token(&region, &key, self.clock.wall()), LIFETIME_DEFAULT)
             }
         };
+
         *current = Some((token.clone(), now.after(lifetime.min(LIFETIME_MAX) / 2)));
         Ok(token)
     }
 }
 
+/// Appends the comma-separated `extensions` to a token, with the separator of OAUTHBEARER.
+fn with_extensions(token: &Secret, extensions: &str) -> Secret {
+    let mut parts = vec![token.expose()];
+    parts.extend(extensions.split(',').map(str::trim).filter(|pair| !pair.is_empty()));
+    Secret::new(parts.join("\u{1}"))
+}
+
 /// A new token of a provider, and its lifetime. Blocks.
-fn request(
+fn request_token(
     url: &str,
-    (id, secret): (&str, &Secret),
+    id: &str,
+    secret: &Secret,
     scope: &str,
-) -> Result<(Secret, Duration), String> {
-    // As Kafka's Java client and librdkafka, without the escapes of a form.
+) -> Result<(Secret, Duration), ProviderError> {
+    // The ID and the secret are not form-encoded, as in Kafka's Java client and librdkafka.
     let authorization =
         Secret::new(format!("Basic {}", STANDARD.encode(format!("{id}:{}", secret.expose()))));
-    let fields = [("grant_type", "client_credentials"), ("scope", scope)];
-    let form = http::encode_form(&Vec::from_iter(
-        fields.into_iter().filter(|(_, value)| !value.is_empty()),
-    ));
-    let response = http::post_form(url, Some(authorization.expose()), &form)?;
-    let response: Value =
-        serde_json::from_slice(&response).map_err(|_| "the response is not JSON")?;
+    let mut fields = vec![("grant_type", "client_credentials")];
+    if !scope.is_empty() {
+        fields.push(("scope", scope));
+    }
+    let form = http::encode_form(&fields);
+    let response =
+        http::post_form(url, Some(authorization.expose()), &form).map_err(ProviderError::Http)?;
+
+    let response: Value = serde_json::from_slice(&response).map_err(|_| ProviderError::NotJson)?;
     let token = response
         .get("access_token")
         .and_then(Value::as_str)
@@ -144,7 +174,7 @@ fn request(
         .get("expires_in")
         .and_then(|value| value.as_u64().or_else(|| value.as_str()?.parse().ok()));
     Ok((
-        Secret::new(token.ok_or("the response has no access_token")?),
+        Secret::new(token.ok_or(ProviderError::NoToken)?),
         lifetime.map_or(LIFETIME_DEFAULT, Duration::from_secs),
     ))
 }

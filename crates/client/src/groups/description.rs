@@ -66,7 +66,8 @@ pub struct GroupMember {
     pub topics: Vec<String>,
     /// The regular expression of further subscribed topics.
     pub pattern: Option<String>,
-    /// The assigned partitions, in order, without those that it must revoke. In a streams group, those of its active tasks.
+    /// The assigned partitions, in order, without those that the member must revoke. In a streams
+    /// group, the partitions of its active tasks.
     pub partitions: Vec<PartitionName>,
     /// The partitions after the rebalance, in consumer and streams groups.
     pub target: Option<Vec<PartitionName>>,
@@ -98,16 +99,18 @@ async fn describe(
         if missing.is_empty() {
             break;
         }
+
         let described = match kind {
-            GroupType::Classic => classic(&coordinator, &missing).await,
-            GroupType::Consumer => consumer(&coordinator, &missing).await,
-            GroupType::Share => share(&coordinator, &missing).await,
+            GroupType::Classic => describe_classic(&coordinator, &missing).await,
+            GroupType::Consumer => describe_consumer(&coordinator, &missing).await,
+            GroupType::Share => describe_share(&coordinator, &missing).await,
             GroupType::Streams => streams::describe(&coordinator, &missing).await,
         };
         let described = match described {
             Err(Error::Unsupported { .. }) if kind != GroupType::Classic => continue,
             described => described?,
         };
+
         missing.clear();
         for (id, result) in described {
             let is_missing = match &result {
@@ -120,16 +123,18 @@ async fn describe(
             if is_missing { missing.push(id) } else { results.push((id, result)) }
         }
     }
+
     results.extend(missing.into_iter().map(|id| (id, Err(ErrorCode::GroupIdNotFound.into()))));
     Ok(results)
 }
 
-async fn classic(
+async fn describe_classic(
     coordinator: &Connection,
     groups: &[String],
 ) -> Result<Results<String, Group>, Error> {
     let groups = groups.iter().map(Into::into).collect();
     let reply = coordinator.call(&DescribeGroupsRequest { groups, ..Default::default() }).await?;
+
     let groups = reply.decode()?.groups;
     let results = groups.iter().map(|group| {
         let check = Rejection::check(group.error_code, group.error_message.as_deref());
@@ -146,10 +151,11 @@ fn classic_group(group: &DescribedGroup<'_>) -> Group {
         GroupMember {
             instance_id: member.group_instance_id.as_deref().map(str::to_owned),
             is_classic: true,
-            partitions: assignment.map(|found| assigned(&found)).unwrap_or_default(),
+            partitions: assignment.map(|decoded| assigned(&decoded)).unwrap_or_default(),
             ..GroupMember::new(&member.member_id, &member.client_id, &member.client_host)
         }
     });
+
     Group {
         state: group.group_state.to_string(),
         assignor: group.protocol_data.to_string(),
@@ -158,17 +164,19 @@ fn classic_group(group: &DescribedGroup<'_>) -> Group {
     }
 }
 
-async fn consumer(
+async fn describe_consumer(
     coordinator: &Connection,
     groups: &[String],
 ) -> Result<Results<String, Group>, Error> {
     let group_ids = groups.iter().map(Into::into).collect();
     let request = ConsumerGroupDescribeRequest { group_ids, ..Default::default() };
     let reply = coordinator.call(&request).await?;
+
     let results = reply.decode()?.groups.into_iter().map(|group| {
         let members = group.members.iter().map(|member| {
-            let [current, target] = [&member.assignment, &member.target_assignment].map(|one| {
-                let topics = one.topic_partitions.iter();
+            let assignments = [&member.assignment, &member.target_assignment];
+            let [current, target] = assignments.map(|assignment| {
+                let topics = assignment.topic_partitions.iter();
                 names(topics.map(|topic| (&*topic.topic_name, &*topic.partitions)))
             });
             let pattern = member.subscribed_topic_regex.as_deref();
@@ -183,6 +191,7 @@ async fn consumer(
                 ..GroupMember::new(&member.member_id, &member.client_id, &member.client_host)
             }
         });
+
         let described = Group {
             kind: GroupType::Consumer,
             state: group.group_state.to_string(),
@@ -198,13 +207,14 @@ async fn consumer(
     Ok(results.collect())
 }
 
-async fn share(
+async fn describe_share(
     coordinator: &Connection,
     groups: &[String],
 ) -> Result<Results<String, Group>, Error> {
     let group_ids = groups.iter().map(Into::into).collect();
     let request = ShareGroupDescribeRequest { group_ids, ..Default::default() };
     let reply = coordinator.call(&request).await?;
+
     let results = reply.decode()?.groups.into_iter().map(|group| {
         let members = group.members.iter().map(|member| {
             let topics = member.assignment.topic_partitions.iter();
@@ -215,6 +225,7 @@ async fn share(
                 ..GroupMember::new(&member.member_id, &member.client_id, &member.client_host)
             }
         });
+
         let described = Group {
             kind: GroupType::Share,
             state: group.group_state.to_string(),

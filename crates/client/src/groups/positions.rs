@@ -37,16 +37,17 @@ impl Client {
         &self,
         groups: Vec<(String, GroupType)>,
     ) -> Result<Results<String, GroupPositions>, Error> {
-        self.call_coordinators(groups, request).await
+        self.call_coordinators(groups, request_positions).await
     }
 }
 
-async fn request(
+async fn request_positions(
     coordinator: Connection,
     groups: Vec<(String, GroupType)>,
 ) -> Result<Results<String, GroupPositions>, Error> {
     let (share, others): (Vec<_>, Vec<_>) =
         groups.into_iter().partition(|(_, kind)| *kind == GroupType::Share);
+
     let mut results = Vec::new();
     if !share.is_empty() {
         results = start_offsets(&coordinator, &share).await?;
@@ -54,14 +55,18 @@ async fn request(
     if !others.is_empty() {
         let others = others.into_iter().map(|(group, _)| (group, ())).collect();
         let committed = fetch_offsets(coordinator, others).await?;
-        results.extend(committed.into_iter().map(|(group, found)| (group, found.map(positions))));
+        for (group, offsets) in committed {
+            results.push((group, offsets.map(positions)));
+        }
     }
     Ok(results)
 }
 
 fn positions(offsets: GroupOffsets) -> GroupPositions {
-    let offsets = offsets.into_iter();
-    offsets.map(|(name, one)| (name, GroupPosition { offset: one.offset, lag: None })).collect()
+    offsets
+        .into_iter()
+        .map(|(name, committed)| (name, GroupPosition { offset: committed.offset, lag: None }))
+        .collect()
 }
 
 async fn start_offsets(
@@ -73,6 +78,7 @@ async fn start_offsets(
         topics: None,
     };
     let request = DescribeShareGroupOffsetsRequest { groups: groups.iter().map(group).collect() };
+
     let reply = match coordinator.call(&request).await {
         // Kafka 4.0 lists share groups without this request, which must not hide the other groups.
         Err(Error::Unsupported { .. }) => {
@@ -81,34 +87,36 @@ async fn start_offsets(
         }
         reply => reply?,
     };
+
     let results = reply.decode()?.groups.into_iter().map(|group| {
         let mut positions = GroupPositions::new();
         let mut check = Rejection::check(group.error_code, group.error_message.as_deref());
         for topic in &group.topics {
             let name: Arc<str> = (*topic.topic_name).into();
-            for one in &topic.partitions {
-                match Rejection::check(one.error_code, one.error_message.as_deref()) {
-                    Ok(()) if one.start_offset >= 0 => {
-                        let lag = Some(one.lag).filter(|lag| *lag >= 0);
-                        let partition = PartitionName::new(name.clone(), one.partition_index);
-                        positions
-                            .insert(partition, GroupPosition { offset: one.start_offset, lag });
+            for partition in &topic.partitions {
+                match Rejection::check(partition.error_code, partition.error_message.as_deref()) {
+                    Ok(()) if partition.start_offset >= 0 => {
+                        let lag = (partition.lag >= 0).then_some(partition.lag);
+                        let position = GroupPosition { offset: partition.start_offset, lag };
+                        let key = PartitionName::new(name.clone(), partition.partition_index);
+                        positions.insert(key, position);
                     }
                     // A position that is unknown for now must not look like that of a new partition.
-                    Err(rejection) if is_about_state(rejection.code) => {
+                    Err(rejection) if is_share_coordinator_unavailable(rejection.code) => {
                         check = check.and(Err(rejection));
                     }
                     _ => {}
                 }
             }
         }
+
         (group.group_id.to_string(), check.map(|()| positions))
     });
     Ok(results.collect())
 }
 
 /// Whether the coordinator of the state of a share partition is not available.
-fn is_about_state(code: ErrorCode) -> bool {
+fn is_share_coordinator_unavailable(code: ErrorCode) -> bool {
     matches!(
         code,
         ErrorCode::CoordinatorLoadInProgress

@@ -82,12 +82,17 @@ impl Topology {
     /// The partitions that these tasks read. A source topic can have fewer partitions than the others.
     fn partitions(&self, tasks: &[Task]) -> Vec<PartitionName> {
         names(tasks.iter().flat_map(|task| {
-            let at = self.subtopologies.binary_search_by(|one| one.id.cmp(&task.subtopology));
-            let found = at.ok().and_then(|at| self.subtopologies.get(at)).into_iter();
-            let topics = found
-                .flat_map(|one| one.source_topics.iter().chain(&one.repartition_source_topics));
+            let subtopology = self.subtopology(&task.subtopology);
+            let topics = subtopology
+                .into_iter()
+                .flat_map(|part| part.source_topics.iter().chain(&part.repartition_source_topics));
             topics.map(|topic| (topic.as_str(), std::slice::from_ref(&task.partition)))
         }))
+    }
+
+    fn subtopology(&self, id: &str) -> Option<&Subtopology> {
+        let index = self.subtopologies.binary_search_by(|part| part.id.as_str().cmp(id)).ok()?;
+        self.subtopologies.get(index)
     }
 }
 
@@ -98,29 +103,33 @@ pub(super) async fn describe(
     let group_ids = groups.iter().map(Into::into).collect();
     let request = StreamsGroupDescribeRequest { group_ids, ..Default::default() };
     let reply = coordinator.call(&request).await?;
+
     let results = reply.decode()?.groups.into_iter().map(|group| {
         let topology = group.topology.as_ref().map(|topology| {
-            let parts = topology.subtopologies.iter().flatten().map(|one| Subtopology {
-                id: one.subtopology_id.to_string(),
-                source_topics: sorted(&one.source_topics),
+            let parts = topology.subtopologies.iter().flatten().map(|part| Subtopology {
+                id: part.subtopology_id.to_string(),
+                source_topics: sorted(&part.source_topics),
                 repartition_source_topics: sorted(
-                    one.repartition_source_topics.iter().map(|topic| &topic.name),
+                    part.repartition_source_topics.iter().map(|topic| &topic.name),
                 ),
-                repartition_sink_topics: sorted(&one.repartition_sink_topics),
+                repartition_sink_topics: sorted(&part.repartition_sink_topics),
                 changelog_topics: sorted(
-                    one.state_changelog_topics.iter().map(|topic| &topic.name),
+                    part.state_changelog_topics.iter().map(|topic| &topic.name),
                 ),
             });
             let mut subtopologies: Vec<_> = parts.collect();
             subtopologies.sort_by(|a, b| a.id.cmp(&b.id));
             Topology { epoch: topology.epoch, subtopologies }
         });
+
         let partitions = |tasks: &Tasks| {
             topology.as_ref().map(|known| known.partitions(&tasks.active)).unwrap_or_default()
         };
         let members = group.members.iter().map(|member| {
-            let [current, target] = [&member.assignment, &member.target_assignment].map(|one| {
-                let roles = [&one.active_tasks, &one.standby_tasks, &one.warmup_tasks];
+            let assignments = [&member.assignment, &member.target_assignment];
+            let [current, target] = assignments.map(|assignment| {
+                let roles =
+                    [&assignment.active_tasks, &assignment.standby_tasks, &assignment.warmup_tasks];
                 let [active, standby, warmup] = roles.map(|role| {
                     tasks(role.iter().map(|ids| (&*ids.subtopology_id, &*ids.partitions)))
                 });
@@ -142,6 +151,7 @@ pub(super) async fn describe(
             }
         });
         let members = members.collect();
+
         let described = Group {
             kind: GroupType::Streams,
             state: group.group_state.to_string(),

@@ -6,8 +6,9 @@ use chronik_protocol::messages::AcknowledgementBatch;
 
 use super::PartitionKey;
 
-/// The types of acknowledgements that are not outcomes: an offset without a record, and a new lock.
+/// The type of the acknowledgement of an offset without a record.
 pub(super) const GAP: i8 = 0;
+/// The type of an acknowledgement that restarts the lock of a record.
 pub(super) const RENEW: i8 = 4;
 
 /// Offsets with the type of their acknowledgement.
@@ -30,12 +31,12 @@ impl Acknowledgements {
     }
 
     pub fn has_renewals(&self) -> bool {
-        self.0.values().flatten().any(|one| one.kind == RENEW)
+        self.0.values().flatten().any(|range| range.kind == RENEW)
     }
 
     pub fn append(&mut self, other: Self) {
-        for (key, all) in other.0 {
-            self.0.entry(key).or_default().extend(all);
+        for (key, ranges) in other.0 {
+            self.0.entry(key).or_default().extend(ranges);
         }
     }
 
@@ -43,22 +44,23 @@ impl Acknowledgements {
         if offsets.is_empty() {
             return;
         }
-        let all = self.0.entry(key).or_default();
+
+        let ranges = self.0.entry(key).or_default();
         let follows = |last: &&mut Acknowledgement| {
             last.kind == kind && last.offsets.end().checked_add(1) == Some(*offsets.start())
         };
-        match all.last_mut().filter(follows) {
+        match ranges.last_mut().filter(follows) {
             Some(last) => last.offsets = *last.offsets.start()..=*offsets.end(),
-            None => all.push(Acknowledgement { offsets, kind }),
+            None => ranges.push(Acknowledgement { offsets, kind }),
         }
     }
 
     /// The batches of a partition, in the order of their offsets.
     pub fn batches(&self, key: PartitionKey) -> Vec<AcknowledgementBatch> {
-        let batches = self.0.get(&key).into_iter().flatten().map(|one| AcknowledgementBatch {
-            first_offset: *one.offsets.start(),
-            last_offset: *one.offsets.end(),
-            acknowledge_types: vec![one.kind],
+        let batches = self.0.get(&key).into_iter().flatten().map(|range| AcknowledgementBatch {
+            first_offset: *range.offsets.start(),
+            last_offset: *range.offsets.end(),
+            acknowledge_types: vec![range.kind],
         });
         let mut batches: Vec<_> = batches.collect();
         batches.sort_by_key(|batch| batch.first_offset);
@@ -67,9 +69,11 @@ impl Acknowledgements {
 
     /// Removes a partition. Returns the number of its records with an outcome.
     pub fn take(&mut self, key: PartitionKey) -> u64 {
-        let all = self.0.remove(&key).into_iter().flatten();
-        let outcomes = all.filter(|one| !matches!(one.kind, GAP | RENEW));
-        outcomes.map(|one| one.offsets.end().abs_diff(*one.offsets.start()).saturating_add(1)).sum()
+        let ranges = self.0.remove(&key).into_iter().flatten();
+        let outcomes = ranges.filter(|range| !matches!(range.kind, GAP | RENEW));
+        outcomes
+            .map(|range| range.offsets.end().abs_diff(*range.offsets.start()).saturating_add(1))
+            .sum()
     }
 
     pub fn take_all(&mut self) -> u64 {

@@ -28,17 +28,20 @@ impl Acquired<'_> {
     ) -> Result<(), Error> {
         let Self { key, name, ranges, bytes } = *self;
         let Some(from) = ranges.iter().map(|range| range.first_offset).min() else { return Ok(()) };
+
         let extracted = extract(name, from, bytes, &[], bytes_left, DECOMPRESSED_BYTES_MAX);
         let extracted = extracted.map_err(|error| Error::Corrupt {
             partition: name.clone(),
             offset: from,
             reason: error.to_string(),
         })?;
+
         // Only offsets before this one are known to have no record.
         let known_end = if *bytes_left == 0 { extracted.next_offset } else { i64::MAX };
         let mut records = extracted.records.into_iter().peekable();
         let mut ranges: Vec<_> = ranges.iter().collect();
         ranges.sort_by_key(|range| range.first_offset);
+
         for &AcquiredRecords { first_offset, last_offset, delivery_count } in ranges {
             let mut next = first_offset;
             while let Some(consumed) = records.next_if(|record| record.offset <= last_offset) {
@@ -54,6 +57,9 @@ impl Acquired<'_> {
                     });
                 }
             }
+
+            // The rest of the range is a gap only as far as the batches were decoded. Later offsets
+            // can have records, so they are released for another delivery.
             result.unread.add(key, next..=last_offset.min(known_end.saturating_sub(1)), GAP);
             result.unread.add(key, next.max(known_end)..=last_offset, Outcome::Release as i8);
         }

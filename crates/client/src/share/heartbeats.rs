@@ -46,6 +46,7 @@ impl Heartbeats {
         let member = Arc::new(Member { group: group.to_owned(), id, topics });
         let (sender, assignment) = watch::channel(Assignment::new());
         let mut state = Sender::new(client, &member, JOIN_EPOCH, sender);
+
         let mut retry = Retry::new(client.env(), client.timeout());
         let interval = loop {
             match state.send().await {
@@ -53,6 +54,7 @@ impl Heartbeats {
                 result => break result?,
             }
         };
+
         let mut task = JoinSet::new();
         task.spawn(state.run(interval));
         Ok(Self { client: client.clone(), member, assignment, task })
@@ -105,19 +107,20 @@ impl Sender {
     }
 
     async fn run(mut self, mut interval: Duration) -> Error {
-        let mut short = PAUSE_MIN;
+        let mut backoff = PAUSE_MIN;
         loop {
             // The first partitions of a group are assigned after the initialization of their state.
             let pause = match &self.coordinator {
-                None => short.min(ERROR_PAUSE_MAX),
-                Some(_) if self.assignment.borrow().is_empty() => short.min(interval),
+                None => backoff.min(ERROR_PAUSE_MAX),
+                Some(_) if self.assignment.borrow().is_empty() => backoff.min(interval),
                 Some(_) => {
-                    short = PAUSE_MIN;
+                    backoff = PAUSE_MIN;
                     interval
                 }
             };
             tokio::time::sleep(pause).await;
-            short = (short * 3 / 2).min(interval);
+            backoff = (backoff * 3 / 2).min(interval);
+
             match self.send().await {
                 Ok(next) => interval = next,
                 Err(error) if self.epoch != JOIN_EPOCH && is_removal(&error) => {
@@ -138,6 +141,7 @@ impl Sender {
             Some(coordinator) => coordinator,
             None => self.client.coordinator(group).await?,
         };
+
         let request = ShareGroupHeartbeatRequest {
             group_id: group.as_str().into(),
             member_id: id.as_str().into(),
@@ -148,6 +152,7 @@ impl Sender {
         };
         let reply = coordinator.call(&request).await?;
         let response = reply.decode()?;
+
         let check = Rejection::check(response.error_code, response.error_message.as_deref());
         check.map_err(|mut rejection| {
             // A missing group would have been created.
@@ -156,6 +161,7 @@ impl Sender {
             }
             rejection.about(format!("group {group}"))
         })?;
+
         self.epoch = response.member_epoch;
         self.coordinator = Some(coordinator);
         if let Some(assignment) = &response.assignment {
@@ -164,6 +170,7 @@ impl Sender {
             });
             self.assignment.send_replace(partitions.collect());
         }
+
         let interval = u64::try_from(response.heartbeat_interval_ms).unwrap_or(0);
         Ok(Duration::from_millis(interval).max(PAUSE_MIN))
     }

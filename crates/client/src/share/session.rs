@@ -88,9 +88,11 @@ impl Session {
     /// # Errors
     /// The session has ended, with this number of outcomes that were not sent.
     pub fn complete(&mut self, exchanged: &mut Exchanged) -> Result<(), u64> {
+        debug_assert!(self.is_busy(), "a share session has a result without a request in flight");
         let Some(connection) = exchanged.connection.take() else {
             return Err(self.acknowledgements.take_all());
         };
+
         self.in_flight = None;
         self.connection = Some(connection);
         if !exchanged.is_unsent {
@@ -116,9 +118,11 @@ pub(super) struct Exchange {
     session: u64,
     epoch: i32,
     connection: Option<Connection>,
-    /// The partitions of the session, those that are new in it, and those that leave it.
+    /// The partitions of the session.
     partitions: Partitions,
+    /// The partitions that join the session with this request.
     added: Vec<PartitionKey>,
+    /// The partitions that leave the session with this request.
     removed: Vec<PartitionKey>,
     acknowledgements: Acknowledgements,
 }
@@ -152,22 +156,28 @@ impl Exchange {
         if session.is_busy() {
             return None;
         }
+
         session.in_flight = Some(purpose);
         let acknowledgements = std::mem::take(&mut session.acknowledgements);
+
         let mut added = Vec::new();
         let mut removed = Vec::new();
         if let (Purpose::Fetch(..), Some(assigned)) = (purpose, assigned) {
-            let is_kept = |key: &&PartitionKey| {
-                assigned.contains_key(*key) || acknowledgements.contains(**key)
-            };
-            removed.extend(session.partitions.keys().filter(|key| !is_kept(key)));
+            // A partition that is no longer assigned stays until its acknowledgements are sent.
+            for key in session.partitions.keys() {
+                if !assigned.contains_key(key) && !acknowledgements.contains(*key) {
+                    removed.push(*key);
+                }
+            }
             session.partitions.retain(|key, _| removed.binary_search(key).is_err());
+
             for (key, name) in assigned {
-                added.extend(
-                    session.partitions.insert(*key, name.clone()).is_none().then_some(*key),
-                );
+                if session.partitions.insert(*key, name.clone()).is_none() {
+                    added.push(*key);
+                }
             }
         }
+
         Some(Self {
             member,
             purpose,
@@ -192,15 +202,20 @@ impl Exchange {
                 Purpose::Fetch(options, wait) => {
                     self.fetch(&connection, options, wait, &mut result).await?
                 }
-                _ => self.acknowledge(&connection, &mut result).await?,
+                Purpose::Acknowledge | Purpose::Close => {
+                    self.acknowledge(&connection, &mut result).await?
+                }
             }
             Ok::<_, Error>(connection)
         };
+
         match sent.await {
             // An incremental response omits partitions without news.
             Ok(connection) => {
                 result.confirmations.confirmed += self.acknowledgements.take_all();
-                result.connection = Some(connection).filter(|_| self.epoch != FINAL_EPOCH);
+                if self.epoch != FINAL_EPOCH {
+                    result.connection = Some(connection);
+                }
             }
             Err(error) => {
                 result.confirmations.fail(self.acknowledgements.take_all(), &error);
@@ -226,6 +241,7 @@ impl Exchange {
         let topics = topics.map(|(topic_id, partitions)| ShareFetchTopic { topic_id, partitions });
         let removed = by_topic(self.removed.iter().copied(), |key| key.1)
             .map(|(topic_id, partitions)| ShareForgottenTopic { topic_id, partitions });
+
         let member = Arc::clone(&self.member);
         let request = ShareFetchRequest {
             group_id: Some(member.group.as_str().into()),
@@ -241,17 +257,21 @@ impl Exchange {
             topics: topics.collect(),
             forgotten_topics_data: removed.collect(),
         };
+
         let reply = connection.call_up_to(i16::MAX, &request, wait).await?;
         let response = reply.decode()?;
         self.check(response.error_code, response.error_message.as_deref())?;
+
         let lock_ms = u64::try_from(response.acquisition_lock_timeout_ms).ok();
         result.lock_duration = lock_ms.filter(|ms| *ms > 0).map(Duration::from_millis);
+
         let mut bytes_left = EXTRACTED_BYTES_MAX;
         for topic in &response.responses {
             for data in &topic.partitions {
                 let key = (TopicId(topic.topic_id), data.partition_index);
                 let message = data.acknowledge_error_message.as_deref();
                 self.confirm(key, Rejection::check(data.acknowledge_error_code, message), result);
+
                 let Some(name) = self.partitions.get(&key) else { continue };
                 let bytes = if let Records::Borrowed(bytes) = data.records { bytes } else { &[] };
                 let acquired = Acquired { key, name, ranges: &data.acquired_records, bytes };
@@ -260,7 +280,10 @@ impl Exchange {
                     .and_then(|()| acquired.deliver(self.session, &mut bytes_left, result));
                 if let Err(error) = read {
                     result.failed.push(key);
-                    result.error = result.error.take().filter(super::is_lasting).or(Some(error));
+                    // A lasting error must reach the caller, so no later error replaces it.
+                    if !result.error.as_ref().is_some_and(super::is_lasting) {
+                        result.error = Some(error);
+                    }
                 }
             }
         }
@@ -278,6 +301,7 @@ impl Exchange {
         if result.is_unsent {
             return Ok(());
         }
+
         let topics = by_topic(self.acknowledgements.partitions(), |key| AcknowledgePartition {
             partition_index: key.1,
             acknowledgement_batches: self.acknowledgements.batches(key),
@@ -291,13 +315,16 @@ impl Exchange {
             is_renew_ack,
             topics: topics.collect(),
         };
+
         let reply = connection.call(&request).await?;
         let response = reply.decode()?;
         self.check(response.error_code, response.error_message.as_deref())?;
+
         for topic in &response.responses {
-            for one in &topic.partitions {
-                let check = Rejection::check(one.error_code, one.error_message.as_deref());
-                self.confirm((TopicId(topic.topic_id), one.partition_index), check, result);
+            for partition in &topic.partitions {
+                let check =
+                    Rejection::check(partition.error_code, partition.error_message.as_deref());
+                self.confirm((TopicId(topic.topic_id), partition.partition_index), check, result);
             }
         }
         Ok(())

@@ -33,6 +33,10 @@ fn sha256(text: &str) -> String {
     hex(digest::digest(&digest::SHA256, text.as_bytes()))
 }
 
+fn hmac_sha256(key: &[u8], text: &str) -> Vec<u8> {
+    hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes()).as_ref().to_vec()
+}
+
 fn signed_url(request: &Request<'_>, key: &AwsKey, now: Timestamp) -> String {
     let Request { host, path, query, region, service, payload_hash } = *request;
     let now = jiff::Timestamp::from_millisecond(now.0).unwrap_or_default();
@@ -40,6 +44,7 @@ fn signed_url(request: &Request<'_>, key: &AwsKey, now: Timestamp) -> String {
     let day = now.strftime("%Y%m%d").to_string();
     let scope = [&day, region, service, "aws4_request"];
     let credential = format!("{}/{}", key.id, scope.join("/"));
+
     let mut query = query.to_vec();
     query.extend([
         ("X-Amz-Algorithm", ALGORITHM),
@@ -47,18 +52,20 @@ fn signed_url(request: &Request<'_>, key: &AwsKey, now: Timestamp) -> String {
         ("X-Amz-Date", &time),
         ("X-Amz-SignedHeaders", "host"),
     ]);
-    query.extend(key.session_token.as_ref().map(|token| ("X-Amz-Security-Token", token.expose())));
+    if let Some(token) = &key.session_token {
+        query.push(("X-Amz-Security-Token", token.expose()));
+    }
     query.sort_unstable();
     let query = encode_form(&query);
+
     let canonical = format!("GET\n{path}\n{query}\nhost:{host}\n\nhost\n{payload_hash}");
     let text = format!("{ALGORITHM}\n{time}\n{}\n{}", scope.join("/"), sha256(&canonical));
-    let sign = |key: Vec<u8>, part: &str| {
-        hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &key), part.as_bytes()).as_ref().to_vec()
-    };
-    let signature = scope
-        .into_iter()
-        .chain([&*text])
-        .fold(format!("AWS4{}", key.secret.expose()).into_bytes(), sign);
+
+    let mut signing_key = format!("AWS4{}", key.secret.expose()).into_bytes();
+    for part in scope {
+        signing_key = hmac_sha256(&signing_key, part);
+    }
+    let signature = hmac_sha256(&signing_key, &text);
     format!("https://{host}{path}?{query}&X-Amz-Signature={}", hex(signature))
 }
 
