@@ -83,43 +83,51 @@ pub struct DeadLetterConfig {
     pub creates_topic: bool,
 }
 
+/// The names of the keys from which a [`MembershipConfig`] is read.
+struct MembershipKeys {
+    session_timeout: &'static str,
+    heartbeat_interval: &'static str,
+    assignment_interval: &'static str,
+    members_max: &'static str,
+}
+
 impl GroupConfig {
     /// The settings of a consumer group.
     #[must_use]
     pub fn consumer(&self) -> MembershipConfig {
-        self.membership([
-            "consumer.session.timeout.ms",
-            "consumer.heartbeat.interval.ms",
-            "consumer.assignment.interval.ms",
-            "group.consumer.max.size",
-        ])
+        self.membership(&MembershipKeys {
+            session_timeout: "consumer.session.timeout.ms",
+            heartbeat_interval: "consumer.heartbeat.interval.ms",
+            assignment_interval: "consumer.assignment.interval.ms",
+            members_max: "group.consumer.max.size",
+        })
     }
 
     /// The settings of a share group.
     #[must_use]
     pub fn share(&self) -> MembershipConfig {
-        self.membership([
-            "share.session.timeout.ms",
-            "share.heartbeat.interval.ms",
-            "share.assignment.interval.ms",
-            "group.share.max.size",
-        ])
+        self.membership(&MembershipKeys {
+            session_timeout: "share.session.timeout.ms",
+            heartbeat_interval: "share.heartbeat.interval.ms",
+            assignment_interval: "share.assignment.interval.ms",
+            members_max: "group.share.max.size",
+        })
     }
 
     /// The settings of a streams group.
     #[must_use]
     pub fn streams(&self) -> MembershipConfig {
-        self.membership([
-            "streams.session.timeout.ms",
-            "streams.heartbeat.interval.ms",
-            "streams.assignment.interval.ms",
-            "group.streams.max.size",
-        ])
+        self.membership(&MembershipKeys {
+            session_timeout: "streams.session.timeout.ms",
+            heartbeat_interval: "streams.heartbeat.interval.ms",
+            assignment_interval: "streams.assignment.interval.ms",
+            members_max: "group.streams.max.size",
+        })
     }
 
-    fn membership(&self, [session, heartbeat, assignment, size]: [&str; 4]) -> MembershipConfig {
-        let session_timeout = self.millis(session);
-        let heartbeat = self.millis(heartbeat);
+    fn membership(&self, keys: &MembershipKeys) -> MembershipConfig {
+        let session_timeout = self.millis(keys.session_timeout);
+        let heartbeat = self.millis(keys.heartbeat_interval);
         MembershipConfig {
             session_timeout,
             heartbeat_interval: if heartbeat < session_timeout {
@@ -127,8 +135,8 @@ impl GroupConfig {
             } else {
                 session_timeout / 3
             },
-            assignment_interval: self.millis(assignment),
-            members_max: self.size(size),
+            assignment_interval: self.millis(keys.assignment_interval),
+            members_max: self.size(keys.members_max),
         }
     }
 
@@ -241,8 +249,8 @@ impl GroupConfig {
 
 /// The assignor of consumer groups with this name or class.
 pub(crate) fn consumer_assignor(text: &str) -> Option<&'static str> {
-    let found = CONSUMER_ASSIGNORS.iter().find(|(name, class)| text == *name || text == *class);
-    found.map(|(name, _)| *name)
+    let assignor = CONSUMER_ASSIGNORS.iter().find(|(name, class)| text == *name || text == *class);
+    assignor.map(|(name, _)| *name)
 }
 
 /// Typed values of group keys, and of the broker keys for groups.
@@ -253,6 +261,7 @@ impl Layers<'_> {
             let set = self.set_broker_value(name).and_then(|text| key.parse(text).ok());
             return set.or_else(|| key.parse(key.default?).ok());
         };
+
         let own = self.topic.get(name).and_then(|text| key.parse(text).ok());
         own.or_else(|| match key.synonyms.first() {
             Some(synonym) => self.first_valid(synonym.name),

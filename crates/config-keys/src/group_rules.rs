@@ -12,7 +12,10 @@ const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 /// The dead-letter topic that a value of a group's key names, if it does.
 #[must_use]
 pub fn dead_letter_topic(key: &str, value: &str) -> Option<String> {
-    match group_key(key).filter(|_| key == DEAD_LETTER_TOPIC)?.parse(value) {
+    if key != DEAD_LETTER_TOPIC {
+        return None;
+    }
+    match group_key(key)?.parse(value) {
         Ok(Value::Text(topic)) if !topic.is_empty() => Some(topic),
         _ => None,
     }
@@ -32,7 +35,8 @@ fn session_keys() -> [[String; 2]; 3] {
 pub fn validate_group_configs(layers: &Layers<'_>, changed: &ConfigMap) -> Result<(), String> {
     for (name, text) in changed {
         let key = group_key(name).ok_or_else(|| format!("Unknown group config name: {name}"))?;
-        match (key.parse(text).map_err(|error| error.to_string())?, layers.bounds(name)) {
+        let value = key.parse(text).map_err(|error| error.to_string())?;
+        match (value, layers.bounds(name)) {
             (Value::Number(number), Some((min, max))) if !(min..=max).contains(&number) => {
                 return Err(format!("{name} must be in the range {min} to {max} inclusive."));
             }
@@ -48,6 +52,7 @@ pub fn validate_group_configs(layers: &Layers<'_>, changed: &ConfigMap) -> Resul
             _ => {}
         }
     }
+
     for [session, heartbeat] in session_keys() {
         let is_changed = changed.contains_key(&session) || changed.contains_key(&heartbeat);
         if is_changed && layers.bounded(&session) <= layers.bounded(&heartbeat) {
@@ -64,26 +69,30 @@ pub fn group_default_notices(static_broker: &ConfigMap) -> Vec<String> {
     let layers = Layers { static_broker, ..Layers::defaults() };
     let mut notices = Vec::new();
     for key in group_keys() {
-        let (Some(default), Some((min_key, max_key))) =
-            (key.synonyms.first(), crate::group::bounds(key.name))
-        else {
-            continue;
-        };
+        let Some(default) = key.synonyms.first() else { continue };
+        let Some((min_key, max_key)) = crate::group::bounds(key.name) else { continue };
+
         let name = default.name;
         let set = layers.number(key.name);
         let used = layers.bounded(key.name);
         if set != used {
-            let bound = min_key.filter(|_| used < layers.number(max_key)).unwrap_or(max_key);
+            let bound = match min_key {
+                Some(min_key) if used < layers.number(max_key) => min_key,
+                _ => max_key,
+            };
             notices.push(format!("{name} is {set}, but {bound} limits it to {used}; change both"));
         }
     }
+
     for [session, heartbeat] in session_keys() {
         if layers.bounded(&session) <= layers.bounded(&heartbeat) {
             notices.push(format!(
-                "group.{heartbeat} is not less than group.{session}, so a third of the timeout applies"
+                "group.{heartbeat} is not less than group.{session}, so a third of the timeout \
+                 applies"
             ));
         }
     }
+
     let assignors = layers.list("group.consumer.assignors");
     for unknown in assignors.iter().filter(|name| consumer_assignor(name).is_none()) {
         notices.push(format!(

@@ -29,6 +29,7 @@ fn iso_duration(text: &str) -> Option<Duration> {
     let text = text.to_ascii_uppercase().replace(',', ".");
     let period = text.strip_prefix('P').filter(|rest| !rest.is_empty() && !rest.ends_with('T'))?;
     let (mut date, mut time) = period.split_once('T').unwrap_or((period, ""));
+
     let days = take(&mut date, 'D');
     let hours = take(&mut time, 'H');
     let minutes = take(&mut time, 'M');
@@ -38,6 +39,7 @@ fn iso_duration(text: &str) -> Option<Duration> {
     if !(date.is_empty() && time.is_empty() && is_fraction) {
         return None;
     }
+
     let mut total = Duration::from_nanos(format!("{fraction:0<9}").parse().ok()?);
     for (count, unit) in [(days, 86_400), (hours, 3600), (minutes, 60), (seconds, 1)] {
         let seconds = count.parse::<u64>().ok()?.checked_mul(unit)?;

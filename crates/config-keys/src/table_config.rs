@@ -27,7 +27,7 @@ impl TableMode {
     /// The mode with this name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        [Self::Append, Self::Latest, Self::Debezium].into_iter().find(|one| one.name() == name)
+        [Self::Append, Self::Latest, Self::Debezium].into_iter().find(|mode| mode.name() == name)
     }
 
     /// Whether a record replaces the row of its key.
@@ -62,7 +62,9 @@ impl PartitionTransform {
     /// The transform with this name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        [Self::Day, Self::Hour, Self::Identity].into_iter().find(|one| one.name() == name)
+        [Self::Day, Self::Hour, Self::Identity]
+            .into_iter()
+            .find(|transform| transform.name() == name)
     }
 }
 

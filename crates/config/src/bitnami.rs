@@ -25,16 +25,18 @@ impl ClientUsers {
             let items = values.flat_map(|(_, value)| value.split([',', ';', ' ']));
             items.filter(|item| !item.is_empty()).collect::<Vec<_>>()
         });
+
         // Without passwords, other keys can define the users.
         if !passwords.is_empty() && users.len() != passwords.len() {
             let users = users.len();
             let passwords = passwords.len();
             let reason = format!(
-                "the number of names, {users}, differs from that in {PASSWORDS}, {passwords}; set one password for \
-                 each user, separated by commas"
+                "the number of names, {users}, differs from that in {PASSWORDS}, {passwords}; \
+                 set one password for each user, separated by commas"
             );
             return Err(ConfigError::Syntax { origin: origin(), reason });
         }
+
         let pairs = users.into_iter().zip(passwords);
         Ok(Self(pairs.map(|(user, password)| (user.to_owned(), Secret::new(password))).collect()))
     }

@@ -10,12 +10,13 @@ type Table = [(&'static str, &'static str)];
 const REFUSED: &Table = &[
     (
         "zookeeper.metadata.migration.enable",
-        "metadata cannot be migrated from ZooKeeper; remove the key, and copy the topics with a client",
+        "metadata cannot be migrated from ZooKeeper; remove the key, and copy the topics with a \
+         client",
     ),
     (
         "confluent.authorizer.* confluent.security.* confluent.metadata.server.*",
-        "Confluent's roles and audit logs are not supported; remove the key, and use access control entries and \
-         audit.enable",
+        "Confluent's roles and audit logs are not supported; remove the key, and use access \
+         control entries and audit.enable",
     ),
     (
         "confluent.log.placement.constraints confluent.*.placement.constraints",
@@ -32,36 +33,41 @@ const KEYS: &Table = &[
     (
         "zookeeper.* zk.* authorizer.zookeeper.* password.encoder.* control.plane.listener.name \
          broker.id.generation.enable reserved.broker.max.id controller.message.queue.size",
-        "there is no ZooKeeper: nodes form a cluster with node.id and controller.quorum.voters, and a node \
-         without voters is a cluster of its own",
+        "there is no ZooKeeper: nodes form a cluster with node.id and controller.quorum.voters, \
+         and a node without voters is a cluster of its own",
     ),
     (
         "host.name port advertised.host.name advertised.port",
         "listeners and advertised.listeners have replaced them",
     ),
     (
-        "inter.broker.protocol.version log.message.format.version log.message.downconversion.enable \
-         eligible.leader.replicas.enable group.coordinator.new.enable unstable.*.enable",
+        "inter.broker.protocol.version log.message.format.version \
+         log.message.downconversion.enable eligible.leader.replicas.enable \
+         group.coordinator.new.enable unstable.*.enable",
         "there is one format of records, and the cluster stores its feature levels",
     ),
     (
         "log.message.timestamp.difference.max.ms",
-        "log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms have replaced it",
+        "log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms have \
+         replaced it",
     ),
     ("quota.producer.default quota.consumer.default", "`chronik quota set` sets default quotas"),
     (
-        "controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms delegation.token.master.key \
-         offsets.commit.required.acks replica.lag.max.messages log.cleanup.interval.mins log.delete.delay.ms \
-         metadata.log.segment.min.bytes group.share.enable group.share.max.groups share.fetch.max.fetch.records",
+        "controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms \
+         delegation.token.master.key offsets.commit.required.acks replica.lag.max.messages \
+         log.cleanup.interval.mins log.delete.delay.ms metadata.log.segment.min.bytes \
+         group.share.enable group.share.max.groups share.fetch.max.fetch.records",
         "Kafka 4 has removed them, too",
     ),
     (
-        "internal.metadata.* controller.performance.* server.max.startup.time.ms log.initial.task.delay.ms \
-         unclean.leader.election.interval.ms producer.id.expiration.check.interval.ms \
-         group.*.assignor.offload.enable group.consumer.regex.refresh.interval.ms \
-         group.share.initialize.retry.interval.ms group.share.*.class.name group.streams.*task.offset.interval.ms \
+        "internal.metadata.* controller.performance.* server.max.startup.time.ms \
+         log.initial.task.delay.ms unclean.leader.election.interval.ms \
+         producer.id.expiration.check.interval.ms group.*.assignor.offload.enable \
+         group.consumer.regex.refresh.interval.ms group.share.initialize.retry.interval.ms \
+         group.share.*.class.name group.streams.*task.offset.interval.ms \
          group.streams.*.warmup.replicas group.streams.acceptable.recovery.lag \
-         share.coordinator.state.topic.prune.interval.ms share.coordinator.cold.partition.snapshot.interval.ms",
+         share.coordinator.state.topic.prune.interval.ms \
+         share.coordinator.cold.partition.snapshot.interval.ms",
         "they are internal settings of Kafka's implementation",
     ),
     (
@@ -70,8 +76,9 @@ const KEYS: &Table = &[
         "they configure Kafka's plugins for tiered storage; set remote.log.storage.url instead",
     ),
     (
-        "auto.include.jmx.reporter metrics.jmx.* kafka.csv.metrics.* kafka.timeline.metrics.* kafka.ganglia.* \
-         kafka.graphite.* kafka.http.metrics.* external.kafka.* cruise.control.* prometheus.metrics.reporter.*",
+        "auto.include.jmx.reporter metrics.jmx.* kafka.csv.metrics.* kafka.timeline.metrics.* \
+         kafka.ganglia.* kafka.graphite.* kafka.http.metrics.* external.kafka.* cruise.control.* \
+         prometheus.metrics.reporter.*",
         "they configure Java reporters of metrics; the admin listener serves /metrics",
     ),
     (
@@ -83,10 +90,11 @@ const KEYS: &Table = &[
 /// Variables that are not for a broker, as the keys that they would set.
 const VARIABLES: &Table = &[
     (
-        "brokers broker broker.list bootstrap.server bootstrap.servers topic topics group.id client.id username \
-         password ssl ssl.enable ssl.enabled ssl.ca ssl.ca.* ssl.cert ssl.key ssl.key.location ssl.key.pem \
-         ssl.certificate.* sasl sasl.enable sasl.enabled sasl.mechanism sasl.mechanisms sasl.user sasl.username \
-         sasl.password sasl.oauthbearer.client.id sasl.oauthbearer.client.secret",
+        "brokers broker broker.list bootstrap.server bootstrap.servers topic topics group.id \
+         client.id username password ssl ssl.enable ssl.enabled ssl.ca ssl.ca.* ssl.cert ssl.key \
+         ssl.key.location ssl.key.pem ssl.certificate.* sasl sasl.enable sasl.enabled \
+         sasl.mechanism sasl.mechanisms sasl.user sasl.username sasl.password \
+         sasl.oauthbearer.client.id sasl.oauthbearer.client.secret",
         "they are settings of clients",
     ),
     ("client.users client.passwords", "they define users for SASL, but no listener has it"),
@@ -109,7 +117,7 @@ const VARIABLES: &Table = &[
 /// The reason why this setting is an error.
 pub(crate) fn refusal(name: &str, value: &str) -> Option<&'static str> {
     let is_off = ["", "false", "none"].iter().any(|off| value.trim().eq_ignore_ascii_case(off));
-    find(REFUSED, name).filter(|_| !is_off)
+    if is_off { None } else { find(REFUSED, name) }
 }
 
 /// The reason why a key is not needed.
@@ -130,8 +138,8 @@ fn find(table: &Table, name: &str) -> Option<&'static str> {
         }
         None => pattern == name,
     };
-    let found = table.iter().find(|(patterns, _)| patterns.split(' ').any(matches));
-    found.map(|(_, reason)| *reason)
+    let entry = table.iter().find(|(patterns, _)| patterns.split(' ').any(matches));
+    entry.map(|(_, reason)| *reason)
 }
 
 #[cfg(test)]

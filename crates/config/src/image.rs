@@ -15,7 +15,7 @@ pub(crate) const FILES: [&str; 3] = [
     "/bitnami/kafka/config/server.properties",
     "/opt/bitnami/kafka/config/server.properties",
 ];
-/// The same for the JAAS file.
+/// The JAAS files that Bitnami's image reads. The first that exists is the default.
 pub(crate) const JAAS_FILES: [&str; 2] =
     ["/bitnami/kafka/config/kafka_jaas.conf", "/opt/bitnami/kafka/config/kafka_jaas.conf"];
 
@@ -53,11 +53,13 @@ impl Default for DataDirectory {
 }
 
 impl DataDirectory {
-    /// The own directory if it has data, or else a volume at the place of another image; first one with data.
+    /// Chooses this image's own directory if it has data. Otherwise chooses a volume that is
+    /// mounted where another image keeps its data, and prefers a volume with data.
     pub(crate) fn find(disk: &dyn Disk) -> Self {
         let mounts = disk.read(Path::new("/proc/self/mountinfo"), MOUNTS_BYTES_MAX);
         let mounts = String::from_utf8_lossy(&mounts.unwrap_or_default()).into_owned();
         let points: Vec<_> = mounts.lines().filter_map(|line| line.split(' ').nth(4)).collect();
+
         let has_data = |dir: &str| disk.exists(&Path::new(dir).join("meta.properties"));
         let mounted = OTHER_DATA
             .iter()
@@ -74,8 +76,9 @@ impl DataDirectory {
     pub(crate) fn notice(&self) -> Option<String> {
         self.unused.map(|unused| {
             format!(
-                "the volume of {unused} is not used, because {OWN_DATA} has the data of this node. That is lost with \
-                 the container unless it is in a named volume; stop the node, and move its files to {unused}"
+                "the volume of {unused} is not used, because {OWN_DATA} has the data of this \
+                 node. That is lost with the container unless it is in a named volume; stop the \
+                 node, and move its files to {unused}"
             )
         })
     }
@@ -90,17 +93,21 @@ pub(crate) fn defaults(
     settings: &BTreeMap<String, Setting>,
     data: DataDirectory,
 ) -> Vec<(&'static str, &'static str)> {
-    let suits = |other: &str, end: &str| {
-        settings.get(other).map(|set| set.value.trim()).is_none_or(|value| {
-            let is_plain = value.starts_with("PLAINTEXT://") && !value.contains(',');
-            is_plain && value.ends_with(end) && !settings.contains_key("process.roles")
-        })
+    let allows_default = |other_key: &str, suffix: &str| {
+        let Some(setting) = settings.get(other_key) else { return true };
+        let value = setting.value.trim();
+        let is_plain = value.starts_with("PLAINTEXT://") && !value.contains(',');
+        is_plain && value.ends_with(suffix) && !settings.contains_key("process.roles")
     };
+
     // `log.dirs` has precedence over `log.dir`.
     let mut defaults = vec![("log.dir", data.path)];
-    defaults.extend(suits(ADVERTISED, "").then_some((LISTENERS, "PLAINTEXT://:9092")));
-    defaults
-        .extend(suits(LISTENERS, ":9092").then_some((ADVERTISED, "PLAINTEXT://localhost:9092")));
+    if allows_default(ADVERTISED, "") {
+        defaults.push((LISTENERS, "PLAINTEXT://:9092"));
+    }
+    if allows_default(LISTENERS, ":9092") {
+        defaults.push((ADVERTISED, "PLAINTEXT://localhost:9092"));
+    }
     defaults.retain(|(key, _)| !settings.contains_key(*key));
     defaults
 }

@@ -6,7 +6,7 @@ use chronik_config_keys::{ConfigKey, broker_key};
 use chronik_types::Secret;
 
 use crate::{
-    ConfigError, Origin, Sources,
+    ConfigError, ConfigFile, Origin, Sources,
     bitnami::{self, ClientUsers},
     environment, foreign_keys, image, properties, providers, similar_keys,
 };
@@ -44,57 +44,79 @@ impl Settings {
     pub(crate) fn read(sources: &Sources) -> Self {
         let mut settings = Self::default();
         if let Some(file) = &sources.file {
-            for entry in properties::parse(file.text.as_bytes()) {
-                let origin = |line| Origin::File { path: file.path.clone(), line };
-                match entry {
-                    Ok(entry) => settings.add(entry.key, entry.value, origin(entry.line)),
-                    Err(error) => settings.syntax_error(origin(error.line), error.reason),
-                }
-            }
+            settings.add_file(file);
         }
-        let (of_users, variables): (Vec<_>, Vec<_>) = environment::settings(&sources.environment)
-            .into_iter()
-            .partition(|(variable, ..)| [bitnami::USERS, bitnami::PASSWORDS].contains(variable));
+
+        // Bitnami's users wait until the listeners are known, because they apply only with SASL.
+        let (user_variables, variables): (Vec<_>, Vec<_>) =
+            environment::settings(&sources.environment).into_iter().partition(|(variable, ..)| {
+                [bitnami::USERS, bitnami::PASSWORDS].contains(variable)
+            });
         for (variable, key, value) in variables {
             settings.add(key, value.to_owned(), Origin::Environment { variable: variable.into() });
         }
         for text in &sources.overrides {
-            if let Some((key, value)) = text.split_once('=') {
-                settings.add(key.trim().to_owned(), value.trim().to_owned(), Origin::Override);
-            } else {
-                let reason = format!("`{text}` is not of the form key=value");
-                settings.syntax_error(Origin::Override, reason);
-            }
+            settings.add_override(text);
         }
         if let Some(dir) = &sources.data_dir {
             settings.add("log.dirs".to_owned(), dir.clone(), Origin::DataDir);
         }
-        for (key, (known, value, origin)) in std::mem::take(&mut settings.unresolved) {
-            match providers::resolve(&value, &settings.declarations, sources) {
-                Ok(value) => settings.set(key, known, value, origin),
-                Err(reason) => settings.errors.push(ConfigError::Rule { origin, key, reason }),
-            }
-        }
+
+        settings.resolve_placeholders(sources);
         if image::is_image(&sources.environment) {
-            if !["log.dirs", "log.dir"].iter().any(|key| settings.values.contains_key(*key)) {
-                settings.notices.extend(sources.image_data.notice());
-            }
-            for (key, value) in image::defaults(&settings.values, sources.image_data) {
-                settings.add(key.to_owned(), value.to_owned(), Origin::Image);
-            }
+            settings.add_image_defaults(sources);
         }
+
         settings.check_client_certificates(sources);
         if settings.has_protocol("SASL_") {
             settings.add_client_users(sources);
         } else {
-            for (variable, key, value) in of_users {
+            for (variable, key, value) in user_variables {
                 settings.add_unknown(key, value, Origin::Environment { variable: variable.into() });
             }
         }
+
         for (reason, names) in std::mem::take(&mut settings.foreign) {
             settings.notices.push(format!("ignored: {}: {reason}", names.join(", ")));
         }
         settings
+    }
+
+    fn add_file(&mut self, file: &ConfigFile) {
+        let origin = |line| Origin::File { path: file.path.clone(), line };
+        for entry in properties::parse(file.text.as_bytes()) {
+            match entry {
+                Ok(entry) => self.add(entry.key, entry.value, origin(entry.line)),
+                Err(error) => self.syntax_error(origin(error.line), error.reason),
+            }
+        }
+    }
+
+    fn add_override(&mut self, text: &str) {
+        if let Some((key, value)) = text.split_once('=') {
+            self.add(key.trim().to_owned(), value.trim().to_owned(), Origin::Override);
+        } else {
+            let reason = format!("`{text}` is not of the form key=value");
+            self.syntax_error(Origin::Override, reason);
+        }
+    }
+
+    fn resolve_placeholders(&mut self, sources: &Sources) {
+        for (key, (known, value, origin)) in std::mem::take(&mut self.unresolved) {
+            match providers::resolve(&value, &self.declarations, sources) {
+                Ok(value) => self.set(key, known, value, origin),
+                Err(reason) => self.errors.push(ConfigError::Rule { origin, key, reason }),
+            }
+        }
+    }
+
+    fn add_image_defaults(&mut self, sources: &Sources) {
+        if !["log.dirs", "log.dir"].iter().any(|key| self.values.contains_key(*key)) {
+            self.notices.extend(sources.image_data.notice());
+        }
+        for (key, value) in image::defaults(&self.values, sources.image_data) {
+            self.add(key.to_owned(), value.to_owned(), Origin::Image);
+        }
     }
 
     /// Bitnami's scripts have another default than Kafka. Adopting it would lock out the clients of existing nodes.
@@ -105,7 +127,11 @@ impl Settings {
             && self.has_protocol("SSL")
             && !self.values.keys().any(|key| key.ends_with("ssl.client.auth"))
         {
-            self.notices.push("clients need no certificate, unlike with Bitnami's image; set KAFKA_CFG_SSL_CLIENT_AUTH to required or none".to_owned());
+            self.notices.push(
+                "clients need no certificate, unlike with Bitnami's image; set \
+                 KAFKA_CFG_SSL_CLIENT_AUTH to required or none"
+                    .to_owned(),
+            );
         }
     }
 
@@ -115,6 +141,7 @@ impl Settings {
         let protocols = value("listener.security.protocol.map").unwrap_or_default();
         let protocols: BTreeMap<_, _> =
             protocols.split(',').filter_map(|pair| pair.trim().split_once(':')).collect();
+
         let listeners = value("listeners").or_else(|| value("advertised.listeners"));
         listeners.unwrap_or_default().split(',').any(|listener| {
             let name = listener.trim().split(':').next().unwrap_or_default();
@@ -127,7 +154,8 @@ impl Settings {
             Ok(users) if users.is_empty() => {}
             Ok(users) => {
                 for (key, value) in users.defaults() {
-                    if let Some(known) = broker_key(key).filter(|_| !self.values.contains_key(key))
+                    if !self.values.contains_key(key)
+                        && let Some(known) = broker_key(key)
                     {
                         self.set(key.to_owned(), known, value, bitnami::origin());
                     }
@@ -174,6 +202,7 @@ impl Settings {
         if let Some(reason) = foreign_keys::refusal(&key, value) {
             return self.errors.push(ConfigError::Rule { origin, key, reason: reason.to_owned() });
         }
+
         let variable = match &origin {
             Origin::Environment { variable } => Some(variable.clone()),
             _ => None,
@@ -184,7 +213,9 @@ impl Settings {
         if let Some(reason) = of_variable.or_else(|| foreign_keys::key(&key)) {
             return self.foreign.entry(reason).or_default().push(variable.unwrap_or(key));
         }
-        let security_key = variable.as_ref().and_then(|_| similar_keys::security_key(&key, value));
+
+        let security_key =
+            if variable.is_some() { similar_keys::security_key(&key, value) } else { None };
         let is_error = variable.is_none() || security_key.is_some();
         let nearest = security_key.or_else(|| similar_keys::nearest(&key));
         let error = ConfigError::Unknown { origin, key, nearest };

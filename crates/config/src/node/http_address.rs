@@ -32,15 +32,22 @@ pub(super) fn resolve(
     if text.is_empty() {
         return None;
     }
+
     let (scheme, address) = text.split_once("://").unwrap_or(("http", &text));
-    let address = HostPort::parse_lax(address).filter(|_| ["http", "https"].contains(&scheme));
+    let address = match scheme {
+        "http" | "https" => HostPort::parse_lax(address),
+        _ => None,
+    };
     let Some(HostPort { host, port }) = address else {
         values.reject(key, format!("`{text}` is not of the form host:port or https://host:port"));
         return None;
     };
-    let tls =
-        (scheme == "https").then(|| tls::resolve(&mut values.for_listener(name), name, has_logins));
-    Some(HttpAddress { key, host, port, tls: tls.flatten().map(Arc::new) })
+
+    let tls = match scheme {
+        "https" => tls::resolve(&mut values.for_listener(name), name, has_logins),
+        _ => None,
+    };
+    Some(HttpAddress { key, host, port, tls: tls.map(Arc::new) })
 }
 
 impl HttpAddress {
@@ -48,9 +55,11 @@ impl HttpAddress {
     /// sufficient where a certificate is required in addition.
     pub(super) fn sasl_listeners(&self, listeners: &[Listener]) -> Vec<String> {
         let has_certificates = requires_certificates(self.tls.as_deref());
-        let with_sasl = listeners.iter().filter(|one| one.is_for_clients() && one.sasl.is_some());
-        let accepted =
-            with_sasl.filter(|one| has_certificates || !requires_certificates(one.tls.as_deref()));
-        accepted.map(|listener| listener.name.clone()).collect()
+        listeners
+            .iter()
+            .filter(|listener| listener.is_for_clients() && listener.sasl.is_some())
+            .filter(|listener| has_certificates || !requires_certificates(listener.tls.as_deref()))
+            .map(|listener| listener.name.clone())
+            .collect()
     }
 }

@@ -36,6 +36,7 @@ pub(super) fn resolve(
 ) -> Option<IdentityProvider> {
     let keys_url = keys_url(values, name)?;
     check_options(values, name, options.iter().map(|(name, _)| name.as_str()), &keys_url);
+
     let mut time = |key, unit: Duration| {
         let number = values.number(key);
         if number < 0 {
@@ -44,6 +45,7 @@ pub(super) fn resolve(
         unit.saturating_mul(u32::try_from(number).unwrap_or(u32::MAX))
     };
     let clock_skew = time("sasl.oauthbearer.clock.skew.seconds", Duration::from_secs(1));
+
     // Without a pause, requests to the provider would follow each other forever.
     let mut pause = |key| time(key, Duration::from_millis(1)).max(Duration::from_millis(10));
     let mut refresh_interval = pause("sasl.oauthbearer.jwks.endpoint.refresh.ms");
@@ -51,6 +53,7 @@ pub(super) fn resolve(
         // Kafka stops accepting a key as soon as it is removed from the file.
         refresh_interval = refresh_interval.min(Duration::from_secs(10));
     }
+
     Some(IdentityProvider {
         refresh_interval,
         retry_backoff: pause("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
@@ -73,12 +76,13 @@ fn trust_store(options: &[&(String, Secret)]) -> Option<Store> {
 fn keys_url(values: &mut ListenerValues<'_, '_>, name: &str) -> Option<String> {
     let Some(url) = values.set_text(URL) else {
         let reason = format!(
-            "listener {name} has the mechanism OAUTHBEARER; set the URL of the keys with which the identity \
-             provider signs its tokens"
+            "listener {name} has the mechanism OAUTHBEARER; set the URL of the keys with which \
+             the identity provider signs its tokens"
         );
         values.reject(URL, reason);
         return None;
     };
+
     let (scheme, rest) = url.split_once(':').unwrap_or_default();
     let scheme = scheme.to_lowercase();
     match (scheme.as_str(), rest.starts_with("//")) {
@@ -98,8 +102,9 @@ fn rules(values: &mut ListenerValues<'_, '_>, name: &str, clock_skew: Duration) 
     const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
     let issuer = values.set_text(ISSUER);
     let audiences = values.set_list(AUDIENCE);
+
     // Kafka does not start without the key or the waiver. Configurations that name neither keep working.
-    let mut is_waived = |key: &'static str, waiver: &'static str, effect: &str| {
+    let mut check_waiver = |key: &'static str, waiver: &'static str, effect: &str| {
         let setting = values.set_text(waiver).map(|text| text.eq_ignore_ascii_case("true"));
         match setting {
             Some(false) => {
@@ -110,16 +115,19 @@ fn rules(values: &mut ListenerValues<'_, '_>, name: &str, clock_skew: Duration) 
         }
         setting == Some(true)
     };
+
     if issuer.is_none() {
         let effect = "accepts tokens of any issuer that has one of the keys";
-        is_waived(ISSUER, "sasl.oauthbearer.allow.unverified.issuer", effect);
+        check_waiver(ISSUER, "sasl.oauthbearer.allow.unverified.issuer", effect);
     }
+
     let effect = "rejects all tokens that name an audience";
     let is_any_audience = audiences.is_empty()
-        && is_waived(AUDIENCE, "sasl.oauthbearer.allow.unverified.audience", effect);
+        && check_waiver(AUDIENCE, "sasl.oauthbearer.allow.unverified.audience", effect);
+
     TokenRules {
         issuer,
-        audiences: Some(audiences).filter(|_| !is_any_audience),
+        audiences: if is_any_audience { None } else { Some(audiences) },
         subject_claim: values.text("sasl.oauthbearer.sub.claim.name"),
         clock_skew,
     }

@@ -41,16 +41,19 @@ pub(super) fn resolve(
         }
         return None;
     }
+
     let has_sasl = for_clients.clone().any(|listener| listener.sasl.is_some());
     let mut address = http_address::resolve(values, KEY, NAME, has_sasl)?;
     let requires_login = for_clients.clone().any(is_authenticated);
     let is_default = !values.is_set(KEY);
+
     let is_open = |listener: &Listener| listener.tls.is_none() && !is_loopback(&listener.host);
     // Other containers and published ports do not reach the loopback address.
     if is_default && in_image && !requires_login && for_clients.clone().any(is_open) {
         address.host.clear();
         values.derived.insert(KEY, format!(":{}", address.port));
     }
+
     let sasl_listeners = address.sasl_listeners(listeners);
     Some(RegistryListener { address, is_default, requires_login, sasl_listeners })
 }

@@ -76,18 +76,21 @@ fn size(bytes: u64) -> usize {
 pub(super) fn memory(values: &mut Values<'_>, machine_bytes: u64) -> Memory {
     const UNFLUSHED: &str = "memory.unflushed.bytes";
     if machine_bytes < MEMORY_BYTES_MIN {
-        let found = machine_bytes / MIB;
+        let available = machine_bytes / MIB;
         let needed = MEMORY_BYTES_MIN / MIB;
         let reason = format!(
-            "the machine or container has {found} MiB of memory, but a node needs {needed} MiB; raise its limit"
+            "the machine or container has {available} MiB of memory, but a node needs {needed} \
+             MiB; raise its limit"
         );
         values.reject(UNFLUSHED, reason);
     }
+
     let part = |divisor: u64| machine_bytes / divisor;
     let queued = u64::try_from(values.number("queued.max.request.bytes")).ok().filter(|n| *n > 0);
     let request = queued.unwrap_or(part(16).min(1024 * MIB));
-    let eighth = part(8).min(128 * MIB);
-    let decompressed = part(32).clamp(eighth, 2048 * MIB);
+    let fetch = part(8).min(128 * MIB);
+    let decompressed = part(32).clamp(fetch, 2048 * MIB);
+
     Memory {
         request_bytes: size(limit(values, "memory.request.bytes", request)),
         unflushed_bytes: size(limit(values, UNFLUSHED, part(8).min(256 * MIB))),
@@ -99,7 +102,7 @@ pub(super) fn memory(values: &mut Values<'_>, machine_bytes: u64) -> Memory {
             part(8),
         ),
         key_map_bytes_max: size(part(8)),
-        fetch_bytes: size(eighth),
+        fetch_bytes: size(fetch),
     }
 }
 
@@ -117,6 +120,7 @@ pub(super) fn journal(values: &mut Values<'_>, disk_bytes: Option<u64>) -> Journ
         );
         values.reject("journal.max.bytes", reason);
     }
+
     Journal {
         dir: values.set_text("journal.dir").map(PathBuf::from),
         file_bytes: u32::try_from(file_bytes).unwrap_or(u32::MAX),

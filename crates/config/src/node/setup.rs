@@ -36,27 +36,34 @@ pub(super) fn resolve(
         values.notices.push(format!("{KEY} has no effect on a node without clients"));
         return None;
     }
-    let usable = listeners.iter().enumerate();
-    let usable = usable
-        .filter(|(_, one)| one.is_for_clients() && !requires_certificates(one.tls.as_deref()));
-    let mut all = usable.flat_map(|(listener, one)| {
-        logins(one, users).into_iter().map(move |login| (listener, login))
-    });
-    let found = all.find_map(|(listener, login)| {
-        let principal = match &login {
-            Some(login) => Principal::authenticated(&login.user).ok()?,
-            None => Principal::anonymous(),
-        };
-        let has_all_rights =
-            authorizer.is_none_or(|one| one.super_users.contains(principal.as_str()));
-        has_all_rights.then(|| SetupFile { path: path.clone(), listener, login, principal })
-    });
-    if found.is_none() {
-        let reason = "the node needs the login of a super user, at a listener without client certificates; name one in \
-                      super.users and in bootstrap.scram.credentials, or run `chronik apply` instead";
-        values.reject(KEY, reason.to_owned());
+
+    for (index, listener) in listeners.iter().enumerate() {
+        if !listener.is_for_clients() || requires_certificates(listener.tls.as_deref()) {
+            continue;
+        }
+        for login in logins(listener, users) {
+            let Some(principal) = principal_of(login.as_ref()) else { continue };
+            let has_all_rights = authorizer
+                .is_none_or(|authorizer| authorizer.super_users.contains(principal.as_str()));
+            if has_all_rights {
+                return Some(SetupFile { path, listener: index, login, principal });
+            }
+        }
     }
-    found
+
+    let reason = "the node needs the login of a super user, at a listener without client \
+        certificates; name one in super.users and in bootstrap.scram.credentials, or run \
+        `chronik apply` instead";
+    values.reject(KEY, reason.to_owned());
+    None
+}
+
+/// The principal of a client with this login; `None` if the name of the user is not valid.
+fn principal_of(login: Option<&ClientCredentials>) -> Option<Principal> {
+    match login {
+        Some(login) => Principal::authenticated(&login.user).ok(),
+        None => Some(Principal::anonymous()),
+    }
 }
 
 /// The logins at a listener whose passwords are in the configuration. Those of PLAIN come first, because they are
@@ -66,11 +73,14 @@ fn logins(listener: &Listener, users: &[BootstrapUser]) -> Vec<Option<ClientCred
     let plain = sasl.plain_users.iter().map(|(user, password)| (Mechanism::Plain, user, password));
     let scram =
         users.iter().map(|user| (Mechanism::Scram(user.mechanism), &user.name, &user.password));
-    let is_enabled =
-        |mechanism: &Mechanism| sasl.mechanisms.iter().any(|(one, _)| one == mechanism);
-    let enabled = plain.chain(scram).filter(|(mechanism, ..)| is_enabled(mechanism));
-    let login = |(mechanism, user, password): (Mechanism, &String, &chronik_types::Secret)| {
-        Some(ClientCredentials { mechanism, user: user.clone(), password: password.clone() })
-    };
-    enabled.map(login).collect()
+
+    let mut logins = Vec::new();
+    for (mechanism, user, password) in plain.chain(scram) {
+        if sasl.mechanisms.iter().any(|(enabled, _)| *enabled == mechanism) {
+            let login =
+                ClientCredentials { mechanism, user: user.clone(), password: password.clone() };
+            logins.push(Some(login));
+        }
+    }
+    logins
 }

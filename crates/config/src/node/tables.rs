@@ -43,11 +43,13 @@ pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>, tier: &Tier) -> 
             ),
         );
     }
-    // A path would be wrong outside a container, and after a move.
-    // AWS reserves this prefix, so a reader that lacks the endpoint cannot reach a bucket of another account.
+
+    // A store other than S3 appears under a fixed bucket name, because a path would be wrong
+    // outside a container, and after a move. AWS reserves the prefix `sthree-`, so a reader that
+    // lacks the endpoint cannot reach a bucket of another account.
     let root = bucket
         .map_or("sthree-chronik".to_owned(), |bucket| format!("{}/{}", bucket.name, bucket.folder));
-    let has_own = values.set_text(tier::URL).is_none() && host.roles.broker;
+    let has_own_directory = values.set_text(tier::URL).is_none() && host.roles.broker;
     Tables {
         memory_bytes: memory_at_most(values, "memory.table.bytes", host.memory_bytes / 8),
         threads: values
@@ -55,6 +57,6 @@ pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>, tier: &Tier) -> 
             .and_then(|count| NonZeroUsize::new(count.try_into().ok()?)),
         is_direct,
         root: format!("s3://{}", root.trim_end_matches('/')),
-        directory: tier::default_directory(host).filter(|_| has_own),
+        directory: if has_own_directory { tier::default_directory(host) } else { None },
     }
 }

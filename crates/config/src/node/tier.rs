@@ -18,7 +18,8 @@ const BACKUP: &str = "remote.log.backup.enable";
 
 /// The default store of a single node, in its primary directory.
 const DEFAULT_DIRECTORY: &str = "remote";
-const FORMS: &str = "s3://BUCKET, azure://CONTAINER or gs://BUCKET, each with an optional /PREFIX, or file:///DIRECTORY";
+const FORMS: &str = "s3://BUCKET, azure://CONTAINER or gs://BUCKET, each with an optional \
+    /PREFIX, or file:///DIRECTORY";
 
 /// Settings of tiered storage and backup.
 #[derive(Clone)]
@@ -58,9 +59,9 @@ pub(super) struct Host<'h> {
 
 impl Host<'_> {
     fn variable(&self, name: &str) -> Option<String> {
-        let found =
+        let variable =
             self.environment.iter().find(|(known, value)| known == name && !value.is_empty());
-        found.map(|(_, value)| value.clone())
+        variable.map(|(_, value)| value.clone())
     }
 }
 
@@ -72,6 +73,7 @@ pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>) -> Tier {
         }
         None => default_store(values, host).unwrap_or_default(),
     };
+
     if !url.is_empty() {
         if values.is_set(ENABLE) && !values.flag(ENABLE) {
             let reason = format!(
@@ -82,11 +84,12 @@ pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>) -> Tier {
         values.derived.insert(URL, url.clone());
         values.derived.insert(ENABLE, "true".to_owned());
     }
+
     bucket::report_unused(values, &url);
     Tier {
         ca_file: bucket::ca_file(values, host, &url),
         url,
-        location: location.filter(|_| host.roles.broker),
+        location: if host.roles.broker { location } else { None },
         upload_interval: values.millis("remote.log.upload.interval.ms"),
         local_delete_delay: values.millis("remote.log.local.delete.delay.ms"),
         delete_delay: values.millis("remote.log.delete.delay.ms"),
@@ -114,11 +117,13 @@ fn default_store(
     let key = [BACKUP, ENABLE].into_iter().find(|key| values.flag(key))?;
     if !host.is_alone {
         let reason = format!(
-            "the nodes of a cluster need a store that they share; set {URL} on all nodes, to {FORMS}"
+            "the nodes of a cluster need a store that they share; set {URL} on all nodes, to \
+             {FORMS}"
         );
         values.reject(key, reason);
         return None;
     }
+
     let directory = default_directory(host)?;
     values.notices.push(format!(
         "{key}=true without {URL}: objects are stored in {}, which saves no space and is lost \
@@ -135,7 +140,8 @@ fn location(values: &mut Values<'_>, host: &Host<'_>, url: &str) -> Option<Store
             "the path must be absolute; write file:///DIRECTORY, with three slashes".to_owned()
         }
         Some(("file", path)) if path.contains(['%', '?', '#']) => {
-            "the path must not contain %, ? or #; write spaces and other characters without escapes"
+            "the path must not contain %, ? or #; write spaces and other characters without \
+             escapes"
                 .to_owned()
         }
         Some(("file", path)) => return directory(values, host, Path::new(path)),
@@ -164,7 +170,8 @@ fn directory(values: &mut Values<'_>, host: &Host<'_>, path: &Path) -> Option<St
     }
     if !host.is_alone && host.roles.broker {
         values.notices.push(format!(
-            "{URL} is a directory: all brokers must see the same files in {}, for example through NFS",
+            "{URL} is a directory: all brokers must see the same files in {}, for example \
+             through NFS",
             path.display()
         ));
     }

@@ -19,14 +19,16 @@ pub fn warning_of_unused_keys<'k>(keys: impl Iterator<Item = &'k str>) -> Option
             prefixed.push(name);
         }
     }
-    let parts = [
-        (unused, "`chronik config` gives the reasons"),
-        (prefixed, "these keys apply only without the prefix of a listener"),
-    ];
-    let parts = parts.iter().filter(|(names, _)| !names.is_empty());
-    let parts = parts.map(|(names, reason)| format!("{}; {reason}", names.join(", ")));
-    let text = parts.collect::<Vec<_>>().join("; ");
-    (!text.is_empty()).then(|| format!("accepted, but without effect: {text}"))
+
+    let mut parts = Vec::new();
+    if !unused.is_empty() {
+        parts.push(format!("{}; `chronik config` gives the reasons", unused.join(", ")));
+    }
+    if !prefixed.is_empty() {
+        let names = prefixed.join(", ");
+        parts.push(format!("{names}; these keys apply only without the prefix of a listener"));
+    }
+    (!parts.is_empty()).then(|| format!("accepted, but without effect: {}", parts.join("; ")))
 }
 
 fn is_per_listener(key: &str) -> bool {
@@ -39,8 +41,8 @@ pub(super) fn reject_dangerous(values: &mut Values<'_>) {
     for key in ["create.topic.policy.class.name", "alter.config.policy.class.name"] {
         for (name, class) in values.all_of(key).into_iter().filter(|(_, class)| !class.is_empty()) {
             let reason = format!(
-                "the Java class {class} cannot be loaded, so its checks would not apply; remove the key, and \
-                 restrict changes with access control entries"
+                "the Java class {class} cannot be loaded, so its checks would not apply; remove \
+                 the key, and restrict changes with access control entries"
             );
             values.reject_name(&name, reason);
         }

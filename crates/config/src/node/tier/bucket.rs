@@ -59,8 +59,8 @@ pub(super) fn ca_file(values: &Values<'_>, host: &Host<'_>, url: &str) -> Option
         "azure" | "gs" => values.set_text(CA_FILE),
         _ => None,
     };
-    path.filter(|_| !values.set_text(ENDPOINT).is_some_and(|url| url.starts_with("http://")))
-        .map(PathBuf::from)
+    let is_plain_http = values.set_text(ENDPOINT).is_some_and(|url| url.starts_with("http://"));
+    if is_plain_http { None } else { path.map(PathBuf::from) }
 }
 
 /// Whether `text` needs no escapes in a URL or a header.
@@ -78,22 +78,27 @@ pub(super) fn resolve(
 ) -> Option<Bucket> {
     let rest = rest.strip_suffix('/').unwrap_or(rest);
     let (name, folder) = rest.split_once('/').unwrap_or((rest, ""));
+
     // Ceph has TENANT:BUCKET, which must not be mistaken for HOST:PORT.
-    let tenant =
-        name.split_once(':').filter(|(_, bucket)| scheme == "s3" && bucket.parse::<u16>().is_err());
-    let is_bucket =
-        tenant.map_or(is_name(name), |(tenant, bucket)| is_name(tenant) && is_name(bucket));
+    let is_bucket = match name.split_once(':') {
+        Some((tenant, bucket)) if scheme == "s3" && bucket.parse::<u16>().is_err() => {
+            is_name(tenant) && is_name(bucket)
+        }
+        _ => is_name(name),
+    };
     if !is_bucket || !rest.split('/').skip(1).all(is_name) {
         let reason = format!(
-            "write {scheme}://BUCKET or {scheme}://BUCKET/PREFIX, with only letters, digits, `-`, `_` and `.` \
-             between the slashes; the address of a server belongs in {ENDPOINT}"
+            "write {scheme}://BUCKET or {scheme}://BUCKET/PREFIX, with only letters, digits, \
+             `-`, `_` and `.` between the slashes; the address of a server belongs in {ENDPOINT}"
         );
         values.reject(URL, reason);
     }
+
     let endpoint = endpoint(values);
     if !host.roles.broker {
         return None;
     }
+
     let source = values.text(CREDENTIALS);
     let secrets = [ACCESS_KEY, SECRET_KEY, SESSION_TOKEN, KEY_FILE]
         .into_iter()
@@ -102,7 +107,7 @@ pub(super) fn resolve(
         (_, keys) if source != "static" && !keys.is_empty() => {
             Err((CREDENTIALS, format!("{source} does not use {keys}; remove them")))
         }
-        ("s3", _) => s3(values, host, &source, (name, endpoint.as_deref())).map(Service::S3),
+        ("s3", _) => s3(values, host, &source, name, endpoint.as_deref()).map(Service::S3),
         ("azure", _) => azure(values, host, &source),
         _ => google(values, &source),
     };
@@ -114,12 +119,7 @@ fn endpoint(values: &mut Values<'_>) -> Option<String> {
     let url = values.set_text(ENDPOINT)?;
     let address = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_.:/[]".contains(c);
-    let has_valid_port = |address: &str| {
-        let authority = address.split('/').next().unwrap_or_default();
-        let port = authority.rsplit_once(':').filter(|_| !authority.ends_with(']'));
-        !authority.is_empty()
-            && port.is_none_or(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
-    };
+
     if url.contains('@') {
         let reason =
             format!("the URL must not contain credentials; set {ACCESS_KEY} and {SECRET_KEY}");
@@ -131,12 +131,24 @@ fn endpoint(values: &mut Values<'_>) -> Option<String> {
     Some(url.trim_end_matches('/').to_owned())
 }
 
-fn s3(
-    values: &mut Values<'_>,
-    host: &Host<'_>,
-    source: &str,
-    (name, endpoint): (&str, Option<&str>),
-) -> Result<S3, Rejection> {
+/// Whether `address`, a URL without its scheme, has a host, and a valid port or none.
+fn has_valid_port(address: &str) -> bool {
+    let authority = address.split('/').next().unwrap_or_default();
+    let is_ipv6_without_port = authority.ends_with(']');
+    match authority.rsplit_once(':') {
+        Some((host, port)) if !is_ipv6_without_port => {
+            !host.is_empty() && port.parse::<u16>().is_ok()
+        }
+        _ => !authority.is_empty(),
+    }
+}
+
+fn is_ip_address(host: &str) -> bool {
+    host.starts_with('[') || host.parse::<std::net::IpAddr>().is_ok()
+}
+
+/// The region in the configuration, or else in the environment, or else the default.
+fn s3_region(values: &mut Values<'_>, host: &Host<'_>) -> Result<String, Rejection> {
     let of_environment =
         || host.variable("AWS_REGION").or_else(|| host.variable("AWS_DEFAULT_REGION"));
     let region =
@@ -147,19 +159,27 @@ fn s3(
             "this key or AWS_REGION is not the name of a region, such as eu-west-1".to_owned(),
         ));
     }
+
     if !values.is_set(REGION) && of_environment().is_some() {
         values.derived.insert(REGION, region.clone());
     }
+    Ok(region)
+}
+
+fn s3(
+    values: &mut Values<'_>,
+    host: &Host<'_>,
+    source: &str,
+    name: &str,
+    endpoint: Option<&str>,
+) -> Result<S3, Rejection> {
+    let region = s3_region(values, host)?;
+
     let server = endpoint
         .and_then(|url| url.split('/').nth(2))
         .map(|server| server.rsplit_once(':').map_or(server, |(host, _)| host));
     let is_virtual_hosted = match values.text(ADDRESSING).as_str() {
-        "virtual"
-            if name.contains(':')
-                || server.is_some_and(|host| {
-                    host.starts_with('[') || host.parse::<std::net::IpAddr>().is_ok()
-                }) =>
-        {
+        "virtual" if name.contains(':') || server.is_some_and(is_ip_address) => {
             return Err((
                 ADDRESSING,
                 "virtual needs an endpoint with a host name, and a bucket without a tenant"
@@ -176,11 +196,13 @@ fn s3(
         }
         other => other == "sha256",
     };
+
     let credentials = match source {
         "static" => Credentials::Static(aws_key(values, host)?),
         role => Credentials::of_role(role, &|name| host.variable(name))
             .map_err(|reason| (CREDENTIALS, reason))?,
     };
+
     let kms_key = values.set_text(KMS_KEY);
     if !kms_key.as_deref().is_none_or(is_printable) {
         return Err((KMS_KEY, UNPRINTABLE.to_owned()));
@@ -206,12 +228,16 @@ fn aws_key(values: &mut Values<'_>, host: &Host<'_>) -> Result<AwsKey, Rejection
             return Err((if id.is_none() { ACCESS_KEY } else { SECRET_KEY }, reason));
         }
     };
+
     let mut session_token = values.secret(SESSION_TOKEN);
-    if let Some(token) = host.variable("AWS_SESSION_TOKEN").filter(|_| session_token.is_none()) {
+    if session_token.is_none()
+        && let Some(token) = host.variable("AWS_SESSION_TOKEN")
+    {
         match host.variable("AWS_ACCESS_KEY_ID").is_none_or(|other| other == id) {
             true => session_token = Some(Secret::new(token)),
             false => values.notices.push(format!(
-                "AWS_SESSION_TOKEN is not used, because it belongs to another key than {ACCESS_KEY}"
+                "AWS_SESSION_TOKEN is not used, because it belongs to another key than \
+                 {ACCESS_KEY}"
             )),
         }
     }
@@ -229,21 +255,24 @@ fn azure(values: &Values<'_>, host: &Host<'_>, source: &str) -> Result<Service, 
         "azure:// needs the name of the storage account, which has only letters and digits"
             .to_owned(),
     ))?;
+
     let required = |name: &str| {
         let reason = || {
             format!(
-                "{source} requires the environment variable {name}, which AKS sets for a workload identity"
+                "{source} requires the environment variable {name}, which AKS sets for a \
+                 workload identity"
             )
         };
         host.variable(name).ok_or_else(|| (CREDENTIALS, reason()))
     };
+
     let credentials = match (source, values.secret(SECRET_KEY), values.secret(SESSION_TOKEN)) {
         ("static", Some(key), None) => AzureCredentials::Key(key),
         ("static", None, Some(signature)) => AzureCredentials::Signature(signature),
         ("static", ..) => {
             let reason = format!(
-                "set either {SECRET_KEY} to the key of the account, or {SESSION_TOKEN} to a shared access signature, or \
-                 {CREDENTIALS} to web-identity or instance"
+                "set either {SECRET_KEY} to the key of the account, or {SESSION_TOKEN} to a \
+                 shared access signature, or {CREDENTIALS} to web-identity or instance"
             );
             return Err((SECRET_KEY, reason));
         }
@@ -267,10 +296,17 @@ fn azure(values: &Values<'_>, host: &Host<'_>, source: &str) -> Result<Service, 
 fn google(values: &Values<'_>, source: &str) -> Result<Service, Rejection> {
     match (source, values.set_text(KEY_FILE)) {
         ("static", None) => {
-            let reason = format!("a bucket needs credentials; name the JSON key of a service account, or set {CREDENTIALS} to instance");
+            let reason = format!(
+                "a bucket needs credentials; name the JSON key of a service account, or set \
+                 {CREDENTIALS} to instance"
+            );
             Err((KEY_FILE, reason))
         }
         ("static" | "instance", key_file) => Ok(Service::Google { key_file }),
-        _ => Err((CREDENTIALS, "Google Cloud Storage has static and instance, which includes the workload identity of GKE".to_owned())),
+        _ => {
+            let reason = "Google Cloud Storage has static and instance, which includes the \
+                workload identity of GKE";
+            Err((CREDENTIALS, reason.to_owned()))
+        }
     }
 }
