@@ -15,6 +15,13 @@ const WORK_PER_STEP: usize = 4;
 const FRAMES_MAX: usize = 1 << 20;
 /// The slots of a group: its start, its end, and the start of an unfinished match.
 const GROUP_SLOTS: usize = 3;
+/// The places of the second and third slot of a group, counted from its first.
+const GROUP_END: usize = 1;
+const GROUP_OPENED: usize = 2;
+/// The slots of a loop: its count, and the start of its last iteration.
+const LOOP_SLOTS: usize = 2;
+/// The place of the second slot of a loop, counted from its first.
+const ITERATION_START: usize = 1;
 /// The value of a slot that has no position.
 const UNSET: usize = usize::MAX;
 
@@ -30,14 +37,15 @@ enum Instruction {
     /// Continues with the next instruction, and after a failure with this one.
     Branch(usize),
     Jump(usize),
-    /// With the first slot of a group.
+    /// Begins the group with this first slot.
     Open(usize),
+    /// Ends the group with this first slot.
     Close(usize),
     BackReference {
         slot: usize,
         ignores_case: bool,
     },
-    /// With the first slot of a loop, which has its count. The second has the start of the last iteration.
+    /// Begins the loop with this first slot.
     Enter(usize),
     /// Decides between the next instruction, which is `Iterate`, and `exit`.
     Repeat {
@@ -98,18 +106,22 @@ impl Program {
                 _ = self.push(Instruction::Characters { class, min: 1, max: 1 })
             }
             Node::Position(position) => _ = self.push(Instruction::Position(position)),
-            Node::Sequence(all) => all.into_iter().for_each(|node| self.add(node)),
-            Node::Alternatives(mut all) => {
-                let last = all.pop();
+            Node::Sequence(nodes) => nodes.into_iter().for_each(|node| self.add(node)),
+            Node::Alternatives(mut nodes) => {
+                let last = nodes.pop();
                 let mut jumps = Vec::new();
-                for node in all {
+                for node in nodes {
                     let branch = self.push(Instruction::Branch(0));
                     self.add(node);
                     jumps.push(self.push(Instruction::Jump(0)));
                     self.link(branch);
                 }
-                last.into_iter().for_each(|node| self.add(node));
-                jumps.into_iter().for_each(|jump| self.link(jump));
+                if let Some(last) = last {
+                    self.add(last);
+                }
+                for jump in jumps {
+                    self.link(jump);
+                }
             }
             Node::Group(number, node) => {
                 self.push(Instruction::Open(number * GROUP_SLOTS));
@@ -139,7 +151,7 @@ impl Program {
             }
             node => {
                 let slot = self.slots;
-                self.slots += 2;
+                self.slots += LOOP_SLOTS;
                 self.push(Instruction::Enter(slot));
                 let head = self.push(Instruction::Repeat { slot, count, exit: 0 });
                 self.push(Instruction::Iterate(slot));
@@ -150,7 +162,8 @@ impl Program {
         }
     }
 
-    /// See [`crate::JavaRegex::groups_at`].
+    /// The groups of the first match that begins at the byte `from` or later. Deducts its work from
+    /// `steps`, also if it fails.
     pub fn search(
         &self,
         text: &str,
@@ -160,10 +173,11 @@ impl Program {
         let slots = vec![UNSET; self.slots];
         let work = steps.saturating_mul(WORK_PER_STEP);
         let mut search = Search { program: self, text, slots, frames: Vec::new(), work };
-        let found = search.first_match(from);
+        let has_match = search.first_match(from);
         *steps = search.work / WORK_PER_STEP;
+
         let group = |number| search.group(number * GROUP_SLOTS).map(|(start, end)| start..end);
-        Ok(found?.then(|| (0..self.groups).map(group).collect()))
+        Ok(has_match?.then(|| (0..self.groups).map(group).collect()))
     }
 }
 
@@ -199,18 +213,23 @@ impl<'s> Search<'s> {
         );
         let text = self.text;
         let last = if is_anchored { 0 } else { self.text.len() };
+
         for start in (from..=last).filter(|start| text.is_char_boundary(*start)) {
             if self.run(0, start, None)?.is_some() {
                 return Ok(true);
             }
+            debug_assert!(self.frames.is_empty(), "a failed attempt must revert all its changes");
         }
         Ok(false)
     }
 
     fn spend(&mut self, work: usize) -> Result<(), OutOfSteps> {
-        let left = self.work.checked_sub(work).filter(|_| self.frames.len() < FRAMES_MAX);
-        self.work = left.unwrap_or(0);
-        left.map(drop).ok_or(OutOfSteps)
+        if work > self.work || self.frames.len() >= FRAMES_MAX {
+            self.work = 0;
+            return Err(OutOfSteps);
+        }
+        self.work -= work;
+        Ok(())
     }
 
     fn slot(&self, slot: usize) -> usize {
@@ -224,8 +243,10 @@ impl<'s> Search<'s> {
     }
 
     fn group(&self, slot: usize) -> Option<(usize, usize)> {
-        let start = Some(self.slot(slot)).filter(|start| *start != UNSET)?;
-        Some((start, self.slot(slot + 1)))
+        match self.slot(slot) {
+            UNSET => None,
+            start => Some((start, self.slot(slot + GROUP_END))),
+        }
     }
 
     fn split(&self, at: usize) -> (&'s str, &'s str) {
@@ -252,6 +273,8 @@ impl<'s> Search<'s> {
             let Some(state) = state.or_else(|| self.backtrack(base)) else { return Ok(None) };
             (next, at) = state;
         }
+
+        // The frames that restore slots stay, because the surrounding pattern can still fail.
         self.spend(self.frames.len() - base)?;
         self.frames
             .extract_if(base.., |frame| matches!(frame, Frame::Resume { .. }))
@@ -287,34 +310,17 @@ impl<'s> Search<'s> {
         let otherwise = |next| Frame::Resume { next, at, first: at };
         match *instruction {
             Instruction::Characters { ref class, min, max } => {
-                let mut count = 0;
-                let mut first = at;
-                let mut end = at;
-                for c in
-                    after.chars().take(max.min(self.work + 1)).take_while(|c| contains(class, *c))
-                {
-                    count = count + 1;
-                    end = end + c.len_utf8();
-                    first = if count <= min { end } else { first };
-                }
-                self.spend(count)?;
-                if end > first {
-                    self.frames.push(Frame::Resume {
-                        next,
-                        at: self.text.floor_char_boundary(end - 1),
-                        first,
-                    });
-                }
-                return Ok((count >= min).then_some((next, end)));
+                let end = self.take_characters(class, min, max, next, at)?;
+                return Ok(end.map(|end| (next, end)));
             }
             Instruction::Position(position) if !position.holds(before, after) => return Ok(None),
             Instruction::Position(_) => {}
             Instruction::Branch(other) => self.frames.push(otherwise(other)),
             Instruction::Jump(target) => return Ok(Some((target, at))),
-            Instruction::Open(slot) => self.set(slot + 2, at),
+            Instruction::Open(slot) => self.set(slot + GROUP_OPENED, at),
             Instruction::Close(slot) => {
-                self.set(slot, self.slot(slot + 2));
-                self.set(slot + 1, at);
+                self.set(slot, self.slot(slot + GROUP_OPENED));
+                self.set(slot + GROUP_END, at);
             }
             Instruction::BackReference { slot, ignores_case } => {
                 let group = self.group(slot).and_then(|(start, end)| self.text.get(start..end));
@@ -327,12 +333,14 @@ impl<'s> Search<'s> {
             }
             Instruction::Enter(slot) => {
                 self.set(slot, 0);
-                self.set(slot + 1, UNSET);
+                self.set(slot + ITERATION_START, UNSET);
             }
             Instruction::Repeat { slot, count: Count { min, max, is_lazy }, exit } => {
                 let done = self.slot(slot);
                 // As in Java, an empty iteration is the last one.
-                if self.slot(slot + 1) == at || max.is_some_and(|max| done >= max as usize) {
+                if self.slot(slot + ITERATION_START) == at
+                    || max.is_some_and(|max| done >= max as usize)
+                {
                     return Ok(Some((exit, at)));
                 }
                 if done >= min as usize {
@@ -343,7 +351,7 @@ impl<'s> Search<'s> {
             }
             Instruction::Iterate(slot) => {
                 self.set(slot, self.slot(slot) + 1);
-                self.set(slot + 1, at);
+                self.set(slot + ITERATION_START, at);
             }
             Instruction::Subpattern { kind, length_max, exit } => {
                 return Ok(self.subpattern(kind, length_max, next, at)?.map(|end| (exit, end)));
@@ -351,6 +359,38 @@ impl<'s> Search<'s> {
             Instruction::Accept => return Ok(None),
         }
         Ok(Some((next, at)))
+    }
+
+    /// Takes as many characters of the class as possible, and adds a frame for trying `next` with
+    /// fewer. Returns the byte after them; `None` if there are fewer than `min`.
+    #[inline]
+    fn take_characters(
+        &mut self,
+        class: &ClassUnicode,
+        min: usize,
+        max: usize,
+        next: usize,
+        at: usize,
+    ) -> Result<Option<usize>, OutOfSteps> {
+        let (_, after) = self.split(at);
+        let candidates = after.chars().take(max.min(self.work + 1));
+        let mut count = 0;
+        let mut shortest_end = at;
+        let mut end = at;
+        for c in candidates.take_while(|c| contains(class, *c)) {
+            count += 1;
+            end += c.len_utf8();
+            if count <= min {
+                shortest_end = end;
+            }
+        }
+        self.spend(count)?;
+
+        if end > shortest_end {
+            let at = self.text.floor_char_boundary(end - 1);
+            self.frames.push(Frame::Resume { next, at, first: shortest_end });
+        }
+        Ok((count >= min).then_some(end))
     }
 
     /// The byte at which the search continues after a subpattern that begins with the instruction `first`.
@@ -380,10 +420,10 @@ impl<'s> Search<'s> {
 }
 
 fn contains(class: &ClassUnicode, c: char) -> bool {
-    let found = class.ranges().binary_search_by(|range| match c {
+    let position = class.ranges().binary_search_by(|range| match c {
         _ if range.end() < c => Ordering::Less,
         _ if range.start() > c => Ordering::Greater,
         _ => Ordering::Equal,
     });
-    found.is_ok()
+    position.is_ok()
 }

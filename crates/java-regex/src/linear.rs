@@ -40,7 +40,8 @@ impl Automaton {
     pub fn finds(&self, text: &str, steps: &mut usize) -> Option<bool> {
         *steps = steps.checked_sub(text.len().saturating_mul(self.steps_per_byte))?;
         let is_certain = !(self.has_end && text.ends_with(is_line_break));
-        Some(self.regex.is_match(text)).filter(|is_match| *is_match || is_certain)
+        let is_match = self.regex.is_match(text);
+        (is_match || is_certain).then_some(is_match)
     }
 }
 

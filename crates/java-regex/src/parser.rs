@@ -23,9 +23,8 @@ pub(crate) struct Parsed {
 
 pub(crate) fn parse(pattern: &str) -> Result<Parsed, Rejection> {
     let unquoted = unquote(pattern);
-    let flags = Flags::default();
-    let names = Vec::new();
-    let mut parser = Parser { rest: &unquoted, flags, depth: 0, names, bytes: 0 };
+    let mut parser =
+        Parser { rest: &unquoted, flags: Flags::default(), depth: 0, names: Vec::new(), bytes: 0 };
     let node = parser.alternatives()?;
     if !parser.rest.is_empty() {
         return Err("a `)` closes no group");
@@ -63,14 +62,15 @@ fn number(c: char) -> String {
 /// The flags, which last until the end of their group.
 #[derive(Clone, Copy, Default)]
 struct Flags {
-    /// `i`, and with it `u`.
+    /// The flag `i`: letters match in either case.
     ignores_case: bool,
+    /// The flag `u`: `i` also applies beyond ASCII.
     has_unicode_cases: bool,
-    /// `s`.
+    /// The flag `s`: a dot also matches line breaks.
     dot_matches_all: bool,
-    /// `m`.
+    /// The flag `m`: `^` and `$` match at each line.
     is_multiline: bool,
-    /// `d`.
+    /// The flag `d`: only `\n` ends a line.
     is_unix: bool,
 }
 
@@ -92,7 +92,9 @@ impl<'p> Parser<'p> {
 
     /// Consumes `text` if it follows.
     fn eat(&mut self, text: &str) -> bool {
-        self.rest.strip_prefix(text).map(|rest| self.rest = rest).is_some()
+        let Some(rest) = self.rest.strip_prefix(text) else { return false };
+        self.rest = rest;
+        true
     }
 
     /// Consumes and returns the text before `end`, and consumes `end`.
@@ -119,18 +121,18 @@ impl<'p> Parser<'p> {
 
     /// Everything up to the end of the group or pattern.
     fn alternatives(&mut self) -> Result<Node, Rejection> {
-        let mut all = Vec::new();
+        let mut alternatives = Vec::new();
         let mut sequence = Vec::new();
         while !self.rest.is_empty() && !self.rest.starts_with(')') {
             self.grow(2 * size_of::<Node>())?;
             if self.eat("|") {
-                all.push(Node::Sequence(std::mem::take(&mut sequence)));
+                alternatives.push(Node::Sequence(std::mem::take(&mut sequence)));
             } else if let Some(element) = self.element()? {
                 sequence.push(self.repetition(element)?);
             }
         }
-        all.push(Node::Sequence(sequence));
-        Ok(Node::Alternatives(all))
+        alternatives.push(Node::Sequence(sequence));
+        Ok(Node::Alternatives(alternatives))
     }
 
     /// `None` for flags.
@@ -149,6 +151,7 @@ impl<'p> Parser<'p> {
         if let Some((_, position)) = positions.into_iter().find(|(text, _)| self.eat(text)) {
             return Ok(Some(Node::Position(position)));
         }
+
         if self.eat("(") {
             return self.nested(Self::group);
         }
@@ -158,6 +161,7 @@ impl<'p> Parser<'p> {
         if let Some(group) = self.back_reference()? {
             return Ok(Some(Node::BackReference { group, ignores_case: self.flags.ignores_case }));
         }
+
         let class = match self.eat(".") {
             true if dot_matches_all => r"[\x00-\x{10ffff}]".to_owned(),
             true if is_unix => r"[^\n]".to_owned(),
@@ -174,13 +178,14 @@ impl<'p> Parser<'p> {
         let parsed = parser.build().parse(text).map_err(|_| class::UNKNOWN_PROPERTY)?;
         let class = match parsed.into_kind() {
             HirKind::Class(Class::Unicode(class)) => class,
-            HirKind::Literal(one) => {
-                let one = String::from_utf8_lossy(&one.0);
-                ClassUnicode::new(one.chars().map(|c| ClassUnicodeRange::new(c, c)))
+            HirKind::Literal(literal) => {
+                let literal = String::from_utf8_lossy(&literal.0);
+                ClassUnicode::new(literal.chars().map(|c| ClassUnicodeRange::new(c, c)))
             }
             _ => ClassUnicode::empty(),
         };
-        self.grow(size_of_val(class.ranges())).map(|()| class)
+        self.grow(size_of_val(class.ranges()))?;
+        Ok(class)
     }
 
     /// The group of a back reference, if one follows. A number has as many digits as there are earlier groups for.
@@ -190,6 +195,7 @@ impl<'p> Parser<'p> {
             let index = self.names.iter().position(|known| known.as_deref() == Some(name));
             return index.map(|index| Some(index + 1)).ok_or(r"`\k` names no earlier group");
         }
+
         let digit = |text: &str| text.chars().next()?.to_digit(10).map(|digit| digit as usize);
         let first = self.rest.strip_prefix('\\').and_then(digit).filter(|first| *first > 0);
         let Some(mut group) = first else { return Ok(None) };
@@ -212,26 +218,28 @@ impl<'p> Parser<'p> {
             ("?<!", Subpattern::Behind { is_negated: true }),
             ("?>", Subpattern::Atomic),
         ];
-        let outside = self.flags;
+
+        let outer_flags = self.flags;
         let subpattern = SUBPATTERNS.into_iter().find(|(start, _)| self.eat(start));
         let number = match subpattern {
             Some(_) => None,
             None if self.eat("?<") || self.eat("?P<") => {
                 let is_valid = |name: &&str| name.chars().all(|c| c.is_alphanumeric() || c == '_');
                 let name = self.until('>').filter(is_valid).filter(|name| !name.is_empty());
-                Some(self.add_group(Some(
-                    name.ok_or("the name of a group consists of letters and digits")?,
-                ))?)
+                let name = name.ok_or("the name of a group consists of letters and digits")?;
+                Some(self.add_group(Some(name))?)
             }
             None if !self.eat("?") => Some(self.add_group(None)?),
             None if self.flags()? => None,
             None => return Ok(None),
         };
+
         let node = self.alternatives()?;
         if !self.eat(")") {
             return Err("a `(` is not closed");
         }
-        self.flags = outside;
+        self.flags = outer_flags;
+
         Ok(Some(match (subpattern, number) {
             (Some((_, kind)), _) => Node::Subpattern(kind, Box::new(node)),
             (_, Some(number)) => Node::Group(number, Box::new(node)),
@@ -286,6 +294,7 @@ impl<'p> Parser<'p> {
         } else {
             return Ok(element);
         };
+
         let is_possessive = self.eat("+");
         let count = Count { min, max, is_lazy: !is_possessive && self.eat("?") };
         let atomic = |node| match node {
@@ -301,6 +310,7 @@ impl<'p> Parser<'p> {
         let text = self.until('}').filter(|text| !text.contains('+'))?;
         let (min, max) = text.split_once(',').unwrap_or((text, text));
         let max = if max.is_empty() { None } else { Some(max.parse().ok()?) };
-        Some((min.parse().ok()?, max)).filter(|(min, _)| max.is_none_or(|max| *min <= max))
+        let min: u32 = min.parse().ok()?;
+        max.is_none_or(|max| min <= max).then_some((min, max))
     }
 }

@@ -9,10 +9,10 @@ pub(crate) enum Node {
     Position(Position),
     Sequence(Vec<Self>),
     Alternatives(Vec<Self>),
-    /// With its number.
+    /// A capturing group with its number.
     Group(usize, Box<Self>),
     Repetition(Count, Box<Self>),
-    /// Has only its first match.
+    /// A look-around or an atomic group. The search does not backtrack into it.
     Subpattern(Subpattern, Box<Self>),
     BackReference {
         group: usize,

@@ -15,8 +15,8 @@ const SHORT_CLASSES: [(char, &str); 5] = [
 const POSIX_CLASSES: &str =
     "Alnum Alpha ASCII Blank Cntrl Digit Graph Lower Print Punct Space Upper XDigit";
 
-pub(super) const UNKNOWN_PROPERTY: Rejection = "the properties are categories such as `\\p{L}`, scripts such as \
-    `\\p{IsLatin}`, and POSIX classes such as `\\p{Alnum}`";
+pub(super) const UNKNOWN_PROPERTY: Rejection = "the properties are categories such as `\\p{L}`, \
+    scripts such as `\\p{IsLatin}`, and POSIX classes such as `\\p{Alnum}`";
 /// The bound for the text of one class, which is expanded as a whole.
 const CLASS_BYTES_MAX: usize = 32 << 10;
 
@@ -61,18 +61,8 @@ impl Parser<'_> {
                 }
                 continue;
             }
-            // After a class, and before a bracket, `-` is a member.
-            let member = match self.item()? {
-                Item::Class(class) => class,
-                Item::Literal(first) => {
-                    let is_member = self.rest.starts_with("-]") || self.rest.starts_with("-[");
-                    let is_range = !is_member && self.eat("-");
-                    match if is_range { self.item()? } else { Item::Literal(first) } {
-                        Item::Literal(last) if first <= last => self.range(first, last),
-                        _ => return Err("a range in a class ends before its start, or in a class"),
-                    }
-                }
-            };
+
+            let member = self.class_member()?;
             members.push_str(&member);
             if members.len() > CLASS_BYTES_MAX {
                 return Err("a class is too large");
@@ -81,18 +71,43 @@ impl Parser<'_> {
         Ok(format!("[{negation}{members}]"))
     }
 
+    /// Translates the next character, range or nested class of a class.
+    fn class_member(&mut self) -> Result<String, Rejection> {
+        let first = match self.item()? {
+            Item::Class(class) => return Ok(class),
+            Item::Literal(first) => first,
+        };
+
+        // After a class, and before a bracket, `-` is an ordinary character.
+        let is_plain_dash = self.rest.starts_with("-]") || self.rest.starts_with("-[");
+        if is_plain_dash || !self.eat("-") {
+            return Ok(self.range(first, first));
+        }
+        match self.item()? {
+            Item::Literal(last) if first <= last => Ok(self.range(first, last)),
+            _ => Err("a range in a class ends before its start, or in a class"),
+        }
+    }
+
     /// The members of a class for a range. Java ignores the case of ASCII letters only.
     fn range(&self, first: u32, last: u32) -> String {
         // UTF-8 has no surrogates.
         let first = char::from_u32(first).unwrap_or('\u{e000}');
         let last = char::from_u32(last).unwrap_or('\u{d7ff}');
         if first > last {
+            // This class is empty.
             return "[a&&b]".to_owned();
         }
-        let letters = ('a'..='z').chain('A'..='Z').filter(|_| self.flags.ignores_case);
-        let contained = letters.filter(|letter| (first..=last).contains(letter));
-        let cases = contained.flat_map(|c| [c.to_ascii_lowercase(), c.to_ascii_uppercase()]);
-        format!("{}-{}{}", number(first), number(last), cases.collect::<String>())
+
+        let mut members = format!("{}-{}", number(first), number(last));
+        if self.flags.ignores_case {
+            for letter in ('a'..='z').chain('A'..='Z') {
+                if (first..=last).contains(&letter) {
+                    members.extend([letter.to_ascii_lowercase(), letter.to_ascii_uppercase()]);
+                }
+            }
+        }
+        members
     }
 
     /// An escape, after the backslash.
@@ -110,6 +125,7 @@ impl Parser<'_> {
                 false => Ok(class(members)),
             };
         }
+
         let literal = match c {
             'p' | 'P' => return Ok(class(&self.property()?)),
             'a' => Some(0x07),
@@ -139,8 +155,10 @@ impl Parser<'_> {
     fn code(&mut self, length: usize, radix: u32) -> Option<u32> {
         let (digits, rest) = self.rest.split_at_checked(length)?;
         self.rest = rest;
-        let code = u32::from_str_radix(digits, radix).ok().filter(|_| !digits.starts_with('+'));
-        code.filter(|code| *code <= char::MAX.into())
+        if digits.starts_with('+') {
+            return None;
+        }
+        u32::from_str_radix(digits, radix).ok().filter(|code| *code <= char::MAX.into())
     }
 
     /// The character of a surrogate pair, if the escape of its second half follows `unit`.
@@ -167,6 +185,7 @@ impl Parser<'_> {
         let name = name.ok_or(UNKNOWN_PROPERTY)?;
         // Its ranges are copied before they are merged.
         self.grow(8 << 10)?;
+
         let unicode = name.strip_prefix("Is");
         let category = unicode.unwrap_or(&name);
         let has_case = ["Lower", "Upper", "Lu", "Ll", "Lt"].contains(&category);
