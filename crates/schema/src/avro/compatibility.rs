@@ -57,7 +57,17 @@ struct Outcome<'c> {
     is_choice: bool,
 }
 
+/// A pair that waits for its explanation.
+struct Visit<'c> {
+    /// The length of the path of the pair that contains this one.
+    parent_length: usize,
+    way: Way<'c>,
+    pair: Pair,
+    is_in_union: bool,
+}
+
 impl<'c> Comparison<'c> {
+    /// The incompatible pairs among those that `root` depends on.
     fn failed_pairs(&mut self, root: Pair) -> Result<BTreeSet<Pair>, Error> {
         let mut users: BTreeMap<Pair, Vec<Pair>> = BTreeMap::from([(root, Vec::new())]);
         let mut choices: BTreeMap<Pair, usize> = BTreeMap::new();
@@ -66,13 +76,21 @@ impl<'c> Comparison<'c> {
         while let Some(pair) = open.pop() {
             let outcome = self.compare(pair)?;
             self.budget.spend(PAIR_STEPS * (outcome.parts.len() + outcome.faults.len()))?;
-            failing.extend((!outcome.faults.is_empty()).then_some(pair));
-            choices.extend(outcome.is_choice.then_some((pair, outcome.parts.len())));
+            if !outcome.faults.is_empty() {
+                failing.push(pair);
+            }
+            if outcome.is_choice {
+                choices.insert(pair, outcome.parts.len());
+            }
             for (_, part) in outcome.parts {
-                open.extend((!users.contains_key(&part)).then_some(part));
+                if !users.contains_key(&part) {
+                    open.push(part);
+                }
                 users.entry(part).or_default().push(pair);
             }
         }
+
+        // A failure spreads to the pairs that use it. A choice fails only with its last part.
         let mut failed = BTreeSet::new();
         while let Some(pair) = failing.pop() {
             failed.insert(pair);
@@ -92,8 +110,9 @@ impl<'c> Comparison<'c> {
         let mut differences = Vec::new();
         let mut seen = BTreeSet::new();
         let mut path = String::new();
-        let mut open = vec![(0, Way::Same, root, false)];
-        while let Some((parent, way, pair, is_in_union)) = open.pop() {
+        let mut open =
+            vec![Visit { parent_length: 0, way: Way::Same, pair: root, is_in_union: false }];
+        while let Some(Visit { parent_length, way, pair, is_in_union }) = open.pop() {
             if differences.len() >= DIFFERENCES_MAX {
                 break;
             }
@@ -101,7 +120,8 @@ impl<'c> Comparison<'c> {
             if is_explained || !failed.contains(&pair) {
                 continue;
             }
-            path.truncate(parent);
+
+            path.truncate(parent_length);
             extend(&mut path, way);
             let Outcome { faults, parts, is_choice } = self.compare(pair)?;
             for (way, error_type, reason) in faults.into_iter().take(DIFFERENCES_MAX) {
@@ -110,8 +130,13 @@ impl<'c> Comparison<'c> {
                 let error_type = if is_in_union { MISSING_UNION_BRANCH } else { error_type };
                 differences.push(Difference { error_type, path, reason });
             }
-            let parts = parts.into_iter().take(if is_choice { 1 } else { usize::MAX }).rev();
-            open.extend(parts.map(|(way, part)| (path.len(), way, part, is_in_union || is_choice)));
+
+            // All parts of a failed choice have failed, and the first one explains it.
+            let shown = if is_choice { 1 } else { parts.len() };
+            let is_in_union = is_in_union || is_choice;
+            for (way, pair) in parts.into_iter().take(shown).rev() {
+                open.push(Visit { parent_length: path.len(), way, pair, is_in_union });
+            }
         }
         Ok(differences)
     }
@@ -127,8 +152,10 @@ impl<'c> Comparison<'c> {
             }
             (Kind::Union(branches), _) => {
                 for &branch in branches {
-                    let of = self.reader.get(branch);
-                    if self.names_match(of, writer)? && is_readable(&of.kind, &writer.kind) {
+                    let candidate = self.reader.get(branch);
+                    if self.names_match(candidate, writer)?
+                        && is_readable(&candidate.kind, &writer.kind)
+                    {
                         outcome.parts.push((Way::Same, (branch, pair.1)));
                     }
                 }
@@ -137,7 +164,9 @@ impl<'c> Comparison<'c> {
                     fault(MISSING_UNION_BRANCH, self.mismatch(pair));
                 }
             }
-            (one, other) if !is_readable(one, other) => fault(TYPE_MISMATCH, self.mismatch(pair)),
+            (read, written) if !is_readable(read, written) => {
+                fault(TYPE_MISMATCH, self.mismatch(pair))
+            }
             kinds => {
                 if !self.names_match(reader, writer)? {
                     let alias = excerpt(writer.full_name());
@@ -145,24 +174,24 @@ impl<'c> Comparison<'c> {
                     fault("NAME_MISMATCH", reason);
                 }
                 match kinds {
-                    (Kind::Array(one), Kind::Array(other)) => {
-                        outcome.parts.push((Way::Items, (*one, *other)))
+                    (Kind::Array(read), Kind::Array(written)) => {
+                        outcome.parts.push((Way::Items, (*read, *written)))
                     }
-                    (Kind::Map(one), Kind::Map(other)) => {
-                        outcome.parts.push((Way::Values, (*one, *other)))
+                    (Kind::Map(read), Kind::Map(written)) => {
+                        outcome.parts.push((Way::Values, (*read, *written)))
                     }
-                    (Kind::Fixed(one), Kind::Fixed(other)) if one != other => fault(
+                    (Kind::Fixed(read), Kind::Fixed(written)) if read != written => fault(
                         "FIXED_SIZE_MISMATCH",
-                        format!("the reader has a size of {one} bytes, the writer of {other}"),
+                        format!("the reader has a size of {read} bytes, the writer of {written}"),
                     ),
-                    (Kind::Enum(one), Kind::Enum(other)) => {
-                        if let Some(reason) = self.missing_symbols(one, other)? {
+                    (Kind::Enum(read), Kind::Enum(written)) => {
+                        if let Some(reason) = self.missing_symbols(read, written)? {
                             fault("MISSING_ENUM_SYMBOLS", reason);
                         }
                     }
-                    (Kind::Record(one), Kind::Record(other)) => {
-                        for field in &one.fields {
-                            self.compare_field(field, other, &mut outcome)?;
+                    (Kind::Record(read), Kind::Record(written)) => {
+                        for field in &read.fields {
+                            self.compare_field(field, written, &mut outcome)?;
                         }
                     }
                     _ => {}
@@ -180,16 +209,17 @@ impl<'c> Comparison<'c> {
     ) -> Result<(), Error> {
         let names = || std::iter::once(&field.name).chain(&field.aliases);
         self.budget.spend(names().map(|name| steps(name)).sum())?;
-        let mut found = names().filter_map(|name| writer.field(name));
+        let mut matching = names().filter_map(|name| writer.field(name));
         let way = Way::Field(&field.name);
-        match (found.next(), found.next()) {
+        match (matching.next(), matching.next()) {
             (Some(written), None) => outcome.parts.push((way, (field.of, written.of))),
             // Java fails here, also if an alias repeats the name, and Confluent has no error type for it.
-            (Some(one), Some(other)) => {
-                let one = excerpt(&one.name);
-                let other = excerpt(&other.name);
+            (Some(first), Some(second)) => {
+                let first = excerpt(&first.name);
+                let second = excerpt(&second.name);
                 let reason = format!(
-                    "with its aliases in the reader, the field matches both {one} and {other} of the writer"
+                    "with its aliases in the reader, the field matches both {first} and {second} \
+                     of the writer"
                 );
                 outcome.faults.push((way, "AMBIGUOUS_FIELD_ALIAS", reason));
             }
@@ -210,17 +240,20 @@ impl<'c> Comparison<'c> {
         if reader.default.is_some() {
             return Ok(None);
         }
+
         self.budget.spend(writer.symbols.iter().map(|symbol| steps(symbol)).sum())?;
         let mut missing =
             writer.symbols.iter().filter(|symbol| !reader.indexes.contains_key(*symbol));
         let first: Vec<_> = missing.by_ref().take(10).map(|symbol| excerpt(symbol)).collect();
         let more = if missing.next().is_some() { ", ..." } else { "" };
-        Ok((!first.is_empty()).then(|| {
-            let symbols = first.join(", ");
-            format!(
-                "the enum of the reader has no default, and lacks {symbols}{more} of the writer"
-            )
-        }))
+        if first.is_empty() {
+            return Ok(None);
+        }
+
+        let symbols = first.join(", ");
+        Ok(Some(format!(
+            "the enum of the reader has no default, and lacks {symbols}{more} of the writer"
+        )))
     }
 
     /// Namespaces count only for aliases.

@@ -14,14 +14,15 @@ use crate::limits::{Budget, OUTPUT_MAX, check_output, descend};
 pub(super) fn decode(types: &Types, root: Id, bytes: &[u8]) -> Result<String, Error> {
     let out = String::with_capacity((256 + 3 * bytes.len()).min(OUTPUT_MAX));
     let mut decoder = Decoder { types, input: Input(bytes), out, budget: Budget::new() };
-    let of = types.get(root);
-    if matches!(of.kind, Kind::Bytes) {
+    let avro_type = types.get(root);
+    if matches!(avro_type.kind, Kind::Bytes) {
         // Confluent's serializers write such a payload without its length.
-        decoder.bytes(of, bytes, 0)?;
+        decoder.bytes(avro_type, bytes, 0)?;
     } else {
         decoder.value(root, 0)?;
         decoder.input.finish()?;
     }
+
     check_output(decoder.out.len())?;
     Ok(decoder.out)
 }
@@ -50,21 +51,23 @@ struct Decoder<'d> {
 impl Decoder<'_> {
     fn value(&mut self, id: Id, depth: usize) -> Result<(), Error> {
         check_output(self.out.len())?;
-        let of = self.types.get(id);
-        match &of.kind {
+        let avro_type = self.types.get(id);
+        match &avro_type.kind {
             Kind::Null => self.out.push_str("null"),
             Kind::Boolean => {
                 self.out.push_str(if self.input.boolean()? { "true" } else { "false" })
             }
-            Kind::Int => self.input.int().map(|number| self.integer(of, number.into()))?,
-            Kind::Long => self.input.long().map(|number| self.integer(of, number))?,
+            Kind::Int => self.input.int().map(|number| self.integer(avro_type, number.into()))?,
+            Kind::Long => self.input.long().map(|number| self.integer(avro_type, number))?,
             Kind::Float => self.input.array().map(|bytes| self.float(f32::from_le_bytes(bytes)))?,
             Kind::Double => {
                 self.input.array().map(|bytes| self.float(f64::from_le_bytes(bytes)))?
             }
-            Kind::Bytes => self.input.bytes().and_then(|bytes| self.bytes(of, bytes, depth))?,
+            Kind::Bytes => {
+                self.input.bytes().and_then(|bytes| self.bytes(avro_type, bytes, depth))?
+            }
             Kind::Fixed(size) => {
-                self.input.fixed(*size).and_then(|bytes| self.bytes(of, bytes, depth))?
+                self.input.fixed(*size).and_then(|bytes| self.bytes(avro_type, bytes, depth))?
             }
             Kind::String => self.input.string().and_then(|text| self.string(text))?,
             Kind::Enum(values) => write_string(&mut self.out, self.input.symbol(values)?),
@@ -80,8 +83,9 @@ impl Decoder<'_> {
         let start = self.out.len();
         let branch = self.input.branch(branches)?;
         self.value(branch, depth)?;
+
         let text = self.out.get(start..).unwrap_or_default();
-        if needs_name(self.types, (id, branches), branch, text, &mut self.budget) {
+        if needs_name(self.types, id, branches, branch, text, &mut self.budget) {
             let mut wrapper = String::from('{');
             write_string(&mut wrapper, self.types.get(branch).full_name());
             self.out.insert_str(start, &(wrapper + ":"));
@@ -100,13 +104,14 @@ impl Decoder<'_> {
         Ok(())
     }
 
-    fn entries(&mut self, of: Id, has_keys: bool, depth: usize) -> Result<(), Error> {
+    fn entries(&mut self, item_type: Id, has_keys: bool, depth: usize) -> Result<(), Error> {
         self.out.push(if has_keys { '{' } else { '[' });
         let mut blocks = Blocks::default();
         let mut index = 0;
-        let least = self.types.get(of).empty.map_or(0, |extent| extent.bytes);
+
+        let item_bytes_min = self.types.get(item_type).empty.map_or(0, |extent| extent.bytes);
         while let Some(count) = self.input.block(&mut blocks)? {
-            check_output(count.saturating_mul(least))?;
+            check_output(count.saturating_mul(item_bytes_min))?;
             for _ in 0..count {
                 if index > 0 {
                     self.out.push(',');
@@ -115,19 +120,20 @@ impl Decoder<'_> {
                     let key = self.input.string()?;
                     self.string(key)?;
                     self.out.push(':');
-                    self.value(of, depth).map_err(|error| error.in_field(key))?;
+                    self.value(item_type, depth).map_err(|error| error.in_field(key))?;
                 } else {
-                    self.value(of, depth).map_err(|error| error.in_item(index))?;
+                    self.value(item_type, depth).map_err(|error| error.in_item(index))?;
                 }
                 index += 1;
             }
         }
+
         self.out.push(if has_keys { '}' } else { ']' });
         Ok(())
     }
 
-    fn integer(&mut self, of: &Type, number: i64) {
-        if !of.logical.is_some_and(|logical| logical.write_integer(&mut self.out, number)) {
+    fn integer(&mut self, avro_type: &Type, number: i64) {
+        if !avro_type.logical.is_some_and(|logical| logical.write_integer(&mut self.out, number)) {
             _ = write!(self.out, "{number}");
         }
     }
@@ -147,14 +153,16 @@ impl Decoder<'_> {
         Ok(())
     }
 
-    fn bytes(&mut self, of: &Type, bytes: &[u8], depth: usize) -> Result<(), Error> {
+    fn bytes(&mut self, avro_type: &Type, bytes: &[u8], depth: usize) -> Result<(), Error> {
         check_output(bytes.len())?;
         let start = self.out.len();
-        if !of.logical.is_some_and(|logical| logical.write_bytes(&mut self.out, bytes)) {
+        if !avro_type.logical.is_some_and(|logical| logical.write_bytes(&mut self.out, bytes)) {
             self.out.push_str(r#"{"base64":""#);
             STANDARD.encode_string(bytes, &mut self.out);
             self.out.push_str(r#""}"#);
         }
+
+        // An object counts as one more level of nesting.
         if self.out.as_bytes().get(start) == Some(&b'{') {
             descend(depth)?;
         }

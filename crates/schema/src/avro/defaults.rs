@@ -19,18 +19,20 @@ pub(super) fn non_finite(text: &str) -> Option<f64> {
 
 /// The default as Java keeps it: for a floating-point field, a number in quotes is a number.
 pub(super) fn read(kind: &Kind, written: &Json) -> Json {
-    let text = written.as_str().filter(|_| matches!(kind, Kind::Float | Kind::Double));
-    match text.and_then(|text| text.trim().parse::<f64>().ok()).filter(|number| number.is_finite())
+    if matches!(kind, Kind::Float | Kind::Double)
+        && let Some(text) = written.as_str()
+        && let Ok(number) = text.trim().parse::<f64>()
+        && number.is_finite()
     {
-        Some(number) => Json { line: written.line, value: Value::Number(java_double(number)) },
-        None => written.clone(),
+        return Json { line: written.line, value: Value::Number(java_double(number)) };
     }
+    written.clone()
 }
 
 /// Checks the defaults of the types from `first` on.
 pub(super) fn check(types: &Types, first: Id, budget: &mut Budget) -> Result<(), Error> {
-    for of in types.0.iter().skip(first) {
-        let Kind::Record(record) = &of.kind else { continue };
+    for avro_type in types.0.iter().skip(first) {
+        let Kind::Record(record) = &avro_type.kind else { continue };
         for field in &record.fields {
             let Some(default) = &field.default else { continue };
             let is_valid = is_valid(types, field.of, default, 0, budget);
@@ -80,7 +82,9 @@ fn is_valid(
             for (name, member) in members {
                 budget.spend(1 + name.len() / 64)?;
                 let part = record.indexes.get(name).and_then(|index| parts.get_mut(*index));
-                part.into_iter().for_each(|part| part.1 = Some(member));
+                if let Some((_, value)) = part {
+                    *value = Some(member);
+                }
             }
             parts
         }
@@ -95,10 +99,12 @@ fn is_valid(
         }
         _ => return Ok(false),
     };
+
     budget.spend(parts.len())?;
     let depth = descend(depth)?;
-    for (of, part) in parts {
-        if !part.map_or(Ok(false), |part| is_valid(types, of, part, depth, budget))? {
+    for (part_type, part) in parts {
+        let Some(part) = part else { return Ok(false) };
+        if !is_valid(types, part_type, part, depth, budget)? {
             return Ok(false);
         }
     }
@@ -137,11 +143,15 @@ pub(super) fn normalize(types: &Types, id: Id, value: &mut Json) {
         }
         (Kind::Record(record), Value::Object(members)) => {
             for (name, member) in members {
-                record.field(name).into_iter().for_each(|field| normalize(types, field.of, member));
+                if let Some(field) = record.field(name) {
+                    normalize(types, field.of, member);
+                }
             }
         }
         (Kind::Union(branches), _) => {
-            branches.iter().take(1).for_each(|first| normalize(types, *first, value));
+            if let Some(first) = branches.first() {
+                normalize(types, *first, value);
+            }
         }
         _ => {}
     }

@@ -16,14 +16,17 @@ use crate::{Error, ErrorKind};
 
 /// The steps for a type of a union that was tried in vain, in proportion to the time of its message.
 const ATTEMPT_STEPS: usize = 40;
+/// The count of the empty block that ends an array or a map.
+const END_OF_BLOCKS: u8 = 0;
 
 pub(super) fn encode(types: &Types, root: Id, value: &Json) -> Result<Vec<u8>, Error> {
     let mut encoder = Encoder { types, out: Vec::new(), budget: Budget::new(), is_default: false };
-    let of = types.get(root);
-    if matches!(of.kind, Kind::Bytes) {
+    let avro_type = types.get(root);
+    if matches!(avro_type.kind, Kind::Bytes) {
         // Confluent's deserializers read such a payload without a length.
         return encoder.bytes_of(root, value, None);
     }
+
     encoder.value(root, value, 0)?;
     check_output(encoder.out.len())?;
     Ok(encoder.out)
@@ -35,6 +38,16 @@ struct Encoder<'e> {
     budget: Budget,
     /// The value is a default of the schema, which has the form of the underlying type.
     is_default: bool,
+}
+
+/// A way to encode a value as one type of a union.
+struct Attempt<'v> {
+    rank: Rank,
+    /// The position of the type in the union.
+    index: usize,
+    branch: Id,
+    /// The value, without the wrapper if that names the type.
+    value: &'v Json,
 }
 
 /// The type of a union that a value would get, within the steps of `budget`.
@@ -52,23 +65,29 @@ impl Encoder<'_> {
         let text = value.as_str().or(value.as_number()).unwrap_or_default();
         self.budget.spend(1 + text.len() / 64)?;
         check_output(self.out.len())?;
-        let of = self.types.get(id);
-        match (&of.kind, &value.value) {
+
+        let avro_type = self.types.get(id);
+        match (&avro_type.kind, &value.value) {
             (Kind::Null, Value::Null) => {}
             (Kind::Boolean, Value::Bool(value)) => self.out.push(u8::from(*value)),
             (Kind::Int | Kind::Long, _) => self.integer(id, value)?,
             (Kind::Float, _) => {
-                self.float::<f32>(id, value).map(|n| self.out.extend(n.to_le_bytes()))?
+                let number = self.float::<f32>(id, value)?;
+                self.out.extend(number.to_le_bytes());
             }
             (Kind::Double, _) => {
-                self.float::<f64>(id, value).map(|n| self.out.extend(n.to_le_bytes()))?
+                let number = self.float::<f64>(id, value)?;
+                self.out.extend(number.to_le_bytes());
             }
             (Kind::Bytes, _) => self.bytes_of(id, value, None).map(|bytes| self.bytes(&bytes))?,
             (Kind::Fixed(size), _) => {
                 self.bytes_of(id, value, Some(*size)).map(|bytes| self.out.extend(bytes))?;
             }
             (Kind::String, Value::String(text)) => {
-                self.logical(of).map(|uuid| uuid.to_bytes(value, None)).transpose()?;
+                // A UUID stays a string; the conversion only checks its form.
+                if let Some(uuid) = self.logical(avro_type) {
+                    uuid.to_bytes(value, None)?;
+                }
                 self.bytes(text.as_bytes());
             }
             (Kind::Enum(values), Value::String(symbol)) => self.symbol(values, symbol)?,
@@ -101,6 +120,7 @@ impl Encoder<'_> {
                 None => return Err(Error::invalid("the schema has no such field").in_field(name)),
             }
         }
+
         for (field, value) in record.fields.iter().zip(values) {
             let written = match (value, &field.default) {
                 (Some(value), _) => self.value(field.of, value, depth),
@@ -112,9 +132,9 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    fn default(&mut self, of: Id, default: &Json, depth: usize) -> Result<(), Error> {
+    fn default(&mut self, id: Id, default: &Json, depth: usize) -> Result<(), Error> {
         let is_nested = std::mem::replace(&mut self.is_default, true);
-        let written = self.value(of, default, depth);
+        let written = self.value(id, default, depth);
         self.is_default = is_nested;
         written.map_err(|error| match error.kind() {
             ErrorKind::Invalid if !is_nested => {
@@ -124,23 +144,32 @@ impl Encoder<'_> {
         })
     }
 
-    fn items(&mut self, of: Id, items: &[Json], depth: usize) -> Result<(), Error> {
+    fn items(&mut self, item_type: Id, items: &[Json], depth: usize) -> Result<(), Error> {
         self.count(items.len());
         for (index, item) in items.iter().enumerate() {
-            self.value(of, item, depth).map_err(|error| error.in_item(index))?;
+            self.value(item_type, item, depth).map_err(|error| error.in_item(index))?;
         }
-        self.out.extend((!items.is_empty()).then_some(0_u8));
+        if !items.is_empty() {
+            self.out.push(END_OF_BLOCKS);
+        }
         Ok(())
     }
 
-    fn entries(&mut self, of: Id, members: &[(String, Json)], depth: usize) -> Result<(), Error> {
+    fn entries(
+        &mut self,
+        value_type: Id,
+        members: &[(String, Json)],
+        depth: usize,
+    ) -> Result<(), Error> {
         self.count(members.len());
         for (key, member) in members {
             self.budget.spend(key.len() / 64)?;
             self.bytes(key.as_bytes());
-            self.value(of, member, depth).map_err(|error| error.in_field(key))?;
+            self.value(value_type, member, depth).map_err(|error| error.in_field(key))?;
         }
-        self.out.extend((!members.is_empty()).then_some(0_u8));
+        if !members.is_empty() {
+            self.out.push(END_OF_BLOCKS);
+        }
         Ok(())
     }
 
@@ -148,68 +177,87 @@ impl Encoder<'_> {
     /// [`rank`]. A default takes the first of several.
     fn union(&mut self, id: Id, branches: &[Id], value: &Json, depth: usize) -> Result<Id, Error> {
         let types = self.types;
-        self.budget.spend(branches.len())?;
-        let mut attempts = Vec::new();
-        for (index, &of) in branches.iter().enumerate() {
-            let branch = types.get(of);
-            if let Some([(name, inner)]) = value.as_object() {
-                self.budget.spend(name.len() / 128)?;
-                let rank = if self.is_default { Rank::Last } else { Rank::Named };
-                attempts.extend((branch.full_name() == name).then_some((rank, index, of, inner)));
-            }
-            attempts
-                .extend(rank(branch, value, self.is_default).map(|rank| (rank, index, of, value)));
-        }
-        attempts.sort_by_key(|(rank, ..)| *rank);
         let mut chosen = None;
         let mut failures = Vec::new();
-        for (rank, index, of, value) in attempts {
+        for Attempt { rank, index, branch, value } in self.attempts(branches, value)? {
             if chosen.is_some_and(|(best, _)| best < rank || self.is_default) {
                 break;
             }
+
             let start = self.out.len();
             self.count(index);
-            match (self.value(of, value, depth), chosen) {
-                (Ok(()), None) => chosen = Some((rank, of)),
+            match (self.value(branch, value, depth), chosen) {
+                (Ok(()), None) => chosen = Some((rank, branch)),
                 (Ok(()), Some((_, other))) => {
-                    let one = types.describe(other);
-                    let two = types.describe(of);
-                    let name = excerpt(types.get(of).full_name());
+                    let first = types.describe(other);
+                    let second = types.describe(branch);
+                    let name = excerpt(types.get(branch).full_name());
                     return Err(Error::invalid(format!(
-                        r#"the value fits both {one} and {two}; to select one, wrap it as in {{"{name}":...}}"#
+                        "the value fits both {first} and {second}; to select one, wrap it as in \
+                         {{\"{name}\":...}}"
                     )));
                 }
                 (Err(error), _) if error.kind() == ErrorKind::Invalid => {
-                    failures.push((rank, of, error));
+                    failures.push((rank, branch, error));
                     self.out.truncate(start);
                     self.budget.spend(ATTEMPT_STEPS)?;
                 }
                 (Err(error), _) => return Err(error),
             }
         }
-        if let Some((_, of)) = chosen {
-            return Ok(of);
+        if let Some((_, branch)) = chosen {
+            return Ok(branch);
         }
+
         let is_alone = failures.len() == 1;
         Err(match failures.into_iter().next() {
             None => self.unexpected(id, value),
             Some((rank, _, error)) if is_alone || rank == Rank::Named => error,
-            Some((_, of, _)) => Error::invalid(format!(
-                r#"the value fits no type of the union {}; to select a type and see the cause, wrap the value as in {{"{}":...}}"#,
+            Some((_, branch, _)) => Error::invalid(format!(
+                "the value fits no type of the union {}; to select a type and see the cause, \
+                 wrap the value as in {{\"{}\":...}}",
                 types.describe(id),
-                excerpt(types.get(of).full_name()),
+                excerpt(types.get(branch).full_name()),
             )),
         })
     }
 
+    /// The types of a union that could accept the value, with the best rank first.
+    fn attempts<'v>(
+        &mut self,
+        branches: &[Id],
+        value: &'v Json,
+    ) -> Result<Vec<Attempt<'v>>, Error> {
+        self.budget.spend(branches.len())?;
+
+        let mut attempts = Vec::new();
+        for (index, &branch) in branches.iter().enumerate() {
+            let branch_type = self.types.get(branch);
+            if let Some([(name, inner)]) = value.as_object() {
+                self.budget.spend(name.len() / 128)?;
+                if branch_type.full_name() == name {
+                    let rank = if self.is_default { Rank::Last } else { Rank::Named };
+                    attempts.push(Attempt { rank, index, branch, value: inner });
+                }
+            }
+            if let Some(rank) = rank(branch_type, value, self.is_default) {
+                attempts.push(Attempt { rank, index, branch, value });
+            }
+        }
+
+        attempts.sort_by_key(|attempt| attempt.rank);
+        Ok(attempts)
+    }
+
     fn integer(&mut self, id: Id, value: &Json) -> Result<(), Error> {
-        let of = self.types.get(id);
-        let number = match (value.as_i64(), self.logical(of)) {
+        let avro_type = self.types.get(id);
+        let number = match (value.as_i64(), self.logical(avro_type)) {
             (Some(number), _) => Some(number),
             (None, Some(logical)) => Some(logical.to_integer(value)?),
             (None, None) => None,
         };
-        let fits = |number: &i64| matches!(of.kind, Kind::Long) || i32::try_from(*number).is_ok();
+        let fits =
+            |number: &i64| matches!(avro_type.kind, Kind::Long) || i32::try_from(*number).is_ok();
         let number = number.filter(fits).ok_or_else(|| self.unexpected(id, value))?;
         write_zigzag(&mut self.out, number);
         Ok(())
@@ -262,6 +310,7 @@ impl Encoder<'_> {
                 })?
             }
         };
+
         match size {
             Some(size) if size != bytes.len() => {
                 Err(Error::invalid(format!("expected {size} bytes, found {}", bytes.len())))
@@ -270,8 +319,8 @@ impl Encoder<'_> {
         }
     }
 
-    fn logical(&self, of: &Type) -> Option<Logical> {
-        of.logical.filter(|_| !self.is_default)
+    fn logical(&self, avro_type: &Type) -> Option<Logical> {
+        if self.is_default { None } else { avro_type.logical }
     }
 
     fn bytes(&mut self, bytes: &[u8]) {

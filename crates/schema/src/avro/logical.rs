@@ -31,20 +31,7 @@ impl Logical {
     pub fn read(kind: &Kind, schema: &Json) -> Option<Self> {
         let timestamp = |digits, is_local| Self::Timestamp { digits, is_local };
         Some(match (schema.get("logicalType")?.as_str()?, kind) {
-            ("decimal", Kind::Bytes | Kind::Fixed(_)) => {
-                let number = |json: &Json| u32::try_from(i32::try_from(json.as_i64()?).ok()?).ok();
-                let precision = number(schema.get("precision")?)?;
-                let scale = schema.get("scale").map_or(Some(0), number)?;
-                let fits = match kind {
-                    Kind::Fixed(size) => {
-                        f64::from(precision)
-                            <= std::f64::consts::LOG10_2 * (8.0 * *size as f64 - 1.0)
-                    }
-                    _ => true,
-                };
-                let is_valid = fits && precision > 0 && scale <= precision;
-                is_valid.then_some(Self::Decimal { precision, scale })?
-            }
+            ("decimal", Kind::Bytes | Kind::Fixed(_)) => Self::read_decimal(kind, schema)?,
             ("big-decimal", Kind::Bytes) => Self::BigDecimal,
             ("uuid", Kind::String | Kind::Fixed(16)) => Self::Uuid,
             ("date", Kind::Int) => Self::Date,
@@ -59,6 +46,20 @@ impl Logical {
             ("duration", Kind::Fixed(12)) => Self::Duration,
             _ => return None,
         })
+    }
+
+    fn read_decimal(kind: &Kind, schema: &Json) -> Option<Self> {
+        let number = |json: &Json| u32::try_from(i32::try_from(json.as_i64()?).ok()?).ok();
+        let precision = number(schema.get("precision")?)?;
+        let scale = schema.get("scale").map_or(Some(0), number)?;
+
+        if let Kind::Fixed(size) = kind {
+            let bits_without_sign = 8.0 * *size as f64 - 1.0;
+            if f64::from(precision) > std::f64::consts::LOG10_2 * bits_without_sign {
+                return None;
+            }
+        }
+        (precision > 0 && scale <= precision).then_some(Self::Decimal { precision, scale })
     }
 
     /// Appends the readable form of an `int` or `long`, if it has one.
@@ -122,12 +123,14 @@ impl Logical {
             _ => (time::parse_date(text).map(|days| (days, 0)), 0),
         };
         let (seconds, nanos) = time.ok_or_else(|| self.unexpected(value))?;
+
         let unit = 10_u32.pow(9 - digits);
         if !nanos.is_multiple_of(unit) {
             let cause =
                 format!("{} has more than {digits} digits after the second", value.describe());
             return Err(Error::invalid(cause));
         }
+
         let number = i128::from(seconds) * 10_i128.pow(digits) + i128::from(nanos / unit);
         i64::try_from(number).map_err(|_| {
             Error::invalid(format!("{} is outside the years 1677 to 2262", value.describe()))

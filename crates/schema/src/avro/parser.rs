@@ -50,20 +50,23 @@ pub(super) fn parse(
         checks: Checks::None,
         budget,
     };
+
     let mut referenced = Vec::new();
     for reference in references {
         parser.reference = Some(reference.name);
         let root = parser.document(reference.text);
         referenced.push(root.map_err(|error| error.in_reference(reference.name))?);
     }
-    let own = parser.types.0.len();
+
+    let first_own_type = parser.types.0.len();
     parser.reference = None;
     parser.checks = checks;
     let root = parser.document(text)?;
     parser.check_names()?;
+
     let mut types = parser.types;
     if checks == Checks::New {
-        defaults::check(&types, own, budget)?;
+        defaults::check(&types, first_own_type, budget)?;
     }
     types.measure();
     Ok(Parsed { types, root, referenced })
@@ -91,7 +94,10 @@ struct Place<'p> {
 impl Place<'_> {
     fn invalid(self, cause: String) -> Error {
         let error = Error::invalid(cause).at_line(self.line);
-        self.reference.into_iter().fold(error, Error::in_reference)
+        match self.reference {
+            Some(name) => error.in_reference(name),
+            None => error,
+        }
     }
 }
 
@@ -111,10 +117,12 @@ impl Parser<'_> {
                 format!(r#"`{simple}` alone is no type; write "type": {}"#, example(simple))
             } else {
                 format!(
-                    "the type `{full}` is neither primitive nor defined in the schema or its references"
+                    "the type `{full}` is neither primitive nor defined in the schema or its \
+                     references"
                 )
             }));
         }
+
         for &(first, further, place) in &self.repeated {
             if printer::shape(&self.types, first)? != printer::shape(&self.types, further)? {
                 let name = excerpt(self.types.get(first).full_name());
@@ -148,11 +156,13 @@ impl Parser<'_> {
                 excerpt(written)
             )));
         }
+
         let name = self.name(written, space)?;
         let defined = self.defined.get(&name).or_else(|| self.defined.get(&Name::new(written, "")));
         if let Some(id) = defined.or_else(|| self.undefined.get(&name).map(|(id, _)| id)) {
             return Ok(*id);
         }
+
         let id = self.reserve(&name)?;
         self.undefined.insert(name, (id, Place { reference: self.reference, line }));
         Ok(id)
@@ -192,38 +202,44 @@ impl Parser<'_> {
         let name = self.name(string(json, "name", &owner)?, space)?;
         let line = |key| json.get(key).or(json.get("name")).map_or(json.line, |value| value.line);
         self.check_name(name.simple(), "name", line("name"))?;
-        for part in name.space().split('.').filter(|_| !name.space().is_empty()) {
-            self.check_name(part, "namespace part", line("namespace"))?;
+        if !name.space().is_empty() {
+            for part in name.space().split('.') {
+                self.check_name(part, "namespace part", line("namespace"))?;
+            }
         }
         if Kind::primitive(name.full()).is_some() {
             let cause = format!("`{}` is the name of a primitive type", name.full());
             return Err(Error::invalid(cause).at_line(line("name")));
         }
+
+        // The name is defined before the fields are parsed, because they can refer to it.
         let id = match self.undefined.remove(&name) {
             Some((id, _)) => id,
             None => self.reserve(&name)?,
         };
         let first = *self.defined.entry(name.clone()).or_insert(id);
         if first != id {
-            self.repeated.push((
-                first,
-                id,
-                Place { reference: self.reference, line: line("name") },
-            ));
+            let place = Place { reference: self.reference, line: line("name") };
+            self.repeated.push((first, id, place));
         }
+
         let kind = match kind {
             "fixed" => fixed(json)?,
             "enum" => self.enumeration(json)?,
             _ => self.record(json, name.space(), kind == "error")?,
         };
+
         let mut aliases = Vec::new();
         let mut seen = BTreeSet::new();
         for written in alias_list(json)? {
             // In a canonical text, an alias without a namespace has that of the type.
             let alias = self.name(Name::new(written, "").full(), name.space())?;
             self.check_name(alias.simple(), "alias", line("aliases"))?;
-            aliases.extend(seen.insert(alias.clone()).then_some(alias));
+            if seen.insert(alias.clone()) {
+                aliases.push(alias);
+            }
         }
+
         let named = Some(Box::new(Named { name, doc: doc(json), aliases }));
         if let Some(reserved) = self.types.0.get_mut(id) {
             *reserved = Type { named, ..with_attributes(kind, json) };
@@ -242,6 +258,7 @@ impl Parser<'_> {
             }
             symbols.push(symbol.to_owned());
         }
+
         let default = json.get("default").and_then(|entry| Some((entry.as_str()?, entry.line)));
         if let Some((symbol, line)) = default.filter(|(symbol, _)| !indexes.contains_key(*symbol)) {
             let cause = format!("the default `{}` is not a symbol of the enum", excerpt(symbol));
@@ -261,6 +278,7 @@ impl Parser<'_> {
             }
             fields.push(field);
         }
+
         let encoded = Vec::new();
         let constant = Extent::default();
         Ok(Kind::Record(Box::new(Record { fields, indexes, is_error, encoded, constant })))
@@ -272,6 +290,7 @@ impl Parser<'_> {
         self.check_name(name, "field name", json.get("name").map_or(0, |name| name.line))?;
         let owner = format!("the field `{}`", excerpt(name));
         let of = self.schema(required(json, "type", &owner)?, space)?;
+
         let order = match json.get("order") {
             None => None,
             Some(order) => match order.as_str().map(str::to_ascii_lowercase).as_deref() {
@@ -281,6 +300,7 @@ impl Parser<'_> {
                 _ => return Err(unexpected(order, "the order ascending, descending or ignore")),
             },
         };
+
         let mut key = if is_first { String::new() } else { ",".to_owned() };
         json::write_string(&mut key, name);
         key.push(':');

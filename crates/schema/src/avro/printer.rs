@@ -64,7 +64,9 @@ struct Members(Attributes);
 
 impl Members {
     fn add(&mut self, key: &str, value: Option<Json>) {
-        self.0.extend(value.map(|value| (key.to_owned(), value)));
+        if let Some(value) = value {
+            self.0.push((key.to_owned(), value));
+        }
     }
 
     fn add_text(&mut self, key: &str, value: Option<&str>) {
@@ -78,43 +80,58 @@ impl<'t> Printer<'t> {
     }
 
     fn schema(&mut self, id: Id, space: &str, depth: usize) -> Result<Json, Error> {
-        let of = self.types.get(id);
-        if let Some(named) = &of.named {
+        let avro_type = self.types.get(id);
+        if let Some(named) = &avro_type.named {
             match (self.known.insert(&named.name), &mut self.deferred) {
-                (true, None) => return self.definition(of, space, depth),
+                (true, None) => return self.definition(avro_type, space, depth),
                 (true, Some(deferred)) => deferred.push(id),
                 (false, _) => {}
             }
             return Ok(string(qualified(&named.name, space)));
         }
-        match &of.kind {
+
+        match &avro_type.kind {
             Kind::Union(branches) => {
                 let depth = descend(depth)?;
                 let branches = branches.iter().map(|branch| self.schema(*branch, space, depth));
                 Ok(Value::Array(branches.collect::<Result<_, _>>()?).into())
             }
-            kind if of.attributes.is_empty() && !matches!(kind, Kind::Array(_) | Kind::Map(_)) => {
+            kind if avro_type.attributes.is_empty()
+                && !matches!(kind, Kind::Array(_) | Kind::Map(_)) =>
+            {
                 Ok(string(kind.name()))
             }
-            _ => self.definition(of, space, depth),
+            _ => self.definition(avro_type, space, depth),
         }
     }
 
-    fn definition(&mut self, of: &'t Type, outer: &str, depth: usize) -> Result<Json, Error> {
+    fn definition(
+        &mut self,
+        avro_type: &'t Type,
+        outer: &str,
+        depth: usize,
+    ) -> Result<Json, Error> {
         let depth = descend(depth)?;
         let mut members = Members::default();
-        let is_error = matches!(&of.kind, Kind::Record(record) if record.is_error);
-        let kind =
-            if is_error && self.style == Style::Canonical { "error" } else { of.kind.name() };
+        let is_error = matches!(&avro_type.kind, Kind::Record(record) if record.is_error);
+        let kind = if is_error && self.style == Style::Canonical {
+            "error"
+        } else {
+            avro_type.kind.name()
+        };
         members.add_text("type", Some(kind));
-        let space = of.named.as_ref().map_or(outer, |named| named.name.space());
-        if let Some(named) = &of.named {
+
+        let space = avro_type.named.as_ref().map_or(outer, |named| named.name.space());
+        if let Some(named) = &avro_type.named {
             members.add_text("name", Some(named.name.simple()));
-            members.add_text("namespace", Some(space).filter(|space| *space != outer));
+            if space != outer {
+                members.add_text("namespace", Some(space));
+            }
             let is_kept = |doc: &&str| self.style == Style::Canonical || !doc.is_empty();
             members.add_text("doc", self.annotation(named.doc.as_deref().filter(is_kept)));
         }
-        match &of.kind {
+
+        match &avro_type.kind {
             Kind::Array(items) => members.add("items", Some(self.schema(*items, space, depth)?)),
             Kind::Map(values) => members.add("values", Some(self.schema(*values, space, depth)?)),
             Kind::Fixed(size) => members.add("size", Some(Value::Number(size.to_string()).into())),
@@ -128,8 +145,9 @@ impl<'t> Printer<'t> {
             }
             _ => {}
         }
-        members.0.extend(self.attributes(&of.attributes, of.logical));
-        members.add("aliases", of.named.as_ref().and_then(|named| self.type_aliases(named)));
+
+        members.0.extend(self.attributes(&avro_type.attributes, avro_type.logical));
+        members.add("aliases", avro_type.named.as_ref().and_then(|named| self.type_aliases(named)));
         Ok(Value::Object(members.0).into())
     }
 
@@ -138,6 +156,7 @@ impl<'t> Printer<'t> {
         members.add_text("name", Some(field.name.as_str()));
         members.add("type", Some(self.schema(field.of, space, depth + 2)?));
         members.add_text("doc", self.annotation(field.doc.as_deref()));
+
         let mut default = field.default.clone();
         if self.style == Style::NormalizedAtConfluent {
             default.take_if(|default| !defaults::is_read_by_java(self.types, field.of, default));
@@ -150,19 +169,21 @@ impl<'t> Printer<'t> {
                 default.sort_keys();
             }
         }
+
         members.add("default", default);
         members.add_text("order", field.order);
-        members.add(
-            "aliases",
-            self.annotation(Some(aliases).filter(|all| !all.is_empty())).map(strings),
-        );
+        if !aliases.is_empty() {
+            members.add("aliases", self.annotation(Some(aliases)).map(strings));
+        }
         members.0.extend(self.attributes(&field.attributes, None));
         Ok(Value::Object(members.0).into())
     }
 
     fn type_aliases(&self, named: &Named) -> Option<Json> {
-        let all = self.annotation(Some(&named.aliases).filter(|all| !all.is_empty()))?;
-        let mut aliases: Vec<_> = all.iter().collect();
+        if named.aliases.is_empty() {
+            return None;
+        }
+        let mut aliases: Vec<_> = self.annotation(Some(&named.aliases))?.iter().collect();
         if self.style != Style::Canonical {
             aliases.sort_by(|one, other| compare_keys(one.full(), other.full()));
         }
@@ -188,7 +209,7 @@ impl<'t> Printer<'t> {
 
     /// A part in which two definitions of one name may differ.
     fn annotation<T>(&self, part: Option<T>) -> Option<T> {
-        part.filter(|_| self.style != Style::Shape)
+        if self.style == Style::Shape { None } else { part }
     }
 }
 
@@ -208,16 +229,17 @@ fn strings<'s>(texts: impl IntoIterator<Item = &'s str>) -> Json {
 
 /// A printed text must be within the limit of the parser, with the values of its defaults and attributes.
 fn check_depth(json: &Json, depth: usize) -> Result<(), Error> {
-    let depth = match json.value {
-        Value::Array(_) | Value::Object(_) => descend(depth)?,
-        _ => return Ok(()),
-    };
-    let members = json.as_object().into_iter().flatten().map(|(_, member)| member);
-    json.as_array()
-        .into_iter()
-        .flatten()
-        .chain(members)
-        .try_for_each(|part| check_depth(part, depth))
+    match &json.value {
+        Value::Array(items) => {
+            let depth = descend(depth)?;
+            items.iter().try_for_each(|item| check_depth(item, depth))
+        }
+        Value::Object(members) => {
+            let depth = descend(depth)?;
+            members.iter().try_for_each(|(_, member)| check_depth(member, depth))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The text of a number after Jackson has read it: an integer of any size, or a `double`.

@@ -12,15 +12,16 @@ use crate::typed::meaning::{
 use crate::typed::{Allowance, Datum, LEVELS_MAX, Member, Origin};
 
 pub(super) fn read<'a>(types: &'a Types, root: Id, bytes: &'a [u8]) -> Result<Datum<'a>, Error> {
-    let of = types.get(root);
-    if matches!(of.kind, Kind::Bytes) {
+    let avro_type = types.get(root);
+    if matches!(avro_type.kind, Kind::Bytes) {
         // Confluent's serializers write such a payload without its length.
-        return Ok(of_bytes(of, bytes));
+        return Ok(of_bytes(avro_type, bytes));
     }
     let mut walk =
         Walk { types, input: Input(bytes), path: Vec::new(), allowance: Allowance::of_payload() };
     let value = walk.value(root)?;
-    walk.input.finish().map(|()| value)
+    walk.input.finish()?;
+    Ok(value)
 }
 
 pub(super) fn sample(types: &Types, root: Id) -> Datum<'_> {
@@ -28,10 +29,11 @@ pub(super) fn sample(types: &Types, root: Id) -> Datum<'_> {
         .sample(root)
 }
 
-fn meaning(of: &Type) -> Option<Meaning> {
-    let attribute =
-        |name: &str| of.attributes.iter().find(|(key, _)| key == name).map(|(_, value)| value);
-    match of.logical {
+fn meaning(avro_type: &Type) -> Option<Meaning> {
+    let attribute = |name: &str| {
+        avro_type.attributes.iter().find(|(key, _)| key == name).map(|(_, value)| value)
+    };
+    match avro_type.logical {
         Some(Logical::Date) => Some(Meaning::Date),
         Some(Logical::Time { digits }) => Some(Meaning::Time { digits }),
         Some(Logical::Timestamp { digits, is_local }) => {
@@ -48,9 +50,9 @@ fn meaning(of: &Type) -> Option<Meaning> {
     }
 }
 
-fn of_bytes<'a>(of: &Type, bytes: &'a [u8]) -> Datum<'a> {
+fn of_bytes<'a>(avro_type: &Type, bytes: &'a [u8]) -> Datum<'a> {
     let mut text = String::new();
-    let logical = match of.logical {
+    let logical = match avro_type.logical {
         Some(Logical::Uuid) => {
             bytes.try_into().ok().map(|id| Datum::String(Guid(id).to_string().into()))
         }
@@ -60,7 +62,7 @@ fn of_bytes<'a>(of: &Type, bytes: &'a [u8]) -> Datum<'a> {
         Some(logical @ Logical::Duration) => {
             logical.write_bytes(&mut text, bytes).then(|| Datum::Json(text.into()))
         }
-        _ => meaning(of).and_then(|meaning| meaning.of_bytes(bytes)),
+        _ => meaning(avro_type).and_then(|meaning| meaning.of_bytes(bytes)),
     };
     logical.unwrap_or(Datum::Binary(bytes.into()))
 }
@@ -90,6 +92,7 @@ impl<'a> Walk<'a> {
         branches.iter().filter(|id| !self.is_null(**id)).nth(1).is_some()
     }
 
+    /// Whether a container becomes JSON text, because it has no content, is too deep or is recursive.
     fn is_text(&self, id: Id) -> bool {
         let is_empty = match &self.types.get(id).kind {
             Kind::Record(record) => record.fields.is_empty(),
@@ -113,43 +116,46 @@ impl<'a> Walk<'a> {
 
     fn value(&mut self, id: Id) -> Result<Datum<'a>, Error> {
         self.allowance.add_value()?;
-        let of = self.types.get(id);
-        let integer = |number: i64| meaning(of).and_then(|meaning| meaning.of_integer(number));
-        let value = match &of.kind {
+        let avro_type = self.types.get(id);
+        let integer =
+            |number: i64| meaning(avro_type).and_then(|meaning| meaning.of_integer(number));
+        let value = match &avro_type.kind {
             Kind::Null => Datum::Null,
             Kind::Boolean => Datum::Boolean(self.input.boolean()?),
-            Kind::Int => self
-                .input
-                .int()
-                .map(|number| integer(number.into()).unwrap_or(Datum::Int(number)))?,
+            Kind::Int => {
+                let number = self.input.int()?;
+                integer(number.into()).unwrap_or(Datum::Int(number))
+            }
             Kind::Long => {
-                self.input.long().map(|number| integer(number).unwrap_or(Datum::Long(number)))?
+                let number = self.input.long()?;
+                integer(number).unwrap_or(Datum::Long(number))
             }
             Kind::Float => Datum::Float(f32::from_le_bytes(self.input.array()?)),
             Kind::Double => Datum::Double(f64::from_le_bytes(self.input.array()?)),
-            Kind::Bytes => of_bytes(of, self.input.bytes()?),
-            Kind::Fixed(size) => of_bytes(of, self.input.fixed(*size)?),
+            Kind::Bytes => of_bytes(avro_type, self.input.bytes()?),
+            Kind::Fixed(size) => of_bytes(avro_type, self.input.fixed(*size)?),
             Kind::String => {
                 let text = self.input.string()?;
-                meaning(of)
+                meaning(avro_type)
                     .and_then(|meaning| meaning.of_text(text))
                     .unwrap_or(Datum::String(text.into()))
             }
             Kind::Enum(values) => Datum::String(self.input.symbol(values)?.into()),
             Kind::Union(branches) if !self.has_several(branches) => {
-                return self.input.branch(branches).and_then(|branch| self.value(branch));
+                let branch = self.input.branch(branches)?;
+                return self.value(branch);
             }
             _ if self.is_text(id) => match decoder::decode_part(self.types, id, &mut self.input)? {
                 text if text == "null" => Datum::Null,
                 text => Datum::Json(text.into()),
             },
-            _ => self.within(id, |walk| walk.container(of))?,
+            _ => self.within(id, |walk| walk.container(avro_type))?,
         };
         self.allowance.add_content(value)
     }
 
-    fn container(&mut self, of: &'a Type) -> Result<Datum<'a>, Error> {
-        Ok(match &of.kind {
+    fn container(&mut self, avro_type: &'a Type) -> Result<Datum<'a>, Error> {
+        Ok(match &avro_type.kind {
             Kind::Record(record) => {
                 let mut members = Vec::with_capacity(record.fields.len());
                 for field in &record.fields {
@@ -161,20 +167,24 @@ impl<'a> Walk<'a> {
                         value,
                     });
                 }
+
                 let number = match &members[..] {
                     [
                         Member { value: Datum::Int(scale), .. },
                         Member { value: Datum::Binary(bytes), .. },
-                    ] if of.full_name() == VARIABLE_DECIMAL => variable_decimal(bytes, *scale),
+                    ] if avro_type.full_name() == VARIABLE_DECIMAL => {
+                        variable_decimal(bytes, *scale)
+                    }
                     _ => None,
                 };
                 number.unwrap_or(Datum::Struct(members))
             }
             Kind::Union(branches) => match self.input.branch(branches)? {
                 branch if self.is_null(branch) => Datum::Null,
-                branch => self
-                    .value(branch)
-                    .map(|value| Datum::Struct(vec![self.branch(branch, value)]))?,
+                branch => {
+                    let value = self.value(branch)?;
+                    Datum::Struct(vec![self.branch(branch, value)])
+                }
             },
             Kind::Array(item) => Datum::List(self.entries(|walk| walk.value(*item))?),
             Kind::Map(value) => Datum::map(self.entries(|walk| {
@@ -189,42 +199,45 @@ impl<'a> Walk<'a> {
         entry: impl Fn(&mut Self) -> Result<T, Error>,
     ) -> Result<Vec<T>, Error> {
         let mut blocks = Blocks::default();
-        let mut all = Vec::new();
+        let mut entries = Vec::new();
         while let Some(count) = self.input.block(&mut blocks)? {
             for _ in 0..count {
-                all.push(entry(self).map_err(|error| error.in_item(all.len()))?);
+                entries.push(entry(self).map_err(|error| error.in_item(entries.len()))?);
             }
         }
-        Ok(all)
+        Ok(entries)
     }
 
     fn sample(&mut self, id: Id) -> Datum<'a> {
-        let of = self.types.get(id);
+        let avro_type = self.types.get(id);
         if self.allowance.add_value().is_err() {
             return Datum::Null;
         }
-        let integer = || meaning(of).and_then(|meaning| meaning.of_integer(0));
-        match &of.kind {
+
+        let integer = || meaning(avro_type).and_then(|meaning| meaning.of_integer(0));
+        match &avro_type.kind {
             Kind::Null => Datum::Null,
             Kind::Boolean => Datum::Boolean(false),
             Kind::Int => integer().unwrap_or(Datum::Int(0)),
             Kind::Long => integer().unwrap_or(Datum::Long(0)),
             Kind::Float => Datum::Float(0.0),
             Kind::Double => Datum::Double(0.0),
-            Kind::Bytes | Kind::Fixed(_) if matches!(of.logical, Some(Logical::BigDecimal)) => {
+            Kind::Bytes | Kind::Fixed(_)
+                if matches!(avro_type.logical, Some(Logical::BigDecimal)) =>
+            {
                 sample_of_variable_decimal()
             }
-            Kind::Bytes | Kind::Fixed(_) => of_bytes(of, &[0; 16]),
-            Kind::String => {
-                meaning(of).and_then(Meaning::sample_of_text).unwrap_or(Datum::String("".into()))
-            }
+            Kind::Bytes | Kind::Fixed(_) => of_bytes(avro_type, &[0; 16]),
+            Kind::String => meaning(avro_type)
+                .and_then(Meaning::sample_of_text)
+                .unwrap_or(Datum::String("".into())),
             Kind::Enum(_) => Datum::String("".into()),
             Kind::Union(branches) if !self.has_several(branches) => branches
                 .iter()
                 .find(|id| !self.is_null(**id))
                 .map_or(Datum::Null, |id| self.sample(*id)),
             _ if self.is_text(id) => Datum::Json("".into()),
-            _ if of.full_name() == VARIABLE_DECIMAL => sample_of_variable_decimal(),
+            _ if avro_type.full_name() == VARIABLE_DECIMAL => sample_of_variable_decimal(),
             Kind::Record(record) => self.within(id, |walk| {
                 let fields = record.fields.iter().map(|field| Member {
                     name: (&field.name).into(),
@@ -250,7 +263,8 @@ impl<'a> Walk<'a> {
 }
 
 /// An alias that another field has as its name does not identify this one.
-fn origin<'a>(field: &'a Field, all: &[Field]) -> Origin<'a> {
-    let is_taken = field.aliases.iter().any(|alias| all.iter().any(|other| other.name == *alias));
+fn origin<'a>(field: &'a Field, fields: &[Field]) -> Origin<'a> {
+    let is_taken =
+        field.aliases.iter().any(|alias| fields.iter().any(|other| other.name == *alias));
     Origin::Declared(if is_taken { &[] } else { &field.aliases })
 }

@@ -69,6 +69,7 @@ pub(super) struct Field {
     pub name: String,
     /// The name as it precedes the value in JSON text: `"name":`, after a comma unless it is the first.
     pub key: String,
+    /// The type of the field.
     pub of: Id,
     pub doc: Option<String>,
     pub default: Option<Json>,
@@ -168,8 +169,8 @@ impl Types {
 
     /// The type for a message, such as `long`, `record shop.Order` or `null or string`.
     pub fn describe(&self, id: Id) -> String {
-        let of = self.get(id);
-        match (&of.kind, &of.named) {
+        let avro_type = self.get(id);
+        match (&avro_type.kind, &avro_type.named) {
             (Kind::Union(branches), _) if branches.is_empty() => "empty union".to_owned(),
             (Kind::Union(branches), _) => {
                 let first: Vec<_> = branches.iter().take(8).map(|id| self.describe(*id)).collect();
@@ -182,30 +183,46 @@ impl Types {
 
     /// Sets [`Type::empty`], [`Record::encoded`] and [`Record::constant`], from the innermost types outwards.
     pub fn measure(&mut self) {
+        self.mark_empty_types();
+        self.measure_records();
+    }
+
+    /// A record is empty when all its fields are, so it is marked after the last of them.
+    fn mark_empty_types(&mut self) {
         let mut users: Vec<Vec<Id>> = vec![Vec::new(); self.0.len()];
         let mut unmeasured = vec![0; self.0.len()];
         let mut ready = Vec::new();
-        for (id, (of, unmeasured)) in self.0.iter().zip(&mut unmeasured).enumerate() {
-            match &of.kind {
+        for (id, (avro_type, unmeasured)) in self.0.iter().zip(&mut unmeasured).enumerate() {
+            match &avro_type.kind {
                 Kind::Record(record) if !record.fields.is_empty() => {
                     *unmeasured = record.fields.len();
                     for field in &record.fields {
-                        users.get_mut(field.of).into_iter().for_each(|users| users.push(id));
+                        if let Some(users) = users.get_mut(field.of) {
+                            users.push(id);
+                        }
                     }
                 }
                 Kind::Null | Kind::Fixed(0) | Kind::Record(_) => ready.push(id),
                 _ => {}
             }
         }
+
         while let Some(id) = ready.pop() {
             let extent = self.constant(id);
-            self.0.get_mut(id).into_iter().for_each(|of| of.empty = Some(extent));
+            if let Some(avro_type) = self.0.get_mut(id) {
+                avro_type.empty = Some(extent);
+            }
             for &user in users.get(id).into_iter().flatten() {
                 let Some(left) = unmeasured.get_mut(user) else { continue };
                 *left -= 1;
-                ready.extend((*left == 0).then_some(user));
+                if *left == 0 {
+                    ready.push(user);
+                }
             }
         }
+    }
+
+    fn measure_records(&mut self) {
         for id in 0..self.0.len() {
             let Kind::Record(record) = &self.get(id).kind else { continue };
             let fields = record.fields.iter().map(|field| field.of).enumerate();

@@ -23,11 +23,12 @@ pub(super) enum Rank {
 }
 
 /// `None` if the type has no such values.
-pub(super) fn rank(of: &Type, value: &Json, is_default: bool) -> Option<Rank> {
+pub(super) fn rank(candidate: &Type, value: &Json, is_default: bool) -> Option<Rank> {
     let exact_if = |is_exact| if is_exact { Rank::Exact } else { Rank::Possible };
     let has_fraction = |text: &str| text.contains(['.', 'e', 'E']);
-    let is_decimal = matches!(of.logical, Some(Logical::Decimal { .. } | Logical::BigDecimal));
-    Some(match (&of.kind, &value.value) {
+    let is_decimal =
+        matches!(candidate.logical, Some(Logical::Decimal { .. } | Logical::BigDecimal));
+    Some(match (&candidate.kind, &value.value) {
         (Kind::Null, Value::Null)
         | (Kind::Boolean, Value::Bool(_))
         | (Kind::String | Kind::Enum(_), Value::String(_))
@@ -36,9 +37,9 @@ pub(super) fn rank(of: &Type, value: &Json, is_default: bool) -> Option<Rank> {
         (Kind::Record(record), Value::Object(members)) => {
             exact_if(is_default || members.len() == record.fields.len())
         }
-        (Kind::Long, Value::Number(_)) if of.logical.is_none() => Rank::Wide,
-        (Kind::Int | Kind::Long, Value::Number(_)) => exact_if(of.logical.is_none()),
-        (Kind::Int | Kind::Long, Value::String(_)) if of.logical.is_some() => Rank::Exact,
+        (Kind::Long, Value::Number(_)) if candidate.logical.is_none() => Rank::Wide,
+        (Kind::Int | Kind::Long, Value::Number(_)) => exact_if(candidate.logical.is_none()),
+        (Kind::Int | Kind::Long, Value::String(_)) if candidate.logical.is_some() => Rank::Exact,
         (Kind::Float, Value::Number(text)) => {
             let narrowed = text.parse::<f32>().ok().and_then(|n| n.to_string().parse::<f64>().ok());
             if narrowed == text.parse().ok() { exact_if(has_fraction(text)) } else { Rank::Last }
@@ -49,10 +50,11 @@ pub(super) fn rank(of: &Type, value: &Json, is_default: bool) -> Option<Rank> {
         (Kind::Double, Value::String(text)) if non_finite(text).is_some() => Rank::PossibleWide,
         (Kind::Bytes | Kind::Fixed(_), Value::Number(_)) if is_decimal => Rank::Wide,
         (Kind::Bytes | Kind::Fixed(_), Value::String(_)) => {
-            exact_if(matches!(of.logical, Some(Logical::Uuid)))
+            exact_if(matches!(candidate.logical, Some(Logical::Uuid)))
         }
         (Kind::Bytes | Kind::Fixed(_), Value::Object(_))
-            if base64_text(value).is_some() || matches!(of.logical, Some(Logical::Duration)) =>
+            if base64_text(value).is_some()
+                || matches!(candidate.logical, Some(Logical::Duration)) =>
         {
             Rank::Exact
         }
@@ -63,41 +65,47 @@ pub(super) fn rank(of: &Type, value: &Json, is_default: bool) -> Option<Rank> {
 /// Whether `text`, a decoded value of the type `branch`, needs the name of that type. It does if `budget` ends.
 pub(super) fn needs_name(
     types: &Types,
-    (union, branches): (Id, &[Id]),
+    union: Id,
+    branches: &[Id],
     branch: Id,
     text: &str,
     budget: &mut Budget,
 ) -> bool {
     let key = text.strip_prefix("{\"");
     let is_rival = |other: &Id| {
-        let of = types.get(*other);
-        let after_name = key.and_then(|key| key.strip_prefix(of.full_name()));
+        let candidate = types.get(*other);
+        let after_name = key.and_then(|key| key.strip_prefix(candidate.full_name()));
         after_name.is_some_and(|rest| rest.starts_with('"'))
-            || *other != branch && may_accept(of, types.get(branch), text)
+            || *other != branch && may_accept(candidate, types.get(branch), text)
     };
     if budget.spend(branches.len() / 16).is_ok() && !branches.iter().any(is_rival) {
         return false;
     }
-    let value = budget.spend(text.len() / 16).and_then(|()| json::parse(text, Comments::Rejected));
+
+    // The value may be ambiguous, so the encoder decides which type it would get.
+    if budget.spend(text.len() / 16).is_err() {
+        return true;
+    }
+    let Ok(value) = json::parse(text, Comments::Rejected) else { return true };
+
     // An object with the name of its own type as the key would be taken for a wrapper.
-    let is_named = |value: &Json| matches!(value.as_object(), Some([(key, _)]) if key == types.get(branch).full_name());
-    value
-        .ok()
-        .is_none_or(|it| is_named(&it) || branch_of(types, union, &it, budget) != Some(branch))
+    let own_name = types.get(branch).full_name();
+    let looks_wrapped = matches!(value.as_object(), Some([(key, _)]) if key == own_name);
+    looks_wrapped || branch_of(types, union, &value, budget) != Some(branch)
 }
 
 /// Whether a type can accept a decoded value of another one with the same or a better rank. This is cheap.
-fn may_accept(of: &Type, other: &Type, text: &str) -> bool {
-    match (&of.kind, &other.kind, text.as_bytes().first()) {
-        (Kind::Record(one), Kind::Record(other), _) => {
-            one.fields.len() == other.fields.len()
-                && other.fields.iter().all(|field| one.indexes.contains_key(&field.name))
+fn may_accept(candidate: &Type, other: &Type, text: &str) -> bool {
+    match (&candidate.kind, &other.kind, text.as_bytes().first()) {
+        (Kind::Record(record), Kind::Record(other), _) => {
+            record.fields.len() == other.fields.len()
+                && other.fields.iter().all(|field| record.indexes.contains_key(&field.name))
         }
         (Kind::Null | Kind::Boolean | Kind::Array(_), ..)
         | (.., Some(b'n' | b't' | b'f' | b'[')) => false,
         (Kind::Record(_) | Kind::Map(_), _, first) => first == Some(&b'{'),
         (Kind::String | Kind::Enum(_), _, first) => first == Some(&b'"'),
-        (Kind::Int | Kind::Long, _, Some(b'"')) => of.logical.is_some(),
+        (Kind::Int | Kind::Long, _, Some(b'"')) => candidate.logical.is_some(),
         (Kind::Float | Kind::Double, Kind::String | Kind::Enum(_), _) => false,
         (Kind::Int | Kind::Long | Kind::Float | Kind::Double, _, first) => first != Some(&b'{'),
         _ => true,

@@ -33,6 +33,7 @@ impl Validator<'_> {
         if let Kind::Union(branches) = kind {
             kind = &self.types.get(self.input.branch(branches)?).kind;
         }
+
         let output = match kind {
             Kind::Null | Kind::Union(_) => 0,
             Kind::Boolean => self.input.boolean().map(|_| 1)?,
@@ -54,37 +55,37 @@ impl Validator<'_> {
 
     fn record(&mut self, record: &Record, depth: usize) -> Result<(), Error> {
         self.count(record.constant, 1, depth)?;
-        for &(index, of) in &record.encoded {
-            self.value(of, depth + 1).map_err(|error| {
+        for &(index, field_type) in &record.encoded {
+            self.value(field_type, depth + 1).map_err(|error| {
                 error.in_field(record.fields.get(index).map_or("", |field| field.name.as_str()))
             })?;
         }
         Ok(())
     }
 
-    fn items(&mut self, of: Id, depth: usize) -> Result<(), Error> {
+    fn items(&mut self, item_type: Id, depth: usize) -> Result<(), Error> {
         let mut blocks = Blocks::default();
         let mut index = 0;
         while let Some(count) = self.input.block(&mut blocks)? {
-            if let Some(extent) = self.types.get(of).empty {
+            if let Some(extent) = self.types.get(item_type).empty {
                 self.count(extent, count, depth)?;
                 continue;
             }
             for _ in 0..count {
-                self.value(of, depth).map_err(|error| error.in_item(index))?;
+                self.value(item_type, depth).map_err(|error| error.in_item(index))?;
                 index += 1;
             }
         }
         Ok(())
     }
 
-    fn entries(&mut self, of: Id, depth: usize) -> Result<(), Error> {
+    fn entries(&mut self, value_type: Id, depth: usize) -> Result<(), Error> {
         let mut blocks = Blocks::default();
         while let Some(count) = self.input.block(&mut blocks)? {
             for _ in 0..count {
                 let key = self.input.string()?;
                 self.output = self.output.saturating_add(key.len());
-                self.value(of, depth).map_err(|error| error.in_field(key))?;
+                self.value(value_type, depth).map_err(|error| error.in_field(key))?;
             }
         }
         Ok(())
