@@ -56,6 +56,7 @@ impl JsonSchema {
             documents.push((*name, document.map_err(|error| error.in_reference(name))?));
         }
         let graph = resolve::graph(&root, &documents, checks, budget)?;
+
         root.map_numbers(number::canonical);
         let title = root.get("title").and_then(Json::as_str).map(str::to_owned);
         Ok(Self {

@@ -47,6 +47,7 @@ impl Compiler {
         if keywords.is_empty() {
             return Ok(None);
         }
+
         // The library finds a string in an `enum` by its hash.
         let is_hashed = |name: &str, value: &Value| {
             name == "enum" && value.as_array().is_some_and(|all| all.iter().all(Value::is_string))
@@ -54,11 +55,13 @@ impl Compiler {
         let compared = keywords.iter().filter(|(name, value)| !is_hashed(name, value));
         let steps = compared.map(|(_, value)| size(value)).sum::<usize>() / 8;
         let needs_unique_items = keywords.get("uniqueItems") == Some(&Value::Bool(true));
+
         let schema = Value::Object(keywords);
         let text = schema.to_string();
         if let Some(known) = self.assertions.get(&text) {
             return Ok(Some(Arc::clone(known)));
         }
+
         self.budget.spend(BUILD_STEPS)?;
         let validator = options()
             .build(&schema)

@@ -51,8 +51,9 @@ pub(super) struct Comparison<'g, 'b> {
     pairs: Vec<Pair<'g>>,
     indexes: HashMap<[(*const Node, Kind); 2], usize>,
     queue: VecDeque<usize>,
-    /// The pair to which the rules are being applied, and their results.
+    /// The pair to which the rules are being applied.
     current: usize,
+    /// What the rules have found for that pair so far.
     findings: Vec<Finding<'g>>,
 }
 
@@ -86,16 +87,16 @@ impl<'g> Comparison<'g, '_> {
         self.budget.spend(1)?;
         if index == self.pairs.len() {
             self.budget.spend(PAIR_STEPS)?;
-            let dependents = Vec::new();
             self.pairs.push(Pair {
                 writer,
                 reader,
                 is_compatible: true,
                 is_queued: true,
-                dependents,
+                dependents: Vec::new(),
             });
             self.queue.push_back(index);
         }
+
         let Some(pair) = self.pairs.get_mut(index).filter(|pair| pair.is_compatible) else {
             return Ok(Some(index));
         };
@@ -118,7 +119,9 @@ impl<'g> Comparison<'g, '_> {
         reader: Part<'g>,
     ) -> Result<bool, Error> {
         let cause = self.conflict(writer, reader)?;
-        self.findings.extend(cause.map(|_| Finding { step, own: None, cause }));
+        if cause.is_some() {
+            self.findings.push(Finding { step, own: None, cause });
+        }
         Ok(cause.is_none())
     }
 
@@ -146,11 +149,15 @@ impl<'g> Comparison<'g, '_> {
         reason: String,
         meant: Option<(Part<'g>, Part<'g>)>,
     ) -> Result<(), Error> {
-        let cause = meant.map_or(Ok(None), |(writer, reader)| self.conflict(writer, reader))?;
+        let cause = match meant {
+            Some((writer, reader)) => self.conflict(writer, reader)?,
+            None => None,
+        };
         self.findings.push(Finding { step: Step::Here, own: Some((error_type, reason)), cause });
         Ok(())
     }
 
+    /// Applies the rules to one pair, and returns the reasons why it is incompatible.
     fn examine(&mut self, index: usize) -> Result<Vec<Finding<'g>>, Error> {
         self.current = index;
         self.budget.spend(1)?;
@@ -161,14 +168,18 @@ impl<'g> Comparison<'g, '_> {
         Ok(std::mem::take(&mut self.findings))
     }
 
+    /// Examines the queued pairs until no verdict changes any more.
     fn settle(&mut self) -> Result<(), Error> {
         while let Some(index) = self.queue.pop_front() {
             let is_compatible = self.examine(index)?.is_empty();
             let Some(pair) = self.pairs.get_mut(index) else { continue };
             pair.is_compatible = is_compatible;
             pair.is_queued = false;
-            let dependents =
-                if is_compatible { Vec::new() } else { std::mem::take(&mut pair.dependents) };
+            if is_compatible {
+                continue;
+            }
+
+            let dependents = std::mem::take(&mut pair.dependents);
             for dependent in dependents {
                 let pair = self.pairs.get_mut(dependent);
                 if let Some(pair) = pair.filter(|pair| pair.is_compatible && !pair.is_queued) {
@@ -190,6 +201,7 @@ impl<'g> Comparison<'g, '_> {
             // An incompatible pair was not compared again, so it can ask for new pairs.
             self.examine(index)?;
             self.settle()?;
+
             for Finding { step, own, cause } in self.examine(index)? {
                 let path = extended(&path, step);
                 let error_type = outer_type.or(own.as_ref().map(|(error_type, _)| *error_type));
@@ -211,8 +223,11 @@ impl<'g> Comparison<'g, '_> {
                 break;
             }
         }
-        // Explanations can lead in a circle.
-        differences.extend(unexplained.filter(|_| differences.is_empty()));
+
+        // Explanations can lead in a circle, but an incompatible pair needs a difference.
+        if differences.is_empty() {
+            differences.extend(unexplained);
+        }
         Ok(differences)
     }
 }

@@ -84,7 +84,7 @@ impl Node {
     }
 
     pub(super) fn get(&self, keyword: &str) -> Option<&Subschemas> {
-        self.subschemas.iter().find(|(name, _)| *name == keyword).map(|(_, found)| found)
+        self.subschemas.iter().find(|(name, _)| *name == keyword).map(|(_, subschemas)| subschemas)
     }
 
     pub(super) fn one(&self, keyword: &str) -> Option<NodeId> {
@@ -106,7 +106,7 @@ impl Node {
 
     /// The target of its first reference.
     pub(super) fn target(&self) -> Option<NodeId> {
-        self.subschemas.iter().find_map(|(_, found)| match found {
+        self.subschemas.iter().find_map(|(_, subschemas)| match subschemas {
             Subschemas::Reference { target, .. } => Some(*target),
             _ => None,
         })

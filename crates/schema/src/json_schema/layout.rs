@@ -35,7 +35,8 @@ impl Walk<'_> {
         if let Some(meaning) = node.meaning {
             return Layout::Logical(meaning);
         }
-        let types: Vec<_> = node.types.iter().filter(|one| **one != Type::Null).collect();
+
+        let types: Vec<_> = node.types.iter().filter(|kind| **kind != Type::Null).collect();
         let graph = self.graph;
         let has_properties = !node.properties.is_empty();
         let choices =
@@ -49,7 +50,10 @@ impl Walk<'_> {
             .value("enum")
             .and_then(Json::as_array)
             .or(node.value("const").map(std::slice::from_ref));
-        let is_text = |all: &[Json]| all.iter().all(|one| one.as_str().is_some() || one.is_null());
+        let is_text = |values: &[Json]| {
+            values.iter().all(|value| value.as_str().is_some() || value.is_null())
+        };
+
         match (&types[..], &choices.collect::<Vec<_>>()[..]) {
             ([] | [Type::Object], [only]) if !has_properties => self.layout(*only, levels),
             ([Type::Boolean], _) => Layout::Boolean,
@@ -65,10 +69,10 @@ impl Walk<'_> {
             ([], []) if constants.is_some_and(is_text) => Layout::String,
             _ if levels >= LEVELS_MAX => Layout::Text,
             ([Type::Object], _) if node.is_variable_decimal => {
-                Layout::DecimalObject(Box::new(self.of_all(node, levels)))
+                Layout::DecimalObject(Box::new(self.with_bases(node, levels)))
             }
             ([] | [Type::Object], _) if has_properties || !node.list("allOf").is_empty() => {
-                self.of_all(node, levels)
+                self.with_bases(node, levels)
             }
             ([Type::Object], []) if node.patterns().is_empty() => {
                 let values =
@@ -83,12 +87,13 @@ impl Walk<'_> {
     }
 
     /// The schemas that the node extends, with its own properties.
-    fn of_all(&mut self, node: &Node, levels: usize) -> Layout {
+    fn with_bases(&mut self, node: &Node, levels: usize) -> Layout {
         let bases = node.list("allOf").iter().copied().chain(node.target());
         let base = bases.fold(Layout::Text, |all, id| merged(all, self.layout(id, levels)));
         if node.properties.is_empty() {
             return base;
         }
+
         let named =
             node.properties.iter().filter_map(|name| node.named("properties").get_key_value(name));
         let own = named.map(|(name, id)| (name.clone(), self.layout(*id, levels + 1)));
@@ -100,13 +105,14 @@ impl Walk<'_> {
 fn merged(first: Layout, second: Layout) -> Layout {
     match (first, second) {
         (Layout::Text, second) => second,
-        (Layout::Object(mut all), Layout::Object(further)) => {
-            let end = all.values().map(|(place, _)| place + 1).max().unwrap_or(0);
+        (Layout::Object(mut properties), Layout::Object(further)) => {
+            let end = properties.values().map(|(place, _)| place + 1).max().unwrap_or(0);
             for (name, (place, layout)) in further {
-                let (place, earlier) = all.remove(&name).unwrap_or((end + place, Layout::Text));
-                all.insert(name, (place, merged(earlier, layout)));
+                let (place, earlier) =
+                    properties.remove(&name).unwrap_or((end + place, Layout::Text));
+                properties.insert(name, (place, merged(earlier, layout)));
             }
-            Layout::Object(all)
+            Layout::Object(properties)
         }
         (first, _) => first,
     }

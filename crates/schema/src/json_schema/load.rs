@@ -8,6 +8,7 @@ use super::keywords::{Draft, Form, Keyword, Type};
 use crate::Error;
 use crate::json::{Json, Value};
 use crate::limits::Budget;
+use crate::typed::meaning::{Meaning, VARIABLE_DECIMAL};
 
 /// Steps for one subschema, which bound the memory of the nodes.
 const NODE_STEPS: usize = 16;
@@ -55,9 +56,9 @@ fn types(json: &Json) -> Option<Vec<Type>> {
     let names = json.as_array().unwrap_or(std::slice::from_ref(json));
     let mut types = Vec::new();
     for name in names {
-        let one = Type::from_name(name.as_str()?)?;
-        if !types.contains(&one) {
-            types.push(one);
+        let named = Type::from_name(name.as_str()?)?;
+        if !types.contains(&named) {
+            types.push(named);
         }
     }
     (!types.is_empty()).then_some(types)
@@ -70,9 +71,14 @@ fn misfit(form: Form, json: &Json) -> Option<&Json> {
         (Form::Schemas | Form::SchemaOrSchemas, Value::Array(items)) => {
             return items.iter().find(|item| !is_schema(item));
         }
-        (Form::SchemasByName | Form::SchemasByPattern | Form::Dependencies, Value::Object(all)) => {
-            let fits = |one: &Json| is_schema(one) || (form == Form::Dependencies && is_names(one));
-            return all.iter().map(|(_, one)| one).find(|one| !fits(one));
+        (
+            Form::SchemasByName | Form::SchemasByPattern | Form::Dependencies,
+            Value::Object(members),
+        ) => {
+            let fits = |member: &Json| {
+                is_schema(member) || (form == Form::Dependencies && is_names(member))
+            };
+            return members.iter().map(|(_, member)| member).find(|member| !fits(member));
         }
         (Form::Any, _)
         | (Form::Array, Value::Array(_))
@@ -144,11 +150,13 @@ impl<'d, 'b> Loader<'d, 'b> {
             let anchors = BTreeMap::new();
             index = self.add_resource(Resource { json, uri, anchors, ..*parent });
         }
+
         let Some(resource) = self.resources.get_mut(index) else { return Ok((index, Draft::V7)) };
         let dynamic = text("$dynamicAnchor");
         for anchor in [Some(fragment), text("$anchor"), dynamic].into_iter().flatten() {
             resource.anchors.entry(anchor).or_insert(id);
         }
+
         let is_recursive = json.get("$recursiveAnchor").and_then(Json::as_bool) == Some(true);
         if let Some(name) = dynamic.or(is_recursive.then_some(""))
             && let Some(anchors) = self.graph.dynamic_anchors.get_mut(index)
@@ -165,21 +173,26 @@ impl<'d, 'b> Loader<'d, 'b> {
         if known != id {
             return Ok(known);
         }
+
         let members = json.as_object().unwrap_or_default();
         self.budget.spend(NODE_STEPS + members.len())?;
         let (resource, draft) = self.identify(json, id, outer)?;
+        // The placeholder reserves the ID while the subschemas are loaded.
         self.graph.nodes.push(Node::default());
         self.sources.push(json);
+
         let mut node = Box::new(Node { boolean: json.as_bool(), ..Node::new(draft, resource) });
         if !is_schema(json) {
             let cause = format!("a schema is an object, true or false, not {}", json.describe());
             node.fault = Some(Error::invalid(cause).at_line(json.line));
         }
-        node.meaning = crate::typed::meaning::Meaning::of_json_schema(json);
-        node.is_variable_decimal = json.get("title").and_then(Json::as_str)
-            == Some(crate::typed::meaning::VARIABLE_DECIMAL);
+
+        node.meaning = Meaning::of_json_schema(json);
+        node.is_variable_decimal =
+            json.get("title").and_then(Json::as_str) == Some(VARIABLE_DECIMAL);
         let properties = json.get("properties").and_then(Json::as_object).unwrap_or_default();
         node.properties = properties.iter().map(|(name, _)| name.clone()).collect();
+
         let is_only_reference = !draft.is_modern() && json.get("$ref").is_some();
         for (name, value) in members {
             if name == "definitions" || name == "$defs" {
@@ -192,6 +205,7 @@ impl<'d, 'b> Loader<'d, 'b> {
                 self.keyword(&mut node, keyword, value)?;
             }
         }
+
         self.finish(id, node, json);
         Ok(id)
     }
@@ -206,7 +220,12 @@ impl<'d, 'b> Loader<'d, 'b> {
             node.fault.get_or_insert_with(|| Error::invalid(cause).at_line(wrong.line));
             return Ok(());
         }
-        node.families.extend(keyword.family.filter(|family| !node.families.contains(family)));
+        if let Some(family) = keyword.family
+            && !node.families.contains(&family)
+        {
+            node.families.push(family);
+        }
+
         let (name, subschemas) = match (keyword.form, &json.value) {
             (Form::Schemas | Form::SchemaOrSchemas, Value::Array(items)) => {
                 let mut ids = Vec::new();
@@ -220,14 +239,14 @@ impl<'d, 'b> Loader<'d, 'b> {
             }
             (
                 Form::SchemasByName | Form::SchemasByPattern | Form::Dependencies,
-                Value::Object(all),
+                Value::Object(members),
             ) => {
                 let mut ids = BTreeMap::new();
-                for (key, member) in all.iter().filter(|(_, member)| is_schema(member)) {
+                for (key, member) in members.iter().filter(|(_, member)| is_schema(member)) {
                     ids.insert(key.clone(), self.load(member, resource)?);
                 }
                 if keyword.form == Form::Dependencies {
-                    return self.dependencies(node, all, ids);
+                    return self.dependencies(node, members, ids);
                 }
                 (name, Subschemas::Named(ids))
             }
@@ -240,14 +259,15 @@ impl<'d, 'b> Loader<'d, 'b> {
     fn dependencies(
         &mut self,
         node: &mut Node,
-        all: &[(String, Json)],
+        members: &[(String, Json)],
         schemas: BTreeMap<String, NodeId>,
     ) -> Result<(), Error> {
         if !schemas.is_empty() {
             node.subschemas.push(("dependentSchemas", Subschemas::Named(schemas)));
         }
         let has_names = |json: &Json| json.as_array().is_some_and(|names| !names.is_empty());
-        let lists: Vec<_> = all.iter().filter(|(_, one)| has_names(one)).cloned().collect();
+        let lists: Vec<_> =
+            members.iter().filter(|(_, member)| has_names(member)).cloned().collect();
         if lists.is_empty() {
             return Ok(());
         }
@@ -270,6 +290,7 @@ impl<'d, 'b> Loader<'d, 'b> {
                 *name = "additionalItems";
             }
         }
+
         node.values.sort_by_key(|(name, _)| *name);
         node.subschemas.sort_by_key(|(name, _)| *name);
         node.fingerprint = self.fingerprint(&node, json);
@@ -283,9 +304,10 @@ impl<'d, 'b> Loader<'d, 'b> {
         let mut hasher = DefaultHasher::new();
         // Unknown keywords distinguish alternatives too, such as the `connect.index` of Kafka Connect.
         let members = json.as_object().unwrap_or_default().iter();
-        let scalars =
-            members.filter_map(|(name, one)| Some((name, one.as_str().or(one.as_number())?)));
+        let scalars = members
+            .filter_map(|(name, member)| Some((name, member.as_str().or(member.as_number())?)));
         (node.boolean, scalars.collect::<BTreeMap<_, _>>()).hash(&mut hasher);
+
         for (name, value) in &node.values {
             (name, value.to_string()).hash(&mut hasher);
         }
@@ -294,10 +316,9 @@ impl<'d, 'b> Loader<'d, 'b> {
             if let Subschemas::Named(ids) = subschemas {
                 ids.keys().for_each(|key| key.hash(&mut hasher));
             }
-            subschemas
-                .ids()
-                .iter()
-                .for_each(|id| self.graph.node(*id).fingerprint.hash(&mut hasher));
+            for id in subschemas.ids() {
+                self.graph.node(id).fingerprint.hash(&mut hasher);
+            }
         }
         hasher.finish()
     }

@@ -14,6 +14,7 @@ pub(super) fn canonical(text: &str) -> String {
     // The result can be a little longer, and must stay within the limit of the parser.
     let parts = split(text).filter(|(digits, _)| digits.len() <= 900);
     let Some((digits, exponent)) = parts else { return text.to_owned() };
+
     let sign = if text.starts_with('-') && !digits.is_empty() { "-" } else { "" };
     let digits = if digits.is_empty() { "0" } else { &digits };
     let magnitude = exponent + digits.len() as i64 - 1;
@@ -21,6 +22,7 @@ pub(super) fn canonical(text: &str) -> String {
         Some((whole, fraction)) if !fraction.is_empty() => format!("{sign}{whole}.{fraction}"),
         _ => format!("{sign}{digits}"),
     };
+
     if exponent > 0 || magnitude < -6 {
         return format!("{}E{magnitude:+}", with_point(digits, 1));
     }
@@ -37,13 +39,15 @@ pub(super) fn is_multiple(number: &str, factor: &str) -> bool {
         let zeros = (digits.len() - significant.len()) as i64;
         Some((u128::from(significant.parse::<u64>().ok()?), exponent + zeros))
     };
-    let (Some((digits, exponent)), Some((divisor, least))) = (reduce(number), reduce(factor))
+    let (Some((digits, exponent)), Some((divisor, divisor_exponent))) =
+        (reduce(number), reduce(factor))
     else {
         return number == factor;
     };
+
     // The divisor has at most 64 factors 2 or 5, so further zeros change nothing.
-    let zeros = 0..(exponent - least).min(64);
-    exponent >= least && zeros.fold(digits % divisor, |rest, _| rest * 10 % divisor) == 0
+    let zeros = 0..(exponent - divisor_exponent).min(64);
+    exponent >= divisor_exponent && zeros.fold(digits % divisor, |rest, _| rest * 10 % divisor) == 0
 }
 
 #[cfg(test)]

@@ -35,7 +35,8 @@ impl Pattern {
         budget.spend(text.len())?;
         let engine = match JavaRegex::new(text) {
             Ok(regex) => {
-                budget.spend(regex.bytes() / BYTES_PER_STEP).map(|()| Engine::Java(regex))?
+                budget.spend(regex.bytes() / BYTES_PER_STEP)?;
+                Engine::Java(regex)
             }
             Err(_) => compile_other_dialect(text, budget)?,
         };
@@ -44,7 +45,7 @@ impl Pattern {
 
     pub(super) fn finds(&self, text: &str, budget: &mut Budget) -> Result<bool, Error> {
         budget.spend(1)?;
-        let found = match &self.engine {
+        let verdict = match &self.engine {
             Engine::Java(regex) => regex.finds(text, budget.steps_left()).ok(),
             Engine::Library { validator, steps_per_byte, backtracks } => {
                 let bytes = text.len();
@@ -60,7 +61,7 @@ impl Pattern {
                 }
             }
         };
-        found.ok_or_else(|| {
+        verdict.ok_or_else(|| {
             let pattern = excerpt(&self.text);
             Error::limit(format!("the pattern `{pattern}` needs too many steps of backtracking"))
         })

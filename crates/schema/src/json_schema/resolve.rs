@@ -49,12 +49,14 @@ pub(super) fn graph(
     let own = loader.document(root, DEFAULT_URI.to_owned(), None, Draft::V7)?;
     let own = loader.resources.get(own).map(|own| (own.uri.clone(), own.draft));
     let (base, draft) = own.unwrap_or((String::new(), Draft::V7));
+
     for (name, json) in references {
         loader.budget.spend(base.len() / 8)?;
         let plain = name.trim_end_matches('#');
         let resource = loader.document(json, join(&base, plain), Some(*name), draft)?;
         loader.uris.entry(plain.to_owned()).or_insert(resource);
     }
+
     let mut resolver = Resolver { loader, compiler: Compiler::new(), members: HashMap::new() };
     let mut queue = VecDeque::from([0]);
     let mut reached = HashSet::from([0]);
@@ -68,11 +70,13 @@ pub(super) fn graph(
         {
             return Err(fault.clone());
         }
+
         let mut next: Vec<_> = node.subschemas.iter().flat_map(|(_, all)| all.ids()).collect();
-        if entered.insert(node.resource) {
-            next.extend(
-                graph.dynamic_anchors.get(node.resource).into_iter().flat_map(|all| all.values()),
-            );
+        // A dynamic reference can lead to any dynamic anchor of a resource that is reached.
+        if entered.insert(node.resource)
+            && let Some(anchors) = graph.dynamic_anchors.get(node.resource)
+        {
+            next.extend(anchors.values());
         }
         queue.extend(next.into_iter().filter(|id| reached.insert(*id)));
     }
@@ -94,19 +98,21 @@ impl<'d> Resolver<'d, '_> {
             let node = self.loader.graph.node(id);
             let Some(json) = node.value(keyword).cloned() else { continue };
             match self.reference(node.resource, keyword, json.as_str().unwrap_or_default()) {
-                Ok(found) => {
+                Ok(reference) => {
                     if let Some(node) = self.loader.graph.nodes.get_mut(id) {
-                        node.subschemas.push((keyword, found));
+                        node.subschemas.push((keyword, reference));
                     }
                 }
                 Err(error) if error.kind() == ErrorKind::Limit => return Err(error),
                 Err(error) => faults.push(error.at_line(json.line)),
             }
         }
+
         let Loader { graph, sources, resources, .. } = &mut self.loader;
         let (Some(node), Some(source)) = (graph.nodes.get_mut(id), sources.get(id)) else {
             return Ok(());
         };
+
         let mut pattern = |text: &str, json: Option<&Json>| {
             let at_line = |error: Error| error.at_line(json.map_or(0, |json| json.line));
             self.compiler.pattern(text).map_err(|error| faults.push(at_line(error))).ok()
@@ -120,10 +126,12 @@ impl<'d> Resolver<'d, '_> {
                 *subschemas = Subschemas::Patterns(compiled.collect());
             }
         }
+
         match self.compiler.assertions(node) {
             Ok(assertions) => node.assertions = assertions,
             Err(error) => faults.push(error.at_line(source.line)),
         }
+
         let reference = resources.get(node.resource).and_then(|resource| resource.reference);
         node.fault = node.fault.take().or(faults.into_iter().next()).map(|fault| match reference {
             Some(name) => fault.in_reference(name),
@@ -138,11 +146,12 @@ impl<'d> Resolver<'d, '_> {
         let resource = if uri.is_empty() { Some(from) } else { self.resource(from, uri)? };
         let Some(resource) = resource else {
             return Err(Error::invalid(format!(
-                "`{keyword}` names `{0}`, which is not among the references. URLs and files are never read: \
-                 register that schema, and add a reference with the name `{0}`",
+                "`{keyword}` names `{0}`, which is not among the references. URLs and files are \
+                 never read: register that schema, and add a reference with the name `{0}`",
                 excerpt(uri)
             )));
         };
+
         // Generators give an `$id` to every subschema, and still count pointers from the root.
         let document = self.loader.resources.get(resource).map_or(resource, |own| own.document);
         let target = match self.locate(resource, &fragment)? {
@@ -152,6 +161,7 @@ impl<'d> Resolver<'d, '_> {
         let target = target.ok_or_else(|| {
             Error::invalid(format!("`{keyword}` names `{}`, which does not exist", excerpt(text)))
         })?;
+
         let graph = &self.loader.graph;
         let anchors = graph.dynamic_anchors.get(graph.node(target).resource);
         let is_dynamic =
@@ -164,9 +174,10 @@ impl<'d> Resolver<'d, '_> {
         self.loader.budget.spend(8 + (base.len() + uri.len()) / 8)?;
         let absolute = join(base, uri);
         let find = |uri: &str| self.loader.uris.get(uri).copied();
-        if let Some(found) = find(&absolute).or_else(|| find(uri.trim_start_matches("./"))) {
-            return Ok(Some(found));
+        if let Some(resource) = find(&absolute).or_else(|| find(uri.trim_start_matches("./"))) {
+            return Ok(Some(resource));
         }
+
         let Some(path) = standard_path(&absolute) else { return Ok(None) };
         let known = META_SCHEMAS.iter().find(|(uri, _)| standard_path(uri) == Some(path));
         known.map(|(_, json)| self.loader.document(json, absolute, None, Draft::V7)).transpose()
@@ -178,6 +189,7 @@ impl<'d> Resolver<'d, '_> {
         if !fragment.is_empty() && !fragment.starts_with('/') {
             return Ok(own.anchors.get(fragment).copied());
         }
+
         let mut json = own.json;
         for token in fragment.split('/').skip(1) {
             let key = token.replace("~1", "/").replace("~0", "~");

@@ -15,17 +15,29 @@ use crate::error::excerpt;
 use crate::json::Json;
 
 /// A keyword that limits a value, with the error types for a new and for a stricter limit.
-struct Limit(&'static str, &'static str, &'static str);
+struct Limit {
+    keyword: &'static str,
+    added: &'static str,
+    stricter: &'static str,
+}
 
 const STRING_LIMITS: [Limit; 2] = [
-    Limit("maxLength", "MAX_LENGTH_ADDED", "MAX_LENGTH_DECREASED"),
-    Limit("minLength", "MIN_LENGTH_ADDED", "MIN_LENGTH_INCREASED"),
+    Limit { keyword: "maxLength", added: "MAX_LENGTH_ADDED", stricter: "MAX_LENGTH_DECREASED" },
+    Limit { keyword: "minLength", added: "MIN_LENGTH_ADDED", stricter: "MIN_LENGTH_INCREASED" },
 ];
 const NUMBER_LIMITS: [Limit; 4] = [
-    Limit("maximum", "MAXIMUM_ADDED", "MAXIMUM_DECREASED"),
-    Limit("minimum", "MINIMUM_ADDED", "MINIMUM_INCREASED"),
-    Limit("exclusiveMaximum", "EXCLUSIVE_MAXIMUM_ADDED", "EXCLUSIVE_MAXIMUM_DECREASED"),
-    Limit("exclusiveMinimum", "EXCLUSIVE_MINIMUM_ADDED", "EXCLUSIVE_MINIMUM_INCREASED"),
+    Limit { keyword: "maximum", added: "MAXIMUM_ADDED", stricter: "MAXIMUM_DECREASED" },
+    Limit { keyword: "minimum", added: "MINIMUM_ADDED", stricter: "MINIMUM_INCREASED" },
+    Limit {
+        keyword: "exclusiveMaximum",
+        added: "EXCLUSIVE_MAXIMUM_ADDED",
+        stricter: "EXCLUSIVE_MAXIMUM_DECREASED",
+    },
+    Limit {
+        keyword: "exclusiveMinimum",
+        added: "EXCLUSIVE_MINIMUM_ADDED",
+        stricter: "EXCLUSIVE_MINIMUM_INCREASED",
+    },
 ];
 
 pub(super) fn compare<'g>(
@@ -39,15 +51,18 @@ pub(super) fn compare<'g>(
         _ if combined::has_matching_member(comparison, writer, reader)? => return Ok(()),
         _ => {}
     }
+
     match (writer.kind, reader.kind) {
         (Kind::Never, _) | (_, Kind::Any) => {}
-        (Kind::Type(one), Kind::Type(other)) if one.family() == other.family() => match one {
-            Type::String => strings(comparison, writer, reader)?,
-            Type::Integer | Type::Number => numbers(comparison, writer, reader),
-            Type::Object => containers::objects(comparison, writer, reader)?,
-            Type::Array => containers::arrays(comparison, writer, reader)?,
-            Type::Boolean | Type::Null => {}
-        },
+        (Kind::Type(written), Kind::Type(read)) if written.family() == read.family() => {
+            match written {
+                Type::String => strings(comparison, writer, reader)?,
+                Type::Integer | Type::Number => numbers(comparison, writer, reader),
+                Type::Object => containers::objects(comparison, writer, reader)?,
+                Type::Array => containers::arrays(comparison, writer, reader)?,
+                Type::Boolean | Type::Null => {}
+            }
+        }
         (Kind::Enum, Kind::Enum) | (Kind::Const, Kind::Const) => {
             values(comparison, writer, reader)?
         }
@@ -72,26 +87,33 @@ pub(super) fn compare<'g>(
     Ok(())
 }
 
-fn limits(comparison: &mut Comparison<'_, '_>, writer: Part<'_>, reader: Part<'_>, all: &[Limit]) {
-    for &Limit(keyword, added, stricter) in all {
-        let limit = |part: Part<'_>| match (keyword, part.node.one("contains")) {
-            ("minContains" | "maxContains", contains)
-                if contains.is_none() || !part.node.is_modern =>
-            {
-                None
-            }
-            ("minContains", _) => part.node.number(keyword).or(Some(1.0)),
-            _ => part.node.number(keyword),
-        };
-        let Some(read) = limit(reader) else { continue };
+/// The value of a limit in a subschema, if it has an effect there.
+fn limit_of(part: Part<'_>, keyword: &str) -> Option<f64> {
+    let counts_contained = part.node.is_modern && part.node.one("contains").is_some();
+    match keyword {
+        "minContains" | "maxContains" if !counts_contained => None,
+        "minContains" => part.node.number(keyword).or(Some(1.0)),
+        _ => part.node.number(keyword),
+    }
+}
+
+fn limits(
+    comparison: &mut Comparison<'_, '_>,
+    writer: Part<'_>,
+    reader: Part<'_>,
+    checked: &[Limit],
+) {
+    for &Limit { keyword, added, stricter } in checked {
+        let Some(read) = limit_of(reader, keyword) else { continue };
         let is_upper = keyword.starts_with("max") || keyword.ends_with("Maximum");
-        let (error_type, written) = match limit(writer) {
+        let is_stricter_than =
+            |written: f64| if is_upper { read < written } else { read > written };
+        let (error_type, written) = match limit_of(writer, keyword) {
             None => (added, "none".to_owned()),
-            Some(written) if if is_upper { read < written } else { read > written } => {
-                (stricter, excerpt(&written.to_string()))
-            }
+            Some(written) if is_stricter_than(written) => (stricter, excerpt(&written.to_string())),
             Some(_) => continue,
         };
+
         let read = excerpt(&read.to_string());
         let reason = format!("the reader has `{keyword}` {read}, but the writer has {written}");
         comparison.add(Step::Here, error_type, reason);
@@ -107,6 +129,7 @@ fn strings(
     let [written, read] = [writer, reader].map(|part| part.node.value("pattern")?.as_str());
     let Some(read) = read else { return Ok(()) };
     comparison.budget.spend(read.len() / 256)?;
+
     let (error_type, written) = match written {
         None => ("PATTERN_ADDED", "none".to_owned()),
         Some(written) if written != read => ("PATTERN_CHANGED", format!("`{}`", excerpt(written))),
@@ -121,8 +144,8 @@ fn strings(
 fn numbers(comparison: &mut Comparison<'_, '_>, writer: Part<'_>, reader: Part<'_>) {
     limits(comparison, writer, reader, &NUMBER_LIMITS);
     let [written, read] = [writer, reader].map(|part| part.node.value("multipleOf")?.as_number());
-    if let Some(read) =
-        read.filter(|read| !written.is_some_and(|written| is_multiple(written, read)))
+    if let Some(read) = read
+        && !written.is_some_and(|written| is_multiple(written, read))
     {
         let error_type = match written {
             None => "MULTIPLE_OF_ADDED",
@@ -134,6 +157,7 @@ fn numbers(comparison: &mut Comparison<'_, '_>, writer: Part<'_>, reader: Part<'
         let reason = format!("the reader has `multipleOf` {read}, but the writer has {written}");
         comparison.add(Step::Here, error_type, reason);
     }
+
     if (writer.kind, reader.kind) == (Kind::Type(Type::Number), Kind::Type(Type::Integer)) {
         let reason = "the writer allows any number, but the reader expects an integer";
         comparison.add(Step::Here, "TYPE_NARROWED", reason);
@@ -154,6 +178,7 @@ fn values(
         values.unwrap_or_default().iter().map(Json::to_string).collect::<BTreeSet<_>>()
     });
     comparison.budget.spend(written.iter().chain(&read).map(|text| 1 + text.len() / 64).sum())?;
+
     let missing: Vec<_> = written.difference(&read).take(20).map(String::as_str).collect();
     if !missing.is_empty() {
         let is_narrowed = writer.kind == Kind::Enum && read.is_subset(&written);

@@ -52,10 +52,14 @@ fn kinds(node: &Node) -> Vec<Kind> {
     .into_iter()
     .filter_map(|(is_present, kind)| is_present.then_some(kind))
     .collect();
-    let is_declared = |family: &Type| node.types.iter().any(|one| one.family() == *family);
+
+    let is_declared =
+        |family: &Type| node.types.iter().any(|declared| declared.family() == *family);
     let implied = node.families.iter().filter(|family| !is_declared(family));
-    let declared = node.types.iter().filter(|_| !is_list);
-    kinds.extend(declared.chain(implied).map(|one| Kind::Type(*one)));
+    if !is_list {
+        kinds.extend(node.types.iter().copied().map(Kind::Type));
+    }
+    kinds.extend(implied.copied().map(Kind::Type));
     kinds
 }
 
@@ -83,8 +87,10 @@ impl<'g> Part<'g> {
 
     /// The target if this is a reference. Confluent follows only one reference of a chain.
     pub(super) fn resolved(self) -> Self {
-        let target = self.node.target().filter(|_| self.kind == Kind::Reference);
-        target.map_or(self, |id| self.at(id))
+        match self.node.target() {
+            Some(id) if self.kind == Kind::Reference => self.at(id),
+            _ => self,
+        }
     }
 
     /// The keyword as which its members are combined.
@@ -100,7 +106,7 @@ impl<'g> Part<'g> {
     pub(super) fn members(self) -> Vec<Self> {
         let with_kind = |kind| Self { kind, ..self };
         match self.kind {
-            Kind::Types => self.node.types.iter().map(|one| with_kind(Kind::Type(*one))).collect(),
+            Kind::Types => self.node.types.iter().copied().map(Kind::Type).map(with_kind).collect(),
             Kind::Mixed => kinds(self.node).into_iter().map(with_kind).collect(),
             Kind::Combined(keyword) => {
                 let mut members = Vec::new();
@@ -129,15 +135,14 @@ impl<'g> Part<'g> {
 
     /// The values that it accepts, in words.
     pub(super) fn describe(self) -> String {
-        let list = |parts: Vec<Self>, separator| {
-            let word = |part: &Self| part.resolved().word().to_owned();
-            let mut words: Vec<_> = parts.iter().take(8).map(word).collect();
-            words.dedup();
-            if words.is_empty() { self.word().to_owned() } else { words.join(separator) }
-        };
         let mut members = self.members();
         members.sort_by_key(|member| !matches!(member.kind, Kind::Type(_)));
-        list(members, if self.criterion() == Some("allOf") { " that is also " } else { " or " })
+        let mut words: Vec<_> =
+            members.iter().take(8).map(|member| member.resolved().word()).collect();
+        words.dedup();
+
+        let separator = if self.criterion() == Some("allOf") { " that is also " } else { " or " };
+        if words.is_empty() { self.word().to_owned() } else { words.join(separator) }
     }
 
     fn word(self) -> &'static str {
@@ -149,7 +154,7 @@ impl<'g> Part<'g> {
             Kind::Const => "a constant",
             Kind::Not => "a value restricted by `not`",
             Kind::Conditional => "a value restricted by `if`",
-            Kind::Type(one) => one.describe(),
+            Kind::Type(declared) => declared.describe(),
             Kind::Types => "one of several types",
             Kind::Combined(_) | Kind::Mixed => "a combination of schemas",
         }

@@ -82,6 +82,7 @@ impl Validation<'_> {
         if node.subschemas.is_empty() {
             return Ok(());
         }
+
         let (rest, length) = match value {
             Value::Array(items) => (node.one("unevaluatedItems"), items.len()),
             Value::Object(members) => (node.one("unevaluatedProperties"), members.len()),
@@ -89,6 +90,7 @@ impl Validation<'_> {
         };
         let mut own = vec![false; if rest.is_some() { length } else { evaluated.len() }];
         self.budget.spend(own.len() / 16)?;
+
         self.scope.push(node.resource);
         let outcome = self.apply_subschemas(id, value, rest, &mut own);
         self.scope.pop();
@@ -129,8 +131,10 @@ impl Validation<'_> {
             return Err(Error::invalid(format!("the schema cannot check values: {fault}")).into());
         }
         self.require(node.boolean != Some(false), id, "false", value)?;
-        let fits = node.types.is_empty() || node.types.iter().any(|one| has_type(value, *one));
+        let fits =
+            node.types.is_empty() || node.types.iter().any(|allowed| has_type(value, *allowed));
         self.require(fits, id, "type", value)?;
+
         if let Some(assertions) = &node.assertions {
             let holds = assertions.accept(value, &mut self.budget)?;
             self.require(holds, id, "assertions", value)?;
@@ -158,6 +162,7 @@ impl Validation<'_> {
         for (keyword, subschemas) in &self.graph.node(id).subschemas {
             self.in_place(id, keyword, subschemas, value, evaluated)?;
         }
+
         let Some(rest) = rest else { return Ok(()) };
         let items = value.as_array().into_iter().flatten();
         let parts = items.chain(value.as_object().into_iter().flat_map(Map::values));
@@ -184,25 +189,25 @@ impl Validation<'_> {
                     anchor.as_ref().and_then(|name| self.outermost(name)).unwrap_or(*target);
                 self.apply(target, value, evaluated)
             }
-            ("allOf", Subschemas::List(all)) => {
-                all.iter().try_for_each(|one| self.apply(*one, value, evaluated))
+            ("allOf", Subschemas::List(schemas)) => {
+                schemas.iter().try_for_each(|schema| self.apply(*schema, value, evaluated))
             }
-            ("anyOf" | "oneOf", Subschemas::List(all)) => {
-                self.choose(id, keyword, all, value, evaluated)
+            ("anyOf" | "oneOf", Subschemas::List(schemas)) => {
+                self.choose(id, keyword, schemas, value, evaluated)
             }
-            ("not", Subschemas::One(one)) => {
-                let holds = self.test(*one, value, &mut [])?.is_some();
+            ("not", Subschemas::One(schema)) => {
+                let holds = self.test(*schema, value, &mut [])?.is_some();
                 self.require(holds, id, "not", value)
             }
-            ("if", Subschemas::One(one)) => {
-                let is_met = self.test(*one, value, evaluated)?.is_none();
+            ("if", Subschemas::One(schema)) => {
+                let is_met = self.test(*schema, value, evaluated)?.is_none();
                 let branch = self.graph.node(id).one(if is_met { "then" } else { "else" });
                 branch.map_or(Ok(()), |branch| self.apply(branch, value, evaluated))
             }
-            ("dependentSchemas", Subschemas::Named(all)) => {
-                self.budget.spend(all.len())?;
-                let mut present = all.iter().filter(|(name, _)| value.get(name).is_some());
-                present.try_for_each(|(_, one)| self.apply(*one, value, evaluated))
+            ("dependentSchemas", Subschemas::Named(schemas)) => {
+                self.budget.spend(schemas.len())?;
+                let mut present = schemas.iter().filter(|(name, _)| value.get(name).is_some());
+                present.try_for_each(|(_, schema)| self.apply(*schema, value, evaluated))
             }
             _ => Ok(()),
         }
@@ -217,30 +222,34 @@ impl Validation<'_> {
         &mut self,
         id: NodeId,
         keyword: &'static str,
-        all: &[NodeId],
+        schemas: &[NodeId],
         value: &Value,
         evaluated: &mut [bool],
     ) -> Outcome {
         let is_cached = evaluated.is_empty() && (value.is_array() || value.is_object());
-        let mut matches = 0;
+        let mut matches = 0_usize;
         let mut failures = Vec::new();
-        for one in all {
-            let key = (*one, std::ptr::from_ref(value));
+        for schema in schemas {
+            let key = (*schema, std::ptr::from_ref(value));
             self.budget.spend(if is_cached { 4 } else { 0 })?;
-            let known = self.alternatives.as_ref().filter(|_| is_cached);
+            let known = if is_cached { self.alternatives.as_ref() } else { None };
             let result = match known.and_then(|known| known.get(&key)) {
                 Some(result) => *result,
-                None => self.test(*one, value, evaluated)?,
+                None => self.test(*schema, value, evaluated)?,
             };
-            if let Some(known) = self.alternatives.as_mut().filter(|_| is_cached) {
+            if is_cached && let Some(known) = &mut self.alternatives {
                 known.insert(key, result);
             }
-            matches += usize::from(result.is_none());
-            failures.extend(result);
+
+            match result {
+                None => matches += 1,
+                Some(failure) => failures.push(failure),
+            }
             if keyword == "anyOf" && matches > 0 && evaluated.is_empty() {
                 break;
             }
         }
+
         if matches > 0 {
             return self.require(keyword == "anyOf" || matches == 1, id, "several", value);
         }
@@ -263,7 +272,10 @@ impl Validation<'_> {
         };
         let most = failures.iter().map(resemblance).max()?;
         let mut best = failures.iter().filter(|failure| resemblance(failure) == most);
-        best.next().copied().filter(|_| best.next().is_none())
+        match (best.next(), best.next()) {
+            (Some(only), None) => Some(*only),
+            _ => None,
+        }
     }
 
     fn object(
@@ -280,26 +292,32 @@ impl Validation<'_> {
         if properties.is_empty() && patterns.is_empty() && additional.or(names).is_none() {
             return Ok(());
         }
+
         for (index, (name, member)) in members.iter().enumerate() {
             self.budget.spend(1 + name.len() / 256)?;
             if let Some(names) = names {
                 let holds = self.test(names, &Value::from(name.as_str()), &mut [])?.is_none();
                 self.require(holds, id, "propertyNames", member)?;
             }
+
             let declared = properties.get(name);
             let mut is_evaluated = declared.is_some();
-            declared.map_or(Ok(()), |one| self.descend(*one, member))?;
-            for (pattern, one) in patterns {
+            if let Some(declared) = declared {
+                self.descend(*declared, member)?;
+            }
+            for (pattern, schema) in patterns {
                 if pattern.finds(name, &mut self.budget)? {
                     is_evaluated = true;
-                    self.descend(*one, member)?;
+                    self.descend(*schema, member)?;
                 }
             }
-            if let Some(additional) = additional.filter(|_| !is_evaluated) {
+            if !is_evaluated && let Some(additional) = additional {
                 is_evaluated = true;
                 self.descend(additional, member)?;
             }
-            evaluated.get_mut(index).into_iter().for_each(|flag| *flag |= is_evaluated);
+            if is_evaluated {
+                mark_evaluated(evaluated, index);
+            }
         }
         Ok(())
     }
@@ -315,16 +333,17 @@ impl Validation<'_> {
         let is_tuple = node.get("prefixItems").is_some();
         let others = node.one(if is_tuple { "additionalItems" } else { "items" });
         let schemas = node.list("prefixItems").iter().chain(others.iter().cycle());
-        for (index, (item, one)) in items.iter().zip(schemas).enumerate() {
-            self.descend(*one, item)?;
-            evaluated.get_mut(index).into_iter().for_each(|flag| *flag = true);
+        for (index, (item, schema)) in items.iter().zip(schemas).enumerate() {
+            self.descend(*schema, item)?;
+            mark_evaluated(evaluated, index);
         }
+
         let Some(contained) = node.one("contains") else { return Ok(()) };
         let mut count = 0.0;
         for (index, item) in items.iter().enumerate() {
             if self.test(contained, item, &mut [])?.is_none() {
                 count += 1.0;
-                evaluated.get_mut(index).into_iter().for_each(|flag| *flag = true);
+                mark_evaluated(evaluated, index);
             }
         }
         self.require(count >= node.number("minContains").unwrap_or(1.0), id, "contains", value)?;
@@ -333,10 +352,18 @@ impl Validation<'_> {
     }
 }
 
+/// Sets the flag of an item or property, unless no enclosing subschema needs the flags.
+fn mark_evaluated(evaluated: &mut [bool], index: usize) {
+    if let Some(flag) = evaluated.get_mut(index) {
+        *flag = true;
+    }
+}
+
 #[cold]
 fn too_deep() -> Stop {
     Stop::Error(Error::limit(format!(
-        "more than {NESTING_MAX} subschemas apply within each other; a `$ref` may lead back to itself"
+        "more than {NESTING_MAX} subschemas apply within each other; a `$ref` may lead back to \
+         itself"
     )))
 }
 
@@ -373,7 +400,7 @@ fn cause(node: &Node, keyword: &str, value: &Value) -> Error {
     }
     Error::invalid(match (keyword, &node.pattern) {
         ("type", _) => {
-            let types: Vec<_> = node.types.iter().map(|one| one.describe()).collect();
+            let types: Vec<_> = node.types.iter().map(|allowed| allowed.describe()).collect();
             format!("expected {}, found {found}", types.join(" or "))
         }
         ("pattern", Some(pattern)) => {

@@ -6,7 +6,8 @@ use crate::Error;
 use crate::json_schema::compare::{Comparison, Step};
 use crate::json_schema::shape::{Kind, Part};
 
-/// Whether a member makes a combination compatible with a schema that is none.
+/// Compares a combination with a schema that is no combination: whether one of its members makes
+/// the pair compatible.
 pub(super) fn has_matching_member<'g>(
     comparison: &mut Comparison<'g, '_>,
     writer: Part<'g>,
@@ -15,6 +16,7 @@ pub(super) fn has_matching_member<'g>(
     let written = writer.members();
     let read = reader.members();
     comparison.budget.spend(2 * (written.len() + read.len()))?;
+
     let mut is_found = false;
     // All are asked for at once, so that the pair is compared again only once.
     if read.len() == 1 || reader.criterion() != Some("allOf") {
@@ -45,11 +47,14 @@ fn only_similar<'g>(
     readers: impl Iterator<Item = Part<'g>>,
 ) -> Option<(Part<'g>, Part<'g>)> {
     let kind = |part: Part<'_>| match part.resolved().kind {
-        Kind::Type(one) => Kind::Type(one.family()),
+        Kind::Type(declared) => Kind::Type(declared.family()),
         kind => kind,
     };
     let mut similar = readers.filter(|reader| kind(*reader) == kind(writer));
-    similar.next().filter(|_| similar.next().is_none()).map(|reader| (writer, reader))
+    match (similar.next(), similar.next()) {
+        (Some(reader), None) => Some((writer, reader)),
+        _ => None,
+    }
 }
 
 fn identity(part: &Part<'_>) -> (u64, Kind) {
@@ -64,12 +69,14 @@ pub(super) fn compare<'g>(
     let mut written = writer.members();
     let mut read = reader.members();
     comparison.budget.spend(2 * (written.len() + read.len()))?;
+
     let [old, new] = [writer, reader].map(|part| part.criterion().unwrap_or_default());
     let both = |problem: &str| {
         let written = writer.describe();
         let read = reader.describe();
         format!("{problem}: the writer allows {written}, and the reader expects {read}")
     };
+
     let is_extended = new == "anyOf"
         || (written.len() == 1 && (read.len() == 1 || new == "oneOf"))
         || (read.len() == 1 && old == "allOf");
@@ -78,6 +85,7 @@ pub(super) fn compare<'g>(
         comparison.add(Step::Here, "COMBINED_TYPE_CHANGED", reason);
         return Ok(());
     }
+
     for members in [&mut written, &mut read] {
         let mut seen = HashSet::new();
         members.retain(|member| seen.insert(identity(member)));
@@ -87,6 +95,7 @@ pub(super) fn compare<'g>(
     } else if written.len() > read.len() && old != "allOf" {
         comparison.add(Step::Here, "SUM_TYPE_NARROWED", both("an alternative is missing"));
     }
+
     let mut matching = Matching {
         of_writer: vec![None; written.len()],
         of_reader: vec![None; read.len()],
@@ -96,7 +105,8 @@ pub(super) fn compare<'g>(
     if !matching.complete(comparison)? {
         let written = unmatched(&written, &matching.of_writer);
         let read = unmatched(&read, &matching.of_reader);
-        let meant = written.iter().take(8).find_map(|one| only_similar(*one, read.iter().copied()));
+        let meant =
+            written.iter().take(8).find_map(|member| only_similar(*member, read.iter().copied()));
         let problem =
             if old == "allOf" { "a restriction differs" } else { "an alternative differs" };
         comparison.add_explained("COMBINED_TYPE_SUBSCHEMAS_CHANGED", both(problem), meant)?;
@@ -124,20 +134,25 @@ impl<'g> Matching<'g, '_> {
     fn complete(&mut self, comparison: &mut Comparison<'g, '_>) -> Result<bool, Error> {
         let positions: HashMap<_, _> = self.read.iter().map(identity).zip(0..).collect();
         let equal = self.written.iter().map(|member| positions.get(&identity(member)).copied());
-        let equal = equal.enumerate().filter_map(|(one, other)| Some((one, other?)));
+        let equal = equal
+            .enumerate()
+            .filter_map(|(writer_index, reader_index)| Some((writer_index, reader_index?)));
         let mut missing = self.written.len().min(self.read.len());
-        for (one, other) in equal.chain((0..missing).map(|position| (position, position))) {
-            let is_free =
-                self.of_writer.get(one) == Some(&None) && self.of_reader.get(other) == Some(&None);
-            if is_free && self.fits(comparison, one, other)? {
-                self.join(one, other);
+        for (writer_index, reader_index) in
+            equal.chain((0..missing).map(|position| (position, position)))
+        {
+            let is_free = self.of_writer.get(writer_index) == Some(&None)
+                && self.of_reader.get(reader_index) == Some(&None);
+            if is_free && self.fits(comparison, writer_index, reader_index)? {
+                self.join(writer_index, reader_index);
                 missing -= 1;
             }
         }
-        for one in 0..self.written.len() {
+
+        for writer_index in 0..self.written.len() {
             if missing > 0
-                && self.of_writer.get(one) == Some(&None)
-                && self.augment(comparison, one)?
+                && self.of_writer.get(writer_index) == Some(&None)
+                && self.augment(comparison, writer_index)?
             {
                 missing -= 1;
             }
@@ -148,17 +163,17 @@ impl<'g> Matching<'g, '_> {
     fn fits(
         &self,
         comparison: &mut Comparison<'g, '_>,
-        one: usize,
-        other: usize,
+        writer_index: usize,
+        reader_index: usize,
     ) -> Result<bool, Error> {
-        let pair = self.written.get(one).zip(self.read.get(other));
+        let pair = self.written.get(writer_index).zip(self.read.get(reader_index));
         pair.map_or(Ok(false), |(writer, reader)| comparison.accepts(*writer, *reader))
     }
 
     /// Returns the previous partner of the writer's member.
-    fn join(&mut self, one: usize, other: usize) -> Option<usize> {
-        self.of_reader.get_mut(other)?.replace(one);
-        self.of_writer.get_mut(one)?.replace(other)
+    fn join(&mut self, writer_index: usize, reader_index: usize) -> Option<usize> {
+        self.of_reader.get_mut(reader_index)?.replace(writer_index);
+        self.of_writer.get_mut(writer_index)?.replace(reader_index)
     }
 
     /// Finds a partner for a member of the writer, if necessary by moving others to other partners.
@@ -170,19 +185,29 @@ impl<'g> Matching<'g, '_> {
         let mut reached_from: HashMap<usize, usize> = HashMap::new();
         let mut queue = VecDeque::from([start]);
         let mut free = None;
-        while let Some(one) = queue.pop_front().filter(|_| free.is_none()) {
+        while free.is_none()
+            && let Some(writer_index) = queue.pop_front()
+        {
             comparison.budget.spend(self.read.len() / 4)?;
-            for (other, partner) in self.of_reader.iter().enumerate() {
-                if !reached_from.contains_key(&other) && self.fits(comparison, one, other)? {
-                    reached_from.insert(other, one);
+            for (reader_index, partner) in self.of_reader.iter().enumerate() {
+                if !reached_from.contains_key(&reader_index)
+                    && self.fits(comparison, writer_index, reader_index)?
+                {
+                    reached_from.insert(reader_index, writer_index);
                     queue.extend(*partner);
-                    free = free.or(partner.is_none().then_some(other));
+                    if free.is_none() && partner.is_none() {
+                        free = Some(reader_index);
+                    }
                 }
             }
         }
+
+        // Back along the path, each member takes the free partner, which frees its previous one.
         let is_found = free.is_some();
-        while let Some(other) = free {
-            free = reached_from.get(&other).and_then(|one| self.join(*one, other));
+        while let Some(reader_index) = free {
+            free = reached_from
+                .get(&reader_index)
+                .and_then(|writer_index| self.join(*writer_index, reader_index));
         }
         Ok(is_found)
     }

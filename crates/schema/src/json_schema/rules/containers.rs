@@ -10,14 +10,30 @@ use crate::json_schema::compare::{Comparison, Step};
 use crate::json_schema::shape::{Kind, Part};
 
 const OBJECT_LIMITS: [Limit; 2] = [
-    Limit("maxProperties", "MAX_PROPERTIES_ADDED", "MAX_PROPERTIES_DECREASED"),
-    Limit("minProperties", "MIN_PROPERTIES_ADDED", "MIN_PROPERTIES_INCREASED"),
+    Limit {
+        keyword: "maxProperties",
+        added: "MAX_PROPERTIES_ADDED",
+        stricter: "MAX_PROPERTIES_DECREASED",
+    },
+    Limit {
+        keyword: "minProperties",
+        added: "MIN_PROPERTIES_ADDED",
+        stricter: "MIN_PROPERTIES_INCREASED",
+    },
 ];
 const ARRAY_LIMITS: [Limit; 4] = [
-    Limit("maxItems", "MAX_ITEMS_ADDED", "MAX_ITEMS_DECREASED"),
-    Limit("minItems", "MIN_ITEMS_ADDED", "MIN_ITEMS_INCREASED"),
-    Limit("maxContains", "MAX_CONTAINS_ADDED", "MAX_CONTAINS_DECREASED"),
-    Limit("minContains", "MIN_CONTAINS_ADDED", "MIN_CONTAINS_INCREASED"),
+    Limit { keyword: "maxItems", added: "MAX_ITEMS_ADDED", stricter: "MAX_ITEMS_DECREASED" },
+    Limit { keyword: "minItems", added: "MIN_ITEMS_ADDED", stricter: "MIN_ITEMS_INCREASED" },
+    Limit {
+        keyword: "maxContains",
+        added: "MAX_CONTAINS_ADDED",
+        stricter: "MAX_CONTAINS_DECREASED",
+    },
+    Limit {
+        keyword: "minContains",
+        added: "MIN_CONTAINS_ADDED",
+        stricter: "MIN_CONTAINS_INCREASED",
+    },
 ];
 
 /// The parts that a keyword allows beyond the declared ones.
@@ -90,6 +106,7 @@ impl Container {
             (None, Some(read)) if read.kind == Kind::Any => [Others::Open, Others::Partial(read)],
             _ => [written, read].map(|schema| Others::Open.or(schema)),
         };
+
         for (others, [removed, narrowed]) in
             [additional, unevaluated].into_iter().zip(self.error_types)
         {
@@ -102,6 +119,7 @@ impl Container {
                     continue;
                 }
             };
+
             let reason =
                 format!("the writer allows undeclared {}, but the reader {verb} them", self.noun);
             if self.is_lenient {
@@ -146,9 +164,10 @@ pub(super) fn objects<'g>(
     let parts = [writer, reader];
     let [written, read] = parts.map(|part| part.node.named("properties"));
     let [was_required, is_required] = parts.map(|part| names(part.node.value("required")));
-    let all = written.keys().chain(read.keys()).map(String::as_str);
-    let all = all.chain(was_required.iter().chain(&is_required).copied());
-    comparison.budget.spend(all.map(|name| 1 + name.len() / 256).sum())?;
+    let all_names = written.keys().chain(read.keys()).map(String::as_str);
+    let all_names = all_names.chain(was_required.iter().chain(&is_required).copied());
+    comparison.budget.spend(all_names.map(|name| 1 + name.len() / 256).sum())?;
+
     for (name, id) in read {
         let step = Step::Property(name);
         let new = reader.at(*id);
@@ -158,35 +177,44 @@ pub(super) fn objects<'g>(
             continue;
         };
         if is_required && !was_required.contains(name.as_str()) && !new.has_default() {
-            let reason = "the reader requires the property and has no default for it, but the writer can omit it";
+            let reason = "the reader requires the property and has no default for it, but the \
+                writer can omit it";
             comparison.add(step, "REQUIRED_ATTRIBUTE_ADDED", reason);
         }
         comparison.nested(step, writer.at(*old), new)?;
     }
     for (name, id) in written.iter().filter(|(name, _)| !read.contains_key(*name)) {
-        let step = Step::Property(name);
-        let old = writer.at(*id);
-        match undeclared(comparison, reader, name)? {
-            Others::Partial(schema) if !comparison.nested(step, old, schema)? => {
-                let reason = "the reader lacks the property, and its schema for undeclared properties does not fit";
-                let error_type = "PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL";
-                comparison.add_if_strict(step, error_type, reason);
-            }
-            Others::Closed if old.kind != Kind::Never => {
-                let reason = "the writer has the property, but the reader lacks it and allows no undeclared ones";
-                comparison.add_if_strict(
-                    step,
-                    "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL",
-                    reason,
-                );
-            }
-            _ => {}
-        }
+        removed_property(comparison, reader, name, writer.at(*id))?;
     }
+
     dependencies(comparison, writer, reader)?;
     let additional = parts.map(|part| Others::additional(part.one("additionalProperties")));
     OBJECT.compare_others(comparison, parts, additional)?;
     limits(comparison, writer, reader, &OBJECT_LIMITS);
+    Ok(())
+}
+
+fn removed_property<'g>(
+    comparison: &mut Comparison<'g, '_>,
+    reader: Part<'g>,
+    name: &'g str,
+    old: Part<'g>,
+) -> Result<(), Error> {
+    let step = Step::Property(name);
+    match undeclared(comparison, reader, name)? {
+        Others::Partial(schema) if !comparison.nested(step, old, schema)? => {
+            let reason = "the reader lacks the property, and its schema for undeclared \
+                properties does not fit";
+            let error_type = "PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL";
+            comparison.add_if_strict(step, error_type, reason);
+        }
+        Others::Closed if old.kind != Kind::Never => {
+            let reason = "the writer has the property, but the reader lacks it and allows no \
+                undeclared ones";
+            comparison.add_if_strict(step, "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", reason);
+        }
+        _ => {}
+    }
     Ok(())
 }
 
@@ -199,9 +227,10 @@ fn added_property<'g>(
 ) -> Result<(), Error> {
     const REQUIRED: &str =
         "the reader requires the property and has no default for it, but the writer lacks it";
-    const OPEN: &str = "the reader declares the property, but the writer allows any value for it, because its \
-                        object is open. Use `\"additionalProperties\": false` from the first version on, or the \
-                        compatibility policy LENIENT";
+    const OPEN: &str = "the reader declares the property, but the writer allows any value for \
+        it, because its object is open. Use `\"additionalProperties\": false` from the first \
+        version on, or the compatibility policy LENIENT";
+
     let step = Step::Property(name);
     let needs_value = is_required && !new.has_default();
     match undeclared(comparison, writer, name)? {
@@ -220,7 +249,8 @@ fn added_property<'g>(
             if let Others::Partial(schema) = others
                 && !comparison.nested(step, schema, new)?
             {
-                let reason = "the writer lacks the property, and its schema for undeclared properties allows more";
+                let reason = "the writer lacks the property, and its schema for undeclared \
+                    properties allows more";
                 let error_type = "PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL";
                 comparison.add_if_strict(step, error_type, reason);
             }
@@ -242,8 +272,9 @@ fn dependencies<'g>(
         let lists = lists.unwrap_or_default().iter();
         lists.map(|(name, list)| (name.as_str(), names(Some(list)))).collect::<BTreeMap<_, _>>()
     });
-    let all = written.values().chain(read.values()).flatten();
-    comparison.budget.spend(all.map(|name| 1 + name.len() / 256).sum())?;
+    let all_names = written.values().chain(read.values()).flatten();
+    comparison.budget.spend(all_names.map(|name| 1 + name.len() / 256).sum())?;
+
     for (name, needed) in read {
         let known = written.get(name);
         let is_new = |other: &&&str| known.is_none_or(|known| !known.contains(**other));
@@ -258,6 +289,7 @@ fn dependencies<'g>(
             format!("with this property, the reader requires `{other}`, but the writer does not");
         comparison.add(Step::Property(name), error_type, reason);
     }
+
     for (name, new) in reader.node.named("dependentSchemas") {
         if let Some(old) = writer.node.named("dependentSchemas").get(name) {
             comparison.nested(Step::Here, writer.at(*old), reader.at(*new))?;
@@ -289,12 +321,14 @@ pub(super) fn arrays<'g>(
         }
         [_, None] => {}
     }
+
     tuples(comparison, parts, additional)?;
     ARRAY.compare_others(comparison, parts, additional)?;
     limits(comparison, writer, reader, &ARRAY_LIMITS);
-    if parts.map(|part| part.node.value("uniqueItems").and_then(Json::as_bool) == Some(true))
-        == [false, true]
-    {
+
+    let [was_unique, is_unique] =
+        parts.map(|part| part.node.value("uniqueItems").and_then(Json::as_bool) == Some(true));
+    if is_unique && !was_unique {
         let reason = "the reader requires unique items, but the writer does not";
         comparison.add(Step::Here, "UNIQUE_ITEMS_ADDED", reason);
     }
@@ -310,8 +344,10 @@ fn tuples<'g>(
     let old_others = old_others.or(writer.one(ARRAY.unevaluated));
     let new_others = new_others.or(reader.one(ARRAY.unevaluated));
     comparison.budget.spend(written.len() + read.len())?;
+
     for index in 0..written.len().max(read.len()) {
         let step = Step::Item(index);
+        // `Ok` is a declared item, and `Err` the content model beyond the end of the tuple.
         let old = written.get(index).map(|id| writer.at(*id)).ok_or(old_others);
         let new = read.get(index).map(|id| reader.at(*id)).ok_or(new_others);
         let (error_type, reason) = match (old, new) {
@@ -333,7 +369,8 @@ fn tuples<'g>(
             ),
             (Err(Others::Open), Ok(new)) if new.kind != Kind::Any => (
                 "ITEM_ADDED_TO_OPEN_CONTENT_MODEL",
-                "the reader declares the item, but the writer allows any value for it, because its tuple is open",
+                "the reader declares the item, but the writer allows any value for it, because \
+                 its tuple is open",
             ),
             _ => continue,
         };
