@@ -30,6 +30,7 @@ mod wire;
 
 use std::sync::OnceLock;
 
+use self::compatibility::Side;
 use self::descriptor::Names;
 use self::link::{Source, link};
 use self::normalize::{Form, normalize};
@@ -72,6 +73,7 @@ impl ProtobufSchema {
                 imported.push((*name, file));
             }
         }
+
         let link_with = |file: &File, checks: Checks, budget: &mut Budget| {
             let imported = imported.iter().map(|(name, file)| Source {
                 path: Some((*name).into()),
@@ -81,6 +83,7 @@ impl ProtobufSchema {
             let sources: Vec<_> = imported.chain([Source { path: None, file, checks }]).collect();
             link(Some(base), &sources, budget)
         };
+
         let (mut file, descriptor) = read(text, budget)?;
         if let Some(bytes) = &descriptor {
             // Custom options and short names need the types of the file itself. The pass through the text makes
@@ -90,6 +93,7 @@ impl ProtobufSchema {
             *budget = Budget::new();
             file = parser::parse(&text, 0, budget)?;
         }
+
         if checks == Checks::New {
             checks::check(&file)?;
         }
@@ -136,31 +140,35 @@ impl ProtobufSchema {
         writer: &Self,
         budget: &mut Budget,
     ) -> Result<Vec<Difference>, Error> {
-        let reader = (self.file.package.as_str(), &self.types);
-        compatibility::differences(reader, (&writer.file.package, &writer.types), budget)
+        let reader = Side { package: &self.file.package, types: &self.types };
+        let writer = Side { package: &writer.file.package, types: &writer.types };
+        compatibility::differences(reader, writer, budget)
     }
 
     pub(crate) fn message_indexes(&self, name: &str) -> Result<Vec<usize>, Error> {
         let name = name.strip_prefix('.').unwrap_or(name);
-        let find = |local: &str| {
-            let mut messages = self.messages();
-            let indexes = local.split('.').map(|part| {
-                let mut definitions = messages.iter().map(|id| self.types.get(*id)).enumerate();
-                let (index, found) = definitions.find(|(_, one)| one.simple_name() == part)?;
-                messages = &found.messages;
-                Some(index)
-            });
-            indexes.collect::<Option<Vec<_>>>()
-        };
+
         let by_full_name = self.types.message_named(name).map(|id| self.types.get(id));
-        let found = by_full_name
-            .and_then(|message| find(message.local_name()))
+        let indexes = by_full_name
+            .and_then(|message| self.indexes_of_local_name(message.local_name()))
             .filter(|indexes| self.record_name(indexes).is_some_and(|own| own == name));
-        found.or_else(|| find(name)).ok_or_else(|| {
+        indexes.or_else(|| self.indexes_of_local_name(name)).ok_or_else(|| {
             let names = self.messages().iter().take(40).map(|id| self.types.get(*id).local_name());
             let names = excerpt(&names.collect::<Vec<_>>().join(", "));
             Error::invalid(format!("the schema has no message {}, only [{names}]", excerpt(name)))
         })
+    }
+
+    /// The indexes of the message whose name without the package is `local`.
+    fn indexes_of_local_name(&self, local: &str) -> Option<Vec<usize>> {
+        let mut messages = self.messages();
+        let mut indexes = Vec::new();
+        for part in local.split('.') {
+            let index = messages.iter().position(|id| self.types.get(*id).simple_name() == part)?;
+            messages = &self.types.get(*messages.get(index)?).messages;
+            indexes.push(index);
+        }
+        Some(indexes)
     }
 
     pub(crate) fn field_names(&self) -> Vec<String> {
@@ -175,18 +183,20 @@ impl ProtobufSchema {
     pub(crate) fn decode(&self, message: &[usize], bytes: &[u8]) -> Result<String, Error> {
         let id = self.message(message)?;
         let text = decode::decode(&self.types, id, bytes)?;
-        let fits_first = || {
-            json::parse(&text, Comments::Rejected)
-                .is_ok_and(|value| self.encode(&[0], &value).is_ok())
-        };
-        Ok(match text.strip_prefix('{').filter(|_| message != [0] && fits_first()) {
-            Some(rest) => {
-                let name = &self.types.get(id).full_name;
-                let comma = if rest == "}" { "" } else { "," };
-                format!(r#"{{"{TYPE_KEY}":"{name}"{comma}{rest}"#)
-            }
-            None => text,
-        })
+
+        if message != [0]
+            && let Some(rest) = text.strip_prefix('{')
+            && self.fits_first_message(&text)
+        {
+            let name = &self.types.get(id).full_name;
+            let comma = if rest == "}" { "" } else { "," };
+            return Ok(format!(r#"{{"{TYPE_KEY}":"{name}"{comma}{rest}"#));
+        }
+        Ok(text)
+    }
+
+    fn fits_first_message(&self, text: &str) -> bool {
+        json::parse(text, Comments::Rejected).is_ok_and(|value| self.encode(&[0], &value).is_ok())
     }
 
     pub(crate) fn typed<'a>(
@@ -207,10 +217,13 @@ impl ProtobufSchema {
 
     pub(crate) fn encode(&self, message: &[usize], value: &Json) -> Result<Vec<u8>, Error> {
         let id = self.message(message)?;
-        // A field can have the name of the member.
+        // A field can itself be named `@type`, so that member is dropped only after a failure.
         encode::encode(&self.types, id, value).or_else(|error| {
             let is_named = self.message_of(value).is_some_and(|named| named == message);
-            let members = value.as_object().filter(|_| is_named).ok_or(error)?;
+            let members = match value.as_object() {
+                Some(members) if is_named => members,
+                _ => return Err(error),
+            };
             let members = members.iter().filter(|(key, _)| key != TYPE_KEY).cloned();
             encode::encode(&self.types, id, &json::Value::Object(members.collect()).into())
         })
@@ -225,12 +238,12 @@ impl ProtobufSchema {
     }
 
     fn message(&self, indexes: &[usize]) -> Result<Id, Error> {
-        let found = indexes.split_first().and_then(|(first, nested)| {
+        let message = indexes.split_first().and_then(|(first, nested)| {
             let outermost = *self.messages().get(*first)?;
             let inner = |id, index: &usize| self.types.get(id).messages.get(*index).copied();
             nested.iter().try_fold(outermost, inner)
         });
-        found.ok_or_else(|| {
+        message.ok_or_else(|| {
             Error::invalid(format!("the schema has no message with the indexes {indexes:?}"))
         })
     }

@@ -22,9 +22,10 @@ pub(super) fn load() -> Result<Types, Error> {
     let budget = &mut Budget::new();
     let mut files = Vec::new();
     for (path, text) in FILES.split("\n// file ").skip(1).filter_map(|file| file.split_once('\n')) {
-        files
-            .push((path.trim(), parse(text, 1, budget).map_err(|error| error.in_reference(path))?));
+        let file = parse(text, 1, budget).map_err(|error| error.in_reference(path))?;
+        files.push((path.trim(), file));
     }
+
     let sources: Vec<_> = (files.iter())
         .map(|(path, file)| Source { path: Some((*path).into()), file, checks: Checks::New })
         .collect();

@@ -19,6 +19,7 @@ pub(super) fn check(file: &File) -> Result<(), Error> {
 
 fn message(file: &File, checked: &Message) -> Result<(), Error> {
     unique_names(checked)?;
+
     let mut numbers = BTreeMap::new();
     for (field, _) in checked.members() {
         let number = i32::try_from(field.number).unwrap_or(i32::MAX);
@@ -30,6 +31,7 @@ fn message(file: &File, checked: &Message) -> Result<(), Error> {
         }
     }
     unreserved(&checked.reserved, &numbers)?;
+
     let extensions = checked.extends.iter().flat_map(|extend| &extend.fields).map(|f| (f, None));
     for (declared, oneof) in checked.members().chain(extensions) {
         if let Some(fault) = fault(file, declared, oneof.is_some()) {
@@ -37,6 +39,7 @@ fn message(file: &File, checked: &Message) -> Result<(), Error> {
             return Err(Error::invalid(cause).at_line(declared.line));
         }
     }
+
     checked.enums.iter().try_for_each(|declared| enumeration(file, declared))?;
     checked.messages.iter().chain(checked.groups()).try_for_each(|nested| message(file, nested))
 }
@@ -51,7 +54,8 @@ fn fault(file: &File, field: &Field, is_in_oneof: bool) -> Option<String> {
         (FieldType::Group(_), _, true) => Some("is a group, which proto3 does not have"),
         (_, Some(Label::Required), true) => Some("is required, which proto3 does not allow"),
         (_, None, false) if !is_in_oneof => Some(
-            "must be optional, required or repeated, unless the file begins with syntax = \"proto3\";",
+            "must be optional, required or repeated, unless the file begins with syntax = \
+             \"proto3\";",
         ),
         _ => None,
     };
@@ -81,9 +85,10 @@ fn unique(names: impl Iterator<Item = (usize, String)>) -> Result<(), Error> {
 
 fn enumeration(file: &File, checked: &Enum) -> Result<(), Error> {
     let constants = checked.constants.iter();
-    unique(constants.clone().map(|one| (one.line, one.name.clone())))?;
-    let numbers: BTreeMap<_, _> =
-        constants.map(|one| (one.number, (one.line, one.name.as_str()))).collect();
+    unique(constants.clone().map(|constant| (constant.line, constant.name.clone())))?;
+    let numbers: BTreeMap<_, _> = constants
+        .map(|constant| (constant.number, (constant.line, constant.name.as_str())))
+        .collect();
     let fault = if numbers.is_empty() {
         "has no constants"
     } else if file.is_proto3() && !numbers.contains_key(&0) {
@@ -109,7 +114,11 @@ fn unreserved(reserved: &[Vec<Span>], used: &BTreeMap<i32, (usize, &str)>) -> Re
             return Err(Error::invalid(cause).at_line(*line));
         }
     }
-    used.values().find(|(_, name)| names.contains(name)).map_or(Ok(()), |(line, name)| {
-        Err(Error::invalid(format!("the name {} is reserved", excerpt(name))).at_line(*line))
-    })
+
+    match used.values().find(|(_, name)| names.contains(name)) {
+        Some((line, name)) => {
+            Err(Error::invalid(format!("the name {} is reserved", excerpt(name))).at_line(*line))
+        }
+        None => Ok(()),
+    }
 }

@@ -11,29 +11,36 @@ use crate::limits::{Budget, DIFFERENCES_MAX};
 use crate::{Difference, Error};
 
 /// The package and the types of a schema.
-pub(super) type Side<'a> = (&'a str, &'a Types);
+pub(super) struct Side<'a> {
+    pub package: &'a str,
+    pub types: &'a Types,
+}
 
 pub(super) fn differences(
-    (reader_package, reader): Side<'_>,
-    (writer_package, writer): Side<'_>,
+    reader: Side<'_>,
+    writer: Side<'_>,
     budget: &mut Budget,
 ) -> Result<Vec<Difference>, Error> {
-    let (found, pending, seen) = Default::default();
-    let mut comparison = Comparison { reader, writer, budget, found, pending, seen, origin: None };
-    if reader_package != writer_package {
-        let name = |package: &str| match package {
-            "" => "no package".to_owned(),
-            _ => format!("the package {}", excerpt(package)),
-        };
-        let reader = name(reader_package);
-        let writer = name(writer_package);
+    let mut comparison = Comparison {
+        reader: reader.types,
+        writer: writer.types,
+        budget,
+        found: Vec::new(),
+        pending: VecDeque::new(),
+        seen: BTreeSet::new(),
+        origin: None,
+    };
+    if reader.package != writer.package {
+        let read = describe_package(reader.package);
+        let written = describe_package(writer.package);
         comparison.add(
             "PACKAGE_CHANGED",
             "",
-            format!("the reader has {reader}, the writer {writer}"),
+            format!("the reader has {read}, the writer {written}"),
         );
     }
-    comparison.nested(&reader.messages, &writer.messages)?;
+
+    comparison.nested(&reader.types.messages, &writer.types.messages)?;
     let mut reported = BTreeSet::new();
     // A queue instead of recursion: referenced messages can form a chain of any length.
     while let Some(pair) = comparison.pending.pop_front() {
@@ -42,17 +49,25 @@ pub(super) fn differences(
             break;
         }
         comparison.origin = pair.origin;
-        comparison.messages(reader.get(pair.reader), writer.get(pair.writer))?;
+        comparison.messages(reader.types.get(pair.reader), writer.types.get(pair.writer))?;
         if let Some((message, field)) = pair.origin
             && comparison.found.len() > before
             && reported.insert((&message.full_name, field.number))
         {
-            let of = excerpt(&field.type_name);
-            let reason = format!("its type {of} in the reader cannot read that of the writer");
+            let type_name = excerpt(&field.type_name);
+            let reason =
+                format!("its type {type_name} in the reader cannot read that of the writer");
             comparison.add("FIELD_NAMED_TYPE_CHANGED", &path(message, &field.name), reason);
         }
     }
     Ok(comparison.found)
+}
+
+fn describe_package(package: &str) -> String {
+    match package {
+        "" => "no package".to_owned(),
+        _ => format!("the package {}", excerpt(package)),
+    }
 }
 
 /// A field of the reader, with its message.
@@ -96,6 +111,7 @@ impl<'a> Comparison<'a> {
             ids.iter().map(|id| 1 + types.get(*id).full_name.len() / BYTES_PER_STEP).sum()
         };
         self.budget.spend(steps(reader, readers) + steps(writer, writers))?;
+
         let by_name: BTreeMap<_, _> =
             readers.iter().map(|id| (reader.get(*id).simple_name(), *id)).collect();
         for (id, message) in writers.iter().map(|id| (*id, writer.get(*id))) {
@@ -118,6 +134,7 @@ impl<'a> Comparison<'a> {
         let size = |message: &Definition| message.fields.len() + message.oneofs.len();
         self.budget.spend(1 + size(reader) + size(writer))?;
         self.oneofs(reader, writer);
+
         for field in reader.fields.iter().filter(|field| field.oneof.is_none()) {
             match writer.field(field.number).filter(|written| written.oneof.is_none()) {
                 Some(written) => self.fields((reader, field), written)?,
@@ -131,6 +148,7 @@ impl<'a> Comparison<'a> {
                 None => {}
             }
         }
+
         let own_oneofs: BTreeSet<_> = reader.oneofs.iter().collect();
         for written in &writer.fields {
             let own = reader.field(written.number);
@@ -142,7 +160,8 @@ impl<'a> Comparison<'a> {
                     None => {
                         let oneof = excerpt(oneof);
                         let reason = format!(
-                            "field {number} is in the oneof {oneof} of the writer, but not in that of the reader"
+                            "field {number} is in the oneof {oneof} of the writer, but not in \
+                             that of the reader"
                         );
                         self.add("ONEOF_FIELD_REMOVED", &path(writer, &written.name), reason);
                     }
@@ -153,6 +172,7 @@ impl<'a> Comparison<'a> {
                 self.add("REQUIRED_FIELD_REMOVED", &path(writer, &written.name), reason);
             }
         }
+
         self.nested(&reader.messages, &writer.messages)
     }
 
@@ -170,16 +190,17 @@ impl<'a> Comparison<'a> {
                 }
             }
         }
+
         for (oneof, (moved, has_old_member)) in members {
             let (error_type, what) = match moved.as_slice() {
-                [one, other, ..] => {
-                    let one = excerpt(&one.name);
-                    let other = excerpt(&other.name);
-                    ("MULTIPLE_FIELDS_MOVED_TO_ONEOF", format!("both {one} and {other}"))
+                [first, second, ..] => {
+                    let first = excerpt(&first.name);
+                    let second = excerpt(&second.name);
+                    ("MULTIPLE_FIELDS_MOVED_TO_ONEOF", format!("both {first} and {second}"))
                 }
-                [one] if has_old_member => {
-                    let one = excerpt(&one.name);
-                    ("FIELD_MOVED_TO_EXISTING_ONEOF", format!("both {one} and another member"))
+                [first] if has_old_member => {
+                    let first = excerpt(&first.name);
+                    ("FIELD_MOVED_TO_EXISTING_ONEOF", format!("both {first} and another member"))
                 }
                 _ => continue,
             };
@@ -198,6 +219,7 @@ impl<'a> Comparison<'a> {
             (None, None) => [self.types(place, field, written)?, label_change(field, written)],
             _ => [Some("FIELD_KIND_CHANGED"), None],
         };
+
         if let Some(error_type) = changes.into_iter().flatten().next() {
             let own = describe(self.reader, field);
             let other = describe(self.writer, written);
@@ -225,11 +247,11 @@ impl<'a> Comparison<'a> {
         let is_same = match (own.kind, written.kind) {
             (Kind::Message(reader), Kind::Message(writer))
             | (Kind::Group(reader), Kind::Group(writer)) => {
-                let one = self.reader.get(reader);
-                let other = self.writer.get(writer);
-                self.budget.spend(one.full_name.len() / BYTES_PER_STEP)?;
-                let is_same = one.local_name() == other.local_name();
-                let is_local = one.file.is_none() && other.file.is_none();
+                let read_message = self.reader.get(reader);
+                let written_message = self.writer.get(writer);
+                self.budget.spend(read_message.full_name.len() / BYTES_PER_STEP)?;
+                let is_same = read_message.local_name() == written_message.local_name();
+                let is_local = read_message.file.is_none() && written_message.file.is_none();
                 // The messages of the schema itself are compared where they are declared.
                 if is_same && (!is_local || matches!(own.kind, Kind::Group(_))) {
                     let origin = self.origin.or((!is_local).then_some(place));

@@ -30,23 +30,25 @@ pub(super) fn decode_parts(types: &Types, id: Id, parts: &[Item<'_>]) -> Result<
 
 /// The fields of a message, without the members of oneofs that a later member replaces.
 pub(super) fn items<'b>(
-    of: &Definition,
+    definition: &Definition,
     parts: &[Item<'b>],
     budget: &mut Budget,
 ) -> Result<Items<'b>, Error> {
-    budget.spend(of.fields.len() + of.oneofs.len())?;
+    budget.spend(definition.fields.len() + definition.oneofs.len())?;
     let mut items = wire::read_all(parts, budget)?;
-    if !of.oneofs.is_empty() {
-        let mut chosen = vec![None; of.oneofs.len()];
+    if !definition.oneofs.is_empty() {
+        let mut chosen = vec![None; definition.oneofs.len()];
         items.reverse();
         items.retain(|item| {
-            let oneof = of.field(item.number).and_then(|field| field.oneof);
+            let oneof = definition.field(item.number).and_then(|field| field.oneof);
             let Some(member) = oneof.and_then(|index| chosen.get_mut(index)) else {
                 return true;
             };
             let is_last = *member.get_or_insert(item.number) == item.number;
-            // No field has the number 0, so all earlier values are dropped.
-            *member = member.filter(|_| is_last).or(Some(0));
+            if !is_last {
+                // No field has the number 0, so all earlier values are dropped.
+                *member = Some(0);
+            }
             is_last
         });
         items.reverse();
@@ -70,14 +72,18 @@ impl Decoder<'_> {
                 return self.field(only, items.all(only.number), depth);
             }
             (Some(WellKnown::Value), Some(null)) => {
-                let set = items.fields().find_map(|(at, own)| Some((definition.field(at)?, own)));
-                let (field, own) = set.unwrap_or((null, &[]));
-                let last = own.last().filter(|_| field.kind == Kind::Scalar(Scalar::Double));
-                if last.is_some_and(|item| !f64::from_bits(item.bits).is_finite()) {
+                let set = items.fields().find_map(|(number, occurrences)| {
+                    Some((definition.field(number)?, occurrences))
+                });
+                let (field, occurrences) = set.unwrap_or((null, &[]));
+                let is_double = field.kind == Kind::Scalar(Scalar::Double);
+                if is_double
+                    && occurrences.last().is_some_and(|item| !f64::from_bits(item.bits).is_finite())
+                {
                     // It would return as a string.
                     return Err(Error::limit("JSON has no such number for a Value"));
                 }
-                return self.single(field, own, depth);
+                return self.single(field, occurrences, depth);
             }
             (Some(WellKnown::Text(readable)), _) => {
                 if let Some(text) = readable.decode(&items) {
@@ -87,6 +93,7 @@ impl Decoder<'_> {
             }
             _ => {}
         }
+
         self.out.push('{');
         if definition.well_known != Some(WellKnown::Any) || !self.any(&items, depth)? {
             self.members(id, &items, depth)?;
@@ -99,20 +106,24 @@ impl Decoder<'_> {
         let types = self.types;
         let definition = self.types.get(id);
         for field in &definition.fields {
-            let own = items.all(field.number);
-            let has_default = field.default.is_some() && field.oneof.is_none();
-            if !own.is_empty() || field.is_repeated() || !field.has_presence || has_default {
+            let occurrences = items.all(field.number);
+            if !occurrences.is_empty() || field.has_value_when_absent() {
                 self.key(&field.name)?;
-                self.field(field, own, depth).map_err(|error| error.in_field(&field.name))?;
+                self.field(field, occurrences, depth)
+                    .map_err(|error| error.in_field(&field.name))?;
             }
         }
-        for (number, own) in items.fields().filter(|(at, _)| definition.field(*at).is_none()) {
+
+        for (number, occurrences) in
+            items.fields().filter(|(number, _)| definition.field(*number).is_none())
+        {
             match types.extension(id, number) {
                 Some(field) => {
                     self.key(&field.name)?;
-                    self.field(field, own, depth).map_err(|error| error.in_field(&field.name))?;
+                    self.field(field, occurrences, depth)
+                        .map_err(|error| error.in_field(&field.name))?;
                 }
-                None => self.unknown(number, own)?,
+                None => self.unknown(number, occurrences)?,
             }
         }
         Ok(())
@@ -123,10 +134,11 @@ impl Decoder<'_> {
         let url = str::from_utf8(items.bytes(1)).unwrap_or_default();
         let content = Item::message(items.bytes(2));
         let id = url.rsplit('/').next().and_then(|name| self.types.message_named(name));
-        let fits = |id: &Id| {
-            validate::message(self.types, *id, content.bytes, depth, &mut self.budget).is_ok()
-        };
-        let Some(id) = id.filter(fits) else { return Ok(false) };
+        let Some(id) = id else { return Ok(false) };
+        if validate::message(self.types, id, content.bytes, depth, &mut self.budget).is_err() {
+            return Ok(false);
+        }
+
         self.key("@type")?;
         write_string(&mut self.out, url);
         if self.types.get(id).well_known.is_some() {
@@ -161,6 +173,7 @@ impl Decoder<'_> {
         if let Some((_, key, value)) = self.types.map_entry(field) {
             return self.map(key, value, items, depth);
         }
+
         self.out.push('[');
         let items = wire::unpack(items, field.kind.wire(), &mut self.budget)?;
         for (index, item) in items.into_iter().enumerate() {
@@ -192,6 +205,7 @@ impl Decoder<'_> {
                 None => members.push((name, items)),
             }
         }
+
         self.out.push('{');
         for (name, items) in members {
             self.key(&name)?;
@@ -206,13 +220,16 @@ impl Decoder<'_> {
         let default = || field.default.as_ref().map(|(bits, bytes)| (*bits, bytes.as_slice()));
         let last = items.last().map(|item| (item.bits, item.bytes));
         let (bits, bytes) = last.or_else(default).unwrap_or_default();
+
         match field.kind {
             Kind::Message(id) | Kind::Group(id) => return self.message(id, items, depth),
             // The absent value of a map entry; validation has rejected others.
             Kind::Unknown => self.out.push_str("null"),
             Kind::Enum(id) => match (self.types.get(id), bits as i32) {
-                (of, _) if of.well_known == Some(WellKnown::Null) => self.out.push_str("null"),
-                (of, number) => match of.constant(number) {
+                (definition, _) if definition.well_known == Some(WellKnown::Null) => {
+                    self.out.push_str("null")
+                }
+                (definition, number) => match definition.constant(number) {
                     Some(name) => write_string(&mut self.out, name),
                     None => Scalar::Int32.write(bits, &mut self.out),
                 },

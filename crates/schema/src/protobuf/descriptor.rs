@@ -1,6 +1,7 @@
 //! `FileDescriptorProto` in base64: the form in which the serializers for Python, JavaScript and .NET send and request
-//! schemas. The modules below use the field numbers of `google/protobuf/descriptor.proto`.
+//! schemas. [`numbers`] has the field numbers of `google/protobuf/descriptor.proto`.
 
+mod numbers;
 mod options;
 mod read;
 mod write;
@@ -17,6 +18,11 @@ use crate::Error;
 const TYPE_GROUP: i32 = 10;
 const TYPE_MESSAGE: i32 = 11;
 const TYPE_ENUM: i32 = 14;
+
+/// Codes of `FieldDescriptorProto.Label`.
+const LABEL_OPTIONAL: u8 = 1;
+const LABEL_REQUIRED: u8 = 2;
+const LABEL_REPEATED: u8 = 3;
 
 /// The bytes of a text that is base64, on one line or several. A `.proto` file has semicolons or braces.
 pub(super) fn bytes_of(text: &str) -> Option<Vec<u8>> {

@@ -35,7 +35,9 @@ impl<'a> Encoder<'a> {
         let definition = self.types.get(id);
         let depth = descend(depth)?;
         let members = value.as_object();
-        let only = match (definition.well_known, &value.value) {
+
+        // The JSON of some built-in messages is the value of one field. No field has the number 0.
+        let only_number = match (definition.well_known, &value.value) {
             (Some(WellKnown::Wrapper), _) | (Some(WellKnown::Value), Value::Null) => 1,
             (Some(WellKnown::Value), Value::Number(_)) => 2,
             (Some(WellKnown::Value), Value::String(_)) => 3,
@@ -50,9 +52,11 @@ impl<'a> Encoder<'a> {
             }
             _ => 0,
         };
-        if let Some(field) = definition.field(only) {
+
+        if let Some(field) = definition.field(only_number) {
             let mut out = Output::default();
-            return self.field(&mut out, field, value, depth).map(|()| out);
+            self.field(&mut out, field, value, depth)?;
+            return Ok(out);
         }
         let members = members.ok_or_else(|| mismatch("an object", value))?;
         self.members(id, members.iter(), depth)
@@ -65,6 +69,7 @@ impl<'a> Encoder<'a> {
             let cause = format!("the schema and its references have no message {}", excerpt(url));
             Error::invalid(cause).in_field("@type")
         })?;
+
         let members = value.as_object().unwrap_or_default();
         let content = match value.get("value") {
             _ if self.types.get(id).well_known.is_none() => {
@@ -75,6 +80,7 @@ impl<'a> Encoder<'a> {
             }
             _ => return Err(Error::invalid("this type needs exactly the keys @type and value")),
         };
+
         let mut out = Output::default();
         out.bytes(1, url);
         if !content.0.is_empty() {
@@ -100,13 +106,16 @@ impl<'a> Encoder<'a> {
                 set.push((field, value));
             }
         }
+
         self.budget.spend(set.len() + definition.required.len() + definition.oneofs.len())?;
         set.sort_by_key(|(field, _)| field.number);
-        let is_missing = |number: &&u32| set.binary_search_by_key(*number, |s| s.0.number).is_err();
+        let is_missing =
+            |number: &&u32| set.binary_search_by_key(*number, |(field, _)| field.number).is_err();
         let missing = definition.required.iter().find(is_missing);
         if let Some(field) = missing.and_then(|number| definition.field(*number)) {
             return Err(Error::invalid("the required field is missing").in_field(&field.name));
         }
+
         let mut chosen = vec![None::<&str>; definition.oneofs.len()];
         let mut out = Output::default();
         let mut previous = None;
@@ -155,6 +164,7 @@ impl<'a> Encoder<'a> {
             }
             return Ok(());
         }
+
         let items = value.as_array().ok_or_else(|| mismatch("an array", value))?;
         let mut packed = Output::default();
         for (index, item) in items.iter().enumerate() {

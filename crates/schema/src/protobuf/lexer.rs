@@ -45,12 +45,20 @@ impl<'a> Lexer<'a> {
 
     /// Skips the token if it is this symbol.
     pub(super) fn accept(&mut self, symbol: char) -> Result<bool, Error> {
-        Ok(self.token == Token::Symbol(symbol) && self.advance().map(|_| true)?)
+        if self.token != Token::Symbol(symbol) {
+            return Ok(false);
+        }
+        self.advance()?;
+        Ok(true)
     }
 
     /// Skips the token if it is this word.
     pub(super) fn keyword(&mut self, word: &str) -> Result<bool, Error> {
-        Ok(self.token == Token::Word(word) && self.advance().map(|_| true)?)
+        if self.token != Token::Word(word) {
+            return Ok(false);
+        }
+        self.advance()?;
+        Ok(true)
     }
 
     pub(super) fn require(&mut self, symbol: char) -> Result<(), Error> {
@@ -103,12 +111,14 @@ impl<'a> Lexer<'a> {
     fn read(&mut self) -> Result<Token<'a>, Error> {
         self.budget.spend(1)?;
         self.skip_space()?;
+
         let mut characters = self.rest.chars();
         let Some(first) = characters.next() else { return Ok(Token::End) };
         let is_in_word = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '+' | '-');
         if is_in_word(first) {
             return Ok(Token::Word(self.take(self.rest.find(|c| !is_in_word(c)))));
         }
+
         self.rest = characters.as_str();
         match first {
             '"' | '\'' => self.string(first).map(Token::Text),
@@ -171,6 +181,7 @@ impl<'a> Lexer<'a> {
         if !kind.is_digit(8) {
             self.rest = characters.as_str();
         }
+
         let character = match kind {
             '0'..='7' | 'x' | 'X' => {
                 let code = if kind.is_digit(8) { self.digits(8, 3) } else { self.digits(16, 2) };

@@ -77,6 +77,7 @@ impl Linker<'_> {
                 self.types.symbols.insert(package.clone(), Symbol::Package);
             }
         }
+
         let body = Body { source, id: None, scope: package, message: &file.root };
         let messages = self.declare(body, bodies)?;
         match &source.path {
@@ -109,16 +110,20 @@ impl Linker<'_> {
             self.change(id, |definition| definition.messages = messages);
             ids.push(id);
         }
+
         for declared in &parent.enums {
             let mut definition = self.definition(&body, &declared.name, declared.line)?;
             let constants = declared.constants.iter();
-            definition.constants = constants.map(|one| (one.number, one.name.clone())).collect();
+            definition.constants =
+                constants.map(|constant| (constant.number, constant.name.clone())).collect();
             definition.constants.sort_by_key(|(number, _)| *number);
             let full_name = definition.full_name.clone();
             let id = self.add(definition);
             self.types.symbols.insert(full_name, Symbol::Enum(id));
         }
+
         bodies.push(body);
+        // The groups are last, and have no message index.
         ids.truncate(parent.messages.len());
         Ok(ids)
     }
@@ -163,6 +168,7 @@ impl Linker<'_> {
         for extend in &body.message.extends {
             self.extend(body, extend).map_err(|error| error.at_line(extend.line))?;
         }
+
         let Some(id) = body.id else {
             for method in body.source.file.services.iter().flat_map(|service| &service.methods) {
                 for (name, _) in &method.messages {
@@ -171,6 +177,7 @@ impl Linker<'_> {
             }
             return Ok(());
         };
+
         let mut fields = Vec::new();
         for (declared, oneof) in body.message.members() {
             let field = self.field(body, declared).map_err(|error| error.at_line(declared.line))?;
@@ -179,10 +186,12 @@ impl Linker<'_> {
         }
         fields.sort_by_key(|field| field.number);
         fields.dedup_by_key(|field| field.number);
+
         self.change(id, |definition| {
             let required = fields.iter().filter(|field| field.label == Some(Label::Required));
             definition.required = required.map(|field| field.number).collect();
-            definition.oneofs = body.message.oneofs.iter().map(|one| one.name.clone()).collect();
+            definition.oneofs =
+                body.message.oneofs.iter().map(|oneof| oneof.name.clone()).collect();
             definition.fields = fields;
         });
         Ok(())
@@ -197,6 +206,7 @@ impl Linker<'_> {
             let number = field.number;
             let field = Field { name, has_presence: true, ..field };
             self.types.extensions.insert((extended, number), field);
+
             if !matches!(self.types.symbol(&full_name), Some(Symbol::Message(_) | Symbol::Enum(_)))
             {
                 self.types.symbols.insert(full_name, Symbol::Extension(extended, number));
@@ -208,8 +218,13 @@ impl Linker<'_> {
         Ok(())
     }
 
-    fn field(&mut self, body: &Body<'_>, declared: &syntax::Field) -> Result<Field, Error> {
-        let (kind, type_name, label) = match &declared.of {
+    /// The kind of a field, the text of its type, and its label, before the features apply.
+    fn declared_type(
+        &mut self,
+        body: &Body<'_>,
+        declared: &syntax::Field,
+    ) -> Result<(Kind, String, Option<Label>), Error> {
+        Ok(match &declared.of {
             FieldType::Named(name) => {
                 let kind = self.kind(body, name)?;
                 if body.source.checks == Checks::New && self.misuses_entry(body, declared, kind) {
@@ -226,16 +241,22 @@ impl Linker<'_> {
                 let entry = self.map_entry(body, declared, [key, value])?;
                 (Kind::Message(entry), format!("map<{key}, {value}>"), Some(Label::Repeated))
             }
-        };
+        })
+    }
+
+    fn field(&mut self, body: &Body<'_>, declared: &syntax::Field) -> Result<Field, Error> {
+        let (kind, type_name, label) = self.declared_type(body, declared)?;
+
         let file = body.source.file;
         let is_proto3 = body.source.file.is_proto3();
-        let has = |name, value| {
+        let has_feature = |name, value| {
             let own = feature(&declared.options, name).or(feature(&file.root.options, name));
             !is_proto3 && own.is_some_and(|own| own.is(value))
         };
+
         let kind = match kind {
             Kind::Message(id)
-                if has("message_encoding", "DELIMITED")
+                if has_feature("message_encoding", "DELIMITED")
                     && !body.message.is_map_entry()
                     && !self.types.get(id).is_map_entry =>
             {
@@ -243,13 +264,18 @@ impl Linker<'_> {
             }
             _ => kind,
         };
-        let label =
-            if has("field_presence", "LEGACY_REQUIRED") { Some(Label::Required) } else { label };
+        let label = if has_feature("field_presence", "LEGACY_REQUIRED") {
+            Some(Label::Required)
+        } else {
+            label
+        };
         let is_implicit =
-            if is_proto3 { label.is_none() } else { has("field_presence", "IMPLICIT") };
+            if is_proto3 { label.is_none() } else { has_feature("field_presence", "IMPLICIT") };
         let is_message = matches!(kind, Kind::Message(_) | Kind::Group(_) | Kind::Unknown);
-        let packs = is_proto3 || has("repeated_field_encoding", "PACKED");
-        let packed = find(&declared.options, "packed").map_or(packs, |value| value.is("true"));
+        let packs_by_default = is_proto3 || has_feature("repeated_field_encoding", "PACKED");
+        let packed =
+            find(&declared.options, "packed").map_or(packs_by_default, |value| value.is("true"));
+
         let mut field = Field {
             name: declared.name.clone(),
             json_name: match find(&declared.options, "json_name") {
@@ -266,8 +292,11 @@ impl Linker<'_> {
             requires_utf8: is_proto3 && kind == Kind::Scalar(Scalar::String),
             default: None,
         };
-        if let Some(value) = find(&declared.options, "default").filter(|_| !is_proto3) {
-            field.default = constant(&self.types, kind, value).filter(|_| !field.is_repeated());
+
+        if !is_proto3 && let Some(value) = find(&declared.options, "default") {
+            if !field.is_repeated() {
+                field.default = constant(&self.types, kind, value);
+            }
             if field.default.is_none() && body.source.checks == Checks::New {
                 let name = excerpt(&field.name);
                 return Err(Error::invalid(format!("the default does not fit the field {name}")));

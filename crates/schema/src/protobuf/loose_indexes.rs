@@ -29,6 +29,7 @@ fn loosen(message: &mut Message) -> Option<bool> {
         }
         has_changed |= loosen(nested)? || in_descriptor != in_text;
     }
+
     message.messages.retain(|nested| !groups.contains(&nested.name));
     message.messages.sort_by_key(Message::is_map_entry);
     Some(has_changed)

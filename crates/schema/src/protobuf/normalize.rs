@@ -28,6 +28,7 @@ pub(super) fn normalize(file: &File, types: &Types, form: Form) -> Result<File, 
     file.imports.sort();
     file.imports.dedup();
     normalizer.message(&file.package, &mut file.root)?;
+
     for service in &mut file.services {
         normalizer.options(&file.package, &mut service.options)?;
         for method in &mut service.methods {
@@ -63,6 +64,17 @@ pub(super) fn collapse_maps(scope: &str, message: &mut Message) {
 /// A value, and the path at which it is assigned below an option or field.
 type Assignment<'a> = (&'a [String], &'a Value);
 
+/// What the definition of an option says about several assignments to it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cardinality {
+    /// No definition was found or looked up, so each assignment keeps its path.
+    Unresolved,
+    /// The assignments are joined.
+    Singular,
+    /// Each assignment is a value of its own.
+    Repeated,
+}
+
 struct Normalizer<'a> {
     types: &'a Types,
     form: Form,
@@ -79,6 +91,7 @@ impl Normalizer<'_> {
             self.options(scope, &mut oneof.options)?;
             self.fields(scope, &mut oneof.fields)?;
         }
+
         self.extension_ranges(scope, &mut message.extension_ranges)?;
         for extend in &mut message.extends {
             self.qualify(scope, &mut extend.extendee)?;
@@ -87,10 +100,12 @@ impl Normalizer<'_> {
         for extend in &mut message.extends {
             self.fields(scope, &mut extend.fields)?;
         }
+
         for nested in &mut message.messages {
             self.message(&join(scope, &nested.name), nested)?;
         }
         collapse_maps(scope, message);
+
         for declared in &mut message.enums {
             self.options(scope, &mut declared.options)?;
             split_reserved(&mut declared.reserved);
@@ -101,6 +116,7 @@ impl Normalizer<'_> {
                 declared.constants.sort_by(|a, b| (a.number, &a.name).cmp(&(b.number, &b.name)));
             }
         }
+
         if self.form == Form::Normalized {
             message.oneofs.sort_by_key(|oneof| oneof.fields.first().map(|field| field.number));
         }
@@ -153,36 +169,53 @@ impl Normalizer<'_> {
         Ok(())
     }
 
-    /// Sorts options by name, and joins the assignments to a custom option that is not repeated.
-    fn options(&mut self, scope: &str, options: &mut Vec<Setting>) -> Result<(), Error> {
+    /// Takes the options that this form keeps, and gives the custom ones their full names.
+    fn resolve_options(
+        &mut self,
+        scope: &str,
+        options: Vec<Setting>,
+    ) -> Result<Vec<(Setting, Cardinality)>, Error> {
         let mut resolved = Vec::new();
-        for mut option in std::mem::take(options) {
-            let mut is_singular = None;
+        for mut option in options {
+            let mut cardinality = Cardinality::Unresolved;
             if option.is_custom
                 && let Some((name, (_, field))) =
                     self.types.resolve_extension(scope, &option.name, &mut self.budget)?
             {
                 option.name = name;
-                is_singular = Some(!field.is_repeated());
+                cardinality =
+                    if field.is_repeated() { Cardinality::Repeated } else { Cardinality::Singular };
             }
             if option.name == FEATURES && !option.is_custom && self.form != Form::Normalized {
-                is_singular = Some(true);
+                cardinality = Cardinality::Singular;
             }
+
             let is_foreign = option.is_custom && !option.name.starts_with("confluent.");
             if !is_foreign || self.form != Form::ComparedWithoutCustomOptions {
-                resolved.push((option, is_singular));
+                resolved.push((option, cardinality));
             }
         }
+        Ok(resolved)
+    }
+
+    /// Sorts options by name, and joins the assignments to a custom option that is not repeated.
+    fn options(&mut self, scope: &str, options: &mut Vec<Setting>) -> Result<(), Error> {
+        let mut resolved = self.resolve_options(scope, std::mem::take(options))?;
         resolved.sort_by(|(one, _), (other, _)| one.name.cmp(&other.name));
-        let is_joined = |(one, a): &(Setting, _), (other, b): &(Setting, _)| {
-            one.name == other.name && (*a, *b) == (Some(true), Some(true))
-        };
-        for run in resolved.chunk_by(is_joined) {
-            let Some((last, is_singular)) = run.last() else { continue };
-            let is_resolved = is_singular.is_some();
+
+        let runs = resolved.chunk_by(|previous, next| match (previous, next) {
+            ((previous, Cardinality::Singular), (next, Cardinality::Singular)) => {
+                previous.name == next.name
+            }
+            _ => false,
+        });
+        for run in runs {
+            let Some((last, cardinality)) = run.last() else { continue };
+            let is_resolved = *cardinality != Cardinality::Unresolved;
             let is_message = !last.path.is_empty() || matches!(last.value, Value::Message(_));
             let value = if is_resolved && is_message {
-                let assignments = run.iter().map(|(one, _)| (one.path.as_slice(), &one.value));
+                let assignments =
+                    run.iter().map(|(option, _)| (option.path.as_slice(), &option.value));
                 self.message_value(scope, assignments.collect())?
             } else {
                 self.value(scope, &last.value)?
@@ -221,6 +254,7 @@ impl Normalizer<'_> {
                 }
             }
         }
+
         let mut members = Vec::new();
         for (key, assignments) in by_key {
             if assignments.iter().any(|(path, _)| !path.is_empty()) {
@@ -243,8 +277,8 @@ impl Normalizer<'_> {
 
     fn key(&mut self, scope: &str, key: &str) -> Result<String, Error> {
         let Some(name) = extension_name(key) else { return Ok(key.to_owned()) };
-        let found = self.types.resolve_extension(scope, name, &mut self.budget)?;
-        Ok(found.map_or_else(|| key.to_owned(), |(name, _)| format!("[{name}]")))
+        let extension = self.types.resolve_extension(scope, name, &mut self.budget)?;
+        Ok(extension.map_or_else(|| key.to_owned(), |(name, _)| format!("[{name}]")))
     }
 
     /// The decimal digits of a number. Confluent's normalization keeps three after the point.

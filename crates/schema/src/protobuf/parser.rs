@@ -54,6 +54,7 @@ impl Parser<'_> {
                 file.services.push(self.service()?);
                 continue;
             }
+
             let has_syntax = file.syntax.is_some() || self.is_edition;
             if !has_syntax && self.lexer.keyword("edition")? {
                 self.lexer.require('=')?;
@@ -78,6 +79,7 @@ impl Parser<'_> {
             }
             self.lexer.require(';')?;
         }
+
         file.imports.sort_by_key(|import| import.kind);
         Ok(file)
     }
@@ -109,7 +111,9 @@ impl Parser<'_> {
             let extendee = self.type_name("a message name")?;
             let mut fields = Vec::new();
             self.block(|parser| {
-                parser.member("an extension").map(|field| fields.push(parser.with_label(field)))
+                let field = parser.member("an extension")?;
+                fields.push(parser.with_label(field));
+                Ok(())
             })?;
             parent.extends.push(Extend { line, extendee, fields });
         } else {
@@ -169,10 +173,12 @@ impl Parser<'_> {
 
     fn field(&mut self) -> Result<Field, Error> {
         let line = self.lexer.line;
-        let label = Label::ALL.into_iter().find(|l| self.lexer.token == Token::Word(l.name()));
+        let label =
+            Label::ALL.into_iter().find(|label| self.lexer.token == Token::Word(label.name()));
         if label.is_some() {
             self.lexer.advance()?;
         }
+
         let type_name = self.type_name("a field or '}'")?;
         let is_group = type_name == "group";
         let mut of = FieldType::Named(type_name);
@@ -185,11 +191,13 @@ impl Parser<'_> {
             of = FieldType::Map(key, self.type_name("the type of the values")?);
             self.lexer.require('>')?;
         }
+
         let mut name = self.identifier("a field name")?;
         self.lexer.require('=')?;
         let number = self.integer("a field number")?;
         let mut options = self.option_list()?;
         options.sort_by_key(|option| (option.is("json_name"), option.is("default")));
+
         if is_group {
             of = FieldType::Group(Box::new(self.message(line, name.clone())?));
             name.make_ascii_lowercase();
@@ -275,11 +283,12 @@ impl Parser<'_> {
             return Err(self.lexer.unexpected("'returns'"));
         }
         let messages = [request, self.method_message()?];
+
         let mut options = Vec::new();
         if !self.lexer.accept(';')? {
             self.block(|parser| {
                 let is_option = parser.option_statement(&mut options)?;
-                is_option.then_some(()).ok_or_else(|| parser.lexer.unexpected("'option' or '}'"))
+                if is_option { Ok(()) } else { Err(parser.lexer.unexpected("'option' or '}'")) }
             })?;
         }
         Ok(Method { line, name, messages, options })
@@ -341,7 +350,8 @@ impl Parser<'_> {
     /// A name with dots. Formatters break long names at them.
     fn type_name(&mut self, expected: &str) -> Result<String, Error> {
         let mut name = self.lexer.word(expected)?.to_owned();
-        while matches!(self.lexer.token, Token::Word(next) if name.ends_with('.') || next.starts_with('.'))
+        while let Token::Word(next) = self.lexer.token
+            && (name.ends_with('.') || next.starts_with('.'))
         {
             name.push_str(self.lexer.word(expected)?);
         }

@@ -18,6 +18,7 @@ pub(super) fn print(file: &File) -> String {
     if !file.package.is_empty() {
         printer.put(&["package ", &file.package, ";\n"]);
     }
+
     printer.section(0, &file.imports, |printer, import| {
         let kind = match import.kind {
             ImportKind::Plain => "",
@@ -26,6 +27,7 @@ pub(super) fn print(file: &File) -> String {
         };
         printer.put(&["import ", kind, &quoted(import.path.as_bytes()), ";\n"]);
     });
+
     printer.section(0, &file.root.options, Printer::option_statement);
     printer.types(0, &file.root);
     printer.section(0, &file.root.extends, Printer::extend);
@@ -155,12 +157,14 @@ impl Printer {
         }
     }
 
-    fn enumeration(&mut self, of: &Enum) {
-        let is_empty = of.reserved.is_empty() && of.options.is_empty() && of.constants.is_empty();
-        self.put(&["enum ", &of.name, if is_empty { " {" } else { " {\n" }]);
-        self.indented(1, &of.reserved, |printer, spans| printer.reserved(spans));
-        self.indented(1, &of.options, Self::option_statement);
-        self.indented(1, &of.constants, |printer, constant| {
+    fn enumeration(&mut self, declared: &Enum) {
+        let is_empty = declared.reserved.is_empty()
+            && declared.options.is_empty()
+            && declared.constants.is_empty();
+        self.put(&["enum ", &declared.name, if is_empty { " {" } else { " {\n" }]);
+        self.indented(1, &declared.reserved, |printer, spans| printer.reserved(spans));
+        self.indented(1, &declared.options, Self::option_statement);
+        self.indented(1, &declared.constants, |printer, constant| {
             printer.put(&[&constant.name, " = ", &constant.number.to_string()]);
             printer.option_list(&constant.options);
             printer.put(&[";\n"]);

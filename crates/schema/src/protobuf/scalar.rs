@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::wire::Wire;
 
-/// With its code in descriptors.
+/// A scalar type, with its code in descriptors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scalar {
     Double = 1,
@@ -132,7 +132,6 @@ impl Scalar {
 
     /// Appends a number or boolean as in a `.proto` file. Unless it is [`special`](Self::special), that is JSON too.
     pub(super) fn write(self, bits: u64, out: &mut String) {
-        let unzigzag = |bits: u64| (bits >> 1).cast_signed() ^ -(bits & 1).cast_signed();
         _ = match self {
             _ if self.special(bits).is_some_and(f64::is_nan) => write!(out, "nan"),
             Self::Double => write!(out, "{:?}", f64::from_bits(bits)),
@@ -157,6 +156,12 @@ impl Scalar {
     }
 }
 
+/// The signed number in the bits of a `sint32` or `sint64`.
+#[inline]
+pub(super) fn unzigzag(bits: u64) -> i64 {
+    (bits >> 1).cast_signed() ^ -(bits & 1).cast_signed()
+}
+
 /// A decimal, hexadecimal or octal integer.
 pub(super) fn parse_integer(word: &str) -> Option<i128> {
     let (sign, digits) = word.strip_prefix('-').map_or((1, word), |digits| (-1, digits));
@@ -164,15 +169,19 @@ pub(super) fn parse_integer(word: &str) -> Option<i128> {
         Some(digits) => (16, digits),
         None => (if digits.starts_with('0') { 8 } else { 10 }, digits),
     };
-    let is_valid = digits.chars().all(|digit| digit.is_digit(radix));
-    i128::from_str_radix(digits, radix).ok().filter(|_| is_valid).map(|number| sign * number)
+    if !digits.chars().all(|digit| digit.is_digit(radix)) {
+        return None;
+    }
+    i128::from_str_radix(digits, radix).ok().map(|number| sign * number)
 }
 
 /// The digits of a number as an integer, and how many of them are after the point.
 pub(super) fn parse_decimal(text: &str) -> Option<(i128, i32)> {
     let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    fraction.bytes().all(|byte| byte.is_ascii_digit()).then_some(())?;
+    if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
     let scale = i64::try_from(fraction.len()).ok()?.checked_sub(exponent.parse().ok()?)?;
     Some(([whole, fraction].concat().parse().ok()?, scale.try_into().ok()?))
 }

@@ -93,13 +93,13 @@ impl Message {
     /// The types of key and value, if [`Self::is_map_entry`].
     pub(super) fn map_types(&self) -> Option<(&str, &str)> {
         let fields = <&[Field; 2]>::try_from(self.fields.as_slice()).ok()?;
-        let of = |number| match &fields.iter().find(|field| field.number == number)?.of {
+        let type_of = |number| match &fields.iter().find(|field| field.number == number)?.of {
             FieldType::Named(name) => Some(name.as_str()),
             _ => None,
         };
         let is_key = |name: &&str| Scalar::named(name).is_some_and(Scalar::is_map_key);
         let is_plain = self.messages.is_empty() && self.enums.is_empty();
-        (is_plain && self.is_map_entry()).then_some((of(1).filter(is_key)?, of(2)?))
+        (is_plain && self.is_map_entry()).then_some((type_of(1).filter(is_key)?, type_of(2)?))
     }
 }
 
@@ -260,12 +260,12 @@ pub(super) fn find<'a>(options: &'a [Setting], name: &str) -> Option<&'a Value> 
 
 /// The last value of a feature.
 pub(super) fn feature<'a>(options: &'a [Setting], name: &str) -> Option<&'a Value> {
-    let mut all =
+    let mut features =
         options.iter().rev().filter(|option| !option.is_custom && option.name == FEATURES);
-    all.find_map(|option| match (option.path.as_slice(), &option.value) {
+    features.find_map(|option| match (option.path.as_slice(), &option.value) {
         ([key], value) => (key == name).then_some(value),
-        ([], Value::Message(all)) => {
-            all.iter().find(|(key, _)| key == name).map(|(_, value)| value)
+        ([], Value::Message(members)) => {
+            members.iter().find(|(key, _)| key == name).map(|(_, value)| value)
         }
         _ => None,
     })

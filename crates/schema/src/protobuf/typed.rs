@@ -1,6 +1,6 @@
 //! A payload as typed values.
 
-use super::scalar::Scalar;
+use super::scalar::{Scalar, unzigzag};
 use super::types::{Field, Id, Kind, Types};
 use super::well_known::{Readable, WellKnown};
 use super::wire::{self, Item, Items};
@@ -52,7 +52,6 @@ impl<'a> Walk<'a> {
             (Some(WellKnown::Wrapper), [only]) if !only.is_repeated() => {
                 Some(self.single(only, items.all(only.number))?)
             }
-
             (Some(WellKnown::Text(Readable::Date)), _) if self.is_sample => Datum::date(0),
             (Some(WellKnown::Text(readable)), _) => of_readable(readable, &items),
             (Some(_), _) | (_, []) => None,
@@ -68,25 +67,20 @@ impl<'a> Walk<'a> {
                 Some(if is_number { refine_decimal_struct(fields) } else { fields })
             }
         };
-        typed.map_or_else(
-            || decode::decode_parts(self.types, id, parts).map(|text| Datum::Json(text.into())),
-            Ok,
-        )
+
+        match typed {
+            Some(typed) => Ok(typed),
+            None => Ok(Datum::Json(decode::decode_parts(self.types, id, parts)?.into())),
+        }
     }
 
     fn members(&mut self, id: Id, items: &Items<'a>) -> Result<Vec<Member<'a>>, Error> {
         let definition = self.types.get(id);
         let mut members = Vec::with_capacity(definition.fields.len());
         for field in &definition.fields {
-            let own = items.all(field.number);
-            let has_default = field.default.is_some() && field.oneof.is_none();
-            if self.is_sample
-                || !own.is_empty()
-                || field.is_repeated()
-                || !field.has_presence
-                || has_default
-            {
-                let value = match self.field(field, own) {
+            let occurrences = items.all(field.number);
+            if self.is_sample || !occurrences.is_empty() || field.has_value_when_absent() {
+                let value = match self.field(field, occurrences) {
                     Err(_) if self.is_sample => break,
                     value => value.map_err(|error| error.in_field(&field.name))?,
                 };
@@ -97,6 +91,7 @@ impl<'a> Walk<'a> {
                 });
             }
         }
+
         if let Some((number, _)) =
             items.fields().find(|(number, _)| definition.field(*number).is_none())
         {
@@ -111,25 +106,18 @@ impl<'a> Walk<'a> {
         if !field.is_repeated() {
             return self.single(field, items);
         }
+
         self.allowance.add_value()?;
         let items = if self.is_sample {
             vec![Item::message(&[])]
         } else {
             wire::unpack(items, field.kind.wire(), &mut self.budget)?
         };
+
         self.path.push(None);
         let value = match self.types.map_entry(field) {
             Some((key, _, value)) => {
-                let entries = items.into_iter().map(|entry| {
-                    let items = Items::read(&[entry], &mut self.budget)?;
-                    // Iceberg cannot widen the keys of a map.
-                    let key = match self.single(key, items.all(1))? {
-                        Datum::Int(number) => Datum::Long(number.into()),
-                        Datum::Binary(_) => return Err(Error::invalid("a key is not UTF-8")),
-                        other => other,
-                    };
-                    Ok((key, self.single(value, items.all(2))?))
-                });
+                let entries = items.into_iter().map(|entry| self.map_entry(key, value, entry));
                 entries.collect::<Result<_, _>>().map(Datum::map)
             }
             None => items
@@ -142,12 +130,29 @@ impl<'a> Walk<'a> {
         value
     }
 
+    fn map_entry(
+        &mut self,
+        key_field: &'a Field,
+        value_field: &'a Field,
+        entry: Item<'a>,
+    ) -> Result<(Datum<'a>, Datum<'a>), Error> {
+        let items = Items::read(&[entry], &mut self.budget)?;
+        // Iceberg cannot widen the keys of a map.
+        let key = match self.single(key_field, items.all(1))? {
+            Datum::Int(number) => Datum::Long(number.into()),
+            Datum::Binary(_) => return Err(Error::invalid("a key is not UTF-8")),
+            other => other,
+        };
+        Ok((key, self.single(value_field, items.all(2))?))
+    }
+
     /// One value: the last of the items, all of them for a message, or the default.
     fn single(&mut self, field: &'a Field, items: &[Item<'a>]) -> Result<Datum<'a>, Error> {
         self.allowance.add_value()?;
         let default = || field.default.as_ref().map(|(bits, bytes)| (*bits, bytes.as_slice()));
         let (bits, bytes) =
             items.last().map(|item| (item.bits, item.bytes)).or_else(default).unwrap_or_default();
+
         let value = match field.kind {
             Kind::Message(id) | Kind::Group(id) => self.message(id, items)?,
             Kind::Unknown => Datum::Null,
@@ -162,7 +167,6 @@ impl<'a> Walk<'a> {
 }
 
 fn of_scalar(scalar: Scalar, bits: u64, bytes: &[u8]) -> Datum<'_> {
-    let unzigzag = |bits: u64| (bits >> 1).cast_signed() ^ -(bits & 1).cast_signed();
     match scalar {
         Scalar::Double => Datum::Double(f64::from_bits(bits)),
         Scalar::Float => Datum::Float(f32::from_bits(bits as u32)),
@@ -186,11 +190,12 @@ fn of_readable(readable: Readable, items: &Items<'_>) -> Option<Datum<'static>> 
     let text = || readable.decode(items).map(|quoted| quoted.trim_matches('"').to_owned());
     match readable {
         Readable::Timestamp => {
-            let nanos = Some(items.int32(2)).filter(|nanos| (0..1_000_000_000).contains(nanos))?;
-            Datum::timestamp(
-                i128::from(items.bits(1).cast_signed()) * 1_000_000 + i128::from(nanos / 1000),
-                true,
-            )
+            let seconds = items.bits(1).cast_signed();
+            let nanos = items.int32(2);
+            if !(0..1_000_000_000).contains(&nanos) {
+                return None;
+            }
+            Datum::timestamp(i128::from(seconds) * 1_000_000 + i128::from(nanos / 1000), true)
         }
         Readable::Date => Datum::date(time::parse_date(&text()?)?),
         Readable::Duration | Readable::TimeOfDay => text().map(|text| Datum::String(text.into())),

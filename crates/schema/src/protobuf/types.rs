@@ -75,6 +75,13 @@ impl Field {
     pub(super) fn is_repeated(&self) -> bool {
         self.label == Some(Label::Repeated)
     }
+
+    /// Whether a message without this field still has a value for it: an empty list, a zero, or
+    /// the declared default.
+    pub(super) fn has_value_when_absent(&self) -> bool {
+        let has_default = self.default.is_some() && self.oneof.is_none();
+        self.is_repeated() || !self.has_presence || has_default
+    }
 }
 
 /// A message or enum.
@@ -171,11 +178,11 @@ impl Types {
     #[inline]
     pub(super) fn get(&self, id: Id) -> &Definition {
         static NONE: LazyLock<Definition> = LazyLock::new(Definition::default);
-        let found = match id.0.checked_sub(self.first_id()) {
+        let definition = match id.0.checked_sub(self.first_id()) {
             Some(index) => self.definitions.get(index),
             None => self.base.and_then(|base| base.definitions.get(id.0)),
         };
-        found.unwrap_or_else(|| &NONE)
+        definition.unwrap_or_else(|| &NONE)
     }
 
     pub(super) fn symbol(&self, full_name: &str) -> Option<Symbol> {
@@ -190,24 +197,26 @@ impl Types {
         self.files.get(path).or_else(|| self.base?.files.get(path))
     }
 
-    pub(super) fn extension(&self, of: Id, number: u32) -> Option<&Field> {
-        let key = (of, number);
+    pub(super) fn extension(&self, message: Id, number: u32) -> Option<&Field> {
+        let key = (message, number);
         self.extensions.get(&key).or_else(|| self.base?.extensions.get(&key))
     }
 
     /// A field or extension.
     #[inline]
-    pub(super) fn field(&self, of: Id, number: u32) -> Option<&Field> {
-        self.get(of).field(number).or_else(|| self.extension(of, number))
+    pub(super) fn field(&self, message: Id, number: u32) -> Option<&Field> {
+        self.get(message).field(number).or_else(|| self.extension(message, number))
     }
 
     /// A field by its declared name or its JSON name, or an extension by its full name in brackets.
-    pub(super) fn field_named(&self, of: Id, name: &str) -> Option<&Field> {
+    pub(super) fn field_named(&self, message: Id, name: &str) -> Option<&Field> {
         let Some(extension) = extension_name(name) else {
-            return self.get(of).fields.get(self.get(of).index_of(name)?);
+            return self.get(message).fields.get(self.get(message).index_of(name)?);
         };
         match self.symbol(extension)? {
-            Symbol::Extension(extended, number) if extended == of => self.extension(of, number),
+            Symbol::Extension(extended, number) if extended == message => {
+                self.extension(message, number)
+            }
             _ => None,
         }
     }
@@ -215,9 +224,13 @@ impl Types {
     /// The key, its type and the value, if the field is a map.
     pub(super) fn map_entry(&self, field: &Field) -> Option<(&Field, Scalar, &Field)> {
         let Kind::Message(id) = field.kind else { return None };
-        let entry = Some(self.get(id)).filter(|entry| entry.is_map_entry && field.is_repeated())?;
+        let entry = self.get(id);
+        if !entry.is_map_entry || !field.is_repeated() || entry.fields.len() != 2 {
+            return None;
+        }
+
         let key = entry.field(1)?;
-        let value = entry.field(2).filter(|_| entry.fields.len() == 2)?;
+        let value = entry.field(2)?;
         let Kind::Scalar(scalar) = key.kind else { return None };
         scalar.is_map_key().then_some((key, scalar, value))
     }
@@ -227,12 +240,12 @@ impl Types {
         if let Some(scalar) = Scalar::named(name) {
             return Ok(Kind::Scalar(scalar));
         }
-        let found = self.resolve(scope, name, budget, |symbol| match symbol {
+        let resolved = self.resolve(scope, name, budget, |symbol| match symbol {
             Symbol::Message(id) => Some(Kind::Message(id)),
             Symbol::Enum(id) => Some(Kind::Enum(id)),
             _ => None,
         })?;
-        Ok(found.map_or(Kind::Unknown, |(_, kind)| kind))
+        Ok(resolved.map_or(Kind::Unknown, |(_, kind)| kind))
     }
 
     /// The full name of the extension that `name` means, with the extended message and the field.
@@ -243,7 +256,7 @@ impl Types {
         budget: &mut Budget,
     ) -> Result<Option<(String, Extension<'_>)>, Error> {
         self.resolve(scope, name, budget, |symbol| match symbol {
-            Symbol::Extension(of, number) => Some((of, self.extension(of, number)?)),
+            Symbol::Extension(message, number) => Some((message, self.extension(message, number)?)),
             _ => None,
         })
     }
@@ -260,8 +273,8 @@ impl Types {
         loop {
             budget.spend(1 + (scope.len() + name.len()) / BYTES_PER_STEP)?;
             let full_name = join(scope, name);
-            if let Some(found) = self.symbol(&full_name).and_then(&select) {
-                return Ok(Some((full_name, found)));
+            if let Some(selected) = self.symbol(&full_name).and_then(&select) {
+                return Ok(Some((full_name, selected)));
             }
             if scope.is_empty() {
                 return Ok(None);

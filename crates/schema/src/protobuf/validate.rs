@@ -18,6 +18,7 @@ pub(super) fn message(
     let depth = descend(depth)?;
     budget.spend(definition.required.len())?;
     let mut is_set = vec![false; definition.required.len()];
+
     let mut rest = bytes;
     while !rest.is_empty() {
         let start = bytes.len() - rest.len();
@@ -35,10 +36,12 @@ pub(super) fn message(
             *is_set = true;
         }
     }
+
     let missing = definition.required.iter().zip(is_set).find(|(_, is_set)| !is_set);
-    missing.and_then(|(number, _)| definition.field(*number)).map_or(Ok(()), |field| {
-        Err(Error::invalid("the required field is missing").in_field(&field.name))
-    })
+    match missing.and_then(|(number, _)| definition.field(*number)) {
+        Some(field) => Err(Error::invalid("the required field is missing").in_field(&field.name)),
+        None => Ok(()),
+    }
 }
 
 #[inline]

@@ -66,43 +66,13 @@ impl Readable {
 
     /// The JSON of the message.
     pub(super) fn decode(self, items: &Items<'_>) -> Option<String> {
-        let nanos =
-            |number| u32::try_from(items.int32(number)).ok().filter(|n| *n < NANOS_PER_SECOND);
-        let mut text = String::from('"');
-        let seconds = items.bits(1).cast_signed();
-        let [first, second, third] = [1, 2, 3].map(|number| i64::from(items.int32(number)));
         match self {
-            Self::Timestamp => {
-                let nanos = nanos(2)?;
-                time::write_timestamp(&mut text, seconds, nanos, digits(nanos)).then_some(())?;
-                text.push('Z');
-            }
-            Self::Duration => {
-                let nanos =
-                    Some(items.int32(2).unsigned_abs()).filter(|n| *n < NANOS_PER_SECOND)?;
-                (seconds.signum() * second.signum() >= 0).then_some(())?;
-                let sign = if seconds < 0 || second < 0 { "-" } else { "" };
-                _ = write!(text, "{sign}{}", seconds.unsigned_abs());
-                if nanos > 0 {
-                    let width = digits(nanos);
-                    _ = write!(text, ".{:01$}", nanos / 10_u32.pow(9 - width), width as usize);
-                }
-                text.push('s');
-            }
-            Self::Date => {
-                let date = format!("{first:04}-{second:02}-{third:02}");
-                time::parse_date(&date).filter(|_| first > 0)?;
-                text.push_str(&date);
-            }
-            Self::TimeOfDay => {
-                ((0..60).contains(&second) && (0..60).contains(&third)).then_some(())?;
-                let seconds = first * 3600 + second * 60 + third;
-                let nanos = nanos(4)?;
-                time::write_time(&mut text, seconds, nanos, digits(nanos)).then_some(())?;
-            }
-            Self::Decimal => return decode_decimal(items.bytes(1), items.int32(3)),
+            Self::Timestamp => decode_timestamp(items),
+            Self::Duration => decode_duration(items),
+            Self::Date => decode_date(items),
+            Self::TimeOfDay => decode_time_of_day(items),
+            Self::Decimal => decode_decimal(items.bytes(1), items.int32(3)),
         }
-        Some(text + "\"")
     }
 
     /// The fields of the message.
@@ -111,8 +81,13 @@ impl Readable {
             (_, Value::String(text)) | (Self::Decimal, Value::Number(text)) => text.as_str(),
             _ => return None,
         };
+
+        // The values of the fields with the numbers 1 to 4.
         let fields: [i64; 4] = match self {
-            Self::Timestamp => time::parse_timestamp(text).map(|(s, n)| [s, n.into(), 0, 0])?,
+            Self::Timestamp => {
+                let (seconds, nanos) = time::parse_timestamp(text)?;
+                [seconds, nanos.into(), 0, 0]
+            }
             Self::Duration => {
                 let (nanos, scale) = parse_decimal(text.strip_suffix('s')?)?;
                 let factor = 10_i128.checked_pow(u32::try_from(9 - i64::from(scale)).ok()?)?;
@@ -126,15 +101,18 @@ impl Readable {
                 [parts.next().filter(|year| *year > 0)?, parts.next()?, parts.next()?, 0]
             }
             Self::TimeOfDay => {
-                time::parse_time(text).map(|(s, n)| [s / 3600, s / 60 % 60, s % 60, n.into()])?
+                let (seconds, nanos) = time::parse_time(text)?;
+                [seconds / 3600, seconds / 60 % 60, seconds % 60, nanos.into()]
             }
             Self::Decimal => return encode_decimal(text),
         };
+
         let mut out = Output::default();
-        (1..)
-            .zip(fields)
-            .filter(|(_, field)| *field != 0)
-            .for_each(|(at, field)| out.int(at, field));
+        for (number, field) in (1..).zip(fields) {
+            if field != 0 {
+                out.int(number, field);
+            }
+        }
         Some(out)
     }
 }
@@ -142,6 +120,61 @@ impl Readable {
 /// Protobuf's JSON has 0, 3, 6 or 9 digits after the point.
 fn digits(nanos: u32) -> u32 {
     [0, 3, 6].into_iter().find(|digits| nanos.is_multiple_of(10_u32.pow(9 - digits))).unwrap_or(9)
+}
+
+fn valid_nanos(nanos: i32) -> Option<u32> {
+    u32::try_from(nanos).ok().filter(|nanos| *nanos < NANOS_PER_SECOND)
+}
+
+fn decode_timestamp(items: &Items<'_>) -> Option<String> {
+    let seconds = items.bits(1).cast_signed();
+    let nanos = valid_nanos(items.int32(2))?;
+
+    let mut text = String::from('"');
+    if !time::write_timestamp(&mut text, seconds, nanos, digits(nanos)) {
+        return None;
+    }
+    Some(text + "Z\"")
+}
+
+fn decode_duration(items: &Items<'_>) -> Option<String> {
+    let seconds = items.bits(1).cast_signed();
+    let signed_nanos = items.int32(2);
+    let nanos = signed_nanos.unsigned_abs();
+    let has_opposite_signs = seconds.signum() * i64::from(signed_nanos.signum()) < 0;
+    if nanos >= NANOS_PER_SECOND || has_opposite_signs {
+        return None;
+    }
+
+    let sign = if seconds < 0 || signed_nanos < 0 { "-" } else { "" };
+    let mut text = format!("\"{sign}{}", seconds.unsigned_abs());
+    if nanos > 0 {
+        let width = digits(nanos);
+        _ = write!(text, ".{:01$}", nanos / 10_u32.pow(9 - width), width as usize);
+    }
+    Some(text + "s\"")
+}
+
+fn decode_date(items: &Items<'_>) -> Option<String> {
+    let [year, month, day] = [1, 2, 3].map(|number| items.int32(number));
+    let date = format!("{year:04}-{month:02}-{day:02}");
+    let is_valid = year > 0 && time::parse_date(&date).is_some();
+    is_valid.then(|| format!("\"{date}\""))
+}
+
+fn decode_time_of_day(items: &Items<'_>) -> Option<String> {
+    let [hour, minute, second] = [1, 2, 3].map(|number| i64::from(items.int32(number)));
+    if !(0..60).contains(&minute) || !(0..60).contains(&second) {
+        return None;
+    }
+    let seconds = hour * 3600 + minute * 60 + second;
+    let nanos = valid_nanos(items.int32(4))?;
+
+    let mut text = String::from('"');
+    if !time::write_time(&mut text, seconds, nanos, digits(nanos)) {
+        return None;
+    }
+    Some(text + "\"")
 }
 
 fn decode_decimal(unscaled: &[u8], scale: i32) -> Option<String> {

@@ -23,8 +23,12 @@ pub(super) fn read(
     owner: &str,
 ) -> Result<Vec<Setting>, Error> {
     let mut options = Vec::new();
-    let Some(of) = parts.first().and_then(|_| message_of(owner)) else { return Ok(options) };
-    for (field, values) in read_fields(reader.types, of, parts, 0, reader.budget)? {
+    if parts.is_empty() {
+        return Ok(options);
+    }
+    let Some(message) = message_of(owner) else { return Ok(options) };
+
+    for (field, values) in read_fields(reader.types, message, parts, 0, reader.budget)? {
         let extension = extension_name(&field.name);
         let name = match extension {
             Some(full_name) => reader.shorten(scope, full_name)?,
@@ -39,16 +43,17 @@ pub(super) fn read(
 
 fn read_fields<'a>(
     types: &'a Types,
-    of: Id,
+    message: Id,
     parts: &[Item<'_>],
     depth: usize,
     budget: &mut Budget,
 ) -> Result<Vec<(&'a Field, Vec<Value>)>, Error> {
     let mut fields = Vec::new();
     for (number, items) in Items::read(parts, budget)?.fields() {
-        let Some(field) = types.field(of, number) else { continue };
+        let Some(field) = types.field(message, number) else { continue };
         let mut items = unpack(items, field.kind.wire(), budget)?;
         items.retain(|item| item.wire == field.kind.wire());
+
         let mut values = Vec::new();
         for parts in items.chunks(if field.is_repeated() { 1 } else { usize::MAX }) {
             budget.spend(1 + depth + field.name.len() / BYTES_PER_STEP)?;
@@ -96,11 +101,15 @@ pub(super) fn write(
     budget: &mut Budget,
 ) -> Result<Output, Error> {
     let mut out = Output::default();
-    let Some(of) = options.first().and_then(|_| message_of(owner)) else { return Ok(out) };
+    if options.is_empty() {
+        return Ok(out);
+    }
+    let Some(message) = message_of(owner) else { return Ok(out) };
+
     let mut writer = Writer { types, scope, budget };
     for option in options {
         let key = if option.is_custom { format!("[{}]", option.name) } else { option.name.clone() };
-        writer.assign(&mut out, of, &key, &option.path, &option.value)?;
+        writer.assign(&mut out, message, &key, &option.path, &option.value)?;
     }
     Ok(out)
 }
@@ -116,7 +125,7 @@ impl Writer<'_> {
     fn assign(
         &mut self,
         out: &mut Output,
-        of: Id,
+        message: Id,
         key: &str,
         path: &[String],
         value: &Value,
@@ -124,14 +133,15 @@ impl Writer<'_> {
         let types = self.types;
         let field = match extension_name(key) {
             Some(name) => {
-                let found = types.resolve_extension(self.scope, name, self.budget)?;
-                found.and_then(|(_, (extended, field))| (extended == of).then_some(field))
+                let extension = types.resolve_extension(self.scope, name, self.budget)?;
+                extension.and_then(|(_, (extended, field))| (extended == message).then_some(field))
             }
-            None => {
-                types.field_named(of, key).or_else(|| types.field_named(of, &key.to_lowercase()))
-            }
+            None => types
+                .field_named(message, key)
+                .or_else(|| types.field_named(message, &key.to_lowercase())),
         };
         let Some(field) = field else { return Ok(()) };
+
         let number = field.number;
         let wire = field.kind.wire();
         let items = if path.is_empty() { value.items() } else { std::slice::from_ref(value) };

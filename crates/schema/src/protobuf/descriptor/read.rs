@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{TYPE_GROUP, options};
+use super::numbers::{self, Declarations, Reserved};
+use super::{LABEL_REPEATED, LABEL_REQUIRED, TYPE_GROUP, options};
 use crate::Error;
 use crate::error::excerpt;
 use crate::limits::{Budget, descend};
@@ -20,7 +21,8 @@ use crate::protobuf::types::{BYTES_PER_STEP, Symbol, Types};
 use crate::protobuf::wire::{Item, Items, Wire, unpack};
 
 /// The keywords that the parser does not read as the name of a type.
-const KEYWORDS: &str = "enum extend extensions group map message oneof option optional repeated required reserved stream";
+const KEYWORDS: &str = "enum extend extensions group map message oneof option optional repeated \
+    required reserved stream";
 
 /// The spelling of type names.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,26 +44,28 @@ pub(in crate::protobuf) fn read(
         let cause = error.cause();
         Error::invalid(format!("the text is base64, but not a FileDescriptorProto: {cause}"))
     })?;
-    let syntax = match items.bytes(12) {
+
+    let syntax = match items.bytes(numbers::FILE_SYNTAX) {
         // Compilers omit "proto2", and people write it.
         [] => Some(Syntax::Proto2),
         b"editions" => None,
         name => Some(syntax_named(name)?),
     };
-    let package = checked(items.bytes(2), |name| {
+    let package = checked(items.bytes(numbers::FILE_PACKAGE), |name| {
         name.is_empty() || is_type_name(name) && !name.starts_with('.')
     })?;
+
     let mut reader =
         Reader { types, names, budget, package, is_proto3: syntax == Some(Syntax::Proto3) };
-    let mut root = reader.declarations(package, &items, [4, 5, 7], 0)?;
-    root.options = reader.options(package, &items, 8, "File")?;
+    let mut root = reader.declarations(package, &items, numbers::FILE_DECLARATIONS, 0)?;
+    root.options = reader.options(package, &items, numbers::FILE_OPTIONS, "File")?;
     take_groups(&mut root)?;
     Ok(File {
         syntax,
         package: package.to_owned(),
         imports: reader.imports(&items)?,
         root,
-        services: reader.each(&items, 6, Reader::service)?,
+        services: reader.each(&items, numbers::FILE_SERVICE, Reader::service)?,
     })
 }
 
@@ -81,13 +85,13 @@ impl Reader<'_> {
         number: u32,
         mut read: impl FnMut(&mut Self, &Items<'_>) -> Result<T, Error>,
     ) -> Result<Vec<T>, Error> {
-        let mut all = Vec::new();
+        let mut messages = Vec::new();
         for item in parent.all(number) {
             self.budget.spend(DECLARATION_STEPS)?;
             let items = Items::read(&[*item], self.budget)?;
-            all.push(read(self, &items)?);
+            messages.push(read(self, &items)?);
         }
-        Ok(all)
+        Ok(messages)
     }
 
     fn options(
@@ -102,11 +106,15 @@ impl Reader<'_> {
 
     fn imports(&mut self, file: &Items<'_>) -> Result<Vec<Import>, Error> {
         let mut imports = Vec::new();
-        for item in file.all(3) {
+        for item in file.all(numbers::FILE_DEPENDENCY) {
             let path = checked(item.bytes, |_| true)?.to_owned();
             imports.push(Import { kind: ImportKind::Plain, path });
         }
-        for (number, kind) in [(10, ImportKind::Public), (11, ImportKind::Weak)] {
+
+        for (number, kind) in [
+            (numbers::FILE_PUBLIC_DEPENDENCY, ImportKind::Public),
+            (numbers::FILE_WEAK_DEPENDENCY, ImportKind::Weak),
+        ] {
             for index in unpack(file.all(number), Wire::Varint, self.budget)? {
                 let import = usize::try_from(index.bits).ok().and_then(|at| imports.get_mut(at));
                 import.ok_or_else(|| invalid("an index of an import is out of range"))?.kind = kind;
@@ -120,15 +128,16 @@ impl Reader<'_> {
         &mut self,
         scope: &str,
         parent: &Items<'_>,
-        [messages, enums, extensions]: [u32; 3],
+        Declarations { messages, enums, extensions }: Declarations,
         depth: usize,
     ) -> Result<Message, Error> {
         let extends = self.each(parent, extensions, |reader, items| {
-            let extendee = reader.type_name(scope, items.bytes(2))?;
+            let extendee = reader.type_name(scope, items.bytes(numbers::FIELD_EXTENDEE))?;
             Ok(Extend { line: 0, extendee, fields: vec![reader.field(scope, items)?] })
         })?;
         Ok(Message {
-            messages: self.each(parent, messages, |r, items| r.message(scope, items, depth))?,
+            messages: self
+                .each(parent, messages, |reader, items| reader.message(scope, items, depth))?,
             enums: self.each(parent, enums, |reader, items| reader.enumeration(scope, items))?,
             extends: join_extends(extends),
             ..Message::default()
@@ -139,32 +148,38 @@ impl Reader<'_> {
         let name = name_of(items)?;
         self.budget.spend((outer.len() + name.len()) / BYTES_PER_STEP)?;
         let scope = &join(outer, &name);
-        let mut message = self.declarations(scope, items, [3, 4, 6], descend(depth)?)?;
+        let mut message =
+            self.declarations(scope, items, numbers::MESSAGE_DECLARATIONS, descend(depth)?)?;
         message.name = name;
-        message.options = self.options(outer, items, 7, "Message")?;
-        message.reserved = self.reserved(items, [9, 10], 1)?;
-        message.extension_ranges = self.each(items, 5, |reader, range| {
-            let options = reader.options(scope, range, 3, "ExtensionRange")?;
-            Ok(ExtensionRanges { spans: vec![span(range, 1)?], options })
-        })?;
-        message.oneofs = self.each(items, 8, |reader, oneof| {
-            let options = reader.options(scope, oneof, 2, "Oneof")?;
+        message.options = self.options(outer, items, numbers::MESSAGE_OPTIONS, "Message")?;
+        message.reserved = self.reserved(items, numbers::MESSAGE_RESERVED, 1)?;
+
+        message.extension_ranges =
+            self.each(items, numbers::MESSAGE_EXTENSION_RANGE, |reader, range| {
+                let options =
+                    reader.options(scope, range, numbers::RANGE_OPTIONS, "ExtensionRange")?;
+                Ok(ExtensionRanges { spans: vec![span(range, 1)?], options })
+            })?;
+        message.oneofs = self.each(items, numbers::MESSAGE_ONEOF, |reader, oneof| {
+            let options = reader.options(scope, oneof, numbers::ONEOF_OPTIONS, "Oneof")?;
             Ok(Oneof { name: name_of(oneof)?, options, fields: Vec::new() })
         })?;
-        self.each(items, 2, |reader, items| {
+
+        self.each(items, numbers::MESSAGE_FIELD, |reader, items| {
             let field = reader.field(scope, items)?;
             // An optional field of proto3 is in a oneof that its file does not declare.
-            match items.last(9).filter(|_| items.bits(17) == 0) {
-                Some(index) => {
+            match items.last(numbers::FIELD_ONEOF_INDEX) {
+                Some(index) if items.bits(numbers::FIELD_PROTO3_OPTIONAL) == 0 => {
                     let oneof = message.oneofs.get_mut(index.bits as usize);
                     let oneof =
                         oneof.ok_or_else(|| invalid("an index of a oneof is out of range"))?;
                     oneof.fields.push(Field { label: None, ..field });
                 }
-                None => message.fields.push(field),
+                _ => message.fields.push(field),
             }
             Ok(())
         })?;
+
         message.oneofs.retain(|oneof| !oneof.fields.is_empty());
         take_groups(&mut message)?;
         collapse_maps(scope, &mut message);
@@ -174,30 +189,45 @@ impl Reader<'_> {
     /// A group has only the name of its body until [`take_groups`].
     fn field(&mut self, scope: &str, items: &Items<'_>) -> Result<Field, Error> {
         let name = name_of(items)?;
-        let scalar = Scalar::with_code(items.int32(5)).filter(|_| items.bytes(6).is_empty());
+        let scalar = if items.bytes(numbers::FIELD_TYPE_NAME).is_empty() {
+            Scalar::with_code(items.int32(numbers::FIELD_TYPE))
+        } else {
+            None
+        };
         let of = match scalar {
             Some(scalar) => FieldType::Named(scalar.name().to_owned()),
-            None if items.int32(5) == TYPE_GROUP => {
-                let name = checked(items.bytes(6), is_type_name)?.rsplit('.').next();
+            None if items.int32(numbers::FIELD_TYPE) == TYPE_GROUP => {
+                let name = checked(items.bytes(numbers::FIELD_TYPE_NAME), is_type_name)?
+                    .rsplit('.')
+                    .next();
                 let name = name.unwrap_or_default().to_owned();
                 FieldType::Group(Box::new(Message { name, ..Message::default() }))
             }
-            None => FieldType::Named(self.type_name(scope, items.bytes(6))?),
+            None => FieldType::Named(self.type_name(scope, items.bytes(numbers::FIELD_TYPE_NAME))?),
         };
-        let label = match items.bits(4) {
-            3 => Some(Label::Repeated),
-            2 => Some(Label::Required),
-            _ => (!self.is_proto3 || items.bits(17) != 0).then_some(Label::Optional),
+
+        let label = match u8::try_from(items.bits(numbers::FIELD_LABEL)) {
+            Ok(LABEL_REPEATED) => Some(Label::Repeated),
+            Ok(LABEL_REQUIRED) => Some(Label::Required),
+            _ => (!self.is_proto3 || items.bits(numbers::FIELD_PROTO3_OPTIONAL) != 0)
+                .then_some(Label::Optional),
         };
-        let mut options = self.options(scope, items, 8, "Field")?;
-        if let Some(default) = items.last(7).filter(|_| !self.is_proto3) {
+
+        let mut options = self.options(scope, items, numbers::FIELD_OPTIONS, "Field")?;
+        if !self.is_proto3
+            && let Some(default) = items.last(numbers::FIELD_DEFAULT)
+        {
             options.push(Setting::standard("default", self.default(scalar, default.bytes)?));
         }
-        if let Some(own) = items.last(10).filter(|own| own.bytes != json_name(&name).as_bytes()) {
+        if let Some(own) = items
+            .last(numbers::FIELD_JSON_NAME)
+            .filter(|own| own.bytes != json_name(&name).as_bytes())
+        {
             options.push(Setting::standard("json_name", Value::Text(own.bytes.to_vec())));
         }
-        let number =
-            u32::try_from(items.bits(3)).map_err(|_| invalid("a field number is invalid"))?;
+
+        let number = u32::try_from(items.bits(numbers::FIELD_NUMBER))
+            .map_err(|_| invalid("a field number is invalid"))?;
         Ok(Field { line: 0, label, of, name, number, options })
     }
 
@@ -220,7 +250,7 @@ impl Reader<'_> {
     fn reserved(
         &mut self,
         parent: &Items<'_>,
-        [ranges, names]: [u32; 2],
+        Reserved { ranges, names }: Reserved,
         beyond: i32,
     ) -> Result<Vec<Vec<Span>>, Error> {
         let name = |item: &Item<'_>| Ok(Span::Name(checked(item.bytes, |_| true)?.to_owned()));
@@ -236,24 +266,33 @@ impl Reader<'_> {
         Ok(Enum {
             line: 0,
             name: name_of(items)?,
-            options: self.options(scope, items, 3, "Enum")?,
-            reserved: self.reserved(items, [4, 5], 0)?,
-            constants: self.each(items, 2, |reader, items| {
-                let options = reader.options(scope, items, 3, "EnumValue")?;
-                Ok(Constant { line: 0, name: name_of(items)?, number: items.int32(2), options })
+            options: self.options(scope, items, numbers::ENUM_OPTIONS, "Enum")?,
+            reserved: self.reserved(items, numbers::ENUM_RESERVED, 0)?,
+            constants: self.each(items, numbers::ENUM_CONSTANT, |reader, items| {
+                let options =
+                    reader.options(scope, items, numbers::CONSTANT_OPTIONS, "EnumValue")?;
+                Ok(Constant {
+                    line: 0,
+                    name: name_of(items)?,
+                    number: items.int32(numbers::CONSTANT_NUMBER),
+                    options,
+                })
             })?,
         })
     }
 
     fn service(&mut self, items: &Items<'_>) -> Result<Service, Error> {
         let scope = self.package;
-        let methods = self.each(items, 2, |reader, items| {
-            let request = (reader.type_name(scope, items.bytes(2))?, items.bits(5) != 0);
-            let response = (reader.type_name(scope, items.bytes(3))?, items.bits(6) != 0);
-            let options = reader.options(scope, items, 4, "Method")?;
+        let methods = self.each(items, numbers::SERVICE_METHOD, |reader, items| {
+            let request_type = reader.type_name(scope, items.bytes(numbers::METHOD_INPUT_TYPE))?;
+            let response_type =
+                reader.type_name(scope, items.bytes(numbers::METHOD_OUTPUT_TYPE))?;
+            let request = (request_type, items.bits(numbers::METHOD_CLIENT_STREAMING) != 0);
+            let response = (response_type, items.bits(numbers::METHOD_SERVER_STREAMING) != 0);
+            let options = reader.options(scope, items, numbers::METHOD_OPTIONS, "Method")?;
             Ok(Method { line: 0, name: name_of(items)?, messages: [request, response], options })
         })?;
-        let options = self.options(scope, items, 3, "Service")?;
+        let options = self.options(scope, items, numbers::SERVICE_OPTIONS, "Service")?;
         Ok(Service { name: name_of(items)?, options, methods })
     }
 
@@ -281,10 +320,10 @@ impl Reader<'_> {
                 // `protoc` looks up the first part alone, and does not try outer scopes for the rest.
                 let (first, rest) =
                     candidate.split_at(candidate.find('.').unwrap_or(candidate.len()));
-                let found = self.types.resolve(scope, first, self.budget, Some)?;
+                let resolved = self.types.resolve(scope, first, self.budget, Some)?;
                 let is_keyword = Scalar::named(candidate).is_some()
                     || KEYWORDS.split(' ').any(|keyword| keyword == candidate);
-                if !is_keyword && found.is_some_and(|(start, _)| start + rest == full_name) {
+                if !is_keyword && resolved.is_some_and(|(start, _)| start + rest == full_name) {
                     return Ok(candidate.to_owned());
                 }
             }
@@ -304,15 +343,19 @@ impl Reader<'_> {
 fn take_groups(parent: &mut Message) -> Result<(), Error> {
     let names: BTreeSet<_> = parent.groups().map(|group| group.name.clone()).collect();
     let is_group = |nested: &Message| names.contains(&nested.name);
-    let last = parent.messages.iter().rposition(|one| !is_group(one) && !one.is_map_entry());
+    let last =
+        parent.messages.iter().rposition(|nested| !is_group(nested) && !nested.is_map_entry());
     let mut bodies = Vec::new();
-    for group in parent.messages.iter_mut().take(last.unwrap_or(0)).filter(|one| is_group(one)) {
+    for group in
+        parent.messages.iter_mut().take(last.unwrap_or(0)).filter(|nested| is_group(nested))
+    {
         let empty = Message { name: format!("{}{GROUP_INDEX}", group.name), ..Message::default() };
         bodies.push(std::mem::replace(group, empty));
     }
     bodies.extend(parent.messages.extract_if(.., |nested| is_group(nested)));
     let mut bodies: BTreeMap<_, _> =
         bodies.into_iter().map(|body| (body.name.clone(), body)).collect();
+
     let in_oneofs = parent.oneofs.iter_mut().flat_map(|oneof| &mut oneof.fields);
     let extensions = parent.extends.iter_mut().flat_map(|extend| &mut extend.fields);
     for field in parent.fields.iter_mut().chain(in_oneofs).chain(extensions) {
@@ -325,13 +368,13 @@ fn take_groups(parent: &mut Message) -> Result<(), Error> {
 }
 
 fn span(range: &Items<'_>, beyond: i32) -> Result<Span, Error> {
-    let start = range.int32(1);
-    let end = range.int32(2).saturating_sub(beyond);
-    (start <= end).then(|| Span::between(start, end)).ok_or_else(|| invalid("a range is empty"))
+    let start = range.int32(numbers::RANGE_START);
+    let end = range.int32(numbers::RANGE_END).saturating_sub(beyond);
+    if start <= end { Ok(Span::between(start, end)) } else { Err(invalid("a range is empty")) }
 }
 
 fn name_of(items: &Items<'_>) -> Result<String, Error> {
-    checked(items.bytes(1), is_identifier).map(str::to_owned)
+    checked(items.bytes(numbers::NAME), is_identifier).map(str::to_owned)
 }
 
 /// A string that is printed without quotes must be one token, or it would change the meaning of the text.

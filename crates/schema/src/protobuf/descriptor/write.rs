@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use super::{TYPE_ENUM, TYPE_GROUP, TYPE_MESSAGE, options};
+use super::numbers::{self, Declarations, Reserved};
+use super::{
+    LABEL_OPTIONAL, LABEL_REPEATED, LABEL_REQUIRED, TYPE_ENUM, TYPE_GROUP, TYPE_MESSAGE, options,
+};
 use crate::Error;
 use crate::limits::Budget;
 use crate::protobuf::link::{constant, unknown_type};
@@ -22,24 +25,26 @@ pub(super) fn file(file: &File, types: &Types) -> Result<Output, Error> {
         Writer { file, types, budget: Budget::new(), used: BTreeSet::new(), has_features: false };
     let scope = file.package.as_str();
     let mut body = Output::default();
-    writer.declarations(&mut body, scope, &file.root, [4, 5, 7])?;
+    writer.declarations(&mut body, scope, &file.root, numbers::FILE_DECLARATIONS)?;
     for service in &file.services {
-        body.bytes(6, writer.service(scope, service)?);
+        body.bytes(numbers::FILE_SERVICE, writer.service(scope, service)?);
     }
-    writer.options(&mut body, 8, scope, &file.root.options, "File")?;
+    writer.options(&mut body, numbers::FILE_OPTIONS, scope, &file.root.options, "File")?;
+
     let mut out = Output::default();
     // The name of the file is not part of a schema. Clients replace this one.
-    out.bytes(1, "default");
+    out.bytes(numbers::NAME, "default");
     if !scope.is_empty() {
-        out.bytes(2, scope);
+        out.bytes(numbers::FILE_PACKAGE, scope);
     }
     writer.imports(&mut out);
     out.0.append(&mut body.0);
+
     if file.is_proto3() {
-        out.bytes(12, "proto3");
+        out.bytes(numbers::FILE_SYNTAX, "proto3");
     } else if writer.has_features {
-        out.bytes(12, "editions");
-        out.int(14, EDITION_2023);
+        out.bytes(numbers::FILE_SYNTAX, "editions");
+        out.int(numbers::FILE_EDITION, EDITION_2023);
     }
     Ok(out)
 }
@@ -61,20 +66,25 @@ impl Writer<'_> {
         let mut pending = Vec::new();
         for import in &self.file.imports {
             if self.types.file(&import.path).is_some() && visible.insert(import.path.as_str()) {
-                out.bytes(3, &import.path);
+                out.bytes(numbers::FILE_DEPENDENCY, &import.path);
                 match import.kind {
                     ImportKind::Plain => {}
-                    ImportKind::Public => out.int(10, pending.len() as i64),
-                    ImportKind::Weak => out.int(11, pending.len() as i64),
+                    ImportKind::Public => {
+                        out.int(numbers::FILE_PUBLIC_DEPENDENCY, pending.len() as i64)
+                    }
+                    ImportKind::Weak => {
+                        out.int(numbers::FILE_WEAK_DEPENDENCY, pending.len() as i64)
+                    }
                 }
                 pending.push(import.path.as_str());
             }
         }
+
         while let Some(path) = pending.pop() {
             let public = self.types.file(path).into_iter().flat_map(|file| &file.public_imports);
             pending.extend(public.map(String::as_str).filter(|path| visible.insert(*path)));
         }
-        self.used.difference(&visible).for_each(|path| out.bytes(3, path));
+        self.used.difference(&visible).for_each(|path| out.bytes(numbers::FILE_DEPENDENCY, path));
     }
 
     fn options(
@@ -85,7 +95,8 @@ impl Writer<'_> {
         options: &[Setting],
         owner: &str,
     ) -> Result<(), Error> {
-        self.has_features |= options.iter().any(|one| !one.is_custom && one.name == FEATURES);
+        self.has_features |=
+            options.iter().any(|option| !option.is_custom && option.name == FEATURES);
         let encoded = options::write(self.types, scope, options, owner, &mut self.budget)?;
         if !encoded.0.is_empty() {
             out.bytes(number, encoded);
@@ -99,7 +110,7 @@ impl Writer<'_> {
         out: &mut Output,
         scope: &str,
         parent: &Message,
-        [messages, enums, extensions]: [u32; 3],
+        Declarations { messages, enums, extensions }: Declarations,
     ) -> Result<(), Error> {
         // Groups and the entries of maps come last, so that the message indexes are those of the text.
         for message in parent.messages.iter().chain(parent.groups()) {
@@ -116,13 +127,14 @@ impl Writer<'_> {
                 out.bytes(messages, self.message(scope, &entry)?);
             }
         }
+
         for declared in &parent.enums {
             out.bytes(enums, self.enumeration(scope, declared)?);
         }
         for extend in &parent.extends {
             for field in &extend.fields {
                 let mut encoded = self.field(scope, field)?;
-                self.type_name(&mut encoded, 2, scope, &extend.extendee)?;
+                self.type_name(&mut encoded, numbers::FIELD_EXTENDEE, scope, &extend.extendee)?;
                 out.bytes(extensions, encoded);
             }
         }
@@ -137,14 +149,16 @@ impl Writer<'_> {
         for oneof in message.oneofs.iter().filter(|oneof| !oneof.fields.is_empty()) {
             members.extend(oneof.fields.iter().map(|field| (field, Some(oneofs.len()))));
             let mut encoded = named(&oneof.name);
-            self.options(&mut encoded, 2, scope, &oneof.options, "Oneof")?;
+            self.options(&mut encoded, numbers::ONEOF_OPTIONS, scope, &oneof.options, "Oneof")?;
             oneofs.push(encoded);
         }
+
         let names = members.iter().map(|(field, _)| &field.name);
         let mut names: BTreeSet<_> =
             names.chain(message.oneofs.iter().map(|oneof| &oneof.name)).cloned().collect();
         for (field, mut oneof) in members {
             if self.is_proto3_optional(field) {
+                // Such a field gets a oneof of its own, with a name that nothing else has.
                 let mut name = format!("_{}", field.name.strip_prefix('_').unwrap_or(&field.name));
                 while !names.insert(name.clone()) {
                     self.budget.spend(1 + name.len() / BYTES_PER_STEP)?;
@@ -155,20 +169,27 @@ impl Writer<'_> {
             }
             let mut encoded = self.field(scope, field)?;
             if let Some(index) = oneof {
-                encoded.int(9, index as i64);
+                encoded.int(numbers::FIELD_ONEOF_INDEX, index as i64);
             }
-            out.bytes(2, encoded);
+            out.bytes(numbers::MESSAGE_FIELD, encoded);
         }
-        self.declarations(&mut out, scope, message, [3, 4, 6])?;
+
+        self.declarations(&mut out, scope, message, numbers::MESSAGE_DECLARATIONS)?;
         for ranges in &message.extension_ranges {
             for mut range in ranges.spans.iter().filter_map(|span| range(span, true)) {
-                self.options(&mut range, 3, scope, &ranges.options, "ExtensionRange")?;
-                out.bytes(5, range);
+                self.options(
+                    &mut range,
+                    numbers::RANGE_OPTIONS,
+                    scope,
+                    &ranges.options,
+                    "ExtensionRange",
+                )?;
+                out.bytes(numbers::MESSAGE_EXTENSION_RANGE, range);
             }
         }
-        self.options(&mut out, 7, scope, &message.options, "Message")?;
-        oneofs.iter().for_each(|oneof| out.bytes(8, oneof));
-        reserved(&mut out, &message.reserved, [9, 10], true);
+        self.options(&mut out, numbers::MESSAGE_OPTIONS, scope, &message.options, "Message")?;
+        oneofs.iter().for_each(|oneof| out.bytes(numbers::MESSAGE_ONEOF, oneof));
+        reserved(&mut out, &message.reserved, numbers::MESSAGE_RESERVED, true);
         Ok(out)
     }
 
@@ -178,38 +199,45 @@ impl Writer<'_> {
 
     fn field(&mut self, scope: &str, field: &Field) -> Result<Output, Error> {
         let mut out = named(&field.name);
-        out.int(3, field.number);
+        out.int(numbers::FIELD_NUMBER, field.number);
+
         let label = match (field.label, &field.of) {
-            (Some(Label::Repeated), _) | (_, FieldType::Map(..)) => 3,
-            (Some(Label::Required), _) => 2,
-            _ => 1,
+            (Some(Label::Repeated), _) | (_, FieldType::Map(..)) => LABEL_REPEATED,
+            (Some(Label::Required), _) => LABEL_REQUIRED,
+            _ => LABEL_OPTIONAL,
         };
-        out.int(4, label);
+        out.int(numbers::FIELD_LABEL, label);
+
         let mut own_type = |name: &str, code: i32| {
-            out.bytes(6, format!(".{}", join(scope, name)));
+            out.bytes(numbers::FIELD_TYPE_NAME, format!(".{}", join(scope, name)));
             (Kind::Unknown, code)
         };
         let (kind, code) = match &field.of {
             FieldType::Map(..) => own_type(&entry_name(&field.name), TYPE_MESSAGE),
             FieldType::Group(body) => own_type(&body.name, TYPE_GROUP),
-            FieldType::Named(name) => match self.type_name(&mut out, 6, scope, name) {
-                Ok(kind @ Kind::Scalar(scalar)) => (kind, scalar as i32),
-                Ok(kind @ Kind::Enum(_)) => (kind, TYPE_ENUM),
-                other => (other.map_err(|error| error.at_line(field.line))?, TYPE_MESSAGE),
-            },
+            FieldType::Named(name) => {
+                match self.type_name(&mut out, numbers::FIELD_TYPE_NAME, scope, name) {
+                    Ok(kind @ Kind::Scalar(scalar)) => (kind, scalar as i32),
+                    Ok(kind @ Kind::Enum(_)) => (kind, TYPE_ENUM),
+                    other => (other.map_err(|error| error.at_line(field.line))?, TYPE_MESSAGE),
+                }
+            }
         };
-        out.int(5, code);
-        let default = find(&field.options, "default").filter(|_| !self.file.is_proto3());
-        if let Some(text) = default.and_then(|value| self.default(kind, value)) {
-            out.bytes(7, text);
+        out.int(numbers::FIELD_TYPE, code);
+
+        if !self.file.is_proto3()
+            && let Some(value) = find(&field.options, "default")
+            && let Some(text) = self.default(kind, value)
+        {
+            out.bytes(numbers::FIELD_DEFAULT, text);
         }
-        self.options(&mut out, 8, scope, &field.options, "Field")?;
+        self.options(&mut out, numbers::FIELD_OPTIONS, scope, &field.options, "Field")?;
         match find(&field.options, "json_name") {
-            Some(Value::Text(name)) => out.bytes(10, name),
-            _ => out.bytes(10, json_name(&field.name)),
+            Some(Value::Text(name)) => out.bytes(numbers::FIELD_JSON_NAME, name),
+            _ => out.bytes(numbers::FIELD_JSON_NAME, json_name(&field.name)),
         }
         if self.is_proto3_optional(field) {
-            out.int(17, 1);
+            out.int(numbers::FIELD_PROTO3_OPTIONAL, 1);
         }
         Ok(out)
     }
@@ -256,18 +284,28 @@ impl Writer<'_> {
         let mut out = named(&declared.name);
         let mut constants: Vec<_> = declared.constants.iter().collect();
         // Clients require 0 to be the first in proto3, but normalization sorts negative numbers before it.
-        let zero = constants.iter().position(|one| one.number == 0 && self.file.is_proto3());
-        if let Some(up_to_zero) = zero.and_then(|index| constants.get_mut(..=index)) {
+        if self.file.is_proto3()
+            && let Some(zero) = constants.iter().position(|constant| constant.number == 0)
+            && let Some(up_to_zero) = constants.get_mut(..=zero)
+        {
             up_to_zero.rotate_right(1);
         }
+
         for constant in constants {
             let mut encoded = named(&constant.name);
-            encoded.int(2, constant.number);
-            self.options(&mut encoded, 3, scope, &constant.options, "EnumValue")?;
-            out.bytes(2, encoded);
+            encoded.int(numbers::CONSTANT_NUMBER, constant.number);
+            self.options(
+                &mut encoded,
+                numbers::CONSTANT_OPTIONS,
+                scope,
+                &constant.options,
+                "EnumValue",
+            )?;
+            out.bytes(numbers::ENUM_CONSTANT, encoded);
         }
-        self.options(&mut out, 3, scope, &declared.options, "Enum")?;
-        reserved(&mut out, &declared.reserved, [4, 5], false);
+
+        self.options(&mut out, numbers::ENUM_OPTIONS, scope, &declared.options, "Enum")?;
+        reserved(&mut out, &declared.reserved, numbers::ENUM_RESERVED, false);
         Ok(out)
     }
 
@@ -275,25 +313,27 @@ impl Writer<'_> {
         let mut out = named(&service.name);
         for method in &service.methods {
             let mut encoded = named(&method.name);
+            let request = [numbers::METHOD_INPUT_TYPE, numbers::METHOD_CLIENT_STREAMING];
+            let response = [numbers::METHOD_OUTPUT_TYPE, numbers::METHOD_SERVER_STREAMING];
             for ((name, is_stream), [number, stream]) in
-                method.messages.iter().zip([[2, 5], [3, 6]])
+                method.messages.iter().zip([request, response])
             {
                 self.type_name(&mut encoded, number, scope, name)?;
                 if *is_stream {
                     encoded.int(stream, 1);
                 }
             }
-            self.options(&mut encoded, 4, scope, &method.options, "Method")?;
-            out.bytes(2, encoded);
+            self.options(&mut encoded, numbers::METHOD_OPTIONS, scope, &method.options, "Method")?;
+            out.bytes(numbers::SERVICE_METHOD, encoded);
         }
-        self.options(&mut out, 3, scope, &service.options, "Service")?;
+        self.options(&mut out, numbers::SERVICE_OPTIONS, scope, &service.options, "Service")?;
         Ok(out)
     }
 }
 
 fn named(name: &str) -> Output {
     let mut out = Output::default();
-    out.bytes(1, name);
+    out.bytes(numbers::NAME, name);
     out
 }
 
@@ -301,13 +341,18 @@ fn named(name: &str) -> Output {
 fn range(span: &Span, is_of_fields: bool) -> Option<Output> {
     let (start, end) = span.bounds()?;
     let mut out = Output::default();
-    out.int(1, start);
-    out.int(2, if is_of_fields { end.min(NUMBER_MAX).max(start).saturating_add(1) } else { end });
+    out.int(numbers::RANGE_START, start);
+    let end = if is_of_fields { end.min(NUMBER_MAX).max(start).saturating_add(1) } else { end };
+    out.int(numbers::RANGE_END, end);
     Some(out)
 }
 
-fn reserved(out: &mut Output, statements: &[Vec<Span>], numbers: [u32; 2], is_of_fields: bool) {
-    let [ranges, names] = numbers;
+fn reserved(
+    out: &mut Output,
+    statements: &[Vec<Span>],
+    Reserved { ranges, names }: Reserved,
+    is_of_fields: bool,
+) {
     for span in statements.iter().flatten() {
         if let Span::Name(name) = span {
             out.bytes(names, name);

@@ -33,7 +33,7 @@ impl Parser<'_> {
     }
 
     fn option(&mut self) -> Result<Setting, Error> {
-        let outer = self.depth;
+        let outer_depth = self.depth;
         let is_custom = self.lexer.token == Token::Symbol('(');
         let mut path = Vec::new();
         let name = if is_custom {
@@ -44,6 +44,7 @@ impl Parser<'_> {
             self.path(word, &mut path)?;
             self.path_part(name)?
         };
+
         while let Token::Word(word) = self.lexer.token {
             if !word.starts_with('.') {
                 break;
@@ -51,9 +52,10 @@ impl Parser<'_> {
             self.lexer.advance()?;
             self.path(word, &mut path)?;
         }
+
         self.lexer.require('=')?;
         let value = self.value_or_list()?;
-        self.depth = outer;
+        self.depth = outer_depth;
         Ok(Setting { name, is_custom, path, value })
     }
 
@@ -81,8 +83,10 @@ impl Parser<'_> {
     }
 
     fn path_part(&self, part: &str) -> Result<String, Error> {
-        let part = is_identifier(part).then(|| part.to_owned());
-        part.ok_or_else(|| self.lexer.rejected("the name of the option is invalid"))
+        if !is_identifier(part) {
+            return Err(self.lexer.rejected("the name of the option is invalid"));
+        }
+        Ok(part.to_owned())
     }
 
     /// A list does not count as a level, because repeated keys become one.
@@ -121,6 +125,7 @@ impl Parser<'_> {
             let key = self.key(end)?;
             self.lexer.accept(':')?;
             let value = self.value_or_list()?;
+
             let index = *indexes.entry(key.clone()).or_insert(members.len());
             match members.get_mut(index) {
                 Some((_, Value::List(items))) => items.extend_from_slice(value.items()),
