@@ -12,11 +12,11 @@ const BYTES_MAX: usize = 125;
 /// Appends the number with all digits of its scale. Returns false, and appends nothing, beyond the limits.
 pub(crate) fn write(out: &mut String, unscaled: &[u8], scale: i64) -> bool {
     let places = usize::try_from(scale.unsigned_abs()).unwrap_or(usize::MAX);
-    let Some(first) =
-        unscaled.first().filter(|_| unscaled.len() <= BYTES_MAX && places <= DIGITS_MAX)
-    else {
+    let Some(first) = unscaled.first() else { return false };
+    if unscaled.len() > BYTES_MAX || places > DIGITS_MAX {
         return false;
-    };
+    }
+
     let is_negative = *first >= 0x80;
     out.push_str(if is_negative { "-" } else { "" });
     let width = if scale > 0 { places + 1 } else { 1 };
@@ -27,6 +27,7 @@ pub(crate) fn write(out: &mut String, unscaled: &[u8], scale: i64) -> bool {
     } else {
         _ = write!(out, "{:0>width$}", digits(unscaled, is_negative));
     }
+
     if scale > 0 {
         out.insert(out.len() - places, '.');
     } else if scale < 0 {
@@ -42,6 +43,7 @@ fn digits(unscaled: &[u8], is_negative: bool) -> String {
     if is_negative {
         negate(&mut bytes);
     }
+
     // The least significant group is first.
     let mut groups: Vec<u64> = Vec::new();
     for byte in bytes {
@@ -51,10 +53,15 @@ fn digits(unscaled: &[u8], is_negative: bool) -> String {
             *group = sum % GROUP;
             carry = sum / GROUP;
         }
-        groups.extend((carry > 0).then_some(carry));
+        if carry > 0 {
+            groups.push(carry);
+        }
     }
+
     let mut text = groups.pop().unwrap_or(0).to_string();
-    groups.iter().rev().for_each(|group| _ = write!(text, "{group:016}"));
+    for group in groups.iter().rev() {
+        _ = write!(text, "{group:016}");
+    }
     text
 }
 
@@ -107,6 +114,7 @@ impl Decimal {
                 "the decimal allows {scale} digits after the point"
             )));
         };
+
         let count = significant.len() + zeros;
         if count > precision as usize {
             let whole = i64::from(precision) - scale;
@@ -117,6 +125,7 @@ impl Decimal {
         if count > DIGITS_MAX || size.is_some_and(|size| size > BYTES_MAX) {
             return Err(Error::limit(format!("a decimal has more than {DIGITS_MAX} digits")));
         }
+
         // A valid precision fits into the size of its type.
         let mut bytes = vec![0_u8; size.unwrap_or(count / 2 + 1)];
         for digit in significant.bytes().chain(std::iter::repeat_n(b'0', zeros)) {
@@ -130,6 +139,8 @@ impl Decimal {
         if self.is_negative {
             negate(&mut bytes);
         }
+
+        // A leading byte is redundant if it only repeats the sign of the next one.
         let is_redundant = |pair: &&[u8]| matches!(pair, [0, 0..0x80] | [0xff, 0x80..=0xff]);
         let redundant = bytes.windows(2).take_while(is_redundant).count();
         Ok(if size.is_some() { bytes } else { bytes.split_off(redundant) })

@@ -24,7 +24,10 @@ impl Guid {
     pub fn parse(text: &str) -> Option<Self> {
         let digits = text.replace('-', "");
         let is_valid = digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-        let number = u128::from_str_radix(&digits, 16).ok().filter(|_| is_valid)?;
+        if !is_valid {
+            return None;
+        }
+        let number = u128::from_str_radix(&digits, 16).ok()?;
         Some(Self(number.to_be_bytes()))
     }
 }

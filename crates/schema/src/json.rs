@@ -123,7 +123,9 @@ impl Json {
         match &mut self.value {
             Value::Number(text) => *text = map(text),
             Value::Array(items) => items.iter_mut().for_each(|item| item.map_numbers(map)),
-            Value::Object(members) => members.iter_mut().for_each(|(_, one)| one.map_numbers(map)),
+            Value::Object(members) => {
+                members.iter_mut().for_each(|(_, member)| member.map_numbers(map))
+            }
             _ => {}
         }
     }
@@ -175,10 +177,10 @@ pub fn compare_keys(one: &str, other: &str) -> Ordering {
 pub fn write_string(out: &mut String, text: &str) {
     out.push('"');
     // A fold without early exit is compiled to vector instructions.
-    if text
+    let needs_escapes = text
         .bytes()
-        .fold(false, |found, byte| found | (byte < b' ') | (byte == b'"') | (byte == b'\\'))
-    {
+        .fold(false, |needs, byte| needs | (byte < b' ') | (byte == b'"') | (byte == b'\\'));
+    if needs_escapes {
         for character in text.chars() {
             match character {
                 '"' => out.push_str("\\\""),

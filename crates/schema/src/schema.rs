@@ -105,11 +105,13 @@ impl Schema {
                 TEXT_MAX >> 20
             )));
         }
+
         let text = json::without_bom(text);
         let references: Vec<_> = references
             .iter()
             .map(|reference| Reference { text: json::without_bom(reference.text), ..*reference })
             .collect();
+
         let budget = &mut Budget::new();
         Ok(Self(Arc::new(match format {
             Format::Avro => Parsed::Avro(AvroSchema::parse(text, &references, checks, budget)?),
@@ -251,19 +253,11 @@ impl Schema {
     /// The fields of an Avro record or of the outermost Protobuf messages, or the properties of a JSON Schema.
     #[must_use]
     pub fn field_names(&self) -> Vec<String> {
-        let names = || -> Option<Vec<String>> {
-            let tree = || json::parse(&self.canonical(), Comments::Rejected).ok();
-            Some(match &*self.0 {
-                Parsed::Avro(_) => (tree()?.get("fields")?.as_array()?.iter())
-                    .filter_map(|field| Some(field.get("name")?.as_str()?.to_owned()))
-                    .collect(),
-                Parsed::Json(_) => (tree()?.get("properties")?.as_object()?.iter())
-                    .map(|(name, _)| name.clone())
-                    .collect(),
-                Parsed::Protobuf(schema) => schema.field_names(),
-            })
-        };
-        names().unwrap_or_default()
+        match &*self.0 {
+            Parsed::Avro(schema) => avro_field_names(&schema.canonical()).unwrap_or_default(),
+            Parsed::Json(schema) => property_names(&schema.canonical()).unwrap_or_default(),
+            Parsed::Protobuf(schema) => schema.field_names(),
+        }
     }
 
     /// The indexes of the Protobuf message with this name, with or without its package.
@@ -347,6 +341,19 @@ impl Schema {
     }
 }
 
+fn avro_field_names(canonical: &str) -> Option<Vec<String>> {
+    let tree = json::parse(canonical, Comments::Rejected).ok()?;
+    let fields = tree.get("fields")?.as_array()?;
+    Some(fields.iter().filter_map(|field| field.get("name")?.as_str()).map(str::to_owned).collect())
+}
+
+fn property_names(canonical: &str) -> Option<Vec<String>> {
+    let tree = json::parse(canonical, Comments::Rejected).ok()?;
+    let properties = tree.get("properties")?.as_object()?;
+    Some(properties.iter().map(|(name, _)| name.clone()).collect())
+}
+
+/// Empty message indexes stand for the first message.
 fn or_first(message: &[usize]) -> &[usize] {
     if message.is_empty() { &[0] } else { message }
 }

@@ -14,6 +14,7 @@ pub(crate) fn write_date(out: &mut String, days: i64) -> bool {
     if !DAYS.contains(&days) {
         return false;
     }
+
     let (year, month, day) = civil(days);
     write_digits(out, year, 4);
     out.push('-');
@@ -28,6 +29,7 @@ pub(crate) fn write_time(out: &mut String, seconds: i64, nanos: u32, digits: u32
     if !(0..SECONDS_PER_DAY).contains(&seconds) {
         return false;
     }
+
     write_digits(out, seconds / 3600, 2);
     out.push(':');
     write_digits(out, seconds / 60 % 60, 2);
@@ -42,10 +44,11 @@ pub(crate) fn write_time(out: &mut String, seconds: i64, nanos: u32, digits: u32
 
 /// Appends `2026-01-31T23:59:59` and `digits` of the fraction, without a zone; fails like [`write_date`].
 pub(crate) fn write_timestamp(out: &mut String, seconds: i64, nanos: u32, digits: u32) -> bool {
-    write_date(out, seconds.div_euclid(SECONDS_PER_DAY)) && {
-        out.push('T');
-        write_time(out, seconds.rem_euclid(SECONDS_PER_DAY), nanos, digits)
+    if !write_date(out, seconds.div_euclid(SECONDS_PER_DAY)) {
+        return false;
     }
+    out.push('T');
+    write_time(out, seconds.rem_euclid(SECONDS_PER_DAY), nanos, digits)
 }
 
 /// The days since 1970 of `2026-01-31`.
@@ -55,9 +58,14 @@ pub(crate) fn parse_date(text: &str) -> Option<i64> {
     let year = digits(year, 4)?;
     let month = digits(month, 2)?;
     let day = digits(day, 2)?;
+
     let years = year - i64::from(month <= 2);
     let leap_days = years.div_euclid(4) - years.div_euclid(100) + years.div_euclid(400);
-    let days = years * 365 + leap_days + (153 * ((month + 9) % 12) + 2) / 5 + day - 1 - EPOCH_DAY;
+    let month_from_march = (month + 9) % 12;
+    let day_of_year = (153 * month_from_march + 2) / 5 + day - 1;
+    let days = years * 365 + leap_days + day_of_year - EPOCH_DAY;
+
+    // A date that does not exist, such as February 30, converts back to another one.
     (civil(days) == (year, month, day)).then_some(days)
 }
 
@@ -83,6 +91,7 @@ pub(crate) fn parse_timestamp(text: &str) -> Option<(i64, u32)> {
     if let Some(local) = text.strip_suffix(['Z', 'z']) {
         return parse_local_timestamp(local);
     }
+
     let (local, zone) = text.split_at_checked(text.len().checked_sub(6)?)?;
     let minutes = match zone.split_at_checked(1)? {
         ("+", offset) => parse_minutes(offset)?,
@@ -99,20 +108,21 @@ fn parse_minutes(text: &str) -> Option<i64> {
     (hour < 24 && minute < 60).then_some(hour * 60 + minute)
 }
 
-/// The year, month and day.
+/// The year, month and day of a day since 1970, by Howard Hinnant's `civil_from_days`.
 fn civil(days: i64) -> (i64, i64, i64) {
     let era = (days + EPOCH_DAY).div_euclid(DAYS_PER_400_YEARS);
-    let of_era = (days + EPOCH_DAY).rem_euclid(DAYS_PER_400_YEARS);
-    let year = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year + year / 4 - year / 100);
-    let from_march = (5 * of_year + 2) / 153;
-    let month = (from_march + 2) % 12 + 1;
-    (era * 400 + year + i64::from(month <= 2), month, of_year - (153 * from_march + 2) / 5 + 1)
+    let day_of_era = (days + EPOCH_DAY).rem_euclid(DAYS_PER_400_YEARS);
+    let year = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+    let day_of_year = day_of_era - (365 * year + year / 4 - year / 100);
+    let month_from_march = (5 * day_of_year + 2) / 153;
+    let month = (month_from_march + 2) % 12 + 1;
+    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
+    (era * 400 + year + i64::from(month <= 2), month, day)
 }
 
 fn digits(text: &str, count: usize) -> Option<i64> {
     let is_valid = text.len() == count && text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| is_valid)
+    if is_valid { text.parse().ok() } else { None }
 }
 
 /// Appends the last `count` (at most 9) digits of a number that is not negative.

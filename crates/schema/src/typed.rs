@@ -13,6 +13,7 @@ mod mongodb;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 pub use self::connect::{JsonLayout, KeyField, split_envelope};
 use self::exact::Exact;
@@ -25,6 +26,10 @@ pub(crate) const LEVELS_MAX: usize = 16;
 const MEMORY_MAX: usize = 32 << 20;
 /// The values of a sample. A small schema can describe a huge tree.
 const SAMPLE_VALUES_MAX: usize = 10_000;
+/// The years 1 to 9999, which readers of tables can show, in days since 1970.
+const SHOWN_DAYS: Range<i64> = -719_162..2_932_897;
+/// The same years in microseconds since 1970.
+const SHOWN_MICROS: Range<i128> = -62_135_596_800_000_000..253_402_300_800_000_000;
 
 /// A value. It borrows from its payload and its schema.
 #[derive(Clone, Debug, PartialEq)]
@@ -46,7 +51,7 @@ pub enum Datum<'a> {
     },
     /// Days since 1970, in the years 1 to 9999.
     Date(i32),
-    /// In the same years.
+    /// Microseconds since 1970, in the years 1 to 9999.
     Timestamp {
         micros: i64,
         has_zone: bool,
@@ -74,11 +79,11 @@ pub struct Refined<'a> {
 /// A field of a struct with its value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Member<'a> {
-    /// Its name.
+    /// The name of the field.
     pub name: Cow<'a, str>,
-    /// What else identifies it.
+    /// The aliases or the number that identify the field after a renaming.
     pub origin: Origin<'a>,
-    /// Its value.
+    /// The value of the field.
     pub value: Datum<'a>,
 }
 
@@ -114,7 +119,7 @@ impl<'a> Datum<'a> {
     /// A timestamp; `None` outside the years 1 to 9999, which readers cannot show.
     #[must_use]
     pub fn timestamp(micros: i128, has_zone: bool) -> Option<Self> {
-        let is_shown = (-62_135_596_800_000_000..253_402_300_800_000_000).contains(&micros);
+        let is_shown = SHOWN_MICROS.contains(&micros);
         is_shown.then_some(Self::Timestamp { micros: micros as i64, has_zone })
     }
 
@@ -159,7 +164,7 @@ impl<'a> Datum<'a> {
     }
 
     pub(crate) fn date(days: i64) -> Option<Self> {
-        (-719_162..=2_932_896).contains(&days).then_some(Self::Date(days as i32))
+        SHOWN_DAYS.contains(&days).then_some(Self::Date(days as i32))
     }
 
     /// A decimal from its two's complement; `None` if it has more than `precision` or 38 digits.
@@ -172,7 +177,7 @@ impl<'a> Datum<'a> {
     }
 
     pub(crate) fn scaled(unscaled: i128, precision: u32, scale: u32) -> Option<Self> {
-        let fits = (1..=38).contains(&precision)
+        let fits = (1..=exact::DIGITS_MAX).contains(&precision)
             && scale <= precision
             && unscaled.unsigned_abs() < 10_u128.pow(precision);
         fits.then_some(Self::Decimal { unscaled, precision, scale })
@@ -181,13 +186,17 @@ impl<'a> Datum<'a> {
     /// Of equal keys, the last one counts.
     pub(crate) fn map(mut entries: Vec<(Self, Self)>) -> Self {
         if entries.len() > 1 {
-            let mut last = BTreeMap::new();
+            let mut last_index_by_key = BTreeMap::new();
             for (index, (key, _)) in entries.iter().enumerate() {
-                last.insert(key.as_key(), index);
+                last_index_by_key.insert(key.as_key(), index);
             }
+
             let mut is_kept = vec![false; entries.len()];
-            last.into_values()
-                .for_each(|index| is_kept.get_mut(index).into_iter().for_each(|kept| *kept = true));
+            for index in last_index_by_key.into_values() {
+                if let Some(kept) = is_kept.get_mut(index) {
+                    *kept = true;
+                }
+            }
             let mut is_kept = is_kept.into_iter();
             entries.retain(|_| is_kept.next() == Some(true));
         }

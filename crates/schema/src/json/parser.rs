@@ -13,7 +13,7 @@ const NUMBER_MAX: usize = 1_000;
 /// Whether `//` and `/* */` count as white space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Comments {
-    /// They do.
+    /// Comments are skipped, as in Avro schemas.
     Accepted,
     /// Standard JSON.
     Rejected,
@@ -51,6 +51,7 @@ impl<'t> Parser<'t> {
         if self.values > VALUES_MAX {
             return Err(Error::limit(format!("the text has more than {VALUES_MAX} values")));
         }
+
         let line = self.line;
         let value = match self.rest.as_bytes().first() {
             Some(b'{') => self.object(descend(depth)?)?,
@@ -86,10 +87,11 @@ impl<'t> Parser<'t> {
             if !self.take(":") {
                 return Err(self.expected("`:` after the key"));
             }
+
             let value = self.value(depth)?;
             let place = *places.entry(key.clone()).or_insert(members.len());
             match members.get_mut(place) {
-                Some(member) => member.1 = value,
+                Some((_, earlier)) => *earlier = value,
                 None => members.push((key, value)),
             }
         }
@@ -99,11 +101,14 @@ impl<'t> Parser<'t> {
 
     /// Moves past the opening bracket or a comma to the next entry, or past the closing bracket.
     fn has_entry(&mut self, is_first: bool, close: &str) -> Result<bool, Error> {
-        self.advance(usize::from(is_first));
+        if is_first {
+            self.advance(1);
+        }
         self.skip_space()?;
         if self.take(close) {
             return Ok(false);
         }
+
         let line = self.line;
         if !is_first && !self.take(",") {
             return Err(self.expected(&format!("`,` or `{close}`")));
@@ -123,6 +128,7 @@ impl<'t> Parser<'t> {
         if text.len() > NUMBER_MAX {
             return Err(Error::limit(format!("a number has more than {NUMBER_MAX} characters")));
         }
+
         let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
         let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
         let mantissa = mantissa.strip_prefix('-').unwrap_or(mantissa);
@@ -151,7 +157,8 @@ impl<'t> Parser<'t> {
                 }
                 _ => {
                     return Err(Error::invalid(
-                        "a string contains a tab or another control character; write it as an escape such as \\t",
+                        "a string contains a tab or another control character; write it as an \
+                         escape such as \\t",
                     ));
                 }
             }
@@ -188,7 +195,7 @@ impl<'t> Parser<'t> {
 
     fn code_unit(&mut self) -> Option<u16> {
         let digits = self.advance(4);
-        u16::from_str_radix(digits, 16).ok().filter(|_| !digits.starts_with('+'))
+        if digits.starts_with('+') { None } else { u16::from_str_radix(digits, 16).ok() }
     }
 
     fn skip_space(&mut self) -> Result<(), Error> {

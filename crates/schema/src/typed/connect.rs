@@ -95,11 +95,13 @@ impl Layout {
                 schema.get(key).map_or(Self::Text, |inner| Self::of_connect(inner, levels + 1)),
             )
         };
+
         if let Some(meaning) =
             text("name").and_then(|name| Meaning::of_connect(name, schema.get("parameters")))
         {
             return Self::Logical(meaning);
         }
+
         match text("type").unwrap_or_default() {
             "struct" if text("name") == Some(VARIABLE_DECIMAL) => Self::VariableDecimal,
             "boolean" => Self::Boolean,
@@ -117,22 +119,21 @@ impl Layout {
             "struct" => {
                 let fields =
                     schema.get("fields").and_then(Json::as_array).unwrap_or_default().iter();
-                Self::object(fields.filter_map(|one| {
-                    Some((
-                        one.get("field")?.as_str()?.to_owned(),
-                        Self::of_connect(one, levels + 1),
-                    ))
+                Self::object(fields.filter_map(|field| {
+                    let name = field.get("field")?.as_str()?.to_owned();
+                    Some((name, Self::of_connect(field, levels + 1)))
                 }))
             }
             _ => Self::Text,
         }
     }
 
-    /// See [`KeyField::value`]. The number 7 equals the string "7", because Protobuf's JSON has quotes around a long.
+    /// A text that is the same for equal values of different types; `None` for null. The number 7
+    /// equals the string "7", because Protobuf's JSON has quotes around a long.
     fn comparable<'a>(&self, text: &'a str) -> Option<Cow<'a, str>> {
         let is_logical = matches!(self, Self::Logical(_) | Self::VariableDecimal);
         let logical =
-            is_logical.then(|| self.value(text, &mut Allowance::of_payload()).ok()).flatten();
+            if is_logical { self.value(text, &mut Allowance::of_payload()).ok() } else { None };
         let number = match logical.as_ref().map(Datum::typed) {
             Some(Datum::Decimal { unscaled, scale, .. }) => Some(Exact::new(*unscaled, *scale)),
             Some(Datum::Date(days)) => {
@@ -144,6 +145,7 @@ impl Layout {
             _ if text.bytes().all(|byte| byte.is_ascii_digit()) => return Some(text.into()),
             _ => Exact::parse(text),
         };
+
         Some(match number {
             Some(number) => number.to_string().into(),
             None => string(text).unwrap_or(text.into()),
@@ -160,10 +162,13 @@ impl Layout {
 /// The schema and the payload of a value from the JSON converter of Kafka Connect. Another value is its own payload.
 #[must_use]
 pub fn split_envelope(bytes: &[u8]) -> (Option<&str>, &[u8]) {
-    let all = str::from_utf8(bytes)
+    let members = str::from_utf8(bytes)
         .ok()
         .and_then(|text| entries(text, &mut Allowance::of_sample()).ok())
         .unwrap_or_default();
-    let find = |name: &str| all.iter().find(|(key, _)| key == name).map(|(_, text)| *text);
-    find("payload").map_or((None, bytes), |payload| (find("schema"), payload.as_bytes()))
+    let find = |name: &str| members.iter().find(|(key, _)| key == name).map(|(_, text)| *text);
+    match find("payload") {
+        Some(payload) => (find("schema"), payload.as_bytes()),
+        None => (None, bytes),
+    }
 }

@@ -14,6 +14,8 @@ const WIDE_SCALE: u32 = 9;
 const SCALE_STEP: u32 = 4;
 /// A double holds each number with this many digits.
 const DOUBLE_DIGITS: u32 = 15;
+/// A double holds each integer up to this one.
+pub(super) const DOUBLE_INTEGER_MAX: u64 = 1 << 53;
 
 /// A decimal number without zeros at the end of its fraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +68,8 @@ impl Exact {
     #[must_use]
     pub fn to_double(self) -> Option<f64> {
         if self.scale == 0 {
-            return (self.unscaled.unsigned_abs() <= 1 << 53).then_some(self.unscaled as f64);
+            let fits = self.unscaled.unsigned_abs() <= u128::from(DOUBLE_INTEGER_MAX);
+            return fits.then_some(self.unscaled as f64);
         }
         if self.digits().max(self.scale) <= DOUBLE_DIGITS {
             // Both operands are exact, so the quotient is the nearest double.
@@ -79,7 +82,7 @@ impl Exact {
     /// `None` for a fraction, and outside the range.
     #[must_use]
     pub fn to_long(self) -> Option<i64> {
-        i64::try_from(self.unscaled).ok().filter(|_| self.scale == 0)
+        if self.scale == 0 { i64::try_from(self.unscaled).ok() } else { None }
     }
 
     /// The unscaled integer for this scale; `None` if digits would be lost.

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer as _, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
+use super::exact::DOUBLE_INTEGER_MAX;
 use super::meaning::{
     Meaning, refine_decimal_struct, sample_of_variable_decimal, variable_decimal,
 };
@@ -66,10 +67,11 @@ impl Layout {
             Self::Base64 => Datum::Binary(Cow::default()),
             Self::Logical(meaning) => meaning.sample(),
             Self::Object(properties) => {
-                let mut all: Vec<_> = properties.iter().collect();
-                all.sort_by_key(|(_, (place, _))| *place);
+                let mut ordered: Vec<_> = properties.iter().collect();
+                ordered.sort_by_key(|(_, (place, _))| *place);
                 Datum::Struct(
-                    all.into_iter()
+                    ordered
+                        .into_iter()
                         .map(|(name, (_, layout))| Member::declared(name, layout.sample()))
                         .collect(),
                 )
@@ -81,19 +83,18 @@ impl Layout {
 
     /// A payload that is an object has fields also if the layout knows none.
     pub fn read<'a>(&self, bytes: &'a [u8]) -> Result<Typed<'a>, Error> {
-        let text = json::without_bom(
-            str::from_utf8(bytes).map_err(|_| Error::invalid("the value is not UTF-8"))?,
-        );
+        let text = str::from_utf8(bytes).map_err(|_| Error::invalid("the value is not UTF-8"))?;
+        let text = json::without_bom(text);
+
         let allowance = &mut Allowance::of_payload();
-        let none = BTreeMap::new();
         let value = match self {
-            _ if !text.trim_start().starts_with('{') => self.value(
-                serde_json::from_str::<&RawValue>(text).map_err(not_json)?.get(),
-                allowance,
-            )?,
+            _ if !text.trim_start().starts_with('{') => {
+                let valid = serde_json::from_str::<&RawValue>(text).map_err(not_json)?;
+                self.value(valid.get(), allowance)?
+            }
             Self::Object(properties) => members(properties, text, allowance)?,
             Self::VariableDecimal => self.value(text.trim(), allowance)?,
-            _ => members(&none, text, allowance)?,
+            _ => members(&BTreeMap::new(), text, allowance)?,
         };
         Ok(Typed { value, omission: None })
     }
@@ -116,6 +117,7 @@ impl Layout {
     ) -> Result<Option<Datum<'a>>, Error> {
         let integer = || text.strip_suffix(".0").unwrap_or(text).parse::<i64>().ok();
         let base64 = || STANDARD.decode(&*string(text)?).ok();
+
         Ok(match (self, text.as_bytes().first()) {
             (_, Some(b'n')) => Some(Datum::Null),
             (Self::Text, _) => Some(Datum::Json(text.into())),
@@ -124,7 +126,7 @@ impl Layout {
                 .map(|number| i32::try_from(number).map_or(Datum::Long(number), Datum::Int)),
             (Self::Long, _) => integer().map(Datum::Long),
             (Self::Double, _) => match scalar(text) {
-                Some(Datum::Integer(number)) if number.unsigned_abs() <= 1 << 53 => {
+                Some(Datum::Integer(number)) if number.unsigned_abs() <= DOUBLE_INTEGER_MAX => {
                     Some(Datum::Double(number as f64))
                 }
                 Some(Datum::String(name)) => non_finite(&name),
@@ -158,11 +160,11 @@ impl Layout {
                 Some(Datum::Json(text.into()).refine(pairs(layout, text, allowance)?))
             }
             (Self::Map(layout), Some(b'{')) => {
-                let all = entries(text, allowance)?.into_iter();
-                let all = all.map(|(key, value)| {
+                let map_entries = entries(text, allowance)?.into_iter();
+                let map_entries = map_entries.map(|(key, value)| {
                     Ok(layout.typed(value, allowance)?.map(|value| (Datum::String(key), value)))
                 });
-                all.collect::<Result<Option<_>, Error>>()?.map(Datum::map)
+                map_entries.collect::<Result<Option<_>, Error>>()?.map(Datum::map)
             }
             _ => None,
         })
@@ -180,9 +182,9 @@ fn members<'a>(
     text: &'a str,
     allowance: &mut Allowance,
 ) -> Result<Datum<'a>, Error> {
-    let all = entries(text, allowance)?;
-    let mut members = Vec::with_capacity(all.len());
-    for (name, text) in all {
+    let fields = entries(text, allowance)?;
+    let mut members = Vec::with_capacity(fields.len());
+    for (name, text) in fields {
         let (origin, value) = match properties.get(&*name) {
             Some((_, layout)) => (Origin::Declared(&[]), layout.value(text, allowance)?),
             None => (Origin::Undeclared, Layout::Unknown.value(text, allowance)?),
@@ -254,8 +256,9 @@ pub(super) fn entries<'a>(
     allowance: &mut Allowance,
 ) -> Result<Vec<Entry<'a>>, Error> {
     let mut parser = serde_json::Deserializer::from_str(text);
-    let all = parser.deserialize_any(Entries(allowance));
-    all.and_then(|all| parser.end().map(|()| all)).map_err(not_json)
+    let entries = parser.deserialize_any(Entries(allowance)).map_err(not_json)?;
+    parser.end().map_err(not_json)?;
+    Ok(entries)
 }
 
 struct Entries<'m>(&'m mut Allowance);
@@ -271,20 +274,20 @@ impl<'a> Visitor<'a> for Entries<'_> {
     }
 
     fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut all = Vec::with_capacity(16);
+        let mut entries = Vec::with_capacity(16);
         while let Some((Key(key), value)) = map.next_entry::<_, &RawValue>()? {
             self.0.add_value().map_err(A::Error::custom)?;
-            all.push((key, value.get()));
+            entries.push((key, value.get()));
         }
-        Ok(all)
+        Ok(entries)
     }
 
     fn visit_seq<A: SeqAccess<'a>>(self, mut items: A) -> Result<Self::Value, A::Error> {
-        let mut all = Vec::new();
+        let mut entries = Vec::new();
         while let Some(item) = items.next_element::<&RawValue>()? {
             self.0.add_value().map_err(A::Error::custom)?;
-            all.push((Cow::default(), item.get()));
+            entries.push((Cow::default(), item.get()));
         }
-        Ok(all)
+        Ok(entries)
     }
 }

@@ -32,15 +32,17 @@ pub(crate) enum Meaning {
 impl Meaning {
     /// The logical type of Kafka Connect or Debezium with this name.
     pub fn of_connect(name: &str, parameters: Option<&Json>) -> Option<Self> {
-        let simple = name.strip_prefix("io.debezium.time.");
+        let debezium_name = name.strip_prefix("io.debezium.time.");
         let timestamp = |digits, has_zone| Self::Timestamp { digits, has_zone };
         let number = |key: &str| parameters?.get(key)?.as_str()?.parse::<i32>().ok();
-        Some(match simple.or_else(|| name.strip_prefix("org.apache.kafka.connect.data."))? {
+        let simple =
+            debezium_name.or_else(|| name.strip_prefix("org.apache.kafka.connect.data."))?;
+        Some(match simple {
             "Date" => Self::Date,
             "Time" => Self::Time { digits: 3 },
             "MicroTime" => Self::Time { digits: 6 },
             "NanoTime" => Self::Time { digits: 9 },
-            "Timestamp" => timestamp(3, simple.is_none()),
+            "Timestamp" => timestamp(3, debezium_name.is_none()),
             "MicroTimestamp" => timestamp(6, false),
             "NanoTimestamp" => timestamp(9, false),
             "ZonedTimestamp" => timestamp(6, true),
@@ -55,7 +57,8 @@ impl Meaning {
         })
     }
 
-    /// The same for a subschema of JSON Schema.
+    /// The logical type of a subschema of JSON Schema: by its `format`, or else by the name of
+    /// Kafka Connect in its `title`.
     pub fn of_json_schema(schema: &Json) -> Option<Self> {
         match schema.get("format").and_then(Json::as_str) {
             Some("date") => Some(Self::Date),

@@ -36,7 +36,10 @@ fn unwrapped(text: &str) -> Option<Datum<'static>> {
         return Some(Datum::Binary(STANDARD.decode(base64).ok()?.into()));
     }
 
-    let (name, value) = wrapper.iter().next().filter(|_| wrapper.len() == 1)?;
+    if wrapper.len() != 1 {
+        return None;
+    }
+    let (name, value) = wrapper.iter().next()?;
     match (name.as_str(), value.as_str()) {
         ("$oid" | "$symbol" | "$uuid", Some(text)) => Some(Datum::String(text.to_owned().into())),
         ("$numberInt" | "$numberLong", Some(text)) => text.parse().ok().map(Datum::Long),
