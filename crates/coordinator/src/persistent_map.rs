@@ -64,11 +64,11 @@ impl<K: Clone + Ord, V: Clone> PersistentMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let found = self.search(key);
+        let position = self.search(key);
         match &mut self.0 {
             Entries::Empty => None,
             Entries::Array(array) => {
-                let index = found.ok()?;
+                let index = position.ok()?;
                 Arc::make_mut(array).get_mut(index).map(|(_, value)| value)
             }
             Entries::Tree(tree) => tree.get_mut(key),
@@ -83,6 +83,7 @@ impl<K: Clone + Ord, V: Clone> PersistentMap<K, V> {
         let Err(index) = self.search(&key) else {
             return self.get_mut(&key).map(|stored| std::mem::replace(stored, value));
         };
+
         let (before, after) = self.array().split_at(index);
         let all = before.iter().cloned().chain([(key, value)]).chain(after.iter().cloned());
         self.0 = match self.len() < ARRAY_MAX {
@@ -103,6 +104,7 @@ impl<K: Clone + Ord, V: Clone> PersistentMap<K, V> {
             }
             return removed;
         }
+
         let (before, rest) = self.array().split_at(self.search(key).ok()?);
         let ((_, removed), after) = rest.split_first()?;
         let removed = removed.clone();
@@ -151,20 +153,23 @@ impl<K: Clone + Ord, V: Clone> PersistentMap<K, V> {
 impl<K: Clone + Ord> PersistentMap<K, usize> {
     /// Returns whether the key is new.
     pub(crate) fn increment(&mut self, key: &K) -> bool {
-        match self.get_mut(key) {
-            Some(count) => *count += 1,
-            None => return self.insert(key.clone(), 1).is_none(),
+        if let Some(count) = self.get_mut(key) {
+            *count += 1;
+            return false;
         }
-        false
+        self.insert(key.clone(), 1);
+        true
     }
 
     /// Returns whether the key was removed, because this was its last use.
     pub(crate) fn decrement(&mut self, key: &K) -> bool {
-        match self.get_mut(key) {
-            Some(count) if *count > 1 => *count -= 1,
-            _ => return self.remove(key).is_some(),
+        if let Some(count) = self.get_mut(key)
+            && *count > 1
+        {
+            *count -= 1;
+            return false;
         }
-        false
+        self.remove(key).is_some()
     }
 }
 

@@ -25,8 +25,11 @@ impl TopicChanges {
         let changed = delta.changed.iter();
         let grown = changed.filter(|topic| topic.new.partitions.len() > topic.old.partitions.len());
         let grown: Vec<_> = grown.map(|topic| Arc::clone(&topic.new)).collect();
-        let is_empty = delta.created.is_empty() && delta.deleted.is_empty() && grown.is_empty();
-        (!is_empty).then(|| Self {
+        if delta.created.is_empty() && delta.deleted.is_empty() && grown.is_empty() {
+            return None;
+        }
+
+        Some(Self {
             batch: image.last_batch(),
             created: delta.created.clone(),
             deleted: delta.deleted.clone(),

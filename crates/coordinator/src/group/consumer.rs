@@ -63,7 +63,7 @@ pub(super) struct Consumer {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Subscription {
     topics: TopicNames,
-    /// Not empty.
+    /// A regular expression for further topics; never the empty string.
     pattern: Option<Arc<str>>,
     assignor: Option<Assignor>,
     classic: Option<Arc<ClassicParameters>>,
@@ -127,21 +127,33 @@ impl Protocol for Consumer {
     fn on_member_changed(&mut self, before: Option<&Member>, after: Option<&Member>) {
         let [old, new] = [before, after].map(|member| Some(&member?.current.assignment));
         self.owned.replace(old, new);
+
         let [old, new] = [before, after].map(|member| Some(&member?.metadata.subscription));
         if old.zip(new).is_some_and(|(old, new)| std::ptr::eq(old, new)) {
             return;
         }
+
         self.topics.replace(old.map(|old| &old.topics), new.map(|new| &new.topics));
-        let [old_pattern, new_pattern] = [old, new].map(|one| one?.pattern.as_ref());
+        let [old_pattern, new_pattern] =
+            [old, new].map(|subscription| subscription?.pattern.as_ref());
         self.patterns.replace_member(old_pattern, new_pattern);
+
         if let Some(old) = old {
-            old.assignor.iter().for_each(|assignor| _ = self.votes.decrement(assignor));
-            old.classic_protocols().for_each(|name| _ = self.classic_protocols.decrement(name));
+            if let Some(assignor) = &old.assignor {
+                self.votes.decrement(assignor);
+            }
+            for name in old.classic_protocols() {
+                self.classic_protocols.decrement(name);
+            }
             self.classic_members -= usize::from(old.classic.is_some());
         }
         if let Some(new) = new {
-            new.assignor.iter().for_each(|assignor| _ = self.votes.increment(assignor));
-            new.classic_protocols().for_each(|name| _ = self.classic_protocols.increment(name));
+            if let Some(assignor) = &new.assignor {
+                self.votes.increment(assignor);
+            }
+            for name in new.classic_protocols() {
+                self.classic_protocols.increment(name);
+            }
             self.classic_members += usize::from(new.classic.is_some());
         }
     }
@@ -180,13 +192,16 @@ impl Protocol for Consumer {
     fn check(group: &ConsumerGroup) {
         let mut derived = Self::default();
         group.members().for_each(|member| derived.on_member_changed(None, Some(member)));
+
         let own = &group.own;
         assert_eq!((&own.owned, &own.votes), (&derived.owned, &derived.votes));
         assert_eq!(own.classic_members, derived.classic_members);
         assert_eq!(own.classic_protocols, derived.classic_protocols);
+
         own.patterns.check(&derived.patterns);
         own.patterns.all_topics().for_each(|topics| derived.topics.replace(None, Some(topics)));
         assert!(own.topics.names().eq(derived.topics.names()), "{own:?}");
+
         let owned = group.members().map(|member| member.current.assignment.iter().count());
         assert_eq!(owned.sum::<usize>(), own.owned.len(), "a partition has one owner");
     }

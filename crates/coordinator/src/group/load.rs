@@ -57,6 +57,8 @@ struct Replayed {
 
 /// Keeps the last record of each key unless it is a tombstone, ordered by key.
 fn keep_last(records: &mut Vec<Replayed>) {
+    // The sort is stable and `dedup_by` keeps the first of equal keys, so the newest record must
+    // come first.
     records.reverse();
     records.sort_by(|one, other| one.key.cmp(&other.key));
     records.dedup_by(|one, other| one.key == other.key);
@@ -80,7 +82,8 @@ impl LoadedRecords {
     pub(super) fn replay(
         &mut self,
         offset: Offset,
-        (group, kind): (GroupId, i16),
+        group: GroupId,
+        kind: i16,
         key: &[u8],
         value: Option<&Bytes>,
     ) {
@@ -106,6 +109,9 @@ impl LoadedRecords {
                 build_group(group, stored(records))?;
             }
         }
+
+        // The other groups have no offsets. They are sorted so that a failing load always reports
+        // the same record.
         for (id, records) in self.0.into_iter().collect::<BTreeMap<_, _>>() {
             let records = stored(records);
             if !records.is_empty() {
@@ -127,8 +133,10 @@ fn build_group(
     };
     let unused: Vec<_> = records.extract_if(.., is_unused).map(|record| record.key).collect();
     group.leftovers = (!unused.is_empty()).then(|| unused.into());
+
     let Some(build) = group_type.map(builder) else { return Ok(()) };
     group.membership = build(&group.id, &records).map_err(|error| {
+        // The error has no offset, so look for the record that fails on its own.
         let fails =
             |record: &&StoredRecord| build(&group.id, std::slice::from_ref(record)).is_err();
         (records.iter().find(fails).map_or(Offset::UNKNOWN, |record| record.offset), error)
@@ -140,9 +148,11 @@ fn build_group(
 fn type_of(group: &Group, records: &[StoredRecord]) -> Option<GroupType> {
     if mutations::take_type_from_first_key() {
         let first = records.iter().min_by_key(|record| record.offset)?;
-        let follows_offset = group.offsets.iter().any(|(_, _, one)| one.record < first.offset);
+        let follows_offset =
+            group.offsets.iter().any(|(_, _, committed)| committed.record < first.offset);
         return GroupType::of_record(first.kind).filter(|_| !follows_offset);
     }
+
     let typed = records.iter().filter_map(|record| {
         let group_type = GroupType::of_record(record.kind)?;
         (record.kind == group_type.group_record()).then_some((record.offset, group_type))

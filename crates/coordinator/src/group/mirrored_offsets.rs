@@ -36,7 +36,8 @@ pub struct CopiedOffset {
 #[derive(Clone, Copy, Debug)]
 pub struct CopyOffsets<'r>(pub &'r [CopiedOffset]);
 
-/// The same, also in place of offsets that were committed in this cluster. The groups must have no members.
+/// Stores offsets of the source, also in place of offsets that were committed in this cluster. The
+/// groups must have no members.
 #[derive(Clone, Copy, Debug)]
 pub struct ReplaceOffsets<'r>(pub &'r [CopiedOffset]);
 
@@ -96,45 +97,46 @@ struct Changes {
 }
 
 impl Changes {
+    /// Appends an offset, or its tombstone, and notes when the batch of the call is full.
     fn store(
         &mut self,
         call: &mut Call<'_>,
         group: &mut Group,
-        key: (&str, PartitionId),
+        topic: &str,
+        partition: PartitionId,
         offset: Option<&CommittedOffset>,
     ) {
-        let record = record::encode_offset(&group.id, key.0, key.1, offset);
-        self.bytes += record.key.len() + record.value.as_ref().map_or(0, |value| value.len());
+        let record = record::encode_offset(&group.id, topic, partition, offset);
+        self.bytes += record.size();
         self.response.has_more = self.bytes >= CALL_BYTES;
         call.append_offset(group, record);
     }
 
     fn copy_all(&mut self, call: &mut Call<'_>, groups: &mut Groups, offsets: &[CopiedOffset]) {
         for copied in offsets {
-            if !self.response.has_more {
-                self.copy(call, groups, copied);
+            if self.response.has_more {
+                break;
             }
+            self.copy(call, groups, copied);
         }
     }
 
     fn copy(&mut self, call: &mut Call<'_>, groups: &mut Groups, copied: &CopiedOffset) {
         let CopiedOffset { group: id, tp, offset, metadata } = copied;
         let image = call.image;
-        let topic = image.topic(tp.topic_id).filter(|topic| topic.written_by().is_some());
-        let Some(topic) = topic.filter(|topic| topic.partitions.get(tp.partition).is_some()) else {
+        let Some(topic) = image.topic(tp.topic_id) else { return };
+        let is_mirrored = topic.written_by().is_some();
+        if !is_mirrored || topic.partitions.get(tp.partition).is_none() {
             return;
-        };
+        }
+
         if *offset < 0 {
-            let is_copy = |group: &Group| {
-                group.offsets.get(&topic.name, tp.partition).is_some_and(|old| {
-                    self.replaces_own || (old.is_copied && !has_moved(call, group))
-                })
-            };
-            if let Some(group) = groups.get_mut(id).filter(|group| is_copy(group)) {
-                self.store(call, group, (&topic.name, tp.partition), None);
+            if let Some(group) = groups.get_mut(id) {
+                self.copy_deletion(call, group, &topic.name, tp.partition);
             }
             return;
         }
+
         let limit = final_offset(call, *tp).filter(|limit| offset > limit);
         let new = CommittedOffset {
             record: call.next_offset(),
@@ -146,33 +148,70 @@ impl Changes {
             expires_at: None,
             is_copied: true,
         };
+
         if let Some(group) = groups.get(id) {
-            let old = group.offsets.get(&topic.name, tp.partition);
-            let stays = |old: &CommittedOffset| {
-                // Renewed in time, because the group has no members here that would keep its offsets.
-                let renewal = old.expiry_time(old.committed_at, call.config.offsets_retention / 2);
-                let is_same = (old.offset, &old.metadata) == (new.offset, &new.metadata)
-                    && call.now.wall < renewal;
-                let is_replaced = self.replaces_own || mutations::overwrite_local_commits();
-                if old.is_copied { is_same } else { !is_replaced }
-            };
-            if old.filter(|old| old.is_valid(Some(tp.topic_id))).is_some_and(stays)
-                || group.offsets.is_unstable(&topic.name, tp.partition)
-                || group.membership.group_type() == GroupType::Share
-            {
+            if !self.should_store(call, group, &topic.name, tp.partition, &new) {
                 return;
             }
         } else if let Err(code) = call.create_group(groups, id) {
             self.response.error = Some(code);
             return;
         }
+
         let Some(group) = groups.get_mut(id) else { return };
-        self.store(call, group, (&topic.name, tp.partition), Some(&new));
+        self.store(call, group, &topic.name, tp.partition, Some(&new));
         if limit.is_some() {
             *self.response.lowered.entry(tp.topic_id).or_default() += 1;
         }
     }
 
+    /// Deletes an offset that the source has deleted.
+    fn copy_deletion(
+        &mut self,
+        call: &mut Call<'_>,
+        group: &mut Group,
+        topic: &str,
+        partition: PartitionId,
+    ) {
+        let Some(old) = group.offsets.get(topic, partition) else { return };
+
+        // Without the request of an operator, only a copy is deleted, and only while no consumer in
+        // this cluster can depend on it.
+        if self.replaces_own || (old.is_copied && !has_moved(call, group)) {
+            self.store(call, group, topic, partition, None);
+        }
+    }
+
+    /// Whether the copy `new` is to be written in an existing group.
+    fn should_store(
+        &self,
+        call: &Call<'_>,
+        group: &Group,
+        topic: &str,
+        partition: PartitionId,
+        new: &CommittedOffset,
+    ) -> bool {
+        // An unstable offset is being committed in this cluster, and a share group has no offsets.
+        if group.offsets.is_unstable(topic, partition)
+            || group.membership.group_type() == GroupType::Share
+        {
+            return false;
+        }
+
+        let old = group.offsets.get(topic, partition);
+        let Some(old) = old.filter(|old| old.is_valid(Some(new.topic_id))) else { return true };
+        if !old.is_copied {
+            return self.replaces_own || mutations::overwrite_local_commits();
+        }
+
+        // An unchanged copy is renewed before it expires, because the group has no members here
+        // that would keep its offsets.
+        let renewal = old.expiry_time(old.committed_at, call.config.offsets_retention / 2);
+        old.offset != new.offset || old.metadata != new.metadata || call.now.wall >= renewal
+    }
+
+    /// Lowers offsets to the final offset of their partition. New records get the offsets from
+    /// there on, and a consumer with a higher offset would skip them.
     fn lower(&mut self, call: &mut Call<'_>, groups: &mut Groups, topics: &BTreeSet<TopicId>) {
         let mut above = Vec::new();
         for group in groups.values() {
@@ -181,8 +220,9 @@ impl Changes {
                     continue;
                 };
                 let limit = final_offset(call, TopicPartition { topic_id, partition });
-                if let Some(offset) =
-                    limit.filter(|limit| old.offset > *limit && topics.contains(&topic_id))
+                if let Some(offset) = limit
+                    && old.offset > offset
+                    && topics.contains(&topic_id)
                     && old.is_valid(Some(topic_id))
                 {
                     let new = CommittedOffset { offset, topic_id, leader_epoch: -1, ..old.clone() };
@@ -190,11 +230,13 @@ impl Changes {
                 }
             }
         }
+
         for (id, topic, partition, new) in above {
-            let Some(group) = groups.get_mut(&id).filter(|_| !self.response.has_more) else {
+            let Some(group) = groups.get_mut(&id) else { return };
+            if self.response.has_more {
                 return;
-            };
-            self.store(call, group, (&topic, partition), Some(&new));
+            }
+            self.store(call, group, &topic, partition, Some(&new));
             *self.response.lowered.entry(new.topic_id).or_default() += 1;
         }
     }
@@ -205,7 +247,10 @@ impl Changes {
 fn has_moved(call: &Call<'_>, group: &Group) -> bool {
     let is_promoted = |id| call.image.topic(id).is_some_and(|topic| topic.written_by().is_none());
     !group.membership.is_empty()
-        || group.offsets.iter().any(|(.., one)| !one.is_copied || is_promoted(one.topic_id))
+        || group
+            .offsets
+            .iter()
+            .any(|(.., offset)| !offset.is_copied || is_promoted(offset.topic_id))
 }
 
 /// The final offset of a partition whose topic is not promoted yet, or its end during a restore.
@@ -256,6 +301,7 @@ impl Request<GroupShard> for ReplaceOffsets<'_> {
             if affected.any(|group| !group.membership.is_empty()) {
                 return call.respond(id, self.error_response(ErrorCode::NonEmptyGroup, 0));
             }
+
             let mut changes = Changes { replaces_own: true, ..Changes::default() };
             changes.copy_all(call, groups, self.0);
             call.respond(id, changes.response);
@@ -281,12 +327,15 @@ impl Request<GroupShard> for ListCopies<'_> {
             let mut copies = Vec::new();
             for group in groups.values() {
                 let has_moved = has_moved(call, group);
-                let offsets = group.offsets.iter().filter(|(.., it)| self.0.contains(&it.topic_id));
-                copies.extend(offsets.map(|(_, partition, it)| MirroredOffset {
+                let offsets = group
+                    .offsets
+                    .iter()
+                    .filter(|(.., committed)| self.0.contains(&committed.topic_id));
+                copies.extend(offsets.map(|(_, partition, committed)| MirroredOffset {
                     group: Arc::clone(&group.id),
-                    tp: TopicPartition { topic_id: it.topic_id, partition },
-                    offset: it.offset,
-                    is_copied: it.is_copied,
+                    tp: TopicPartition { topic_id: committed.topic_id, partition },
+                    offset: committed.offset,
+                    is_copied: committed.is_copied,
                     has_moved,
                 }));
             }

@@ -28,7 +28,9 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(super) use admission::{Identity, JOIN_EPOCH, STATIC_LEAVE_EPOCH, find, find_mut, open};
+pub(super) use admission::{
+    Identity, JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH, find, find_mut, open,
+};
 use bytes::Bytes;
 use chronik_metadata::Topic;
 use chronik_types::{ErrorCode, PartitionId};

@@ -42,7 +42,8 @@ pub enum PatternError {
     Syntax(&'static str),
     /// The pattern is valid, but exceeds a limit.
     #[error(
-        "the expression is too long or too complex; use fewer repetitions and alternatives, or subscribe to topics by name"
+        "the expression is too long or too complex; use fewer repetitions and alternatives, or \
+         subscribe to topics by name"
     )]
     TooComplex,
 }
@@ -57,6 +58,7 @@ impl TopicPattern {
             return Err(PatternError::TooComplex);
         }
         let whole = vec![Hir::look(Look::Start), parser::parse(pattern)?, Hir::look(Look::End)];
+
         let limits = thompson::Config::new()
             .utf8(false)
             .which_captures(WhichCaptures::None)
@@ -65,6 +67,7 @@ impl TopicPattern {
             .configure(limits)
             .build_from_hir(&Hir::concat(whole))
             .map_err(|_| PatternError::TooComplex)?;
+
         let is_small = nfa.states().len() <= SMALL_NFA_STATES;
         let dfa = DFA::builder()
             .configure(DFA::config().match_kind(MatchKind::All).cache_capacity(DFA_BYTES_MAX))
@@ -104,6 +107,7 @@ fn build_all_states(dfa: &DFA) -> Option<()> {
     let empty_bytes = cache.memory_usage();
     let start =
         dfa.start_state_forward(&mut cache, &Input::new("").anchored(Anchored::Yes)).ok()?;
+
     let mut seen = BTreeSet::from([start]);
     let mut pending = vec![start];
     while let Some(state) = pending.pop() {

@@ -29,25 +29,22 @@ impl Request<GroupShard> for EmptyGroups {
 
             let mut bytes = 0;
             for name in names {
-                let Some(group) = groups.get_mut(&name).filter(|_| bytes < CALL_BYTES) else {
+                let Some(group) = groups.get_mut(&name) else { break };
+                if bytes >= CALL_BYTES {
                     break;
-                };
+                }
+
                 let earlier = call.effects.records.len();
                 group.membership.remove_all_members(call, RebalanceCause::Restored);
-                bytes += call.effects.records.iter().skip(earlier).map(size).sum::<usize>();
+                bytes += call.effects.records.iter().skip(earlier).map(Record::size).sum::<usize>();
             }
-            call.respond(
-                id,
-                OffsetsChanged { has_more: bytes >= CALL_BYTES, ..OffsetsChanged::default() },
-            );
+
+            let has_more = bytes >= CALL_BYTES;
+            call.respond(id, OffsetsChanged { has_more, ..OffsetsChanged::default() });
         })
     }
 
     fn error_response(&self, code: ErrorCode, _: i16) -> OffsetsChanged {
         OffsetsChanged { error: Some(code), ..OffsetsChanged::default() }
     }
-}
-
-fn size(record: &Record) -> usize {
-    record.key.len() + record.value.as_ref().map_or(0, |value| value.len())
 }

@@ -77,7 +77,7 @@ impl Shard for GroupShard {
                 ReplayError::Inconsistent(format!("group {group} was written in a transaction")),
             ),
             DecodedRecord::Group { group, kind } => {
-                self.loaded.replay(offset, (group, kind), key, value);
+                self.loaded.replay(offset, group, kind, key, value);
                 Ok(())
             }
             DecodedRecord::Offset { group: id, topic, partition, value } => {

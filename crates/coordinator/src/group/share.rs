@@ -101,7 +101,9 @@ impl Protocol for Share {
         Some("Stable")
     }
 
-    /// The state is deleted first, or a new group would inherit it. If there is some again, the client repeats its request.
+    /// The state of all share partitions must be deleted before the group, or a new group with this
+    /// ID would inherit it. If partitions are listed again, the error makes the client repeat its
+    /// request.
     fn validate_delete(&self) -> Result<(), ErrorCode> {
         if self.lists == Lists::default() {
             Ok(())

@@ -103,7 +103,10 @@ impl Streams {
     /// The topology with its layout, if its tasks can be assigned.
     fn ready_layout(&self) -> Option<(&Topology, &Layout)> {
         let layout = (*self.topics.as_ref()?.layout).as_ref().ok()?;
-        Some((self.topology.as_deref()?, layout)).filter(|_| layout.is_ready())
+        if !layout.is_ready() {
+            return None;
+        }
+        Some((self.topology.as_deref()?, layout))
     }
 }
 
@@ -155,13 +158,12 @@ impl Protocol for Streams {
     fn refresh(group: &mut StreamsGroup, call: &mut Call<'_>) -> i64 {
         let Some(topology) = group.own.topology.clone() else { return 0 };
         let known = group.own.topics.take();
-        let mut names = known.as_ref().map(|known| known.names.clone()).unwrap_or_else(|| {
-            let internal = topology.internal_topics().map(|topic| &*topic.name);
-            let mut names = SubscribedTopics::default();
-            names.replace(None, Some(&topic_names(topology.inputs().chain(internal))));
-            names
-        });
+        let mut names = match &known {
+            Some(known) => known.names.clone(),
+            None => topics_of(&topology),
+        };
         let hash = names.hash(call);
+
         let layout = match known.filter(|known| known.hash == hash) {
             Some(known) => Arc::clone(&known.layout),
             None => {
@@ -172,6 +174,7 @@ impl Protocol for Streams {
         };
         group.own.topics = Some(Arc::new(LaidOutTopics { names, hash, layout }));
         group.own.validated_epoch = group.own.ready_layout().map(|_| topology.epoch());
+
         if group.member_count() == 0 {
             group.own.topics = None;
             group.own.shutdown_requester = None;
@@ -207,7 +210,8 @@ impl Protocol for Streams {
 
     fn activate(group: &mut StreamsGroup, call: &mut Call<'_>) {
         if group.member_count() > 0 {
-            // The previous coordinator has given other meanings to small epochs.
+            // This epoch is not stored. Counting from 0 again could repeat an epoch that a member
+            // has from the previous coordinator, so it starts at a number from the clock.
             group.own.endpoints_epoch = call.now.wall.0.rem_euclid(i32::MAX.into()) as i32;
         }
     }
@@ -225,4 +229,12 @@ impl Protocol for Streams {
         group.own.holders.check(group);
         assert!(group.own.offsets.keys().all(|id| group.member(id).is_some()));
     }
+}
+
+/// The input topics and the internal topics of a topology.
+fn topics_of(topology: &Topology) -> SubscribedTopics {
+    let internal = topology.internal_topics().map(|topic| &*topic.name);
+    let mut topics = SubscribedTopics::default();
+    topics.replace(None, Some(&topic_names(topology.inputs().chain(internal))));
+    topics
 }

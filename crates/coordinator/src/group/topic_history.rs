@@ -29,6 +29,7 @@ impl TopicHistory {
         if changes.batch <= self.changed_at {
             return;
         }
+
         self.changed_at = changes.batch;
         for topic in &changes.created {
             if self.created.len() == CREATED_MAX
@@ -47,7 +48,10 @@ impl TopicHistory {
 
     /// The topics that were created after a batch, the newest first; `None` if some are forgotten.
     pub(super) fn created_after(&self, batch: BatchId) -> Option<Vec<Arc<str>>> {
+        if batch < self.complete_after {
+            return None;
+        }
         let later = self.created.iter().rev().take_while(|(created_at, _)| *created_at > batch);
-        (batch >= self.complete_after).then(|| later.map(|(_, name)| Arc::clone(name)).collect())
+        Some(later.map(|(_, name)| Arc::clone(name)).collect())
     }
 }

@@ -114,13 +114,13 @@ pub enum Outcome {
 /// The state of a share partition without its ranges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateSummary {
-    /// See [`StoredState::epoch`].
+    /// The initialization that the state belongs to.
     pub epoch: StateEpoch,
     /// The leader epoch of the last write; [`LeaderEpoch::NONE`] if no leader has opened the state.
     pub leader_epoch: LeaderEpoch,
-    /// See [`StoredState::start`].
+    /// The records below this offset are complete. `None` until a start offset is chosen.
     pub start: Option<Offset>,
-    /// See [`StoredState::completed`].
+    /// The number of complete records from the start offset on.
     pub completed: i64,
 }
 
@@ -131,6 +131,6 @@ pub struct SharePosition {
     pub key: SharePartitionKey,
     /// The start offset.
     pub start: Offset,
-    /// See [`StoredState::completed`].
+    /// The number of complete records from the start offset on.
     pub completed: i64,
 }

@@ -43,7 +43,10 @@ impl Request<ShareStateShard> for StateRequests<'_> {
         let mut call = Call { shard, ctx, effects: Effects::default() };
         let outcomes = self.0.iter().map(|request| call.execute(request)).collect();
         let mut effects = call.effects;
-        // A write without a record is a check or is refused. At worst its leader then opens the state again.
+
+        // Only writes without a record are answered at once: they are checks of the epochs, or were
+        // refused. If a failover reverts the reason of a refusal, the partition leader merely opens
+        // the state again.
         let is_write = |request: &&StateRequest| matches!(request.operation, Operation::Write(_));
         if !effects.records.is_empty() || !self.0.iter().all(is_write) {
             effects.release = Release::WhenReplicated;
@@ -85,14 +88,19 @@ impl Call<'_> {
         if mutations::forget_share_leader_epoch() {
             return Ok(partition.state.clone());
         }
-        // Without an earlier leader, the start offset is the choice of an operator.
+
+        // All stored state is for records up to `last_epoch`. Where it reaches into a later epoch,
+        // the log was truncated and has other records at these offsets, which must be delivered.
+        // Without an earlier leader, the start offset is the choice of an operator, and stays.
         if last_epoch != LeaderEpoch::NONE
             && let Some((_, end)) = open.epoch_starts.iter().find(|(epoch, _)| *epoch > last_epoch)
         {
             partition.state.truncate(*end);
         }
+
         partition.leader_epoch = open.leader_epoch;
-        // Also in the same epoch: the record proves that this shard still has the latest state.
+        // The snapshot is written even in the same leader epoch: its replication proves that this
+        // shard still has the latest state.
         partition.write_snapshot(key, self.ctx, &mut self.effects);
         Ok(partition.state.clone())
     }
@@ -110,6 +118,7 @@ impl Call<'_> {
         if write.change == StateChange::default() {
             return Ok(());
         }
+
         partition.leader_epoch = write.leader_epoch;
         partition.state.merge(&write.change);
         if partition.updates >= self.shard.config.updates_per_snapshot {
@@ -127,13 +136,17 @@ impl Call<'_> {
         if old.map(|old| old.state.epoch) != replace.expected {
             return Err(ErrorCode::FencedStateEpoch);
         }
+
         let Some(new) = replace.new else {
+            // The checks above show that the current group coordinator deletes exactly the state
+            // that it has read, and not a later initialization.
             if old.is_some() {
                 self.shard.partitions.remove(key);
                 self.effects.records.push(record::tombstone(key));
             }
             return Ok(());
         };
+
         // State whose topic is not in the image counts as that of a deleted topic.
         if self.ctx.image.partition(key.tp).is_none() {
             return Err(ErrorCode::UnknownTopicOrPartition);
@@ -141,6 +154,9 @@ impl Call<'_> {
         if !(StateChange { start: new.start, ranges: Vec::new() }).is_valid() {
             return Err(ErrorCode::InvalidRequest);
         }
+
+        // The new state epoch must differ from the old one even if the clock has not advanced,
+        // because it fences the partition leader.
         let after_old = replace.expected.map(|old| Timestamp(old.created.0.saturating_add(1)));
         let created = self.ctx.now.wall.max(after_old.unwrap_or(Timestamp::NONE));
         let epoch = StateEpoch { group_epoch: new.group_epoch, created };

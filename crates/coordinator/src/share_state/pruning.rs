@@ -49,12 +49,16 @@ impl Request<ShareStateShard> for RequiredOffset {
 }
 
 impl ShareStateShard {
+    /// The offset of the oldest snapshot that is the last one of its share partition.
     fn required_offset(&self, ctx: CallContext<'_>) -> Offset {
         let snapshots = self.partitions.values().map(|partition| partition.snapshot_offset);
         snapshots.min().unwrap_or(ctx.log_end)
     }
 
     /// Writes tombstones for the share partitions whose topics have been deleted.
+    ///
+    /// State is only created for a partition that is in the image, so a missing partition belongs
+    /// to a deleted topic. A new topic with its name has another ID.
     pub(super) fn remove_deleted_topics(&mut self, ctx: CallContext<'_>) -> Effects {
         let keys = self.partitions.keys();
         let deleted = keys.filter(|key| ctx.image.partition(key.tp).is_none()).cloned().collect();
@@ -68,15 +72,21 @@ impl ShareStateShard {
     /// therefore writes nothing.
     pub(super) fn repeat_old_snapshots(&mut self, ctx: CallContext<'_>) -> Effects {
         let required = usize::try_from(ctx.log_end.since(self.required_offset(ctx))).unwrap_or(0);
-        let old = self.partitions.iter().filter(|(_, it)| it.snapshot_offset < self.last_round);
-        let old: Vec<_> = match required > 2 * self.partitions.len() {
-            true => old.map(|(key, _)| key.clone()).collect(),
-            false => Vec::new(),
-        };
+        let mut old = Vec::new();
+        if required > 2 * self.partitions.len() {
+            for (key, partition) in self.partitions.iter() {
+                if partition.snapshot_offset < self.last_round {
+                    old.push(key.clone());
+                }
+            }
+        }
+
+        // A round can take several calls, and ends with the first that has nothing to write.
         if old.is_empty() {
             self.last_round = ctx.log_end;
             self.timers.set(Timer::Snapshots, ctx.now.monotonic.after(SNAPSHOT_INTERVAL));
         }
+
         self.write_batch(Timer::Snapshots, ctx, old, |shard, key, effects| {
             if let Some(partition) = shard.partitions.get_mut(key) {
                 partition.write_snapshot(key, ctx, effects);
@@ -97,12 +107,13 @@ impl ShareStateShard {
         for key in keys {
             write(self, &key, &mut effects);
             if let Some(record) = effects.records.last() {
-                bytes += record.key.len() + record.value.as_ref().map_or(0, |value| value.len());
+                bytes += record.size();
             }
             if bytes >= BATCH_BYTES {
                 break;
             }
         }
+
         if !effects.records.is_empty() {
             self.timers.set(timer, ctx.now.monotonic);
             effects.release = Release::WhenReplicated;

@@ -75,14 +75,20 @@ fn encode_key(SharePartitionKey { group, tp }: &SharePartitionKey, version: i16)
 
 /// Only tools read this field; a load counts the ranges.
 fn complete_count(state: &StoredState) -> i32 {
-    state.start.and_then(|_| i32::try_from(state.completed()).ok()).unwrap_or(-1)
+    if state.start.is_none() {
+        return -1;
+    }
+    i32::try_from(state.completed()).unwrap_or(-1)
 }
 
 fn batches(ranges: &[StoredRange]) -> Vec<StateBatch> {
     let batch = |range: &StoredRange| StateBatch {
         first_offset: range.first.0,
         last_offset: range.last.0,
-        delivery_state: STATES.iter().find(|it| it.1 == range.state).map_or(0, |it| it.0),
+        delivery_state: STATES
+            .iter()
+            .find(|(_, state)| *state == range.state)
+            .map_or(0, |(number, _)| *number),
         delivery_count: range.delivery_count,
     };
     ranges.iter().map(batch).collect()
@@ -98,6 +104,7 @@ pub(super) fn decode(
         DecodeError::UnsupportedVersion(version) => ReplayError::UnknownType(version),
         error => error.into(),
     })?;
+
     let record = match (version, value) {
         (_, None) => StateRecord::Tombstone,
         (ShareStateKey::SNAPSHOT, Some(value)) => {
@@ -121,19 +128,22 @@ pub(super) fn decode(
             StateRecord::Update(LeaderEpoch(value.leader_epoch), change)
         }
     };
+
     let tp = TopicPartition { topic_id: TopicId(key.topic_id), partition: key.partition };
     Ok((SharePartitionKey { group: key.group_id.as_ref().into(), tp }, record))
 }
 
 fn change(start: i64, batches: &[StateBatch]) -> Result<StateChange, ReplayError> {
     let range = |batch: &StateBatch| {
+        let &(_, state) = STATES.iter().find(|(number, _)| *number == batch.delivery_state)?;
         Some(StoredRange {
             first: Offset(batch.first_offset),
             last: Offset(batch.last_offset),
-            state: STATES.iter().find(|it| it.0 == batch.delivery_state)?.1,
+            state,
             delivery_count: batch.delivery_count,
         })
     };
+
     let start = Some(Offset(start)).filter(|start| *start != Offset::UNKNOWN);
     let ranges: Option<_> = batches.iter().map(range).collect();
     let change = ranges.map(|ranges| StateChange { start, ranges }).filter(StateChange::is_valid);

@@ -5,7 +5,9 @@ use chronik_types::{ErrorCode, Offset};
 use super::pruning::BATCH_BYTES;
 use super::shard::Effects;
 use super::{SharePartitionKey, ShareStateShard};
-use crate::{AppendFailure, CallContext, ClientInfo, Release, Request, RequestId, Response};
+use crate::{
+    AppendFailure, CallContext, ClientInfo, Record, Release, Request, RequestId, Response,
+};
 
 /// Lowers the state of all share partitions of a shard to the restored ends. Has no effect after the restore.
 #[derive(Debug)]
@@ -32,27 +34,37 @@ impl Request<ShareStateShard> for LowerStates {
         _: &ClientInfo<'_>,
     ) -> Effects {
         shard.begin_call();
-        let end = |key: &SharePartitionKey| {
+        let restored_end = |key: &SharePartitionKey| {
             Offset(ctx.image.pointer(key.tp).map_or(0, |pointer| pointer.end))
         };
-        let above = shard.partitions.iter().filter(|(key, it)| {
-            let has_later = it.state.ranges.last().is_some_and(|range| range.last >= end(key));
-            ctx.image.running_restore().is_some() && (has_later || it.state.start > Some(end(key)))
-        });
-        let above: Vec<_> = above.map(|(key, _)| key.clone()).collect();
+
+        let mut above = Vec::new();
+        if ctx.image.running_restore().is_some() {
+            for (key, partition) in shard.partitions.iter() {
+                let end = restored_end(key);
+                let state = &partition.state;
+                let has_later_range = state.ranges.last().is_some_and(|range| range.last >= end);
+                if has_later_range || state.start > Some(end) {
+                    above.push(key.clone());
+                }
+            }
+        }
+
         let mut effects = Effects { release: Release::WhenReplicated, ..Effects::default() };
         let mut bytes = 0;
         for key in &above {
-            let Some(partition) = shard.partitions.get_mut(key).filter(|_| bytes < BATCH_BYTES)
-            else {
+            let Some(partition) = shard.partitions.get_mut(key) else { break };
+            if bytes >= BATCH_BYTES {
                 break;
-            };
-            partition.state.truncate(end(key));
+            }
+
+            // The records from the restored end on are lost. New records get their offsets, and
+            // must not count as delivered.
+            partition.state.truncate(restored_end(key));
             partition.write_snapshot(key, ctx, &mut effects);
-            bytes += effects.records.last().map_or(0, |record| {
-                record.key.len() + record.value.as_ref().map_or(0, |value| value.len())
-            });
+            bytes += effects.records.last().map_or(0, Record::size);
         }
+
         let is_lowered = IsLowered(effects.records.len() == above.len());
         effects.respond(id, is_lowered);
         effects

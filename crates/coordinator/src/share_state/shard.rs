@@ -72,8 +72,13 @@ impl Shard for ShareStateShard {
     const LIMIT_KEY: &'static str = GroupShard::LIMIT_KEY;
 
     fn new(config: ShareStateConfig) -> Self {
-        let (partitions, timers) = Default::default();
-        Self { config, phase: Phase::Loading, partitions, timers, last_round: Offset::ZERO }
+        Self {
+            config,
+            phase: Phase::Loading,
+            partitions: UndoMap::default(),
+            timers: Timers::default(),
+            last_round: Offset::ZERO,
+        }
     }
 
     fn phase(&self) -> Phase {
@@ -90,11 +95,13 @@ impl Shard for ShareStateShard {
         assert_eq!(self.phase, Phase::Loading, "an active shard applies its own records");
         let (key, record) = record::decode(offset, key, value)?;
         let partitions = self.partitions.committed_mut();
+
         match record {
             StateRecord::Snapshot(partition) => _ = partitions.insert(key, partition),
             StateRecord::Tombstone => _ = partitions.remove(&key),
             StateRecord::Update(leader_epoch, change) => {
-                // Otherwise its snapshot is before the log start offset, and a later record replaces both.
+                // An update of an unknown share partition follows a snapshot that was pruned. It
+                // can be skipped, because a later snapshot or tombstone replaces both.
                 if let Some(partition) = partitions.get_mut(&key) {
                     partition.leader_epoch = partition.leader_epoch.max(leader_epoch);
                     partition.state.merge(&change);

@@ -83,7 +83,11 @@ impl StoredState {
     /// Applies a change. The start offset and each record keep the greater progress.
     pub fn merge(&mut self, change: &StateChange) {
         self.start = self.start.max(change.start);
-        change.ranges.iter().for_each(|range| self.merge_range(range));
+        for range in &change.ranges {
+            self.merge_range(range);
+        }
+
+        // All records below the start offset are complete, so they need no ranges.
         let Some(start) = self.start else { return };
         self.ranges.drain(..self.ranges.partition_point(|range| range.last < start));
         if let Some(range) = self.ranges.first_mut() {
@@ -92,9 +96,11 @@ impl StoredState {
     }
 
     fn merge_range(&mut self, new: &StoredRange) {
-        // With the adjacent ranges, because they can have the same state.
+        // The affected ranges include the adjacent ones, which are joined if they have the same
+        // state.
         let from = self.ranges.partition_point(|old| old.last.next() < new.first);
         let to = self.ranges.partition_point(|old| old.first <= new.last.next());
+
         let mut merged: Vec<StoredRange> = Vec::new();
         let mut add = |first: i64, last: i64, like: &StoredRange| match merged.last_mut() {
             _ if first > last => {}
@@ -103,10 +109,13 @@ impl StoredState {
             }
             _ => merged.push(StoredRange { first: Offset(first), last: Offset(last), ..*like }),
         };
+
         let first = new.first.0;
         let last = new.last.0;
         let mut next = first;
         for old in self.ranges.iter().take(to).skip(from) {
+            // In order: the part of `old` before `new`, the part of `new` before `old`, their
+            // overlap, and the part of `old` after `new`. `add` ignores the parts that are empty.
             let greater = if old.progress() > new.progress() { old } else { new };
             add(old.first.0, old.last.0.min(first - 1), old);
             add(next, last.min(old.first.0 - 1), new);
@@ -115,6 +124,7 @@ impl StoredState {
             next = old.last.0 + 1;
         }
         add(next, last, new);
+
         self.ranges.splice(from..to, merged);
     }
 

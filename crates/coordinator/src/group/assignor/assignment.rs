@@ -36,10 +36,8 @@ impl Assignment {
         let topic = ends.binary_search_by_key(&partition.topic_id, |(id, _)| *id).ok()?;
         let partitions = self.partitions_at(topic)?;
         let (_, end) = ends.get(topic)?;
-        Some(
-            *end as usize - partitions.len()
-                + partitions.binary_search(&partition.partition).ok()?,
-        )
+        let start = *end as usize - partitions.len();
+        Some(start + partitions.binary_search(&partition.partition).ok()?)
     }
 
     /// The partitions of one topic.
@@ -69,7 +67,8 @@ impl Assignment {
     fn partitions_at(&self, index: usize) -> Option<&[PartitionId]> {
         let columns = self.0.as_ref()?;
         let end = |index: usize| columns.topics.get(index).map(|(_, end)| *end as usize);
-        columns.partitions.get(index.checked_sub(1).map_or(Some(0), end)?..end(index)?)
+        let start = if index == 0 { 0 } else { end(index - 1)? };
+        columns.partitions.get(start..end(index)?)
     }
 }
 
@@ -79,17 +78,20 @@ impl FromIterator<TopicPartition> for Assignment {
         if all.is_empty() {
             return Self(None);
         }
+
         // The same order as that of `TopicPartition`, without a call of memcmp for each comparison.
-        all.sort_unstable_by_key(|each| (u128::from_be_bytes(each.topic_id.0.0), each.partition));
+        all.sort_unstable_by_key(|tp| (u128::from_be_bytes(tp.topic_id.0.0), tp.partition));
         all.dedup();
+
         let mut topics: Vec<(TopicId, u32)> = Vec::new();
-        for (end, each) in (1..).zip(&all) {
+        for (end, tp) in (1..).zip(&all) {
             match topics.last_mut() {
-                Some(last) if last.0 == each.topic_id => last.1 = end,
-                _ => topics.push((each.topic_id, end)),
+                Some((topic_id, topic_end)) if *topic_id == tp.topic_id => *topic_end = end,
+                _ => topics.push((tp.topic_id, end)),
             }
         }
-        let partitions = all.iter().map(|each| each.partition).collect();
+
+        let partitions = all.iter().map(|tp| tp.partition).collect();
         Self(Some(Arc::new(Columns { topics: topics.into(), partitions })))
     }
 }

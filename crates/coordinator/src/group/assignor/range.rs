@@ -22,15 +22,17 @@ pub(super) fn assign(
         let count = partition_count(topic.id);
         let subscribers = subscriptions.subscriber_count(topic);
         // Only the first `count` subscribers get a partition.
-        let mut first: Vec<usize> = subscriptions
+        let mut receivers: Vec<usize> = subscriptions
             .subscribers(topic)
             .flat_map(|members| members.iter().copied().take(count))
             .collect();
-        first.sort_unstable();
+        receivers.sort_unstable();
+
         let mut partitions = (0..PartitionId::MAX).take(count);
-        for (position, member) in first.into_iter().take(count).enumerate() {
+        for (position, member) in receivers.into_iter().take(count).enumerate() {
             let length = count / subscribers + usize::from(position < count % subscribers);
-            if let Some(assigned) = numbers.get(member).and_then(|each| assigned.get_mut(*each)) {
+            if let Some(assigned) = numbers.get(member).and_then(|number| assigned.get_mut(*number))
+            {
                 let range = partitions.by_ref().take(length);
                 assigned.extend(
                     range.map(|partition| TopicPartition { topic_id: topic.id, partition }),

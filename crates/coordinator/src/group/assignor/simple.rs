@@ -24,34 +24,7 @@ pub(in crate::group) fn assign(
     members: &[Subscriber<'_>],
     initialized: &Assignment,
 ) -> Vec<Assignment> {
-    let subscriptions = Subscriptions::new(members);
-    let mut pools: Vec<Pool> = Vec::new();
-    let mut pool_numbers = BTreeMap::new();
-    let pairs: usize = members.iter().map(|member| member.topics.len()).sum();
-    // The pool of each topic, the position of its first partition there, and its partitions.
-    let mut places = Vec::with_capacity(subscriptions.topics.len());
-    for topic in &subscriptions.topics {
-        let pool = (&topic.subscriptions, (pairs <= SUBSCRIPTIONS_MAX).then_some(topic.id));
-        let number = *pool_numbers.entry(pool).or_insert_with(|| {
-            let members = subscriptions.subscribers(topic).flatten().copied().collect();
-            pools.push(Pool { members, ..Pool::default() });
-            pools.len() - 1
-        });
-        let Some(pool) = pools.get_mut(number) else { continue };
-        let partitions = initialized.partitions(topic.id);
-        places.push((number, pool.partitions.len(), partitions));
-        let convert = |&partition| TopicPartition { topic_id: topic.id, partition };
-        pool.partitions.extend(partitions.iter().map(convert));
-    }
-    for (number, member) in members.iter().enumerate() {
-        for (id, previous) in member.previous.topics() {
-            let place = subscriptions.topic_of(number, id).and_then(|topic| places.get(topic));
-            let Some(&(pool, first, partitions)) = place else { continue };
-            let Some(pool) = pools.get_mut(pool) else { continue };
-            let positions = previous.iter().filter_map(|each| partitions.binary_search(each).ok());
-            pool.previous.extend(positions.map(|position| (number, first + position)));
-        }
-    }
+    let pools = build_pools(members, initialized);
 
     let mut assigned =
         Assigned { partitions: vec![Vec::new(); members.len()], counts: vec![0; members.len()] };
@@ -61,10 +34,49 @@ pub(in crate::group) fn assign(
     into_assignments(members, assigned.partitions)
 }
 
+/// Divides the initialized partitions of the subscribed topics into pools, each with its part of
+/// the previous assignment.
+fn build_pools(members: &[Subscriber<'_>], initialized: &Assignment) -> Vec<Pool> {
+    let subscriptions = Subscriptions::new(members);
+    let pairs: usize = members.iter().map(|member| member.topics.len()).sum();
+    let has_pool_per_topic = pairs <= SUBSCRIPTIONS_MAX;
+
+    let mut pools: Vec<Pool> = Vec::new();
+    let mut pool_numbers = BTreeMap::new();
+    // The pool of each topic, the position of its first partition there, and its partitions.
+    let mut places = Vec::with_capacity(subscriptions.topics.len());
+    for topic in &subscriptions.topics {
+        let pool_key = (&topic.subscriptions, has_pool_per_topic.then_some(topic.id));
+        let number = *pool_numbers.entry(pool_key).or_insert_with(|| {
+            let members = subscriptions.subscribers(topic).flatten().copied().collect();
+            pools.push(Pool { members, ..Pool::default() });
+            pools.len() - 1
+        });
+        let Some(pool) = pools.get_mut(number) else { continue };
+
+        let partitions = initialized.partitions(topic.id);
+        places.push((number, pool.partitions.len(), partitions));
+        let convert = |&partition| TopicPartition { topic_id: topic.id, partition };
+        pool.partitions.extend(partitions.iter().map(convert));
+    }
+
+    for (number, member) in members.iter().enumerate() {
+        for (id, previous) in member.previous.topics() {
+            let place = subscriptions.topic_of(number, id).and_then(|topic| places.get(topic));
+            let Some(&(pool, first, partitions)) = place else { continue };
+            let Some(pool) = pools.get_mut(pool) else { continue };
+            let positions =
+                previous.iter().filter_map(|partition| partitions.binary_search(partition).ok());
+            pool.previous.extend(positions.map(|position| (number, first + position)));
+        }
+    }
+    pools
+}
+
 /// Partitions with the same subscribers.
 #[derive(Default)]
 struct Pool {
-    /// Not empty.
+    /// The numbers of the subscribers; at least one.
     members: Vec<usize>,
     partitions: Vec<TopicPartition>,
     /// The previous assignment: members with positions in `partitions`.
@@ -108,6 +120,7 @@ impl Pool {
                 *count = 0;
             }
         }
+
         let members_each = self.members.len().div_ceil(self.partitions.len());
         let places = members_each * self.partitions.len();
         // Each member gets `quota` partitions, and `extras` members one more.
@@ -116,8 +129,10 @@ impl Pool {
         let mut vacancies: Vec<_> =
             self.partitions.iter().map(|partition| (*partition, members_each)).collect();
 
-        // The extras are for the members up to the `limit` of earlier partitions, and `ties` of those with exactly so many.
-        // Shared partitions do not count, because a member cannot have one twice.
+        // The extras go to the members with the lowest load, which is their number of partitions
+        // from earlier pools: to all members below `limit`, and to `ties` of those exactly at it.
+        // If partitions are shared, the load is ignored, because a member cannot have a partition
+        // twice.
         let mut by_load = self.members.clone();
         let load = |assigned: &Assigned, member| {
             if members_each == 1 { assigned.earlier(member) } else { 0 }
@@ -127,6 +142,7 @@ impl Pool {
         let limit = favored.clone().max().unwrap_or_default();
         let mut ties = favored.filter(|load| *load == limit).count();
 
+        // Members keep their previous partitions up to the quota.
         let mut surplus = Vec::new();
         for &(member, position) in &self.previous {
             if assigned.count(member) == quota {
@@ -135,6 +151,8 @@ impl Pool {
                 assigned.add(member, partition);
             }
         }
+
+        // A member that may have an extra keeps one more.
         for (member, position) in surplus {
             let is_tie = load(assigned, member) == limit;
             if (load(assigned, member) < limit || is_tie && ties > 0)
@@ -146,9 +164,21 @@ impl Pool {
             }
         }
 
-        // Partitions are shared only if the quota is 1, so only an extra can be a member's partition again.
-        let mut vacant =
-            vacancies.into_iter().flat_map(|(each, count)| std::iter::repeat_n(each, count));
+        let vacant = vacancies
+            .into_iter()
+            .flat_map(|(partition, count)| std::iter::repeat_n(partition, count));
+        self.fill(assigned, vacant, quota, &by_load);
+    }
+
+    /// Gives out the `vacant` places: in turns until each member has its `quota`, and then as
+    /// extras in the order of `by_load`.
+    fn fill(
+        &self,
+        assigned: &mut Assigned,
+        mut vacant: impl Iterator<Item = TopicPartition>,
+        quota: usize,
+        by_load: &[usize],
+    ) {
         let mut queue: VecDeque<_> = self.members.iter().copied().collect();
         while let Some(member) = queue.pop_front() {
             if assigned.count(member) < quota
@@ -158,9 +188,13 @@ impl Pool {
                 queue.push_back(member);
             }
         }
+
+        // A member must not get a partition twice. Partitions are shared only if the quota is 1, so
+        // it is enough to compare an extra with the member's last partition.
         queue.extend(by_load.iter().filter(|member| assigned.count(**member) == quota));
         for partition in vacant {
-            let position = queue.iter().position(|each| assigned.last(*each) != Some(&partition));
+            let position =
+                queue.iter().position(|member| assigned.last(*member) != Some(&partition));
             if let Some(member) = position.and_then(|position| queue.remove(position)) {
                 assigned.add(member, partition);
             }

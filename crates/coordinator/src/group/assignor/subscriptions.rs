@@ -32,6 +32,9 @@ impl Subscriptions {
             topics: Vec::new(),
             topic_numbers: HashMap::new(),
         };
+
+        // Members with equal subscriptions usually share one slice, so its address saves the
+        // comparison of the topics.
         let mut by_address = HashMap::new();
         let mut by_topics = BTreeMap::new();
         for (number, member) in members.iter().enumerate() {
@@ -69,7 +72,7 @@ impl Subscriptions {
 
     /// The subscribers of a topic: one list for each subscription.
     pub(super) fn subscribers(&self, topic: &SubscribedTopic) -> impl Iterator<Item = &[usize]> {
-        topic.subscriptions.iter().filter_map(|each| self.members.get(*each)).map(Vec::as_slice)
+        topic.subscriptions.iter().filter_map(|number| self.members.get(*number)).map(Vec::as_slice)
     }
 
     pub(super) fn subscriber_count(&self, topic: &SubscribedTopic) -> usize {

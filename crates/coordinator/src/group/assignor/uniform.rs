@@ -63,7 +63,10 @@ fn keep(
         let Some(is_free) = is_free.get_mut(topic) else { continue };
         for &partition in partitions {
             let slot = usize::try_from(partition).ok().and_then(|index| is_free.get_mut(index));
-            if slot.is_some_and(std::mem::take) {
+            if let Some(is_free) = slot
+                && *is_free
+            {
+                *is_free = false;
                 kept.push((topic, partition));
             }
         }
@@ -78,6 +81,7 @@ struct Loads<'s> {
     owned: Vec<Vec<Partition>>,
     /// The members of each subscription, the least loaded on top. Only the top entry is always current.
     queues: Vec<BinaryHeap<Reverse<Load>>>,
+    /// The work of the balancing so far, which [`STEPS_MAX`] limits.
     steps: usize,
 }
 
@@ -99,11 +103,15 @@ impl<'s> Loads<'s> {
         change(owned);
         let entry = Reverse((owned.len(), member));
         let queue = self.queues.get_mut(*self.subscriptions.of_member.get(member)?)?;
-        if queue.peek()?.0.1 == member {
+        let Reverse((_, top_member)) = *queue.peek()?;
+        if top_member == member {
             *queue.peek_mut()? = entry;
         } else {
             queue.push(entry);
         }
+
+        // A heap can update only its top entry. Other outdated entries are dropped when they reach
+        // the top.
         while queue.peek().is_some_and(|Reverse((load, member))| {
             self.owned.get(*member).is_none_or(|owned| owned.len() != *load)
         }) {
@@ -114,9 +122,14 @@ impl<'s> Loads<'s> {
 
     /// Gives each of the partitions of a topic to its least loaded subscriber.
     fn distribute(&mut self, topic: &SubscribedTopic, partitions: impl Iterator<Item = Partition>) {
-        let candidate = |loads: &Self, each| Some(Reverse((loads.least_loaded(each)?, each)));
-        let mut candidates: BinaryHeap<_> =
-            topic.subscriptions.iter().filter_map(|each| candidate(self, *each)).collect();
+        let candidate = |loads: &Self, subscription| {
+            Some(Reverse((loads.least_loaded(subscription)?, subscription)))
+        };
+        let mut candidates: BinaryHeap<_> = topic
+            .subscriptions
+            .iter()
+            .filter_map(|subscription| candidate(self, *subscription))
+            .collect();
         for partition in partitions {
             let Some(mut top) = candidates.peek_mut() else { return };
             let Reverse(((_, member), subscription)) = *top;
@@ -125,8 +138,8 @@ impl<'s> Loads<'s> {
         }
     }
 
-    /// Examines each partition once, always one of the most loaded member. Returns whether another round can
-    /// improve the balance.
+    /// Examines each partition once, always continuing with the most loaded member. Returns whether
+    /// a partition has moved, so that another round can improve the balance.
     fn balance(&mut self) -> bool {
         // The least load among the subscribers of each topic, when it was last computed.
         let mut least = vec![0; self.subscriptions.topics.len()];
@@ -134,6 +147,7 @@ impl<'s> Loads<'s> {
         let mut donors: BinaryHeap<(Load, usize)> = (self.owned.iter().enumerate())
             .map(|(member, owned)| ((owned.len(), member), owned.len()))
             .collect();
+
         let mut has_moved = false;
         while let Some(mut top) = donors.peek_mut() {
             let ((_, donor), unexamined) = *top;
@@ -148,8 +162,9 @@ impl<'s> Loads<'s> {
         has_moved
     }
 
-    /// Moves the last of the first `unexamined` partitions of `donor` whose move improves the balance. Returns
-    /// its position.
+    /// Moves one partition from `donor` to a subscriber with at least two fewer partitions, and
+    /// returns its former position. It searches the first `unexamined` partitions of the donor from
+    /// the back.
     fn hand_over_one(
         &mut self,
         donor: usize,
@@ -158,16 +173,21 @@ impl<'s> Loads<'s> {
     ) -> Option<usize> {
         let owned = self.owned.get(donor)?;
         for (position, &partition) in owned.iter().enumerate().take(unexamined).rev() {
-            let least = least.get_mut(partition.0)?;
+            let (topic, _) = partition;
+            let least = least.get_mut(topic)?;
             self.steps += 1;
             if *least + 2 > owned.len() || self.steps > STEPS_MAX {
                 continue;
             }
-            let candidates = &self.subscriptions.topics.get(partition.0)?.subscriptions;
+
+            let candidates = &self.subscriptions.topics.get(topic)?.subscriptions;
             self.steps += candidates.len();
-            let (load, receiver) =
-                candidates.iter().filter_map(|each| self.least_loaded(*each)).min()?;
+            let (load, receiver) = candidates
+                .iter()
+                .filter_map(|subscription| self.least_loaded(*subscription))
+                .min()?;
             *least = load;
+
             if load + 2 <= owned.len() {
                 self.change(donor, |owned| _ = owned.swap_remove(position));
                 self.change(receiver, |owned| owned.push(partition));

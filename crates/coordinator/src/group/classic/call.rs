@@ -43,6 +43,7 @@ impl Call<'_> {
             member.waiting = Some(request);
         });
         let Some(before) = before else { return };
+
         self.reject_waiting(&before, ErrorCode::RebalanceInProgress);
         if !before.is_new {
             self.end_session(&group.id, member);

@@ -28,11 +28,15 @@ impl Request<GroupShard> for DescribeGroupsRequest<'_> {
     ) -> Effects {
         shard.call(ctx, |call, groups| {
             let described = self.groups.iter().map(|name| {
-                let group = groups.get(&**name).ok_or_else(|| GroupError::not_found(name));
-                let classic = group
-                    .and_then(|group| group.get().ok_or_else(|| GroupType::Classic.mismatch(name)));
-                classic
-                    .map_or_else(|error| unknown_group(name, error, client.api_version), describe)
+                let Some(group) = groups.get(&**name) else {
+                    return unknown_group(name, GroupError::not_found(name), client.api_version);
+                };
+                match group.get::<ClassicGroup>() {
+                    Some(classic) => describe(classic),
+                    None => {
+                        unknown_group(name, GroupType::Classic.mismatch(name), client.api_version)
+                    }
+                }
             });
             let groups = described.collect();
             call.respond(id, DescribeGroupsResponse { groups, ..Default::default() });
@@ -74,7 +78,7 @@ fn describe_member(
     protocol: &str,
 ) -> DescribedGroupMember<'static> {
     let is_stable = group.state() == GroupState::Stable;
-    let metadata = member.metadata(protocol).filter(|_| is_stable);
+    let metadata = if is_stable { member.metadata(protocol) } else { None };
     DescribedGroupMember {
         member_id: owned(&member.id),
         group_instance_id: member.instance.as_deref().map(owned),

@@ -59,12 +59,14 @@ impl Membership for ClassicGroup {
         if generation < 0 && self.is_empty() {
             return Ok(());
         }
+
         let instance = request.group_instance_id.as_deref();
         if generation < 0 && request.member_id.is_empty() && instance.is_none() {
             // In a group with members, only members can commit offsets. Old transactional producers do not send
             // their member ID; their offsets are protected by the producer epoch only.
             return if is_transactional { Ok(()) } else { Err(ErrorCode::UnknownMemberId) };
         }
+
         self.validate_member(&request.member_id, instance)?;
         if generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
@@ -73,6 +75,7 @@ impl Membership for ClassicGroup {
             // The partitions may already be assigned to another member.
             return Err(ErrorCode::RebalanceInProgress);
         }
+
         call.renew_session(self, &request.member_id);
         Ok(())
     }
@@ -94,6 +97,7 @@ impl Membership for ClassicGroup {
         for member in self.members() {
             call.start_session(&self.id, &member.id, member.session_timeout);
         }
+
         // Only the record of a conversion that needs a rebalance has members but no leader.
         let is_converted = self.leader.is_none() && !self.is_empty();
         self.ensure_leader();
@@ -125,7 +129,9 @@ impl Membership for ClassicGroup {
         for member in self.members() {
             call.reject_waiting(member, ErrorCode::RebalanceInProgress);
         }
-        self.timers().into_iter().for_each(|timer| call.timers.cancel(timer));
+        for timer in self.timers() {
+            call.timers.cancel(timer);
+        }
         if self.is_stored {
             call.append(record::encode_tombstone(&self.id));
         }
@@ -153,8 +159,13 @@ impl ClassicGroup {
         let members = self.members().filter(|member| member.needs_session_timer());
         let mut timers: Vec<_> = members.map(|member| session(&member.id)).collect();
         timers.extend(self.pending_members.keys().map(session));
-        timers.extend(self.is_preparing().then(|| Timer::Join(self.id.clone())));
-        timers.extend((!self.unsynced.is_empty()).then(|| Timer::Sync(self.id.clone())));
+
+        if self.is_preparing() {
+            timers.push(Timer::Join(self.id.clone()));
+        }
+        if !self.unsynced.is_empty() {
+            timers.push(Timer::Sync(self.id.clone()));
+        }
         timers
     }
 }
@@ -190,26 +201,38 @@ pub(in crate::group) fn after_undo(
     discarded: Option<&ClassicGroup>,
     failure: AppendFailure,
 ) {
-    let waits_in = |group: Option<&ClassicGroup>, member: &Member| {
-        let same = group.and_then(|group| group.member(&member.id));
-        member.waiting.is_none() || same.is_some_and(|same| same.waiting == member.waiting)
-    };
-    if restored.as_deref().zip(discarded).is_some_and(|(one, other)| one.shares_members(other)) {
+    if let (Some(restored), Some(discarded)) = (restored.as_deref(), discarded)
+        && restored.shares_members(discarded)
+    {
         return;
     }
+
+    // The restored group does not know the requests that the call has deferred, so it would never
+    // answer them.
     for member in discarded.into_iter().flat_map(ClassicGroup::members) {
-        if !waits_in(restored.as_deref(), member) {
+        if has_request_unknown_to(member, restored.as_deref()) {
             call.reject_waiting(member, failure.code());
         }
     }
+
+    // The requests that the call has answered no longer wait.
     let Some(group) = restored else { return };
-    let answered = group.members().filter(|member| !waits_in(discarded, member));
+    let answered = group.members().filter(|member| has_request_unknown_to(member, discarded));
     for member in answered.map(|member| member.id.clone()).collect::<Vec<_>>() {
         call.end_waiting(group, &member);
     }
+
+    // If the call has carried the assignment of the group leader, only a rebalance can replace it.
     let was_assigned = discarded.is_some_and(|discarded| discarded.state() == GroupState::Stable);
     if was_assigned && group.state() == GroupState::CompletingRebalance {
         group.rebalance = None;
         rebalance::prepare(call, group, RebalanceCause::AssignmentNotStored);
     }
+}
+
+/// Whether the member has a waiting request that it does not have in `group`, which is another
+/// state of its group.
+fn has_request_unknown_to(member: &Member, group: Option<&ClassicGroup>) -> bool {
+    let counterpart = group.and_then(|group| group.member(&member.id));
+    member.waiting.is_some() && counterpart.is_none_or(|other| other.waiting != member.waiting)
 }

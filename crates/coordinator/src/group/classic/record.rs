@@ -35,6 +35,7 @@ pub(in crate::group) struct StoredGroup {
 /// Decodes the value of the record. The byte fields of the result share its memory.
 pub(in crate::group) fn decode(group: &str, bytes: &Bytes) -> Result<StoredGroup, ReplayError> {
     let value: GroupMetadataValue<'_> = decode_record_value("the group record", bytes)?;
+
     let inconsistent = |flaw| ReplayError::Inconsistent(format!("group {group} has {flaw}"));
     let mut ids = BTreeSet::new();
     let mut instances = BTreeSet::new();
@@ -49,6 +50,7 @@ pub(in crate::group) fn decode(group: &str, bytes: &Bytes) -> Result<StoredGroup
     if !value.members.is_empty() && value.protocol.is_none() {
         return Err(inconsistent("members without a protocol"));
     }
+
     let protocol: Option<Arc<str>> = value.protocol.as_deref().map(Into::into);
     let members = value.members.iter().map(|member| stored_member(member, &protocol, bytes));
     Ok(StoredGroup {
@@ -105,12 +107,14 @@ pub(in crate::group) fn encode(group: &ClassicGroup) -> Record {
         ),
         assignment: Cow::Borrowed(&member.assignment),
     });
+
+    // Without a leader, a load starts the rebalance again.
+    let leader = if group.is_preparing() { None } else { group.leader.as_deref() };
     let value = GroupMetadataValue {
         protocol_type: Cow::Borrowed(group.protocol_type.as_deref().unwrap_or_default()),
         generation: group.generation,
         protocol: group.protocol.as_deref().map(Cow::Borrowed),
-        // Without a leader, a load starts the rebalance again.
-        leader: group.leader.as_deref().filter(|_| !group.is_preparing()).map(Cow::Borrowed),
+        leader: leader.map(Cow::Borrowed),
         current_state_timestamp: group.state_since().map_or(-1, |since| since.0),
         members: members.collect(),
     };

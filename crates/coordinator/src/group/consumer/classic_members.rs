@@ -39,25 +39,27 @@ pub(in crate::group) fn join(
     let error = |code| JoinError(code, String::new());
     let inconsistent = || error(ErrorCode::InconsistentGroupProtocol);
     let consumers = group.get_mut::<ConsumerGroup>().ok_or_else(inconsistent)?;
+
     let config = call.group_config(&consumers.id);
-    let parameters = &join.parameters;
     let policy = config.migration_policy();
     let settings = config.consumer();
     if !policy.upgrade && !policy.downgrade {
         return Err(inconsistent());
     }
+
     let generated = join.member_id.is_empty().then(|| join.member_uuid.to_string());
     let member_id = generated.as_deref().unwrap_or(join.member_id);
     let sender = Identity { member_id, instance: join.instance };
     consumers.validate_size(sender, settings.members_max).map_err(|full| error(full.code))?;
-    let own = &consumers.own;
-    let is_common = |name: &Arc<str>| {
-        own.classic_protocols.get(name).copied().unwrap_or(0) == own.classic_members
-    };
+
+    let parameters = &join.parameters;
     let is_supported = *parameters.protocol_type == *CONSUMER_PROTOCOL_TYPE
-        && parameters.protocols.iter().any(|(name, _)| is_common(name));
-    let (protocol, metadata) =
-        parameters.protocols.first().filter(|_| is_supported).ok_or_else(inconsistent)?;
+        && parameters.protocols.iter().any(|(name, _)| is_common_protocol(consumers, name));
+    if !is_supported {
+        return Err(inconsistent());
+    }
+    let (protocol, metadata) = parameters.protocols.first().ok_or_else(inconsistent)?;
+
     if join.needs_member_id() {
         return Err(JoinError(ErrorCode::MemberIdRequired, member_id.to_owned()));
     }
@@ -73,15 +75,16 @@ pub(in crate::group) fn join(
     let is_replacement = join.instance.is_some()
         && consumers.member(member_id).is_some()
         && !before.uses_classic_protocol();
-    let names = (join.instance, rack(&sent));
     let metadata = before.metadata.updated(
         join.client,
-        names,
+        join.instance,
+        rack(&sent),
         to_millis(parameters.rebalance_timeout),
         subscription,
     );
     let member = consumers.set_metadata(call, &before, metadata);
     let cause = cause.map(|cause| cause(member.name()));
+
     let response = |generation_id, protocol: &str| JoinGroupResponse {
         generation_id,
         protocol_type: Some(CONSUMER_PROTOCOL_TYPE.into()),
@@ -93,10 +96,8 @@ pub(in crate::group) fn join(
         && let Some(classic) =
             conversion::downgrade_after_replacement(call, group, &member, cause.clone())
     {
-        call.respond(
-            join.id,
-            response(classic.generation, classic.protocol.as_deref().unwrap_or(protocol)),
-        );
+        let protocol = classic.protocol.as_deref().unwrap_or(protocol);
+        call.respond(join.id, response(classic.generation, protocol));
         return Ok(());
     }
 
@@ -106,11 +107,18 @@ pub(in crate::group) fn join(
     reconciliation::update_target(call, consumers, &config, settings.assignment_interval);
     let reported = with_topic_ids(call.image, &sent.owned_partitions);
     reconciliation::reconcile(call, consumers, member_id, Some(&reported), is_changed);
+
     call.start_session(&consumers.id, &member.id, session_timeout);
     consumers.start_rebalance_timer(call, &member);
     let epoch = consumers.member(member_id).map_or(0, |member| member.current.epoch);
     call.respond(join.id, response(epoch, protocol));
     Ok(())
+}
+
+/// Whether all members of the classic protocol support this client-side assignor.
+fn is_common_protocol(group: &ConsumerGroup, name: &Arc<str>) -> bool {
+    let supporters = group.own.classic_protocols.get(name).copied().unwrap_or(0);
+    supporters == group.own.classic_members
 }
 
 /// The member of a JoinGroup. A static member without a member ID replaces its predecessor.
@@ -121,8 +129,11 @@ fn admit(
     is_new: bool,
 ) -> Result<Arc<Member>, GroupError> {
     let Some(instance) = sender.instance else { return Ok(group.member_or_new(sender.member_id)) };
+    if !is_new {
+        return group.validate_member(sender).cloned();
+    }
+
     match group.static_member(instance).cloned() {
-        _ if !is_new => group.validate_member(sender).cloned(),
         Some(old) => Ok(group.replace_static_member(call, &old, sender.member_id)),
         None => Ok(group.member_or_new(sender.member_id)),
     }
@@ -137,17 +148,20 @@ pub(in crate::group) fn sync(
     let sender =
         Identity { member_id: &request.member_id, instance: request.group_instance_id.as_deref() };
     let (member, classic) = validate(group, sender, request.generation_id)?;
+
     let protocol = classic.protocols.first().map(|(name, _)| &**name);
     if request.protocol_type.as_deref().is_some_and(|name| name != CONSUMER_PROTOCOL_TYPE)
         || request.protocol_name.as_deref().is_some_and(|name| Some(name) != protocol)
     {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
+
     // A member that must revoke partitions learns them from this response.
     if member.current.epoch < group.target_epoch() && member.current.state != MemberState::Unrevoked
     {
         return Err(require_rejoin(call, group, &member));
     }
+
     call.timers.cancel(group.rebalance_timer(&member.id));
     call.start_session(&group.id, &member.id, classic.session_timeout);
     let assignment =
@@ -170,10 +184,12 @@ pub(in crate::group) fn heartbeat(
         Identity { member_id: &request.member_id, instance: request.group_instance_id.as_deref() };
     let (member, classic) = validate(group, sender, request.generation_id)?;
     call.start_session(&group.id, &member.id, classic.session_timeout);
+
     // The group may have no other member whose heartbeat computes the target.
     let config = call.group_config(&group.id);
     group.advance_epoch(call, None);
     reconciliation::update_target(call, group, &config, config.consumer().assignment_interval);
+
     let must_rejoin = member.current.epoch < group.target_epoch()
         || match member.current.state {
             MemberState::Stable => false,
@@ -192,29 +208,41 @@ pub(in crate::group) fn leave(
 ) -> Vec<ErrorCode> {
     let mut leaving: Vec<MemberId> = Vec::new();
     let mut cause = None;
-    let code = |identity: &MemberIdentity<'_>| {
-        let consumers = group.get::<ConsumerGroup>().ok_or(ErrorCode::UnknownMemberId)?;
-        let member_id = &*identity.member_id;
-        let instance = identity.group_instance_id.as_deref();
-        let member = match instance.filter(|_| member_id.is_empty()) {
-            Some(instance) => {
-                consumers.static_member(instance).ok_or(ErrorCode::UnknownMemberId)?
+    let mut codes = Vec::with_capacity(identities.len());
+    for identity in identities {
+        match leaving_member(group, identity) {
+            Ok(member) => {
+                leaving.push(MemberId::clone(&member.id));
+                cause.get_or_insert_with(|| RebalanceCause::Left(member.name()));
+                codes.push(ErrorCode::None);
             }
-            None => consumers
-                .validate_member(Identity { member_id, instance })
-                .map_err(|error| error.code)?,
-        };
-        leaving.push(MemberId::clone(&member.id));
-        cause.get_or_insert_with(|| RebalanceCause::Left(member.name()));
-        Ok(ErrorCode::None)
-    };
-    let codes = identities.iter().map(code).map(|code| code.unwrap_or_else(|code| code)).collect();
+            Err(code) => codes.push(code),
+        }
+    }
+
     if let Some(cause) = cause {
         leaving.sort_unstable();
         leaving.dedup();
         conversion::remove_members(call, group, &leaving, cause);
     }
     codes
+}
+
+/// The member that an entry of LeaveGroup names. For a static member, the instance ID is enough.
+fn leaving_member<'g>(
+    group: &'g Group,
+    identity: &MemberIdentity<'_>,
+) -> Result<&'g Arc<Member>, ErrorCode> {
+    let consumers = group.get::<ConsumerGroup>().ok_or(ErrorCode::UnknownMemberId)?;
+    let member_id = &*identity.member_id;
+    match identity.group_instance_id.as_deref() {
+        Some(instance) if member_id.is_empty() => {
+            consumers.static_member(instance).ok_or(ErrorCode::UnknownMemberId)
+        }
+        instance => {
+            consumers.validate_member(Identity { member_id, instance }).map_err(|error| error.code)
+        }
+    }
 }
 
 /// The member of a SyncGroup or Heartbeat.
@@ -274,6 +302,7 @@ pub(super) fn encode_assignment(
         let topic = (*image.topic(id)?.name).into();
         Some(ConsumerProtocolTopicPartition { topic, partitions: partitions.to_vec() })
     });
+
     let version = classic.protocols.first().and_then(|(_, metadata)| metadata.first_chunk());
     let version = version.map_or(0, |bytes| i16::from_be_bytes(*bytes));
     let assignment =

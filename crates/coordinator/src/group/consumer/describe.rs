@@ -11,10 +11,13 @@ use crate::group::owned;
 describe_request! {
     /// One group of a ConsumerGroupDescribe request.
     DescribeConsumerGroup, Consumer, ConsumerGroupDescribedGroup,
-    |group, call, id| ConsumerGroupDescribedGroup {
-        assignor_name: group.own.preferred_assignor(&call.group_config(id).consumer_assignors()).name().into(),
-        members: group.members().map(|member| describe_member(call.image, member)).collect(),
-        ..Default::default()
+    |group, call, id| {
+        let assignor = group.own.preferred_assignor(&call.group_config(id).consumer_assignors());
+        ConsumerGroupDescribedGroup {
+            assignor_name: assignor.name().into(),
+            members: group.members().map(|member| describe_member(call.image, member)).collect(),
+            ..Default::default()
+        }
     }
 }
 

@@ -11,7 +11,9 @@ use super::{Consumer, ConsumerGroup, Member, Subscription, conversion, reconcili
 use crate::group::assignor::Assignor;
 use crate::group::call::Call;
 use crate::group::modern::wire::{heartbeat_assignment, require_text};
-use crate::group::modern::{self, Identity, JOIN_EPOCH, STATIC_LEAVE_EPOCH, topic_names};
+use crate::group::modern::{
+    self, Identity, JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH, topic_names,
+};
 use crate::group::rebalance_report::RebalanceCause;
 use crate::group::record::{non_empty, to_millis};
 use crate::group::state::Groups;
@@ -95,7 +97,10 @@ impl ConsumerGroupHeartbeat<'_> {
         let text = subscribed_topic_regex.as_deref().filter(|text| !text.is_empty())?;
         let group = groups.get(&**group_id).and_then(|group| group.get::<ConsumerGroup>());
         let is_known = group.is_some_and(|group| group.own.patterns.topics(text).is_some());
-        (!is_known && self.matches.is_none()).then(|| PatternQuery::new(group_id, text))
+        if is_known || self.matches.is_some() {
+            return None;
+        }
+        Some(PatternQuery::new(group_id, text))
     }
 
     fn heartbeat(
@@ -109,46 +114,51 @@ impl ConsumerGroupHeartbeat<'_> {
         let settings = config.consumer();
         let epoch = request.member_epoch;
         let reported = request.topic_partitions.as_deref();
+
         if epoch == JOIN_EPOCH {
             conversion::upgrade(call, groups, &request.group_id, config)?;
         }
         let group = modern::open::<Consumer>(call, groups, &request.group_id, epoch)?;
+
         let generated = request.member_id.is_empty().then(|| self.member_uuid.to_string());
         let member_id = generated.as_deref().unwrap_or(&request.member_id);
         let sender = Identity { member_id, instance: request.instance_id.as_deref() };
         let before = group.admit(call, sender, epoch, settings.members_max, |member| {
             let assigned = &member.current.assignment.assigned.partitions;
-            reported.is_some_and(|all| {
-                reconciliation::partitions(all).all(|one| assigned.contains(one))
-            })
+            reported
+                .is_some_and(|all| reconciliation::partitions(all).all(|tp| assigned.contains(tp)))
         })?;
 
-        let (member, cause) = self.update_metadata(call, group, &before, client, config);
+        let (member, mut cause) = self.update_metadata(call, group, &before, client, config);
         let has_new_topics =
             self.matches.is_some_and(|matches| patterns::apply(group, call, matches));
+        if has_new_topics {
+            cause.get_or_insert(RebalanceCause::TopicsChanged);
+        }
+
         let subscription = &member.metadata.subscription;
-        let is_changed = !subscription.has_same_topics(&before.metadata.subscription);
-        group
-            .advance_epoch(call, cause.or(has_new_topics.then_some(RebalanceCause::TopicsChanged)));
+        let has_new_subscription = !subscription.has_same_topics(&before.metadata.subscription);
+        group.advance_epoch(call, cause);
         reconciliation::update_target(call, group, config, settings.assignment_interval);
-        reconciliation::reconcile(call, group, member_id, reported, is_changed);
+        reconciliation::reconcile(call, group, member_id, reported, has_new_subscription);
         group.finish_heartbeat(call, &member.id, settings.session_timeout);
 
         let current = &group.member(member_id).unwrap_or(&member).current;
         let assigned = &current.assignment.assigned;
         // Clients send all fields after an error or a lost response.
-        let is_complete = request.rebalance_timeout_ms != -1
+        let has_all_fields = request.rebalance_timeout_ms != -1
             && (request.subscribed_topic_names.is_some()
                 || request.subscribed_topic_regex.is_some())
             && reported.is_some();
-        let is_needed = is_complete || *assigned != before.current.assignment.assigned;
+        let needs_assignment = has_all_fields || *assigned != before.current.assignment.assigned;
         let response = ConsumerGroupHeartbeatResponse {
             member_id: Some(owned(member_id)),
             member_epoch: current.epoch,
             heartbeat_interval_ms: to_millis(settings.heartbeat_interval),
-            assignment: is_needed.then(|| heartbeat_assignment(&assigned.partitions)),
+            assignment: needs_assignment.then(|| heartbeat_assignment(&assigned.partitions)),
             ..ConsumerGroupHeartbeatResponse::default()
         };
+
         let pattern = subscription.pattern.as_ref();
         let query = pattern.and_then(|text| group.own.patterns.query(call, &group.id, text));
         Ok(HeartbeatOutcome::Response(response, query))
@@ -179,15 +189,28 @@ impl ConsumerGroupHeartbeat<'_> {
                 .or(old.assignor),
             classic: None,
         };
+
         let preferred =
             |group: &ConsumerGroup| group.own.preferred_assignor(&config.consumer_assignors());
-        let assignor = (new.assignor != old.assignor).then(|| preferred(group));
-        let cause = subscription_cause(group, before, &new);
-        let names = (request.instance_id.as_deref(), request.rack_id.as_deref());
-        let metadata = before.metadata.updated(client, names, request.rebalance_timeout_ms, new);
+        let preferred_before =
+            if new.assignor == old.assignor { None } else { Some(preferred(group)) };
+        let mut cause = subscription_cause(group, before, &new);
+
+        let metadata = before.metadata.updated(
+            client,
+            request.instance_id.as_deref(),
+            request.rack_id.as_deref(),
+            request.rebalance_timeout_ms,
+            new,
+        );
         let member = group.set_metadata(call, before, metadata);
-        let has_new_assignor = assignor.is_some_and(|assignor| assignor != preferred(group));
-        let cause = cause.or(has_new_assignor.then_some(RebalanceCause::AssignorChanged));
+
+        // The member's request for another assignor matters only if it changes the choice of the
+        // group.
+        if cause.is_none() && preferred_before.is_some_and(|assignor| assignor != preferred(group))
+        {
+            cause = Some(RebalanceCause::AssignorChanged);
+        }
         let cause = cause.map(|cause| cause(member.name()));
         (member, cause)
     }
@@ -199,8 +222,10 @@ pub(super) fn subscription_cause(
     before: &Member,
     next: &Subscription,
 ) -> Option<fn(String) -> RebalanceCause> {
+    if next.has_same_topics(&before.metadata.subscription) {
+        return None;
+    }
     match group.member(&before.id) {
-        _ if next.has_same_topics(&before.metadata.subscription) => None,
         Some(_) => Some(RebalanceCause::SubscriptionChanged),
         None => Some(RebalanceCause::Joined),
     }
@@ -215,12 +240,14 @@ fn leave(
         Identity { member_id: &request.member_id, instance: request.instance_id.as_deref() };
     let consumers = modern::find_mut::<Consumer>(groups, &request.group_id)?;
     let member = Arc::clone(consumers.validate_member(sender)?);
+
     if request.member_epoch == STATIC_LEAVE_EPOCH {
         consumers.leave_temporarily(call, &member);
     } else if let Some(group) = groups.get_mut(&*request.group_id) {
         let cause = RebalanceCause::Left(member.name());
         conversion::remove_members(call, group, std::slice::from_ref(&member.id), cause);
     }
+
     let response = ConsumerGroupHeartbeatResponse {
         member_id: Some(owned(&member.id)),
         member_epoch: request.member_epoch,
@@ -235,12 +262,13 @@ fn validate(
     config: &GroupConfig,
 ) -> Result<(), GroupError> {
     let epoch = request.member_epoch;
-    if version >= CLIENT_MEMBER_ID_FROM || epoch > 0 || epoch == -1 {
+    if version >= CLIENT_MEMBER_ID_FROM || epoch > JOIN_EPOCH || epoch == LEAVE_EPOCH {
         require_text("MemberId", Some(&request.member_id))?;
     }
     require_text("GroupId", Some(&request.group_id))?;
     require_text("InstanceId", request.instance_id.as_deref())?;
     require_text("RackId", request.rack_id.as_deref())?;
+
     let has_subscription =
         request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
     let flaw = match epoch {
@@ -259,7 +287,10 @@ fn validate(
         ..STATIC_LEAVE_EPOCH => Some("MemberEpoch must be at least -2."),
         _ => None,
     };
-    flaw.map_or(Ok(()), |flaw| Err(GroupError::invalid(flaw)))?;
+    if let Some(flaw) = flaw {
+        return Err(GroupError::invalid(flaw));
+    }
+
     let Some(assignor) = request.server_assignor.as_deref() else { return Ok(()) };
     let permitted = config.consumer_assignors();
     if permitted.contains(&assignor) {

@@ -41,6 +41,7 @@ impl FromIterator<(TopicPartition, i32)> for AssignedPartitions {
         let mut all: Vec<_> = partitions.into_iter().collect();
         all.sort_by_key(|(partition, _)| *partition);
         all.dedup_by_key(|(partition, _)| *partition);
+
         let partitions = all.iter().map(|(partition, _)| *partition).collect();
         let first = all.first().map_or(0, |(_, epoch)| *epoch);
         match all.iter().all(|(_, epoch)| *epoch == first) {
@@ -93,9 +94,11 @@ impl OwnedPartitions {
         if old == new {
             return;
         }
+
         for partition in old.into_iter().flat_map(Ownership::iter) {
             self.set(partition, false);
         }
+
         let Some(new) = new else { return };
         new.assigned.partitions.iter().for_each(|partition| self.set(partition, true));
         if !mutations::free_partitions_during_revocation() {
@@ -106,13 +109,16 @@ impl OwnedPartitions {
     pub fn set(&mut self, partition: TopicPartition, is_owned: bool) {
         let (key, bit) = locate(partition);
         let word = self.0.get(&key).copied().unwrap_or(0);
-        match if is_owned { word | bit } else { word & !bit } {
-            0 => self.0.remove(&key),
-            word => self.0.insert(key, word),
-        };
+        let word = if is_owned { word | bit } else { word & !bit };
+        if word == 0 {
+            self.0.remove(&key);
+        } else {
+            self.0.insert(key, word);
+        }
     }
 }
 
+/// The key of the word that contains a partition, and the mask of its bit.
 fn locate(TopicPartition { topic_id, partition }: TopicPartition) -> ((TopicId, i32), u64) {
     ((topic_id, partition >> 6), 1 << (partition & 63))
 }

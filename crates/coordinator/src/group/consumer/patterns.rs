@@ -24,6 +24,8 @@ pub(super) const KIND: i16 = RecordKey::CONSUMER_GROUP_REGULAR_EXPRESSION;
 const SCAN_INTERVAL: Duration = Duration::from_secs(600);
 /// The time after which a query without a result is repeated.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
+/// The most characters of an invalid pattern in its error message.
+const SHOWN_CHARS_MAX: usize = 150;
 
 /// The patterns of a group, by their text.
 #[derive(Clone, Debug, Default)]
@@ -71,7 +73,9 @@ impl Patterns {
             && let Some(pattern) = self.all.get_mut(old)
         {
             pattern.members -= 1;
-            self.unused.extend((pattern.members == 0).then(|| Arc::clone(old)));
+            if pattern.members == 0 {
+                self.unused.push(Arc::clone(old));
+            }
         }
     }
 
@@ -85,15 +89,25 @@ impl Patterns {
         let now = call.now.monotonic;
         let is_within =
             |time: Option<Monotonic>, limit| time.is_some_and(|time| now.since(time) < limit);
-        let pattern = self.all.get(text).filter(|one| !is_within(one.queried_at, QUERY_TIMEOUT))?;
-        let known = pattern.topics.clone().filter(|_| is_within(pattern.scanned_at, SCAN_INTERVAL));
-        let update = known.zip(call.topics.created_after(pattern.batch));
-        if update.as_ref().is_some_and(|(_, created)| created.is_empty()) {
+        let pattern = self.all.get(text)?;
+        if is_within(pattern.queried_at, QUERY_TIMEOUT) {
             return None;
         }
+
+        // After a recent scan, only the topics that were created since need to be matched.
+        let update = if is_within(pattern.scanned_at, SCAN_INTERVAL)
+            && let Some(known) = &pattern.topics
+            && let Some(created) = call.topics.created_after(pattern.batch)
+        {
+            Some(Update { known: Arc::clone(known), created, batch: call.topics.changed_at() })
+        } else {
+            None
+        };
+        if update.as_ref().is_some_and(|update| update.created.is_empty()) {
+            return None;
+        }
+
         self.all.get_mut(text)?.queried_at = Some(now);
-        let batch = call.topics.changed_at();
-        let update = update.map(|(known, created)| Update { known, created, batch });
         Some(PatternQuery { group: GroupId::clone(group), text: Arc::clone(text), update })
     }
 
@@ -104,7 +118,11 @@ impl Patterns {
             used.map(|(text, pattern)| (Arc::clone(text), pattern.members)).collect()
         };
         assert_eq!(counts(self), counts(derived));
-        assert!(self.all.iter().all(|(text, one)| one.members > 0 || self.unused.contains(text)));
+        assert!(
+            self.all
+                .iter()
+                .all(|(text, pattern)| pattern.members > 0 || self.unused.contains(text))
+        );
     }
 }
 
@@ -129,7 +147,8 @@ pub(super) fn remove_unused(group: &mut ConsumerGroup, call: &mut Call<'_>) {
     }
 }
 
-/// Stores matches, unless the group has newer ones or not their pattern. Returns whether its topics changed.
+/// Stores the matches of a pattern, unless the group has newer matches or no longer uses the
+/// pattern. Returns whether the matching topics have changed.
 pub(super) fn apply(
     group: &mut ConsumerGroup,
     call: &mut Call<'_>,
@@ -140,6 +159,7 @@ pub(super) fn apply(
     if matches.batch < pattern.batch {
         return false;
     }
+
     pattern.batch = matches.batch;
     if matches.is_scan {
         pattern.scanned_at = Some(call.now.monotonic);
@@ -147,6 +167,7 @@ pub(super) fn apply(
     if pattern.topics.as_ref() == Some(&matches.topics) {
         return false;
     }
+
     let old = pattern.topics.replace(Arc::clone(&matches.topics));
     group.own.topics.replace(old.as_ref(), Some(&matches.topics));
     let value = record::encode_matches(&matches.topics, call.now.wall);
@@ -188,12 +209,13 @@ impl PatternQuery {
     ) -> Result<PatternMatches, GroupError> {
         let Self { group, text, update } = self;
         let pattern = TopicPattern::compile(&text).map_err(|error| {
-            let shown: String = text.chars().take(150).collect();
+            let shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
             let message = format!(
                 "SubscribedTopicRegex `{shown}` is not a valid regular expression: {error}."
             );
             GroupError::new(ErrorCode::InvalidRegularExpression, message)
         })?;
+
         let mut is_match = pattern.matcher();
         let is_new_match = |name: &&Arc<str>| is_match(name) && may_describe(name);
         let (topics, batch) = match &update {

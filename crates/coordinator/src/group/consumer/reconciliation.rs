@@ -42,12 +42,14 @@ pub(super) fn update_target(
     if !group.is_target_due(call, interval) {
         return;
     }
+
     let lists = group.members().map(|member| group.own.lists_of(member));
     let subscriptions = Subscriptions::resolve(call.image, lists);
     let subscribers = group.members().zip(subscriptions.iter()).map(|(member, topics)| {
         let instance_id = member.metadata.instance.as_deref();
         Subscriber { instance_id, topics, previous: &member.target }
     });
+
     let count = |id| call.image.topic(id).map_or(0, |topic| topic.partitions.len());
     let assignor = group.own.preferred_assignor(&config.consumer_assignors());
     let targets = assignor.assign(&subscribers.collect::<Vec<_>>(), &count);
@@ -69,10 +71,13 @@ pub(super) fn reconcile(
         MemberState::Unrevoked => step.may_own(&member.current.assignment.revoking),
         MemberState::Unreleased => false,
     };
-    let next = match (is_blocked, has_new_subscription) {
-        (false, _) => Some(step.towards_target()),
-        (true, true) => step.without_unsubscribed_topics(),
-        (true, false) => None,
+
+    let next = if !is_blocked {
+        Some(step.towards_target())
+    } else if has_new_subscription {
+        step.without_unsubscribed_topics()
+    } else {
+        None
     };
     if let Some(next) = next {
         group.set_current(call, id, next);
@@ -89,6 +94,7 @@ fn is_owned_by_other(group: &ConsumerGroup, member: &Member, partition: TopicPar
     member.current.assignment.epoch_of(partition).is_none() && group.own.owned.contains(partition)
 }
 
+/// The inputs for the next step of one member.
 struct Step<'s> {
     group: &'s ConsumerGroup,
     image: &'s MetadataImage,
@@ -98,9 +104,10 @@ struct Step<'s> {
 
 impl Step<'_> {
     /// Whether the member can still be reading one of these partitions.
-    fn may_own(&self, some: &AssignedPartitions) -> bool {
-        let contains_one = |reported| partitions(reported).any(|one| some.partitions.contains(one));
-        !some.partitions.is_empty() && self.reported.is_none_or(contains_one)
+    fn may_own(&self, assigned: &AssignedPartitions) -> bool {
+        let contains_one =
+            |reported| partitions(reported).any(|tp| assigned.partitions.contains(tp));
+        !assigned.partitions.is_empty() && self.reported.is_none_or(contains_one)
     }
 
     /// The partitions in topics that exist and to which the member subscribes. The target can be older than
@@ -116,6 +123,7 @@ impl Step<'_> {
         if assignment.topics().all(|(id, _)| is_subscribed(id)) {
             return assignment.clone();
         }
+
         let topics = assignment.topics().filter(|(id, _)| is_subscribed(*id));
         topics.flat_map(|(id, partitions)| partitions_of(id.0, partitions)).collect()
     }
@@ -124,10 +132,12 @@ impl Step<'_> {
     fn split(&self, permitted: &Assignment) -> (Vec<(TopicPartition, i32)>, AssignedPartitions) {
         let assigned = self.member.current.assignment.assigned.iter();
         let (kept, revoked): (Vec<_>, Vec<_>) =
-            assigned.partition(|(one, _)| permitted.contains(*one));
+            assigned.partition(|(tp, _)| permitted.contains(*tp));
         (kept, revoked.into_iter().collect())
     }
 
+    /// Makes the member revoke what is not in its target. When nothing is left to revoke, the
+    /// member gets the target epoch and the free partitions of its target.
     fn towards_target(&self) -> Current<Ownership> {
         let current = &self.member.current;
         let target = self.subscribed(&self.member.target);
@@ -136,19 +146,22 @@ impl Step<'_> {
             let ownership = Ownership { assigned: kept.into_iter().collect(), revoking };
             return current.next(current.epoch, MemberState::Unrevoked, ownership);
         }
+
         let epoch = self.group.target_epoch();
         let mut state = MemberState::Stable;
         for partition in
-            target.iter().filter(|one| !current.assignment.assigned.partitions.contains(*one))
+            target.iter().filter(|tp| !current.assignment.assigned.partitions.contains(*tp))
         {
             match is_owned_by_other(self.group, self.member, partition) {
                 true => state = MemberState::Unreleased,
                 false => kept.push((partition, epoch)),
             }
         }
+
         let mut assigned: AssignedPartitions = kept.into_iter().collect();
         if state == MemberState::Stable {
             // The two sets are equal, and share their memory.
+            debug_assert_eq!(assigned.partitions, target, "a stable member has its whole target");
             assigned.partitions = target;
         }
         current.next(epoch, state, Ownership { assigned, revoking: AssignedPartitions::default() })
@@ -161,6 +174,7 @@ impl Step<'_> {
         if revoked.partitions.is_empty() {
             return None;
         }
+
         let revoking = assignment.revoking.iter().chain(revoked.iter()).collect();
         let (state, revoking) = match self.may_own(&revoking) {
             true => (MemberState::Unrevoked, revoking),

@@ -43,6 +43,7 @@ pub(super) fn encode_member(metadata: &MemberMetadata<Subscription>) -> Bytes {
         let session_timeout_ms = to_millis(classic.session_timeout);
         ClassicMemberMetadata { session_timeout_ms, supported_protocols: protocols.collect() }
     });
+
     let value = ConsumerGroupMemberMetadataValue {
         instance_id: metadata.instance.as_deref().map(Cow::Borrowed),
         rack_id: metadata.rack.as_deref().map(Cow::Borrowed),
@@ -119,14 +120,16 @@ pub(super) fn decode(
 
 fn member(value: ConsumerGroupMemberMetadataValue<'_>) -> MemberMetadata<Subscription> {
     // The default of the field has no protocols.
-    let classic = value.classic_member_metadata.filter(|one| !one.supported_protocols.is_empty());
+    let classic =
+        value.classic_member_metadata.filter(|classic| !classic.supported_protocols.is_empty());
     let classic = classic.map(|classic| {
         let protocols = classic.supported_protocols.iter();
-        let protocols =
-            protocols.map(|one| ((*one.name).into(), Bytes::copy_from_slice(&one.metadata)));
+        let protocols = protocols
+            .map(|protocol| ((*protocol.name).into(), Bytes::copy_from_slice(&protocol.metadata)));
         let session_timeout = duration(classic.session_timeout_ms);
         Arc::new(ClassicParameters { session_timeout, protocols: protocols.collect() })
     });
+
     MemberMetadata {
         instance: value.instance_id.as_deref().map(Into::into),
         rack: value.rack_id.as_deref().map(Into::into),

@@ -13,7 +13,9 @@ use crate::mutations;
 
 /// The epoch with which a member joins, or rejoins without partitions.
 pub(in crate::group) const JOIN_EPOCH: i32 = 0;
-/// The epoch with which a static member leaves temporarily. With -1, a member leaves for good.
+/// The epoch with which a member leaves for good.
+pub(in crate::group) const LEAVE_EPOCH: i32 = -1;
+/// The epoch with which a static member leaves temporarily.
 pub(in crate::group) const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// The sender of a request.
@@ -32,7 +34,7 @@ pub(in crate::group) fn find<'g, P: Protocol>(
     group.get().ok_or_else(|| P::TYPE.mismatch(id))
 }
 
-/// As [`find`].
+/// The group for a change, if it exists and has this type.
 pub(in crate::group) fn find_mut<'g, P: Protocol>(
     groups: &'g mut Groups,
     id: &str,
@@ -56,6 +58,7 @@ pub(in crate::group) fn open<'g, P: Protocol>(
                 "The broker has too many groups; delete some, or increase group.max.count.";
             call.create_group(groups, id).map_err(|code| GroupError::new(code, message))?;
         }
+
         if let Some(group) = groups.get_mut(id)
             && group.membership.group_type() == GroupType::Classic
             && group.membership.is_empty()
@@ -71,6 +74,7 @@ pub(in crate::group) fn open<'g, P: Protocol>(
         let message = format!("The group {id} has no members in this cluster.");
         return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
     }
+
     find_mut(groups, id)
 }
 
@@ -83,6 +87,7 @@ impl<P: Protocol> ModernGroup<P> {
             let message = || format!("Member {member_id} is not a member of group {}.", self.id);
             return self.member(member_id).ok_or_else(|| unknown(message()));
         };
+
         let member = self.static_member(instance);
         let member =
             member.ok_or_else(|| unknown(format!("Instance ID {instance} is unknown.")))?;
@@ -102,6 +107,7 @@ impl<P: Protocol> ModernGroup<P> {
         {
             return Ok(());
         }
+
         let name = P::TYPE.name();
         let message =
             format!("The {name} group has the {max} members that group.{name}.max.size permits.");
@@ -120,19 +126,29 @@ impl<P: Protocol> ModernGroup<P> {
         owns_only_assigned: impl FnOnce(&Member<P>) -> bool,
     ) -> Result<Arc<Member<P>>, GroupError> {
         self.validate_size(sender, members_max)?;
+
         let is_rejected = mutations::reject_epoch_zero() && self.member(sender.member_id).is_some();
         if epoch == JOIN_EPOCH && !is_rejected {
             return self.admit_joining(call, sender);
         }
+
         let member = self.validate_member(sender)?;
         let Current { epoch: known, previous_epoch, .. } = member.current;
-        let has_lost_response = epoch < known && epoch == previous_epoch;
-        let is_unchecked = mutations::accept_previous_epoch_without_partitions();
-        if epoch == known || has_lost_response && (is_unchecked || owns_only_assigned(member)) {
+        if epoch == known {
             return Ok(Arc::clone(member));
         }
+
+        // A member that has missed its last response still has the previous epoch. That is harmless
+        // if it owns nothing that can have gone to another member.
+        let has_lost_response = epoch < known && epoch == previous_epoch;
+        let is_unchecked = mutations::accept_previous_epoch_without_partitions();
+        if has_lost_response && (is_unchecked || owns_only_assigned(member)) {
+            return Ok(Arc::clone(member));
+        }
+
         let message = format!(
-            "The member has sent epoch {epoch}, but its epoch is {known}. It must give up its partitions and rejoin."
+            "The member has sent epoch {epoch}, but its epoch is {known}. It must give up its \
+             partitions and rejoin."
         );
         Err(GroupError::new(ErrorCode::FencedMemberEpoch, message))
     }
@@ -142,19 +158,20 @@ impl<P: Protocol> ModernGroup<P> {
         call: &mut Call<'_>,
         sender: Identity<'_>,
     ) -> Result<Arc<Member<P>>, GroupError> {
-        let Some((instance, holder)) =
-            sender.instance.and_then(|instance| Some((instance, self.static_member(instance)?)))
-        else {
+        let holder = sender.instance.and_then(|instance| self.static_member(instance));
+        let (Some(instance), Some(holder)) = (sender.instance, holder) else {
             return Ok(self.member_or_new(sender.member_id));
         };
+
         let holder = Arc::clone(holder);
         if holder.current.epoch == STATIC_LEAVE_EPOCH || holder.uses_classic_protocol() {
             return Ok(self.replace_static_member(call, &holder, sender.member_id));
         }
-        // It was fenced, or has not received its first response.
+        // The holder itself joins again: it was fenced, or has not received its first response.
         if *holder.id == *sender.member_id {
             return Ok(holder);
         }
+
         let message = format!("The instance ID {instance} is in use by member {}.", holder.id);
         Err(GroupError::new(ErrorCode::UnreleasedInstanceId, message))
     }
@@ -180,12 +197,12 @@ impl<P: Protocol> ModernGroup<P> {
             self.insert(Member { id: id.clone(), ..old.clone() });
             self.advance_epoch(call, Some(cause));
         }
+
         let current = Current { epoch: 0, previous_epoch: 0, ..old.current.clone() };
         let member = Member { id, current, ..old.clone() };
-        let name = Some(&*member.id);
-        self.append(call, P::KINDS.member, name, Some(P::encode_member(&member.metadata)));
-        self.append(call, P::KINDS.target, name, Some(P::encode_target(&member.target)));
-        self.append(call, P::KINDS.current, name, Some(P::encode_current(&member.current)));
+        self.store_metadata(call, &member);
+        self.store_target(call, &member);
+        self.store_current(call, &member);
         self.update_rebalance_timer(call, &member);
         self.insert(member)
     }

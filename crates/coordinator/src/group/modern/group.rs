@@ -122,16 +122,13 @@ impl<P: Protocol> ModernGroup<P> {
         if let Some(stored) = stored.filter(|stored| *stored.metadata == metadata) {
             return Arc::clone(stored);
         }
+
         self.own.intern(&mut metadata.subscription);
         let stored = stored.map_or(member, |stored| &**stored);
         let was_classic = stored.uses_classic_protocol();
         let member = Member { metadata: Arc::new(metadata), ..stored.clone() };
-        self.append(
-            call,
-            P::KINDS.member,
-            Some(&member.id),
-            Some(P::encode_member(&member.metadata)),
-        );
+
+        self.store_metadata(call, &member);
         if was_classic {
             self.update_rebalance_timer(call, &member);
         }
@@ -141,16 +138,24 @@ impl<P: Protocol> ModernGroup<P> {
     /// Increments the group epoch if there is a `cause`, or if the subscribed topics have changed.
     pub fn advance_epoch(&mut self, call: &mut Call<'_>, cause: Option<RebalanceCause>) {
         let hash = P::refresh(self, call);
-        let changed = (hash != self.metadata_hash).then_some(RebalanceCause::TopicsChanged);
-        if let Some(cause) = cause.or(changed) {
-            self.epoch = self.epoch.saturating_add(1);
-            self.metadata_hash = hash;
-            match &mut self.rebalance {
-                Some(started) => Arc::make_mut(started).add_cause(cause),
-                none => *none = Some(Arc::new(StartedRebalance::new(call.now.monotonic, cause))),
+        let cause = match cause {
+            Some(cause) => cause,
+            None if hash != self.metadata_hash => RebalanceCause::TopicsChanged,
+            None => {
+                // A new group needs its record even without a new epoch.
+                if !self.is_stored {
+                    self.store_group(call);
+                }
+                return;
             }
-        } else if self.is_stored {
-            return;
+        };
+
+        self.epoch = self.epoch.saturating_add(1);
+        self.metadata_hash = hash;
+        if let Some(started) = &mut self.rebalance {
+            Arc::make_mut(started).add_cause(cause);
+        } else {
+            self.rebalance = Some(Arc::new(StartedRebalance::new(call.now.monotonic, cause)));
         }
         self.store_group(call);
     }
@@ -159,6 +164,8 @@ impl<P: Protocol> ModernGroup<P> {
     pub fn store_group(&mut self, call: &mut Call<'_>) {
         let value = self.own.encode_group(self.epoch, self.metadata_hash);
         self.append(call, P::TYPE.group_record(), None, Some(value));
+
+        // Without a record of the target epoch, a load assumes the first epoch.
         let is_new = !std::mem::replace(&mut self.is_stored, true);
         if is_new && self.target_epoch != FIRST_EPOCH {
             self.store_target_epoch(call);
@@ -179,17 +186,14 @@ impl<P: Protocol> ModernGroup<P> {
     /// Sets the target of the group epoch: one value for each of [`Self::members`].
     pub fn set_targets(&mut self, call: &mut Call<'_>, targets: Vec<P::Target>) {
         assert_eq!(targets.len(), self.members.len(), "each member has a target");
+
         let pairs = self.members().zip(targets).filter(|(member, target)| member.target != *target);
         let changed = pairs.map(|(member, target)| Member { target, ..Member::clone(member) });
         for member in changed.collect::<Vec<_>>() {
-            self.append(
-                call,
-                P::KINDS.target,
-                Some(&member.id),
-                Some(P::encode_target(&member.target)),
-            );
+            self.store_target(call, &member);
             self.insert(member);
         }
+
         if self.target_epoch < self.epoch {
             self.target_epoch = self.epoch;
             self.reconciled = 0;
@@ -205,8 +209,9 @@ impl<P: Protocol> ModernGroup<P> {
         let Some(stored) = self.member(id).filter(|stored| stored.current != current) else {
             return;
         };
+
         let member = Member { current, ..Member::clone(stored) };
-        self.append(call, P::KINDS.current, Some(id), Some(P::encode_current(&member.current)));
+        self.store_current(call, &member);
         if !member.uses_classic_protocol() {
             self.update_rebalance_timer(call, &member);
         }
@@ -222,10 +227,16 @@ impl<P: Protocol> ModernGroup<P> {
 
     /// Removes members and increments the group epoch.
     pub fn remove_members(&mut self, call: &mut Call<'_>, ids: &[MemberId], cause: RebalanceCause) {
-        ids.iter().for_each(|id| self.remove_member(call, id));
+        for id in ids {
+            self.remove_member(call, id);
+        }
+
         // The report of an empty group names its last member, not the cause of an unfinished rebalance.
-        self.rebalance.take_if(|_| self.members.is_empty());
+        if self.members.is_empty() {
+            self.rebalance = None;
+        }
         self.advance_epoch(call, Some(cause));
+
         if self.members.is_empty() {
             self.empty_since = Some(call.now.wall);
             self.set_targets(call, Vec::new());
@@ -237,28 +248,21 @@ impl<P: Protocol> ModernGroup<P> {
     /// their subscriptions; otherwise the next heartbeat starts a rebalance.
     pub fn adopt(&mut self, call: &mut Call<'_>, members: Vec<Member<P>>, is_current: bool) {
         for member in &members {
-            self.append(
-                call,
-                P::KINDS.member,
-                Some(&member.id),
-                Some(P::encode_member(&member.metadata)),
-            );
+            self.store_metadata(call, member);
             self.insert_interned(member.clone());
         }
+
         self.metadata_hash = if is_current { P::refresh(self, call) } else { 0 };
         self.is_stored = true;
         self.store_group(call);
+
         for member in &members {
-            self.append(
-                call,
-                P::KINDS.target,
-                Some(&member.id),
-                Some(P::encode_target(&member.target)),
-            );
+            self.store_target(call, member);
         }
         self.store_target_epoch(call);
-        for Member { id, current, .. } in &members {
-            self.append(call, P::KINDS.current, Some(id), Some(P::encode_current(current)));
+
+        for member in &members {
+            self.store_current(call, member);
         }
         self.start_timers(call);
     }
@@ -298,12 +302,31 @@ impl<P: Protocol> ModernGroup<P> {
         if self.members.is_empty() {
             return;
         }
+
         let default = Self::settings(&call.group_config(&self.id)).session_timeout;
         for member in self.members() {
             let timeout = P::classic_session_timeout(&member.metadata.subscription);
             call.start_session(&self.id, &member.id, timeout.unwrap_or(default));
             self.update_rebalance_timer(call, member);
         }
+    }
+
+    /// Appends the record of what a member has reported.
+    pub(super) fn store_metadata(&mut self, call: &mut Call<'_>, member: &Member<P>) {
+        let value = P::encode_member(&member.metadata);
+        self.append(call, P::KINDS.member, Some(&member.id), Some(value));
+    }
+
+    /// Appends the record of what a member is to own.
+    pub(super) fn store_target(&mut self, call: &mut Call<'_>, member: &Member<P>) {
+        let value = P::encode_target(&member.target);
+        self.append(call, P::KINDS.target, Some(&member.id), Some(value));
+    }
+
+    /// Appends the record of a member's epoch and of what it owns.
+    pub(super) fn store_current(&mut self, call: &mut Call<'_>, member: &Member<P>) {
+        let value = P::encode_current(&member.current);
+        self.append(call, P::KINDS.current, Some(&member.id), Some(value));
     }
 
     pub(super) fn store_target_epoch(&mut self, call: &mut Call<'_>) {
@@ -341,6 +364,7 @@ impl<P: Protocol> ModernGroup<P> {
             usize::from(member.is_some_and(|member| member.is_reconciled_to(self.target_epoch)))
         };
         self.reconciled = self.reconciled + count(after) - count(before);
+
         let instance = |member: Option<&Member<P>>| member?.metadata.instance.clone();
         let old = instance(before);
         let new = instance(after);
@@ -352,6 +376,7 @@ impl<P: Protocol> ModernGroup<P> {
                 self.static_members.insert(new, MemberId::clone(&member.id));
             }
         }
+
         self.own.on_member_changed(before, after);
     }
 

@@ -18,8 +18,12 @@ pub(in crate::group) struct Member<P: Protocol> {
 impl<P: Protocol> Member<P> {
     /// A member that has reported nothing and owns nothing.
     pub fn new(id: MemberId) -> Self {
-        let (state, assignment) = Default::default();
-        let current = Current { epoch: 0, previous_epoch: -1, state, assignment };
+        let current = Current {
+            epoch: 0,
+            previous_epoch: -1,
+            state: MemberState::Stable,
+            assignment: P::Assignment::default(),
+        };
         Self { id, metadata: Arc::default(), target: P::Target::default(), current }
     }
 
@@ -60,7 +64,8 @@ impl<S> MemberMetadata<S> {
     pub fn updated(
         &self,
         client: &ClientInfo<'_>,
-        (instance, rack): (Option<&str>, Option<&str>),
+        instance: Option<&str>,
+        rack: Option<&str>,
         rebalance_timeout_ms: i32,
         subscription: S,
     ) -> Self {

@@ -30,11 +30,12 @@ impl<P: Protocol> Membership for ModernGroup<P> {
         if self.is_empty() {
             return "Empty";
         }
-        P::state_name(self).unwrap_or(match self.unreconciled() {
-            _ if self.target_epoch < self.epoch => "Assigning",
-            0 => "Stable",
-            _ => "Reconciling",
-        })
+        match P::state_name(self) {
+            Some(name) => name,
+            None if self.target_epoch < self.epoch => "Assigning",
+            None if self.unreconciled() == 0 => "Stable",
+            None => "Reconciling",
+        }
     }
 
     fn epoch(&self) -> i32 {
@@ -61,29 +62,29 @@ impl<P: Protocol> Membership for ModernGroup<P> {
     }
 
     fn validate_commit(&self, call: &mut Call<'_>, commit: Commit<'_>) -> Result<(), ErrorCode> {
+        // This rejects share groups, which have no offsets.
         self.validate_offset_delete()?;
+
         let Commit { request, is_transactional, version } = commit;
         let epoch = request.generation_id_or_member_epoch;
-        let is_anonymous = request.member_id.is_empty() && request.group_instance_id.is_none();
-        if epoch < 0 && self.is_empty() || epoch == -1 && is_anonymous && is_transactional {
+        if epoch < 0 && self.is_empty() {
             return Ok(());
         }
+        // Old transactional producers do not send a member ID.
+        let is_anonymous = request.member_id.is_empty() && request.group_instance_id.is_none();
+        if epoch == -1 && is_anonymous && is_transactional {
+            return Ok(());
+        }
+
         let member = self.member(&request.member_id).ok_or(ErrorCode::UnknownMemberId)?;
         if !is_transactional && version < MEMBER_EPOCH_FROM && !member.uses_classic_protocol() {
             return Err(ErrorCode::UnsupportedVersion);
         }
+
         // A commit can cross a change of the epoch, which does not affect the partitions that stay (KIP-1251).
-        let was_owner = || {
-            request.topics.iter().all(|offsets| {
-                let Some(topic) = call.image.topic_named(&offsets.name) else { return true };
-                offsets.partitions.iter().all(|offset| {
-                    let since = self.own.assignment_epoch(member, topic, offset.partition_index);
-                    since.is_some_and(|since| since <= epoch)
-                        || mutations::accept_commit_for_moved_partition()
-                })
-            })
-        };
-        if epoch == member.current.epoch || epoch < member.current.epoch && was_owner() {
+        let is_accepted = epoch == member.current.epoch
+            || (epoch < member.current.epoch && self.has_owned_all(call, member, commit));
+        if is_accepted {
             Ok(())
         } else if is_transactional && version < STALE_EPOCH_IN_TRANSACTIONS_FROM {
             Err(ErrorCode::IllegalGeneration)
@@ -93,7 +94,7 @@ impl<P: Protocol> Membership for ModernGroup<P> {
     }
 
     fn validate_fetch(&self, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
-        if member.is_none() && epoch < 0 || P::TYPE == GroupType::Share {
+        if (member.is_none() && epoch < 0) || P::TYPE == GroupType::Share {
             return Ok(());
         }
         let member = member.and_then(|id| self.member(id)).ok_or(ErrorCode::UnknownMemberId)?;
@@ -139,6 +140,7 @@ impl<P: Protocol> Membership for ModernGroup<P> {
         for (kind, name) in keys {
             call.append(Record { key: encode_key(kind, &self.id, name.as_deref()), value: None });
         }
+
         for member in self.members() {
             call.end_session(&self.id, &member.id);
             call.timers.cancel(self.rebalance_timer(&member.id));
@@ -149,6 +151,7 @@ impl<P: Protocol> Membership for ModernGroup<P> {
     fn check(&self, timers: &Timers<Timer>) -> usize {
         assert!(self.is_stored, "a group of this type has a record");
         assert!(self.target_epoch <= self.epoch, "the target is not ahead of the group");
+
         let is_set = |timer: Timer| timers.get(&timer).is_some();
         let mut reconciled = 0;
         let mut static_members = 0;
@@ -166,6 +169,7 @@ impl<P: Protocol> Membership for ModernGroup<P> {
                 static_members += 1;
             }
         }
+
         assert_eq!((self.reconciled, self.static_members.len()), (reconciled, static_members));
         P::check(self);
         count
@@ -204,6 +208,20 @@ impl<P: Protocol> ModernGroup<P> {
             _ => return None,
         };
         Some((MemberId::clone(id), cause(self.member(id)?.name())))
+    }
+
+    /// Whether the member has owned each partition of a commit since the epoch in that commit.
+    /// Topics that do not exist are ignored.
+    fn has_owned_all(&self, call: &Call<'_>, member: &Member<P>, commit: Commit<'_>) -> bool {
+        let epoch = commit.request.generation_id_or_member_epoch;
+        commit.request.topics.iter().all(|offsets| {
+            let Some(topic) = call.image.topic_named(&offsets.name) else { return true };
+            offsets.partitions.iter().all(|offset| {
+                let since = self.own.assignment_epoch(member, topic, offset.partition_index);
+                since.is_some_and(|since| since <= epoch)
+                    || mutations::accept_commit_for_moved_partition()
+            })
+        })
     }
 }
 

@@ -56,6 +56,7 @@ pub(in crate::group) fn load<P: Protocol>(
 ) -> Result<Box<dyn Membership>, ReplayError> {
     let mut group = ModernGroup::<P>::new(GroupId::clone(id), FIRST_EPOCH);
     group.is_stored = true;
+
     let mut members: BTreeMap<MemberId, Member<P>> = BTreeMap::new();
     let mut time = None;
     for StoredRecord { kind, key, value, .. } in records {
@@ -66,6 +67,7 @@ pub(in crate::group) fn load<P: Protocol>(
                 (value.assignment_timestamp != 0).then_some(Timestamp(value.assignment_timestamp));
             continue;
         }
+
         let name = key_name(key);
         match group.own.decode(*kind, &name, value)? {
             Decoded::Group { epoch, metadata_hash } => {
@@ -78,11 +80,20 @@ pub(in crate::group) fn load<P: Protocol>(
             Decoded::Own => {}
         }
     }
+
+    // Even if a record is missing, member epoch ≤ target epoch ≤ group epoch must hold.
     let epochs = members.values().map(|member| member.current.epoch);
     group.target_epoch = epochs.fold(group.target_epoch.max(FIRST_EPOCH), i32::max);
     group.epoch = group.epoch.max(group.target_epoch);
-    *(if members.is_empty() { &mut group.empty_since } else { &mut group.target_time }) = time;
-    members.into_values().for_each(|member| group.insert_interned(member));
+
+    if members.is_empty() {
+        group.empty_since = time;
+    } else {
+        group.target_time = time;
+    }
+    for member in members.into_values() {
+        group.insert_interned(member);
+    }
     Ok(Box::new(group))
 }
 

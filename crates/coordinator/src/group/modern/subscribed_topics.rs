@@ -51,13 +51,20 @@ impl SubscribedTopics {
         if old.zip(new).is_some_and(|(old, new)| Arc::ptr_eq(old, new)) {
             return;
         }
+
+        // The counts of names change only at the first and the last use of a list.
         let mut toggled = Vec::new();
-        if let Some(new) = new.filter(|new| self.lists.increment(new)) {
+        if let Some(new) = new
+            && self.lists.increment(new)
+        {
             toggled.extend(new.iter().filter(|name| self.names.increment(name)));
         }
-        if let Some(old) = old.filter(|old| self.lists.decrement(old)) {
+        if let Some(old) = old
+            && self.lists.decrement(old)
+        {
             toggled.extend(old.iter().filter(|name| self.names.decrement(name)));
         }
+
         if self.hash.is_some() {
             self.toggled.extend(toggled.into_iter().cloned());
         }
@@ -75,6 +82,7 @@ impl SubscribedTopics {
     /// The hash of the IDs, names and partition counts of the topics that exist; 0 if none does. It is computed
     /// again only after a change of topics.
     pub fn hash(&mut self, call: &Call<'_>) -> i64 {
+        // With XOR, the same operation adds a topic to the hash and removes it.
         let toggle = |hash: u64, name: &Arc<str>| hash ^ topic_hash(call.image, name);
         let changed_at = call.topics.changed_at();
         let toggled = std::mem::take(&mut self.toggled);
@@ -114,17 +122,11 @@ impl Subscriptions {
         let mut distinct = Vec::new();
         let mut by_address = HashMap::new();
         let index = |lists: [Option<&TopicNames>; N]| {
-            *by_address.entry(lists.map(|list| list.map(|list| list.as_ptr()))).or_insert_with(
-                || {
-                    let names = lists.into_iter().flatten().flat_map(|list| list.iter());
-                    let topics = names.filter_map(|name| image.topic_named(name));
-                    let mut ids: Vec<_> = topics.map(|topic| topic.id).collect();
-                    ids.sort_unstable();
-                    ids.dedup();
-                    distinct.push(ids);
-                    distinct.len() - 1
-                },
-            )
+            let addresses = lists.map(|list| list.map(|list| list.as_ptr()));
+            *by_address.entry(addresses).or_insert_with(|| {
+                distinct.push(topic_ids(image, &lists));
+                distinct.len() - 1
+            })
         };
         let members = members.map(index).collect();
         Self { distinct, members }
@@ -134,4 +136,14 @@ impl Subscriptions {
     pub fn iter(&self) -> impl Iterator<Item = &[TopicId]> {
         self.members.iter().filter_map(|index| self.distinct.get(*index)).map(Vec::as_slice)
     }
+}
+
+/// The IDs of the existing topics in these lists, sorted and without duplicates.
+fn topic_ids(image: &MetadataImage, lists: &[Option<&TopicNames>]) -> Vec<TopicId> {
+    let names = lists.iter().flatten().flat_map(|list| list.iter());
+    let topics = names.filter_map(|name| image.topic_named(name));
+    let mut ids: Vec<_> = topics.map(|topic| topic.id).collect();
+    ids.sort_unstable();
+    ids.dedup();
+    ids
 }

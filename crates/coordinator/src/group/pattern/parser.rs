@@ -71,7 +71,9 @@ impl<'p> Parser<'p> {
 
     /// Skips `prefix`, if it comes next.
     fn skip(&mut self, prefix: &str) -> bool {
-        self.rest.strip_prefix(prefix).map(|rest| self.rest = rest).is_some()
+        let Some(rest) = self.rest.strip_prefix(prefix) else { return false };
+        self.rest = rest;
+        true
     }
 
     /// Reads up to and including `end`, if it occurs, and returns the text before it.
@@ -100,10 +102,14 @@ impl<'p> Parser<'p> {
                 self.item(open, &mut items)?;
                 continue;
             };
+
+            // A lazy repetition matches the same whole names as a greedy one.
             self.skip("?");
-            if std::mem::replace(&mut follows_repetition, true) {
+            if follows_repetition {
                 return Err(PatternError::Syntax("invalid nested repetition operator"));
             }
+            follows_repetition = true;
+
             let missing = PatternError::Syntax("missing argument to repetition operator");
             let repeated = items.pop().ok_or(missing)?.nested(|sub| {
                 Hir::repetition(Repetition { min, max, greedy: true, sub: Box::new(sub) })
@@ -120,6 +126,7 @@ impl<'p> Parser<'p> {
                 return Ok(Some(bounds));
             }
         }
+
         let Some((min, max, rest)) = counted(self.rest) else { return Ok(None) };
         if min > max.unwrap_or(COUNT_MAX) || max > Some(COUNT_MAX) {
             return Err(PatternError::Syntax("invalid repeat count"));
@@ -138,13 +145,14 @@ impl<'p> Parser<'p> {
             (r"\b", Look::WordAscii),
             (r"\B", Look::WordAsciiNegate),
         ];
+
         if let Some((_, look)) = assertions.into_iter().find(|(text, _)| self.skip(text)) {
             items.push(Node::leaf(Hir::look(look)));
         } else if self.skip("(") {
             items.extend(self.group(open)?);
         } else if self.skip(r"\Q") {
             let quoted = self.until(r"\E").unwrap_or_else(|| std::mem::take(&mut self.rest));
-            items.extend(quoted.chars().map(|each| Node::leaf(self.one(each.into()).into_hir())));
+            items.extend(quoted.chars().map(|c| Node::leaf(self.literal(c.into()).into_hir())));
         } else {
             let characters = if self.skip(".") {
                 Characters::ALL
@@ -154,20 +162,20 @@ impl<'p> Parser<'p> {
                 class
             } else {
                 let code = self.character()?;
-                self.one(code)
+                self.literal(code)
             };
             items.push(Node::leaf(characters.into_hir()));
         }
         Ok(())
     }
 
-    fn one(&self, code: u32) -> Characters {
+    fn literal(&self, code: u32) -> Characters {
         Characters::range(code, code, self.ignores_case)
     }
 
     /// Reads a group or flags, after the `(`.
     fn group(&mut self, open: usize) -> Result<Option<Node>, PatternError> {
-        let outside = self.ignores_case;
+        let ignores_case_outside = self.ignores_case;
         if self.skip("?P<") || self.skip("?<") {
             let name = self.until(">").ok_or(INVALID_NAME)?;
             if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
@@ -179,11 +187,12 @@ impl<'p> Parser<'p> {
         } else if self.skip("?") && self.flags()? == ')' {
             return Ok(None);
         }
+
         if open >= DEPTH_MAX {
             return Err(PatternError::TooComplex);
         }
         let inside = self.alternatives(open + 1)?;
-        self.ignores_case = outside;
+        self.ignores_case = ignores_case_outside;
         if self.skip(")") { inside.nested(|hir| hir).map(Some) } else { Err(MISSING_PARENTHESIS) }
     }
 
@@ -193,9 +202,15 @@ impl<'p> Parser<'p> {
         let mut needs_flag = false;
         loop {
             match self.next() {
-                Some('i') => (self.ignores_case, needs_flag) = (!is_negated, false),
+                Some('i') => {
+                    self.ignores_case = !is_negated;
+                    needs_flag = false;
+                }
                 Some('m' | 's' | 'U') => needs_flag = false,
-                Some('-') if !is_negated => (is_negated, needs_flag) = (true, true),
+                Some('-') if !is_negated => {
+                    is_negated = true;
+                    needs_flag = true;
+                }
                 Some(end @ (')' | ':')) if !needs_flag => return Ok(end),
                 _ => return Err(PatternError::Syntax("invalid or unsupported Perl syntax")),
             }
@@ -225,6 +240,7 @@ impl<'p> Parser<'p> {
         if let Some(class) = self.escaped_class()? {
             return Ok(class);
         }
+
         let first = self.character()?;
         let is_range = !self.rest.starts_with("-]") && self.skip("-");
         let last = if is_range { self.character()? } else { first };
@@ -247,6 +263,7 @@ impl<'p> Parser<'p> {
         if let Some((_, name)) = perl.into_iter().find(|(text, _)| self.skip(text)) {
             return self.named(name, Characters::posix).map(Some);
         }
+
         let is_negated = self.skip(r"\P");
         if !is_negated && !self.skip(r"\p") {
             return Ok(None);
@@ -278,19 +295,12 @@ impl<'p> Parser<'p> {
         if first != '\\' {
             return Ok(first.into());
         }
+
         let trailing = PatternError::Syntax("trailing backslash at end of expression");
         match self.next().ok_or(trailing)? {
             // A single digit other than 0 would be a backreference.
             digit @ '0'..='7' if digit == '0' || self.rest.starts_with(|c: char| c.is_digit(8)) => {
-                let mut code = u32::from(digit) - u32::from('0');
-                for _ in 0..2 {
-                    let Some(digit) = self.rest.chars().next().and_then(|c| c.to_digit(8)) else {
-                        break;
-                    };
-                    self.next();
-                    code = code * 8 + digit;
-                }
-                Ok(code)
+                Ok(self.octal(digit))
             }
             'x' => self.hexadecimal().ok_or(INVALID_ESCAPE),
             'a' => Ok(0x07),
@@ -302,6 +312,17 @@ impl<'p> Parser<'p> {
             other if other.is_ascii_alphanumeric() => Err(INVALID_ESCAPE),
             other => Ok(other.into()),
         }
+    }
+
+    /// Reads up to two more octal digits after `first`, and returns the code point.
+    fn octal(&mut self, first: char) -> u32 {
+        let mut code = u32::from(first) - u32::from('0');
+        for _ in 0..2 {
+            let Some(digit) = self.rest.chars().next().and_then(|c| c.to_digit(8)) else { break };
+            self.next();
+            code = code * 8 + digit;
+        }
+        code
     }
 
     /// Reads two hexadecimal digits, or any number of them in braces.

@@ -11,7 +11,8 @@ use crate::group::assignor::{Assignment, Subscriber, simple};
 use crate::group::call::Call;
 use crate::group::modern::wire::{heartbeat_assignment, require_text};
 use crate::group::modern::{
-    self, Current, Identity, JOIN_EPOCH, MemberState, Subscriptions, contains_topic, topic_names,
+    self, Current, Identity, JOIN_EPOCH, LEAVE_EPOCH, MemberState, Subscriptions, contains_topic,
+    topic_names,
 };
 use crate::group::rebalance_report::RebalanceCause;
 use crate::group::record::to_millis;
@@ -21,7 +22,6 @@ use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response
 
 type HeartbeatResponse = ShareGroupHeartbeatResponse<'static>;
 
-const LEAVE_EPOCH: i32 = -1;
 /// The longest member ID, in UTF-16 units as in Kafka: a UUID as text.
 const MEMBER_ID_MAX: usize = 36;
 
@@ -82,30 +82,33 @@ fn heartbeat(
         Some(_) => Some(RebalanceCause::SubscriptionChanged),
         None => Some(RebalanceCause::Joined),
     };
-    let metadata = before.metadata.updated(client, (None, request.rack_id.as_deref()), -1, topics);
+    let metadata = before.metadata.updated(client, None, request.rack_id.as_deref(), -1, topics);
     let member = group.set_metadata(call, &before, metadata);
-    let cause = cause.map(|cause| cause(member.name()));
-    let cause = cause.or_else(|| {
-        has_unassigned(group, call.image).then_some(RebalanceCause::PartitionsInitialized)
-    });
+
+    let cause = match cause {
+        Some(cause) => Some(cause(member.name())),
+        None if has_unassigned(group, call.image) => Some(RebalanceCause::PartitionsInitialized),
+        None => None,
+    };
     let previous_epoch = group.group_epoch();
     group.advance_epoch(call, cause);
     if group.is_target_due(call, settings.assignment_interval) {
         update_target(call, group);
     }
-    let is_changed = group.group_epoch() != previous_epoch;
-    reconcile(call, group, &member.id, is_changed);
+
+    let has_new_group_epoch = group.group_epoch() != previous_epoch;
+    reconcile(call, group, &member.id, has_new_group_epoch);
     partitions::initialize_subscribed(group, call);
     group.finish_heartbeat(call, &member.id, settings.session_timeout);
 
     let current = &group.member(&member.id).unwrap_or(&member).current;
     // Clients send their topics again after an error or a lost response.
-    let is_needed = named.is_some() || current.assignment != before.current.assignment;
+    let needs_assignment = named.is_some() || current.assignment != before.current.assignment;
     Ok(HeartbeatResponse {
         member_id: Some(owned(&member.id)),
         member_epoch: current.epoch,
         heartbeat_interval_ms: to_millis(settings.heartbeat_interval),
-        assignment: is_needed.then(|| heartbeat_assignment(&current.assignment)),
+        assignment: needs_assignment.then(|| heartbeat_assignment(&current.assignment)),
         ..HeartbeatResponse::default()
     })
 }
@@ -115,6 +118,7 @@ fn has_unassigned(group: &mut ShareGroup, image: &MetadataImage) -> bool {
     if group.own.is_target_complete || group.target_epoch() < group.group_epoch() {
         return false;
     }
+
     let assigned: Assignment = group.members().flat_map(|member| member.target.iter()).collect();
     let own = &mut group.own;
     let is_subscribed = |id| image.topic(id).is_some_and(|topic| own.topics.contains(&topic.name));
@@ -134,17 +138,20 @@ fn update_target(call: &mut Call<'_>, group: &mut ShareGroup) {
     let members: Vec<_> = members
         .map(|(member, topics)| Subscriber { instance_id: None, topics, previous: &member.target })
         .collect();
+
     let targets = simple::assign(&members, &group.own.lists.initialized);
     group.set_targets(call, targets);
     group.own.is_target_complete = true;
 }
 
 /// Gives the member its target. While that is outdated, the member keeps only the topics to which it still subscribes.
-fn reconcile(call: &mut Call<'_>, group: &mut ShareGroup, id: &str, is_changed: bool) {
-    let (Some(member), epoch) = (group.member(id), group.target_epoch()) else { return };
-    if member.current.epoch == epoch && !is_changed {
+fn reconcile(call: &mut Call<'_>, group: &mut ShareGroup, id: &str, has_new_group_epoch: bool) {
+    let Some(member) = group.member(id) else { return };
+    let epoch = group.target_epoch();
+    if member.current.epoch == epoch && !has_new_group_epoch {
         return;
     }
+
     let is_subscribed = |id: TopicId| {
         call.image
             .topic(id)
@@ -156,6 +163,7 @@ fn reconcile(call: &mut Call<'_>, group: &mut ShareGroup, id: &str, is_changed: 
             partitions.iter().map(move |&partition| TopicPartition { topic_id, partition })
         })
         .collect();
+
     let current = match member.current.epoch == epoch {
         true => Current { assignment, ..member.current.clone() },
         false => member.current.next(epoch, MemberState::Stable, assignment),
@@ -168,14 +176,11 @@ fn leave(
     group: &mut ShareGroup,
     request: &ShareGroupHeartbeatRequest<'_>,
 ) -> Result<HeartbeatResponse, GroupError> {
-    let member = Arc::clone(
-        group.validate_member(Identity { member_id: &request.member_id, instance: None })?,
-    );
-    group.remove_members(
-        call,
-        std::slice::from_ref(&member.id),
-        RebalanceCause::Left(member.name()),
-    );
+    let sender = Identity { member_id: &request.member_id, instance: None };
+    let member = Arc::clone(group.validate_member(sender)?);
+    let cause = RebalanceCause::Left(member.name());
+    group.remove_members(call, std::slice::from_ref(&member.id), cause);
+
     let member_id = Some(owned(&member.id));
     Ok(HeartbeatResponse { member_id, member_epoch: LEAVE_EPOCH, ..HeartbeatResponse::default() })
 }
@@ -187,6 +192,7 @@ fn validate(request: &ShareGroupHeartbeatRequest<'_>) -> Result<(), GroupError> 
     require_text("MemberId", Some(&request.member_id))?;
     require_text("GroupId", Some(&request.group_id))?;
     require_text("RackId", request.rack_id.as_deref())?;
+
     match request.member_epoch {
         JOIN_EPOCH if request.subscribed_topic_names.as_ref().is_none_or(Vec::is_empty) => {
             Err(GroupError::invalid("A joining member must subscribe to a topic."))

@@ -25,7 +25,8 @@ use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response
 
 pub(super) const KIND: i16 = RecordKey::SHARE_GROUP_STATE_PARTITION_METADATA;
 
-/// See the module. Deleted topics stay until the next change.
+/// The share partitions of a group, by the progress of their state. Deleted topics stay listed
+/// until the next change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Lists {
     pub(super) initializing: Assignment,
@@ -68,7 +69,8 @@ pub enum ShareChange<'r> {
 pub struct SharePartitions {
     /// The group epoch.
     pub group_epoch: i32,
-    /// See [`coordinator_epoch`].
+    /// The leader epoch of the group's partition of `__consumer_offsets`. It fences the work of
+    /// former coordinators.
     pub coordinator_epoch: LeaderEpoch,
     /// Topics whose state must be deleted.
     pub deleting: Vec<TopicId>,
@@ -114,17 +116,21 @@ impl ChangeSharePartitions<'_> {
         groups: &mut Groups,
     ) -> Result<SharePartitions, GroupError> {
         let id = self.group_id;
-        let current =
+        if id.is_empty() {
+            return Err(ErrorCode::InvalidGroupId.into());
+        }
+
+        let current_epoch =
             coordinator_epoch(call.image, id).map_or(LeaderEpoch::NONE, |(_, epoch)| epoch);
         let group = match self.change {
-            _ if id.is_empty() => return Err(ErrorCode::InvalidGroupId.into()),
             // A request without a valid partition creates no group.
             ShareChange::Reset([]) if !groups.contains_key(id) => {
-                return Ok(Lists::default().describe(0, current));
+                return Ok(Lists::default().describe(0, current_epoch));
             }
             ShareChange::Reset(_) => modern::open::<Share>(call, groups, id, JOIN_EPOCH)?,
             _ => modern::find_mut::<Share>(groups, id)?,
         };
+
         let lists = group.own.lists.clone();
         match self.change {
             ShareChange::None => {}
@@ -137,12 +143,14 @@ impl ChangeSharePartitions<'_> {
                 initialize(group, call, partitions.iter().copied());
             }
             ShareChange::Delete(topics) => {
+                // The group is empty, so no member reads these partitions. Without the hash, the
+                // next heartbeat lists them again if a member subscribes to them.
                 store(group, call, &lists.deleting(topics));
                 group.own.listed_hash = None;
                 request_work(group, call);
             }
             // Another coordinator can have listed the same topics again.
-            ShareChange::Done { coordinator_epoch, .. } if coordinator_epoch != current => {
+            ShareChange::Done { coordinator_epoch, .. } if coordinator_epoch != current_epoch => {
                 return Err(ErrorCode::NotCoordinator.into());
             }
             ShareChange::Done { deleted, initialized, .. } => {
@@ -150,11 +158,13 @@ impl ChangeSharePartitions<'_> {
                 group.own.is_target_complete = false;
             }
         }
-        Ok(group.own.lists.existing(call.image).describe(group.group_epoch(), current))
+
+        Ok(group.own.lists.existing(call.image).describe(group.group_epoch(), current_epoch))
     }
 }
 
 impl Lists {
+    /// The lists without deleted topics.
     fn existing(&self, image: &MetadataImage) -> Self {
         let exists = |tp: &TopicPartition| image.topic(tp.topic_id).is_some();
         Self {
@@ -176,6 +186,7 @@ impl Lists {
         let listed = self.initializing.topics().chain(self.initialized.topics()).map(|(id, _)| id);
         let deleting: BTreeSet<_> =
             listed.filter(|id| !stays(id)).chain(self.deleting.iter().copied()).collect();
+
         Self {
             initializing: self.initializing.iter().filter(|tp| stays(&tp.topic_id)).collect(),
             initialized: self.initialized.iter().filter(|tp| stays(&tp.topic_id)).collect(),
@@ -183,12 +194,14 @@ impl Lists {
         }
     }
 
-    /// The lists after this work.
+    /// The lists after these deletions and initializations. A partition stays initializing while
+    /// its topic is still to be deleted.
     fn after(&self, deleted: &[TopicId], initialized: &[TopicPartition]) -> Self {
         let deleted = BTreeSet::from_iter(deleted);
         let done = BTreeSet::from_iter(initialized);
         let deleting: Arc<[_]> =
             self.deleting.iter().copied().filter(|id| !deleted.contains(id)).collect();
+
         let is_done = |tp: &TopicPartition| {
             done.contains(tp) && deleting.binary_search(&tp.topic_id).is_err()
         };
@@ -217,9 +230,11 @@ impl Lists {
 /// Starts the initialization of the subscribed partitions that are not listed. The group epoch must be up to date.
 pub(super) fn initialize_subscribed(group: &mut ShareGroup, call: &mut Call<'_>) {
     let hash = Some(group.metadata_hash());
-    if std::mem::replace(&mut group.own.listed_hash, hash) == hash {
+    if group.own.listed_hash == hash {
         return;
     }
+    group.own.listed_hash = hash;
+
     let image = call.image;
     let topics = group.own.topics.clone();
     let partitions = topics.names().filter_map(|name| image.topic_named(name)).flat_map(|topic| {

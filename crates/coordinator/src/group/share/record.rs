@@ -73,6 +73,7 @@ pub(super) fn encode_lists(lists: &Lists, image: &MetadataImage) -> Bytes {
     };
     let deleting =
         lists.deleting.iter().map(|id| DeletingTopicInfo { topic_id: id.0, topic_name: name(*id) });
+
     let value = ShareGroupStatePartitionMetadataValue {
         initializing_topics: topics(&lists.initializing),
         initialized_topics: topics(&lists.initialized),

@@ -47,13 +47,14 @@ fn describe_topology(
         topics.sort_by(|a, b| a.name.cmp(&b.name));
         topics
     };
+
     let mut subtopologies: Vec<_> = (topology.subtopologies().iter())
-        .map(|each| StreamsGroupDescribeSubtopology {
-            subtopology_id: each.subtopology_id.clone(),
-            source_topics: names(&each.source_topics),
-            repartition_sink_topics: names(&each.repartition_sink_topics),
-            state_changelog_topics: internal(&each.state_changelog_topics),
-            repartition_source_topics: internal(&each.repartition_source_topics),
+        .map(|subtopology| StreamsGroupDescribeSubtopology {
+            subtopology_id: subtopology.subtopology_id.clone(),
+            source_topics: names(&subtopology.source_topics),
+            repartition_sink_topics: names(&subtopology.repartition_sink_topics),
+            state_changelog_topics: internal(&subtopology.state_changelog_topics),
+            repartition_source_topics: internal(&subtopology.repartition_source_topics),
         })
         .collect();
     subtopologies.sort_by(|a, b| a.subtopology_id.cmp(&b.subtopology_id));

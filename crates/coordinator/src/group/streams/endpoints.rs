@@ -36,6 +36,7 @@ pub(super) fn list(
             instances.entry((&*endpoint.host, endpoint.port)).or_default().push(member);
         }
     }
+
     let entry = |((host, port), members): ((&str, _), Vec<&Member>)| EndpointToPartitions {
         user_endpoint: StreamsEndpoint { host: owned(host), port },
         active_partitions: input_partitions(&members, Role::Active, topology, image),
@@ -62,6 +63,7 @@ fn input_partitions(
             }
         }
     }
+
     let entry = |(topic, partitions): (&str, BTreeSet<_>)| StreamsTopicPartition {
         topic: owned(topic),
         partitions: partitions.into_iter().collect(),

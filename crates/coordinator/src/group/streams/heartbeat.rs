@@ -117,6 +117,7 @@ fn heartbeat(
     let epoch = request.member_epoch;
     let settings = config.streams();
     let reported = validation::owned_tasks(request);
+
     let group = modern::open::<Streams>(call, groups, &request.group_id, epoch)?;
     let is_new_group = group.own.topology.is_none();
     if group.member_count() == 0 {
@@ -136,27 +137,32 @@ fn heartbeat(
         cause.get_or_insert(RebalanceCause::ConfigChanged);
     }
     group.advance_epoch(call, cause);
+
     let layout = group.own.topics.as_ref().map(|topics| Arc::clone(&topics.layout));
     let layout = layout.as_deref().map(Result::as_ref).transpose().map_err(invalid_topology)?;
     validation::check_tasks(request, &group.own)?;
     store_reports(group, &member, request)?;
 
     let delay = target::update(call, group, settings.assignment_interval);
-    let [old, new] = [&before, &member].map(|member| &member.metadata.subscription.process_id);
-    reconciliation::reconcile(call, group, &member.id, reported.as_ref(), old != new);
+    let has_moved =
+        before.metadata.subscription.process_id != member.metadata.subscription.process_id;
+    reconciliation::reconcile(call, group, &member.id, reported.as_ref(), has_moved);
     group.finish_heartbeat(call, &member.id, settings.session_timeout);
 
     if std::mem::take(&mut group.own.has_new_endpoints) {
         group.own.endpoints_epoch = group.own.endpoints_epoch.wrapping_add(1);
     }
+
     let member = group.member(&member.id).unwrap_or(&member);
+    let knows_missing_tags = client.api_version >= MISSING_TAGS_FROM;
     let statuses = [
         stale_topology(member, &topology),
         delay,
         layout.and_then(|layout| layout.obstacle.as_ref()).map(|(status, text)| status.with(text)),
         shutdown(&group.own),
-        missing_tags(member, &group.own).filter(|_| client.api_version >= MISSING_TAGS_FROM),
+        if knows_missing_tags { missing_tags(member, &group.own) } else { None },
     ];
+
     let tasks = tasks_to_send(epoch, &before, member, reported.as_ref());
     let knows_endpoints = request.endpoint_information_epoch == group.own.endpoints_epoch;
     let response = StreamsGroupHeartbeatResponse {
@@ -203,24 +209,14 @@ fn update_metadata(
 ) -> (Arc<Member>, Option<RebalanceCause>) {
     let old = &before.metadata;
     let is_joining = request.member_epoch == JOIN_EPOCH;
-    let mut new = old.subscription.clone();
-    if let Some(topology) = &request.topology {
-        new.topology_epoch = topology.epoch;
-    }
-    if let Some(process_id) = request.process_id.as_deref() {
-        new.process_id = process_id.into();
-    }
-    if is_joining || request.user_endpoint.is_some() {
-        let endpoint = request.user_endpoint.as_ref();
-        new.endpoint =
-            endpoint.map(|each| StreamsEndpoint { host: owned(&each.host), port: each.port });
-    }
-    if let Some(tags) = &request.client_tags {
-        let pairs = tags.iter().map(|tag| (tag.key.to_string(), tag.value.to_string()));
-        new.tags = Arc::new(pairs.collect());
-    }
-    let names = (request.instance_id.as_deref(), request.rack_id.as_deref());
-    let new = old.updated(client, names, request.rebalance_timeout_ms, new);
+    let new = old.updated(
+        client,
+        request.instance_id.as_deref(),
+        request.rack_id.as_deref(),
+        request.rebalance_timeout_ms,
+        updated_instance(&old.subscription, request),
+    );
+
     // A static member can return from another host without a rebalance.
     let is_changed = if request.instance_id.is_some() {
         let endpoint = old.subscription.endpoint.clone();
@@ -229,6 +225,7 @@ fn update_metadata(
     } else {
         **old != new
     };
+
     let cause: Option<fn(String) -> RebalanceCause> = match group.member(&before.id) {
         None => Some(RebalanceCause::Joined),
         Some(_) if !is_changed => None,
@@ -238,6 +235,28 @@ fn update_metadata(
     let member = group.set_metadata(call, before, new);
     let cause = cause.map(|cause| cause(member.name()));
     (member, cause)
+}
+
+/// The instance after a heartbeat. Absent fields are unchanged, except that a member that joins
+/// without an endpoint has none.
+fn updated_instance(old: &Instance, request: &HeartbeatRequest<'_>) -> Instance {
+    let mut new = old.clone();
+    if let Some(topology) = &request.topology {
+        new.topology_epoch = topology.epoch;
+    }
+    if let Some(process_id) = request.process_id.as_deref() {
+        new.process_id = process_id.into();
+    }
+    if let Some(endpoint) = &request.user_endpoint {
+        new.endpoint = Some(StreamsEndpoint { host: owned(&endpoint.host), port: endpoint.port });
+    } else if request.member_epoch == JOIN_EPOCH {
+        new.endpoint = None;
+    }
+    if let Some(tags) = &request.client_tags {
+        let pairs = tags.iter().map(|tag| (tag.key.to_string(), tag.value.to_string()));
+        new.tags = Arc::new(pairs.collect());
+    }
+    new
 }
 
 /// Stores the topology of the first member, and compares those of the others. Returns that of the group.
@@ -277,6 +296,7 @@ fn store_reports(
     if request.shutdown_application {
         group.own.shutdown_requester.get_or_insert_with(|| member.id.clone());
     }
+
     if request.task_offsets.is_some() || request.task_end_offsets.is_some() {
         let mut offsets = group.own.offsets.get(&member.id).cloned().unwrap_or_default();
         if let Some(list) = &request.task_offsets {
@@ -329,12 +349,14 @@ fn leave(
     let group = modern::find_mut::<Streams>(groups, &request.group_id)?;
     let member = Arc::clone(group.validate_member(sender(request))?);
     store_reports(group, &member, request)?;
+
     if request.member_epoch == STATIC_LEAVE_EPOCH {
         group.leave_temporarily(call, &member);
     } else {
         let cause = RebalanceCause::Left(member.name());
         group.remove_members(call, std::slice::from_ref(&member.id), cause);
     }
+
     let response = StreamsGroupHeartbeatResponse {
         member_id: owned(&member.id),
         member_epoch: request.member_epoch,

@@ -19,6 +19,8 @@ use super::topology::{InternalTopic, Subtopology, Topology, inputs, select};
 pub(super) const TASKS_MAX: i64 = 100_000;
 /// The most input partitions of all subtopologies. They bound the list of endpoints.
 const PARTITIONS_MAX: i64 = 1_000_000;
+/// The most topics that a status names.
+const NAMED_TOPICS_MAX: usize = 3;
 
 /// The layout of a topology. Tasks can be assigned only if it has no obstacle.
 #[derive(Debug, Default, PartialEq)]
@@ -60,9 +62,13 @@ impl Layout {
 
     /// The tasks to assign, sorted, each with whether it is stateful.
     pub(super) fn tasks(&self, topology: &Topology) -> Vec<(TaskId, bool)> {
+        if !self.is_ready() {
+            return Vec::new();
+        }
+
         let mut tasks = Vec::new();
         let subtopologies = topology.subtopologies().iter().zip(&self.task_counts);
-        for (subtopology, &count) in subtopologies.filter(|_| self.is_ready()) {
+        for (subtopology, &count) in subtopologies {
             let id = Arc::<str>::from(&*subtopology.subtopology_id);
             let is_stateful = !subtopology.state_changelog_topics.is_empty();
             let task =
@@ -87,7 +93,7 @@ pub(super) fn topic_info(topic: &InternalTopic, partitions: i32) -> StreamsTopic
         partitions,
         replication_factor: topic.replication_factor,
         topic_configs: configs
-            .map(|each| StreamsKeyValue { key: each.key.clone(), value: each.value.clone() })
+            .map(|config| StreamsKeyValue { key: config.key.clone(), value: config.value.clone() })
             .collect(),
     }
 }
@@ -103,7 +109,7 @@ struct Counts<'t> {
 impl<'t> Counts<'t> {
     fn into_layout(mut self) -> Result<Layout, Failure> {
         let subtopologies = self.topology.subtopologies();
-        let sources = subtopologies.iter().flat_map(|each| &each.source_topics);
+        let sources = subtopologies.iter().flat_map(|subtopology| &subtopology.source_topics);
         let missing: BTreeSet<&str> = sources
             .map(|name| &**name)
             .filter(|name| partition_count(self.image, name).is_none())
@@ -112,17 +118,20 @@ impl<'t> Counts<'t> {
             let detail = format!("Source topics {} are missing.", summary(missing.into_iter()));
             return Err(Failure::Blocked(Status::MissingSourceTopics, detail));
         }
+
         self.derive_repartition_topics()?;
         for subtopology in subtopologies {
             for group in &subtopology.copartition_groups {
                 self.copartition(subtopology, group)?;
             }
         }
+
         let task_counts = self.task_counts()?;
         for (subtopology, &count) in subtopologies.iter().zip(&task_counts) {
             let changelogs = subtopology.state_changelog_topics.iter();
             self.derived.extend(changelogs.map(|topic| (&*topic.name, count)));
         }
+
         let missing = self.missing_internal_topics()?;
         let obstacle = (!missing.is_empty()).then(|| {
             let names = summary(missing.iter().map(|topic| &*topic.name));
@@ -143,7 +152,7 @@ impl<'t> Counts<'t> {
     fn derive_repartition_topics(&mut self) -> Result<(), Failure> {
         let subtopologies = self.topology.subtopologies();
         let repartitioned =
-            || subtopologies.iter().flat_map(|each| &each.repartition_source_topics);
+            || subtopologies.iter().flat_map(|subtopology| &subtopology.repartition_source_topics);
         let fixed = repartitioned().filter(|topic| topic.partitions != 0);
         self.derived.extend(fixed.map(|topic| (&*topic.name, topic.partitions)));
 
@@ -156,6 +165,7 @@ impl<'t> Counts<'t> {
             let known = (subtopology.repartition_source_topics.iter())
                 .filter_map(|topic| self.derived.get(&*topic.name).copied());
             let Some(count) = sources.chain(known).max() else { continue };
+
             waiting.remove(&position);
             for sink in &subtopology.repartition_sink_topics {
                 if !self.derived.contains_key(&**sink) {
@@ -167,7 +177,8 @@ impl<'t> Counts<'t> {
         }
 
         let is_unknown = |name: &str| !self.derived.contains_key(name);
-        let mut sinks = subtopologies.iter().flat_map(|each| &each.repartition_sink_topics);
+        let mut sinks =
+            subtopologies.iter().flat_map(|subtopology| &subtopology.repartition_sink_topics);
         let reason = if sinks.any(|name| is_unknown(name)) {
             ". There may be loops in the topology that cannot be resolved."
         } else if repartitioned().any(|topic| is_unknown(&topic.name)) {
@@ -192,12 +203,15 @@ impl<'t> Counts<'t> {
             select(&subtopology.repartition_source_topics, &group.repartition_source_topics)
                 .collect();
         let fixed = || repartitioned.iter().filter(|topic| topic.partitions != 0);
-        let count = match self.common_count(sources)? {
-            Some(count) => count,
-            None => (self.common_count(fixed().map(|topic| &*topic.name))?)
-                .or_else(|| repartitioned.iter().map(|topic| self.count(&topic.name)).max())
-                .unwrap_or_default(),
+
+        let count = if let Some(count) = self.common_count(sources)? {
+            count
+        } else if let Some(count) = self.common_count(fixed().map(|topic| &*topic.name))? {
+            count
+        } else {
+            repartitioned.iter().map(|topic| self.count(&topic.name)).max().unwrap_or_default()
         };
+
         if let Some(topic) = fixed().find(|topic| self.count(&topic.name) != count) {
             return Err(incorrectly_partitioned(format!(
                 "Number of partitions [{}] of repartition topic [{}] doesn't match number of \
@@ -206,6 +220,7 @@ impl<'t> Counts<'t> {
                 topic.name
             )));
         }
+
         let flexible = repartitioned.into_iter().filter(|topic| topic.partitions == 0);
         self.derived.extend(flexible.map(|topic| (&*topic.name, count)));
         Ok(())
@@ -230,15 +245,18 @@ impl<'t> Counts<'t> {
     fn task_counts(&self) -> Result<Vec<i32>, Failure> {
         let subtopologies = self.topology.subtopologies().iter();
         let counts = |subtopology| inputs(subtopology).map(|name| self.count(name));
-        let task_counts: Vec<i32> =
-            subtopologies.clone().map(|each| counts(each).max().unwrap_or_default()).collect();
+        let task_counts: Vec<i32> = subtopologies
+            .clone()
+            .map(|subtopology| counts(subtopology).max().unwrap_or_default())
+            .collect();
+
         let tasks: i64 = task_counts.iter().copied().map(i64::from).sum();
         let partitions: i64 = subtopologies.flat_map(counts).map(i64::from).sum();
         if tasks > TASKS_MAX || partitions > PARTITIONS_MAX {
             return Err(Failure::Invalid(format!(
                 "The topology has {tasks} tasks and {partitions} input partitions, but at most \
-                 {TASKS_MAX} and {PARTITIONS_MAX} are supported. Split the application, or use fewer \
-                 partitions."
+                 {TASKS_MAX} and {PARTITIONS_MAX} are supported. Split the application, or use \
+                 fewer partitions."
             )));
         }
         Ok(task_counts)
@@ -270,7 +288,7 @@ fn incorrectly_partitioned(detail: String) -> Failure {
 
 /// The first names, and the number of the others.
 fn summary<'n>(mut names: impl Iterator<Item = &'n str>) -> String {
-    let first = names.by_ref().take(3).collect::<Vec<_>>().join(", ");
+    let first = names.by_ref().take(NAMED_TOPICS_MAX).collect::<Vec<_>>().join(", ");
     match names.count() {
         0 => first,
         others => format!("{first} and {others} additional topics"),

@@ -31,6 +31,7 @@ impl Holders {
         if before.zip(after).is_some_and(|(a, b)| a.current.assignment == b.current.assignment) {
             return;
         }
+
         if let Some(Member { id, current, .. }) = before {
             for task in current.assignment.iter() {
                 self.change(&task.id, |holders| holders.retain(|(holder, _)| holder != id));
@@ -81,6 +82,7 @@ pub(super) fn reconcile(
     let Some(member) = group.member(id) else { return };
     let is_held =
         |tasks: &Tasks| tasks.iter().any(|task| owned.is_none_or(|all| all.contains(task)));
+
     let Current { epoch, state, assignment, .. } = &member.current;
     let target_epoch = group.target_epoch();
     let epoch_while_revoking = match state {
@@ -123,6 +125,8 @@ impl Plan {
         let mut kept = Vec::new();
         let mut revoked = Vec::new();
         for task in assigned.iter() {
+            // A standby task also stays if it is to become active, because the active task takes
+            // over its state.
             let roles = [task.role, Role::Active];
             let stays = roles.iter().any(|role| target.get(&task.id, *role).is_some());
             match stays && is_free(group, member, task) {
@@ -130,6 +134,7 @@ impl Plan {
                 false => revoked.push(task.clone()),
             }
         }
+
         let (free, unreleased): (Vec<_>, Vec<_>) =
             target.iter().partition(|task| is_free(group, member, task));
         let mut granted = Vec::new();
@@ -143,8 +148,13 @@ impl Plan {
                 granted.push(task.clone());
             }
         }
-        let [revoked, granted] = [revoked, granted].map(Tasks::from_iter);
-        Self { kept, revoked, granted, is_complete: unreleased.is_empty() }
+
+        Self {
+            kept,
+            revoked: Tasks::from_iter(revoked),
+            granted: Tasks::from_iter(granted),
+            is_complete: unreleased.is_empty(),
+        }
     }
 }
 
@@ -153,9 +163,10 @@ fn is_free(group: &StreamsGroup, member: &Member, task: &Task) -> bool {
     let process = &member.metadata.subscription.process_id;
     let mut others = group.own.holders.of(&task.id).iter().filter(|(id, _)| *id != member.id);
     others.all(|(id, role)| {
-        (*role, task.role) != (Role::Active, Role::Active)
-            && group
-                .member(id)
-                .is_none_or(|other| other.metadata.subscription.process_id != *process)
+        if *role == Role::Active && task.role == Role::Active {
+            return false;
+        }
+        // The members of a process share one state directory for each task.
+        group.member(id).is_none_or(|other| other.metadata.subscription.process_id != *process)
     })
 }

@@ -35,6 +35,7 @@ pub(super) fn encode_group(group: &Streams, epoch: i32, metadata_hash: i64) -> B
     let settings = [(STANDBY_COUNT_KEY, standby_count.to_string()), (TAGS_KEY, tags.join(","))];
     let settings = (settings.into_iter().filter(|(_, value)| !value.is_empty()))
         .map(|(key, value)| RecordKeyValue { key: key.into(), value: value.into() });
+
     let value = StreamsGroupMetadataValue {
         epoch,
         metadata_hash,
@@ -101,11 +102,14 @@ pub(super) fn encode_current(current: &Current<Ownership>) -> Bytes {
 
 fn stored_tasks(tasks: &Tasks, role: Role) -> Vec<AssignedTaskIds<'_>> {
     let entries = tasks.by_subtopology(role).map(|(id, tasks)| {
-        let with_epochs = tasks.iter().filter(|_| role == Role::Active);
+        let epochs = match role {
+            Role::Active => tasks.iter().map(|task| task.epoch).collect(),
+            Role::Standby => Vec::new(),
+        };
         AssignedTaskIds {
             subtopology_id: id.into(),
             partitions: partitions(tasks),
-            assignment_epochs: Some(with_epochs.map(|task| task.epoch).collect()),
+            assignment_epochs: Some(epochs),
         }
     });
     entries.collect()
@@ -140,7 +144,7 @@ pub(super) fn decode(
                 [(&value.active_tasks, Role::Active), (&value.standby_tasks, Role::Standby)];
             let tasks = lists.into_iter().flat_map(|(list, role)| {
                 list.iter()
-                    .flat_map(move |each| listed(&each.subtopology_id, &each.partitions, role))
+                    .flat_map(move |entry| listed(&entry.subtopology_id, &entry.partitions, role))
             });
             Decoded::Target(tasks.collect())
         }
@@ -151,7 +155,8 @@ pub(super) fn decode(
     })
 }
 
-/// Other settings than those of the group only cause a rebalance.
+/// A missing or malformed setting gets its default. If that differs from the configuration, the
+/// group only rebalances once more.
 fn decode_settings(value: &StreamsGroupMetadataValue<'_>) -> AssignorSettings {
     let setting = |key: &str| {
         let mut settings = value.last_assignment_configs.iter().flatten();
@@ -189,17 +194,18 @@ fn decode_current(
     let state = STATES.iter().find(|(number, _)| *number == value.state);
     let unknown = || ReplayError::Inconsistent(format!("unknown member state {}", value.state));
     let tasks = |active: &[AssignedTaskIds<'_>], standby: &[AssignedTaskIds<'_>]| {
-        let active = active.iter().flat_map(|each| {
+        let active = active.iter().flat_map(|entry| {
             // Kafka 4.1 has written no epochs.
-            let epochs = each.assignment_epochs.iter().flatten().copied();
+            let epochs = entry.assignment_epochs.iter().flatten().copied();
             let epochs = epochs.chain(std::iter::repeat(value.member_epoch));
-            let tasks = listed(&each.subtopology_id, &each.partitions, Role::Active);
+            let tasks = listed(&entry.subtopology_id, &entry.partitions, Role::Active);
             tasks.zip(epochs).map(|(task, epoch)| Task { epoch, ..task })
         });
         let standby = (standby.iter())
-            .flat_map(|each| listed(&each.subtopology_id, &each.partitions, Role::Standby));
+            .flat_map(|entry| listed(&entry.subtopology_id, &entry.partitions, Role::Standby));
         active.chain(standby).collect()
     };
+
     Ok(Current {
         epoch: value.member_epoch,
         previous_epoch: value.previous_member_epoch,

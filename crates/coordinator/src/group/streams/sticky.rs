@@ -43,7 +43,8 @@ pub(super) fn assign(
     place_active(&mut placements, &mut loads);
 
     let copies = 1 + standby_count.min(loads.processes.len().saturating_sub(1));
-    let mut stateful: Vec<_> = placements.iter_mut().filter(|each| each.is_stateful).collect();
+    let mut stateful: Vec<_> =
+        placements.iter_mut().filter(|placement| placement.is_stateful).collect();
     let total = tasks.len() + (copies - 1) * stateful.len();
     place_standby(&mut stateful, copies, total, &mut loads);
 
@@ -67,13 +68,15 @@ enum Claim {
     ActiveTarget,
     Standby,
     StandbyTarget,
+    /// The member has state of the task on disk, up to this sum of offsets.
     State(Reverse<i64>),
 }
 
+/// A task, and the members that get its copies.
 struct Placement<'a> {
     id: &'a TaskId,
     is_stateful: bool,
-    /// Sorted.
+    /// The claims with the numbers of their members, the best first.
     claims: Vec<(Claim, usize)>,
     /// The member with the active copy, then those with standby copies.
     members: Vec<usize>,
@@ -88,6 +91,7 @@ fn placements<'a>(members: &[Candidate<'_>], tasks: &'a [(TaskId, bool)]) -> Vec
             members: Vec::new(),
         })
         .collect();
+
     for (number, member) in members.iter().enumerate() {
         let claim = |task: &Task, active, standby| match task.role {
             Role::Active => active,
@@ -99,13 +103,15 @@ fn placements<'a>(members: &[Candidate<'_>], tasks: &'a [(TaskId, bool)]) -> Vec
             .map(|task| (&task.id, claim(task, Claim::ActiveTarget, Claim::StandbyTarget)));
         let offsets = member.offsets.iter().take(OFFSETS_MAX / members.len());
         let state = offsets.map(|(id, offset)| (id, Claim::State(Reverse(*offset))));
+
         for (id, claim) in assigned.chain(target).chain(state) {
-            let position = tasks.binary_search_by(|(each, _)| each.cmp(id));
+            let position = tasks.binary_search_by(|(task, _)| task.cmp(id));
             if let Some(placement) = position.ok().and_then(|index| placements.get_mut(index)) {
                 placement.claims.push((claim, number));
             }
         }
     }
+
     placements.iter_mut().for_each(|placement| placement.claims.sort_unstable());
     placements
 }
@@ -115,14 +121,18 @@ fn place_active(placements: &mut [Placement<'_>], loads: &mut Loads<'_>) {
     // In this order, a member that loses tasks keeps some of each subtopology.
     let mut by_partition: Vec<_> = placements.iter_mut().collect();
     by_partition.sort_by_key(|placement| placement.id.partition);
+    // Each round admits weaker claims, so that these cannot use up a quota that a stronger claim
+    // needs.
     for weakest in [Claim::Active, Claim::ActiveTarget, Claim::State(Reverse(i64::MIN))] {
-        for placement in by_partition.iter_mut().filter(|each| each.members.is_empty()) {
+        for placement in by_partition.iter_mut().filter(|placement| placement.members.is_empty()) {
             let claims = placement.claims.iter().take_while(|(claim, _)| *claim <= weakest);
-            let member = claims.map(|(_, member)| *member).find(|each| quota.take(*each, loads));
+            let member =
+                claims.map(|(_, member)| *member).find(|member| quota.take(*member, loads));
             loads.place(placement, member);
         }
     }
-    for placement in placements.iter_mut().filter(|each| each.members.is_empty()) {
+
+    for placement in placements.iter_mut().filter(|placement| placement.members.is_empty()) {
         let member = loads.least_loaded(&[]).map(|(_, member)| member);
         loads.place(placement, member);
     }
@@ -146,6 +156,7 @@ fn place_standby(
             }
         }
     }
+
     for placement in placements {
         for _ in placement.members.len()..copies {
             let member = loads.least_loaded(&placement.members).map(|(_, member)| member);
@@ -164,13 +175,13 @@ impl Quota {
     fn new(total: usize, loads: &Loads<'_>) -> Self {
         let members = loads.of_member.len().max(1);
         let each = total / members;
-        let taken = loads.of_member.iter().filter(|(_, load)| *load > each).count();
+        let taken = loads.of_member.iter().filter(|member| member.load > each).count();
         Self { each, extras: (total % members).saturating_sub(taken) }
     }
 
     /// Whether the member may get another task. If so, it must get one.
     fn take(&mut self, member: usize, loads: &Loads<'_>) -> bool {
-        let Some(&(_, load)) = loads.of_member.get(member) else { return false };
+        let Some(&MemberLoad { load, .. }) = loads.of_member.get(member) else { return false };
         let is_extra = load == self.each && self.extras > 0;
         self.extras -= usize::from(is_extra);
         load < self.each || is_extra
@@ -180,16 +191,31 @@ impl Quota {
 /// The numbers of tasks of the members and processes.
 struct Loads<'a> {
     members: &'a [Candidate<'a>],
-    /// The process and the load of each member.
-    of_member: Vec<(usize, usize)>,
+    of_member: Vec<MemberLoad>,
     processes: Vec<Process>,
     /// The [`Process::rank`] of each process.
     ranking: BTreeSet<Rank>,
+    /// The comparisons of client tags so far, which [`TAG_STEPS_MAX`] limits.
     tag_steps: usize,
 }
 
-/// The load of the least loaded member of a process, the mean load of its members, and that member.
-type Rank = (usize, u64, usize);
+struct MemberLoad {
+    /// The position of the member's process in [`Loads::processes`].
+    process: usize,
+    /// The number of the member's tasks.
+    load: usize,
+}
+
+/// The order in which processes get the next task: the least first, compared field by field.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// The load of `member`.
+    least_load: usize,
+    /// The mean load of all members of the process, as a fixed-point number.
+    mean_load: u64,
+    /// The least loaded member of the process.
+    member: usize,
+}
 
 #[derive(Default)]
 struct Process {
@@ -200,8 +226,10 @@ struct Process {
 
 impl Process {
     fn rank(&self) -> Option<Rank> {
-        let &(least, member) = self.members.first()?;
-        Some((least, (self.load << 20) / self.members.len() as u64, member))
+        const FRACTION_BITS: u32 = 20;
+        let &(least_load, member) = self.members.first()?;
+        let mean_load = (self.load << FRACTION_BITS) / self.members.len() as u64;
+        Some(Rank { least_load, mean_load, member })
     }
 }
 
@@ -211,21 +239,31 @@ impl<'a> Loads<'a> {
         for (number, member) in members.iter().enumerate() {
             by_id.entry(member.process_id).or_default().members.insert((0, number));
         }
+
         let ids: Vec<_> = by_id.keys().copied().collect();
         let process = |member: &Candidate<'_>| ids.partition_point(|id| *id < member.process_id);
         Self {
             members,
-            of_member: members.iter().map(|member| (process(member), 0)).collect(),
+            of_member: members
+                .iter()
+                .map(|member| MemberLoad { process: process(member), load: 0 })
+                .collect(),
             ranking: by_id.values().filter_map(Process::rank).collect(),
             processes: by_id.into_values().collect(),
             tag_steps: 0,
         }
     }
 
+    /// Gives the next copy of a task to `member`, if there is one, and updates the ranking.
     fn place(&mut self, placement: &mut Placement<'_>, member: Option<usize>) -> Option<()> {
         let member = member?;
+        debug_assert!(
+            self.conflicts(member, &placement.members).is_some(),
+            "a process has at most one copy of a task"
+        );
         placement.members.push(member);
-        let (process, load) = self.of_member.get_mut(member)?;
+
+        let MemberLoad { process, load } = self.of_member.get_mut(member)?;
         let process = self.processes.get_mut(*process)?;
         self.ranking.remove(&process.rank()?);
         process.members.remove(&(*load, member));
@@ -238,13 +276,14 @@ impl<'a> Loads<'a> {
 
     /// The number of tags in which a member equals one of the `others`; `None` if it shares a process with one.
     fn conflicts(&self, member: usize, others: &[usize]) -> Option<usize> {
-        let process = |member: &usize| self.of_member.get(*member).map(|(process, _)| *process);
+        let process = |member: &usize| self.of_member.get(*member).map(|member| member.process);
         if others.iter().any(|other| process(other) == process(&member)) {
             return None;
         }
         if self.tag_steps > TAG_STEPS_MAX {
             return Some(0);
         }
+
         let others = others.iter().filter_map(|other| self.members.get(*other));
         let tags = self.members.get(member)?.tags.iter().enumerate();
         // A member without a tag can be anywhere.
@@ -254,11 +293,12 @@ impl<'a> Loads<'a> {
         Some(tags.filter(is_conflict).count())
     }
 
-    /// The least loaded of the members with the fewest conflicts with `others`, and the number of these.
+    /// The fewest conflicts that any member has with `others`, and the least loaded member with so
+    /// few.
     fn least_loaded(&mut self, others: &[usize]) -> Option<(usize, usize)> {
         let steps_each = self.members.first()?.tags.len() * others.len();
         let mut best: Option<(usize, usize)> = None;
-        for &(_, _, member) in &self.ranking {
+        for &Rank { member, .. } in &self.ranking {
             let Some(conflicts) = self.conflicts(member, others) else { continue };
             self.tag_steps += steps_each;
             if best.is_none_or(|(fewest, _)| conflicts < fewest) {

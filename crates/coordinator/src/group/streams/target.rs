@@ -58,6 +58,7 @@ pub(super) fn update(
         let detail = format!("Assignment delayed due to the configured {cause}.");
         Status::AssignmentDelayed.with(detail)
     };
+
     if call.timers.get(&group.protocol_timer()).is_some() {
         return Some(delayed("initial rebalance delay"));
     }
@@ -82,6 +83,7 @@ fn compute(call: &mut Call<'_>, group: &mut StreamsGroup) {
             offsets: own.offsets.get(&member.id).map_or(&no_offsets, |offsets| &offsets.current),
         }
     });
+
     let candidates: Vec<_> = candidates.collect();
     let targets =
         sticky::assign(&candidates, &tasks.unwrap_or_default(), own.settings.standby_count);

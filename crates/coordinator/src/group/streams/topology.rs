@@ -88,6 +88,7 @@ impl Topology {
         if topology.epoch() < 0 {
             return Err(format!("The topology epoch {} is negative.", topology.epoch()));
         }
+
         let mut previous = None;
         for subtopology in topology.subtopologies() {
             let id = &subtopology.subtopology_id;
@@ -166,25 +167,35 @@ pub(super) fn select<'t, T>(all: &'t [T], indexes: &[i16]) -> impl Iterator<Item
 fn check_size(topology: &StreamsGroupHeartbeatTopology<'_>) -> Result<(), String> {
     let mut entries = 0;
     let mut bytes = 0;
-    let mut add = |length| (entries, bytes) = (entries + 1, bytes + length);
-    for each in &topology.subtopologies {
-        add(each.subtopology_id.len());
-        let names = each.source_topics.iter().chain(&each.repartition_sink_topics);
-        names.for_each(|name| add(name.len()));
-        for topic in each.repartition_source_topics.iter().chain(&each.state_changelog_topics) {
-            add(topic.name.len());
-            topic.topic_configs.iter().for_each(|each| add(each.key.len() + each.value.len()));
+    let mut add = |length: usize| {
+        entries += 1;
+        bytes += length;
+    };
+
+    for subtopology in &topology.subtopologies {
+        add(subtopology.subtopology_id.len());
+        let names = subtopology.source_topics.iter().chain(&subtopology.repartition_sink_topics);
+        for name in names {
+            add(name.len());
         }
-        for group in &each.copartition_groups {
+        for topic in
+            subtopology.repartition_source_topics.iter().chain(&subtopology.state_changelog_topics)
+        {
+            add(topic.name.len());
+            for config in &topic.topic_configs {
+                add(config.key.len() + config.value.len());
+            }
+        }
+        for group in &subtopology.copartition_groups {
+            // The group and each of its indexes are entries without a name.
             add(0);
-            let indexes = [&group.source_topics, &group.source_topic_regex];
-            indexes
-                .into_iter()
-                .flatten()
-                .chain(&group.repartition_source_topics)
-                .for_each(|_| add(0));
+            let indexes = group.source_topics.iter().chain(&group.source_topic_regex);
+            for _ in indexes.chain(&group.repartition_source_topics) {
+                add(0);
+            }
         }
     }
+
     if entries > ENTRIES_MAX || bytes > BYTES_MAX {
         return Err(format!(
             "The topology has {entries} subtopologies, topics and topic configurations with {bytes} \
@@ -199,13 +210,15 @@ fn check(subtopology: &Subtopology) -> Result<(), String> {
     if id.len() > ID_BYTES_MAX {
         return Err(format!("The ID of a subtopology is longer than {ID_BYTES_MAX} bytes."));
     }
-    if let Some(topic) = subtopology.state_changelog_topics.iter().find(|each| each.partitions != 0)
+    if let Some(topic) =
+        subtopology.state_changelog_topics.iter().find(|topic| topic.partitions != 0)
     {
         return Err(format!(
             "Changelog topic {} must have an undefined partition count, but it is set to {}.",
             topic.name, topic.partitions
         ));
     }
+
     let repartitioned = &subtopology.repartition_source_topics;
     if let Some(topic) = repartitioned.iter().find(|topic| topic.partitions < 0) {
         return Err(format!("Repartition topic {} has a negative partition count.", topic.name));
@@ -213,6 +226,7 @@ fn check(subtopology: &Subtopology) -> Result<(), String> {
     if inputs(subtopology).next().is_none() {
         return Err(format!("No source topics found for subtopology {id}"));
     }
+
     let is_valid = |group: &TopologyCopartitionGroup| {
         select(&subtopology.source_topics, &group.source_topics).count()
             + select(repartitioned, &group.repartition_source_topics).count()

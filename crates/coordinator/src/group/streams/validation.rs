@@ -21,10 +21,12 @@ pub(super) fn check_fields(request: &StreamsGroupHeartbeatRequest<'_>) -> Result
              group.protocol=classic.",
         ));
     }
+
     require_text("MemberId", Some(&request.member_id))?;
     require_text("GroupId", Some(&request.group_id))?;
     require_text("InstanceId", request.instance_id.as_deref())?;
     require_text("RackId", request.rack_id.as_deref())?;
+
     let lists = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
     let flaw = match request.member_epoch {
         JOIN_EPOCH if request.rebalance_timeout_ms == -1 => {
@@ -52,10 +54,11 @@ pub(super) fn check_fields(request: &StreamsGroupHeartbeatRequest<'_>) -> Result
 fn check_sizes(request: &StreamsGroupHeartbeatRequest<'_>) -> Result<(), GroupError> {
     let offsets = [&request.task_offsets, &request.task_end_offsets].map(Option::as_deref);
     let offsets = offsets.map(Option::unwrap_or_default);
-    let tasks = all_tasks(request).map(|each| each.partitions.len().max(1)).sum();
+    let tasks = all_tasks(request).map(|entry| entry.partitions.len().max(1)).sum();
     let longest = offsets.iter().map(|list| list.len()).fold(tasks, usize::max);
-    let mut ids = (all_tasks(request).map(|each| &each.subtopology_id))
-        .chain(offsets.into_iter().flatten().map(|each| &each.subtopology_id));
+    let mut ids = (all_tasks(request).map(|entry| &entry.subtopology_id))
+        .chain(offsets.into_iter().flatten().map(|entry| &entry.subtopology_id));
+
     let flaw = if longest as i64 > TASKS_MAX {
         format!("The request lists {longest} tasks, but a group has at most {TASKS_MAX}.")
     } else if ids.any(|id| id.len() > ID_BYTES_MAX) {
@@ -99,7 +102,7 @@ pub(super) fn owned_tasks(request: &StreamsGroupHeartbeatRequest<'_>) -> Option<
         (request.standby_tasks.as_ref()?, Role::Standby),
     ];
     let tasks = lists.into_iter().flat_map(|(list, role)| {
-        list.iter().flat_map(move |each| listed(&each.subtopology_id, &each.partitions, role))
+        list.iter().flat_map(move |entry| listed(&entry.subtopology_id, &entry.partitions, role))
     });
     Some(tasks.collect())
 }
