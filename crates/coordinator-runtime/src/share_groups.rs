@@ -21,7 +21,7 @@ use chronik_coordinator::share_state::{
     InitialState, Replace, SharePartitionKey, SharePosition, StateSummary, coordinator_epoch,
 };
 use chronik_core::tasks::Backoff;
-use chronik_metadata::MetadataImage;
+use chronik_metadata::{MetadataImage, Topic};
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 use futures_util::future::join_all;
 
@@ -37,25 +37,31 @@ const OPERATIONS_AT_ONCE: usize = 5_000;
 
 /// Completes the initializations and deletions of a group, in the background, while this broker is its coordinator.
 pub(crate) fn resume(runtime: &Arc<Coordinators>, group: Arc<str>) {
-    let core = &runtime.core;
-    let runtime = Arc::clone(runtime);
-    core.spawn(async move { let mut retry = runtime.core.retry("initialize or delete share partitions", Backoff::new(RETRY_DELAY, RETRY_DELAY));
-loop {
-            let locked = runtime.share_group_locks.lock(&group).await;
-            let Err(code) = settle(&runtime, &group, ShareChange::None).await else { return };
-            drop(locked);
-            let coordinator = coordinator_epoch(&runtime.core.committed.borrow().image, &group);
-            if code == ErrorCode::GroupIdNotFound
-                || coordinator.is_none_or(|(node, _)| node != runtime.core.options.node_id)
-            {
-                return;
-            }
-            if runtime.core.client_log.allows(&*runtime.core.env.clock) {
-                tracing::warn!(?group, %code, "share partitions not initialized or deleted, retrying");
-            }
-            retry.failed(code).await;
+    runtime.core.spawn(settle_until_done(Arc::clone(runtime), group));
+}
+
+/// Repeats [`settle`] until it succeeds, the group is deleted, or this broker is no longer its
+/// coordinator.
+async fn settle_until_done(runtime: Arc<Coordinators>, group: Arc<str>) {
+    let backoff = Backoff::new(RETRY_DELAY, RETRY_DELAY);
+    let mut retry = runtime.core.retry("initialize or delete share partitions", backoff);
+    loop {
+        let locked = runtime.share_group_locks.lock(&group).await;
+        let Err(code) = settle(&runtime, &group, ShareChange::None).await else { return };
+        drop(locked);
+
+        let coordinator = coordinator_epoch(&runtime.core.committed.borrow().image, &group);
+        let is_coordinator =
+            coordinator.is_some_and(|(node, _)| node == runtime.core.options.node_id);
+        if code == ErrorCode::GroupIdNotFound || !is_coordinator {
+            return;
         }
-    });
+
+        if runtime.core.client_log.allows(&*runtime.core.env.clock) {
+            tracing::warn!(?group, %code, "share partitions not initialized or deleted, retrying");
+        }
+        retry.failed(code).await;
+    }
 }
 
 /// Replaces the state of partitions of an empty group by these start offsets. Creates the group if necessary.
@@ -70,6 +76,7 @@ pub async fn reset(
     let _locked = runtime.share_group_locks.lock(group).await;
     let partitions: Vec<_> = offsets.keys().copied().collect();
     let lists = settle(runtime, group, ShareChange::Reset(&partitions)).await?;
+
     let reset = |key: SharePartitionKey| {
         let start = offsets.get(&key.tp).copied().flatten();
         let new = InitialState { group_epoch: lists.group_epoch, start };
@@ -102,16 +109,12 @@ pub async fn initialized(
     change(runtime, group, ShareChange::None).await.map(|lists| lists.initialized)
 }
 
-/// The other partitions of the topics of these sorted ones. The next heartbeat initializes them with offset 0.
+/// The partitions that were added to topics after their initialization. The next heartbeat
+/// initializes them with offset 0. `initialized` must be sorted.
 pub fn added(image: &MetadataImage, initialized: &[TopicPartition]) -> Vec<TopicPartition> {
     let topics = initialized.chunk_by(|a, b| a.topic_id == b.topic_id);
     let topics = topics.filter_map(|of_topic| image.topic(of_topic.first()?.topic_id));
-    let all = topics.flat_map(|topic| {
-        topic
-            .partitions
-            .iter()
-            .map(|(partition, _)| TopicPartition { topic_id: topic.id, partition })
-    });
+    let all = topics.flat_map(|topic| partitions_of(topic));
     all.filter(|tp| initialized.binary_search(tp).is_err()).collect()
 }
 
@@ -127,12 +130,9 @@ pub async fn describe(
 /// The share partitions of the groups that this broker coordinates, sorted by key. Those without a start offset are omitted,
 /// and so are those whose state is unavailable.
 pub async fn positions(runtime: &Arc<Coordinators>) -> Vec<SharePosition> {
-    let position = |key: SharePartitionKey| async move {
-        let summary = share_state::describe(runtime, key.clone()).await.ok()??;
-        Some(SharePosition { key, start: summary.start?, completed: summary.completed })
-    };
     let image = runtime.core.image();
     let keys = runtime.groups.share_partitions(&image).await;
+
     let mut positions = Vec::new();
     for of_group in keys.chunk_by(|a, b| a.group == b.group) {
         let initialized: Vec<_> = of_group.iter().map(|key| key.tp).collect();
@@ -140,6 +140,11 @@ pub async fn positions(runtime: &Arc<Coordinators>) -> Vec<SharePosition> {
         let added = added(&image, &initialized).into_iter().filter_map(key);
         positions.extend(added.map(|key| SharePosition { key, start: Offset::ZERO, completed: 0 }));
     }
+
+    let position = |key: SharePartitionKey| async move {
+        let summary = share_state::describe(runtime, key.clone()).await.ok()??;
+        Some(SharePosition { key, start: summary.start?, completed: summary.completed })
+    };
     positions.extend(for_each(keys, position).await.into_iter().flatten());
     positions.sort_by(|a, b| a.key.cmp(&b.key));
     positions
@@ -161,30 +166,81 @@ async fn settle(
     first: ShareChange<'_>,
 ) -> Result<SharePartitions, ErrorCode> {
     let lists = change(runtime, group, first).await?;
-    let SharePartitions { group_epoch, coordinator_epoch, .. } = lists;
-    let mut failure = None;
 
+    let deletion = delete_listed(runtime, group, &lists).await;
+    // A topic that is in both lists gets new state only when its old state is gone.
+    let mut ready = lists.initializing.clone();
+    ready.retain(|tp| !deletion.failed_topics.contains(&tp.topic_id));
+    let initialization = initialize_listed(runtime, group, &lists, &ready).await;
+
+    if !deletion.done.is_empty() || !initialization.done.is_empty() {
+        let done = ShareChange::Done {
+            coordinator_epoch: lists.coordinator_epoch,
+            deleted: &deletion.done,
+            initialized: &initialization.done,
+        };
+        change(runtime, group, done).await?;
+    }
+
+    match initialization.last_error.or(deletion.last_error) {
+        Some(code) => Err(code),
+        None => Ok(lists),
+    }
+}
+
+/// The result of one step of [`settle`].
+struct SettlementProgress<T> {
+    /// The topics or partitions that the group can record as complete.
+    done: Vec<T>,
+    /// The topics in which the step has failed for a partition.
+    failed_topics: BTreeSet<TopicId>,
+    last_error: Option<ErrorCode>,
+}
+
+/// Deletes the state of the topics that the group lists as deleting.
+///
+/// No member uses this state: the group was empty when it listed the topics, and assigns them again
+/// only after a new initialization. The coordinator epoch fences a late deletion by a former
+/// coordinator.
+async fn delete_listed(
+    runtime: &Arc<Coordinators>,
+    group: &Arc<str>,
+    lists: &SharePartitions,
+) -> SettlementProgress<TopicId> {
     let image = runtime.core.image();
-    // The share coordinator removes the state of topics that no longer exist.
-    let topics = lists.deleting.iter().filter_map(|id| image.topic(*id));
-    let obsolete: Vec<_> = topics
-        .flat_map(|topic| {
-            let indexes = topic.partitions.iter();
-            indexes.map(|(partition, _)| TopicPartition { topic_id: topic.id, partition })
-        })
-        .collect();
-    let delete = |key| overwrite(runtime, key, coordinator_epoch, None);
-    let mut remaining = BTreeSet::new();
-    for (tp, result) in obsolete.iter().zip(for_each(keys(group, &obsolete), delete).await) {
-        if let Err(code) = result {
-            failure = Some(code);
-            remaining.insert(tp.topic_id);
+    let mut obsolete = Vec::new();
+    for id in &lists.deleting {
+        // The share coordinator itself removes the state of topics that no longer exist.
+        if let Some(topic) = image.topic(*id) {
+            obsolete.extend(partitions_of(topic));
         }
     }
-    let mut deleted = lists.deleting.clone();
-    let mut new = lists.initializing.clone();
-    deleted.retain(|topic| !remaining.contains(topic));
-    new.retain(|tp| !remaining.contains(&tp.topic_id));
+
+    let delete = |key| overwrite(runtime, key, lists.coordinator_epoch, None);
+    let results = for_each(keys(group, &obsolete), delete).await;
+
+    let mut failed_topics = BTreeSet::new();
+    let mut last_error = None;
+    for (tp, result) in obsolete.iter().zip(results) {
+        if let Err(code) = result {
+            last_error = Some(code);
+            failed_topics.insert(tp.topic_id);
+        }
+    }
+
+    let mut done = lists.deleting.clone();
+    done.retain(|topic| !failed_topics.contains(topic));
+    SettlementProgress { done, failed_topics, last_error }
+}
+
+/// Creates the state of `partitions`, which the group lists as initializing.
+async fn initialize_listed(
+    runtime: &Arc<Coordinators>,
+    group: &Arc<str>,
+    lists: &SharePartitions,
+    partitions: &[TopicPartition],
+) -> SettlementProgress<TopicPartition> {
+    let SharePartitions { group_epoch, coordinator_epoch, .. } = *lists;
 
     // As in Kafka, partitions that are added to a topic of the group lose no record to `share.auto.offset.reset`.
     let known: BTreeSet<_> = lists.initialized.iter().map(|tp| tp.topic_id).collect();
@@ -193,28 +249,26 @@ async fn settle(
         let new = Some(InitialState { group_epoch, start });
         share_state::replace(runtime, key, Replace { coordinator_epoch, expected: None, new })
     };
-    let mut initialized = Vec::new();
-    let mut incomplete = BTreeSet::new();
-    for (tp, result) in new.iter().zip(for_each(keys(group, &new), initialize).await) {
+    let results = for_each(keys(group, partitions), initialize).await;
+
+    let mut done = Vec::new();
+    let mut failed_topics = BTreeSet::new();
+    let mut last_error = None;
+    for (tp, result) in partitions.iter().zip(results) {
         match result {
             // An earlier attempt has created the state.
-            Ok(()) | Err(ErrorCode::FencedStateEpoch) => initialized.push(*tp),
+            Ok(()) | Err(ErrorCode::FencedStateEpoch) => done.push(*tp),
             Err(code) => {
-                failure = Some(client_code(code));
-                incomplete.insert(tp.topic_id);
+                last_error = Some(client_code(code));
+                failed_topics.insert(tp.topic_id);
             }
         }
     }
-    // Otherwise the next attempt would take the other partitions of a new topic for added ones.
-    initialized.retain(|tp| known.contains(&tp.topic_id) || !incomplete.contains(&tp.topic_id));
 
-    if !deleted.is_empty() || !initialized.is_empty() {
-        let deleted = &deleted[..];
-        let initialized = &initialized[..];
-        change(runtime, group, ShareChange::Done { coordinator_epoch, deleted, initialized })
-            .await?;
-    }
-    failure.map_or(Ok(lists), Err)
+    // A new topic is reported only as a whole. Otherwise the next attempt would take its other
+    // partitions for added ones, and start them at offset 0.
+    done.retain(|tp| known.contains(&tp.topic_id) || !failed_topics.contains(&tp.topic_id));
+    SettlementProgress { done, failed_topics, last_error }
 }
 
 /// Resets or deletes a share partition, whichever state it has.
@@ -235,6 +289,11 @@ fn client_code(code: ErrorCode) -> ErrorCode {
         ErrorCode::FencedLeaderEpoch => ErrorCode::NotCoordinator,
         _ => ErrorCode::CoordinatorNotAvailable,
     }
+}
+
+fn partitions_of(topic: &Topic) -> impl Iterator<Item = TopicPartition> {
+    let topic_id = topic.id;
+    topic.partitions.iter().map(move |(partition, _)| TopicPartition { topic_id, partition })
 }
 
 fn keys(group: &Arc<str>, partitions: &[TopicPartition]) -> Vec<SharePartitionKey> {

@@ -40,7 +40,8 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_
 /// rewritten lose their state.
 ///
 /// # Errors
-/// See [`Operation::Open`] and the module.
+/// GROUP_ID_NOT_FOUND without state, FENCED_LEADER_EPOCH if a newer leader has used the state, and
+/// COORDINATOR_NOT_AVAILABLE after the timeout.
 pub async fn open(
     runtime: &Arc<Coordinators>,
     group: &Arc<str>,
@@ -59,7 +60,8 @@ pub async fn open(
 /// has not been reset or deleted since.
 ///
 /// # Errors
-/// See [`Operation::Write`] and the module.
+/// FENCED_STATE_EPOCH after a reset or deletion, and FENCED_LEADER_EPOCH if a newer leader has used
+/// the state. After COORDINATOR_NOT_AVAILABLE, the change can still take effect.
 pub async fn write(
     runtime: &Arc<Coordinators>,
     group: &Arc<str>,
@@ -75,7 +77,7 @@ pub async fn write(
 /// The summary of a share partition; `None` if it has no state.
 ///
 /// # Errors
-/// See the module.
+/// COORDINATOR_NOT_AVAILABLE after the timeout.
 pub async fn describe(
     runtime: &Arc<Coordinators>,
     key: SharePartitionKey,
@@ -83,6 +85,7 @@ pub async fn describe(
     if runtime.core.committed.borrow().image.topic_named(SHARE_GROUP_STATE).is_none() {
         return Ok(None);
     }
+
     match execute(runtime, key, Operation::Describe).await? {
         Outcome::Described(summary) => Ok(summary),
         _ => Err(ErrorCode::UnknownServerError),
@@ -92,7 +95,8 @@ pub async fn describe(
 /// Initializes, resets or deletes the state of a share partition.
 ///
 /// # Errors
-/// See [`Operation::Replace`] and the module.
+/// FENCED_STATE_EPOCH if the state is not the expected one, and FENCED_LEADER_EPOCH if the group
+/// has a newer coordinator. After COORDINATOR_NOT_AVAILABLE, the change can still take effect.
 pub async fn replace(
     runtime: &Arc<Coordinators>,
     key: SharePartitionKey,
@@ -101,6 +105,7 @@ pub async fn replace(
     execute(runtime, key, Operation::Replace(replace)).await.map(drop)
 }
 
+/// Sends an operation to its share coordinator, and retries temporary errors until [`TIMEOUT`].
 async fn execute(
     runtime: &Arc<Coordinators>,
     key: SharePartitionKey,
@@ -123,12 +128,14 @@ async fn execute(
                     if committed.borrow().image.partition(request.key.tp).is_some() => {}
                 outcome => return outcome,
             }
+
             if let Ok(Err(_)) = tokio::time::timeout(backoff.step(), committed.changed()).await {
                 // This node stops.
                 return Err(ErrorCode::CoordinatorNotAvailable);
             }
         }
     };
+
     let outcome = tokio::time::timeout(TIMEOUT, attempts).await;
     outcome.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
 }
@@ -148,6 +155,7 @@ async fn attempt(
     if leader == BrokerId::NONE {
         return Err(unavailable);
     }
+
     StateSender::send(runtime, leader, request.clone()).await.unwrap_or(Err(unavailable))
 }
 

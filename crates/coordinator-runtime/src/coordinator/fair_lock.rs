@@ -31,7 +31,8 @@ impl<T> FairLock<T> {
         Self { value: Arc::new(Mutex::new(value)), queues: parking_lot::Mutex::default() }
     }
 
-    /// For a task of which there is only one, or few.
+    /// Waits without a key. Only tasks of which a shard has few may use this, or they would fill
+    /// the queue.
     pub async fn lock(&self) -> MutexGuard<'_, T> {
         self.value.lock().await
     }
@@ -41,12 +42,14 @@ impl<T> FairLock<T> {
         if let Ok(guard) = Arc::clone(&self.value).try_lock_owned() {
             return guard;
         }
+
         let head = {
             let mut queues = self.queues.lock();
             let queue = queues.entry(key.into()).or_default();
             queue.callers += 1;
             Arc::clone(&queue.head)
         };
+
         let _caller = Caller { lock: self, key };
         let _head = head.lock().await;
         Arc::clone(&self.value).lock_owned().await

@@ -85,6 +85,7 @@ impl GroupCoordinator {
                 Err(code) => Err(code),
             };
             let changed = response.unwrap_or_else(|code| request.error_response(code, 0));
+
             total.error = changed.error;
             total.has_more = changed.has_more;
             for (topic, count) in changed.lowered {

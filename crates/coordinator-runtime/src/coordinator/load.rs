@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_coordinator::{Phase, ReplayError, Shard};
-use chronik_log::{ReadLimit, Visibility};
+use chronik_log::{ReadError, ReadLimit, Visibility};
 use chronik_protocol::batch::{
     self, BatchError, BatchRecords, EndTransactionMarker, TransactionResult,
 };
+use chronik_types::Offset;
 
 use crate::Coordinators;
 use crate::coordinator::ExecuteActions;
@@ -23,6 +24,23 @@ const READ_BYTES: usize = 1 << 20;
 /// loads after a change of that key.
 const DECOMPRESSED_BYTES_MAX: usize = i32::MAX as usize;
 
+/// The reason why a shard was not loaded.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LoadError {
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error(transparent)]
+    Batch(#[from] BatchError),
+    #[error("no records at offset {offset}, before the end {end}")]
+    MissingRecords { offset: Offset, end: Offset },
+    #[error("another broker leads the partition")]
+    Resigned,
+    #[error("record without a key")]
+    MissingKey,
+    #[error("offset {offset}: {error}")]
+    Replay { offset: Offset, error: ReplayError },
+}
+
 impl<S: ExecuteActions> ShardDriver<S> {
     /// Waits until the shard is loaded, but not longer than [`LOAD_WAIT_TIMEOUT`]. Returns whether it is.
     pub async fn wait_for_load(&self, runtime: &Coordinators) -> bool {
@@ -30,6 +48,7 @@ impl<S: ExecuteActions> ShardDriver<S> {
         if *is_loaded.borrow_and_update() {
             return true;
         }
+
         let deadline = runtime.core.after(LOAD_WAIT_TIMEOUT);
         let loaded = async {
             // Cannot fail, because `self` has the sender.
@@ -45,35 +64,35 @@ impl<S: ExecuteActions> ShardDriver<S> {
 pub(super) async fn replay_log<S: ExecuteActions>(
     runtime: &Coordinators,
     driver: &ShardDriver<S>,
-) -> Result<(), String> {
+) -> Result<(), LoadError> {
     let log = &driver.partition.log;
-    // Otherwise a value could be read before compaction removes its tombstone.
+    // Without the hold, compaction could remove the tombstone of a value that has already been
+    // replayed, and the deleted value would return.
     let _hold = log.hold_purges();
-    let mut at = log.start();
+
+    let mut offset = log.start();
     let end = log.end();
     driver.state.lock().await.appended_end = end;
-    while at < end {
+
+    while offset < end {
         let limit = ReadLimit { max_bytes: READ_BYTES, end, at_least_one: true };
-        let (fetched, _) = runtime
-            .core
-            .reader
-            .read(log, Visibility::Appended, at, limit)
-            .await
-            .map_err(|e| e.to_string())?;
-        if fetched.next_offset <= at {
-            return Err(format!("no records at offset {at}, before the end {end}"));
+        let (fetched, _) =
+            runtime.core.reader.read(log, Visibility::Appended, offset, limit).await?;
+        if fetched.next_offset <= offset {
+            return Err(LoadError::MissingRecords { offset, end });
         }
+
         for chunk in &fetched.chunks {
             for item in batch::batches(chunk) {
-                let (header, bytes) = item.map_err(|e| e.to_string())?;
+                let (header, bytes) = item?;
                 let records = match header.is_compressed() {
-                    true => decompress(runtime, chunk.slice_ref(bytes)).await,
-                    false => batch::records(bytes, 0),
+                    true => decompress(runtime, chunk.slice_ref(bytes)).await?,
+                    false => batch::records(bytes, 0)?,
                 };
-                let records = records.map_err(|e| e.to_string())?;
+
                 let mut state = driver.state.lock().await;
                 if state.shard.phase() != Phase::Loading {
-                    return Err("another broker leads the partition".to_owned());
+                    return Err(LoadError::Resigned);
                 }
                 match header.attributes.is_control() {
                     true => replay_marker(&mut state.shard, &records)?,
@@ -81,10 +100,11 @@ pub(super) async fn replay_log<S: ExecuteActions>(
                 }
             }
         }
-        at = fetched.next_offset;
+        offset = fetched.next_offset;
     }
+
     let ended = driver.state.lock().await.shard.end_replay();
-    ended.map_err(|(offset, error)| format!("offset {offset}: {error}"))
+    ended.map_err(|(offset, error)| LoadError::Replay { offset, error })
 }
 
 async fn decompress(
@@ -103,13 +123,14 @@ async fn decompress(
         .await
 }
 
-fn replay_records<S: Shard>(shard: &mut S, records: &BatchRecords<'_>) -> Result<(), String> {
+fn replay_records<S: Shard>(shard: &mut S, records: &BatchRecords<'_>) -> Result<(), LoadError> {
     let header = records.header();
     let producer = header.attributes.is_transactional().then_some(header.producer_id);
     for record in records.iter() {
-        let record = record.map_err(|e| e.to_string())?;
-        let key = record.key.ok_or("record without a key")?;
+        let record = record?;
+        let key = record.key.ok_or(LoadError::MissingKey)?;
         let value = record.value.map(Bytes::copy_from_slice);
+
         match shard.replay(record.offset, producer, key, value.as_ref()) {
             Ok(()) => {}
             // The record was written by a later version.
@@ -117,16 +138,16 @@ fn replay_records<S: Shard>(shard: &mut S, records: &BatchRecords<'_>) -> Result
                 let offset = record.offset;
                 tracing::info!(topic = S::TOPIC, %offset, %error, "coordinator record skipped");
             }
-            Err(error) => return Err(format!("offset {}: {error}", record.offset)),
+            Err(error) => return Err(LoadError::Replay { offset: record.offset, error }),
         }
     }
     Ok(())
 }
 
-fn replay_marker<S: Shard>(shard: &mut S, records: &BatchRecords<'_>) -> Result<(), String> {
+fn replay_marker<S: Shard>(shard: &mut S, records: &BatchRecords<'_>) -> Result<(), LoadError> {
     let header = records.header();
     for record in records.iter() {
-        let record = record.map_err(|e| e.to_string())?;
+        let record = record?;
         let parts = record.key.zip(record.value);
         let marker = parts.and_then(|(key, value)| EndTransactionMarker::parse(key, value));
         if let Some(marker) = marker {

@@ -41,8 +41,10 @@ impl ShareCoordinator {
         runtime: &Arc<Coordinators>,
         requests: &[StateRequest],
     ) -> Vec<Result<Outcome, ErrorCode>> {
+        // An operation keeps this outcome if its shard does not respond.
         let mut outcomes = vec![Err(ErrorCode::CoordinatorNotAvailable); requests.len()];
         let Some(count) = Self::partition_count(runtime) else { return outcomes };
+
         let mut by_shard: BTreeMap<PartitionId, (Vec<usize>, Vec<&StateRequest>)> = BTreeMap::new();
         for (position, request) in requests.iter().enumerate() {
             let (positions, requests) =
@@ -50,11 +52,14 @@ impl ShareCoordinator {
             positions.push(position);
             requests.push(request);
         }
+
         let calls = by_shard.into_iter().map(|(partition, (positions, requests))| async move {
             let requests = StateRequests(requests);
             let pending = self.submit_to(runtime, internal_client(), partition, &requests).await;
-            Some(positions.into_iter().zip(pending.ok()?.response().await.ok()?.0))
+            let response = pending.ok()?.response().await.ok()?;
+            Some(positions.into_iter().zip(response.0))
         });
+
         for (position, outcome) in join_all(calls).await.into_iter().flatten().flatten() {
             if let Some(slot) = outcomes.get_mut(position) {
                 *slot = outcome;
@@ -89,6 +94,10 @@ impl ShareCoordinator {
             else {
                 continue;
             };
+
+            // Each share partition has a snapshot at or after `start`, which replaces its earlier
+            // records. The response waits until these snapshots are replicated, so the next leader
+            // has them too.
             if let Ok(Some(start)) = pending.response().await
                 && !partition.has_ended()
             {

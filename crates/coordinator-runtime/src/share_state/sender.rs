@@ -25,7 +25,7 @@ const ENTRY_BYTES: usize = 32;
 
 type Response = Result<Outcome, ErrorCode>;
 
-/// See the module.
+/// The operations that wait to be sent, in one queue for each broker.
 #[derive(Default)]
 pub(crate) struct StateSender {
     queues: Mutex<BTreeMap<BrokerId, Queue>>,
@@ -36,6 +36,7 @@ pub(crate) struct StateSender {
 #[derive(Default)]
 struct Queue {
     waiting: VecDeque<(StateRequest, oneshot::Sender<Response>)>,
+    /// The number of running [`deliver`] tasks.
     tasks: usize,
     /// Whether a task has been started that will take the waiting operations at once.
     is_starting: bool,
@@ -52,6 +53,7 @@ impl StateSender {
         let mut queues = runtime.share_state_sender.queues.lock();
         let queue = queues.entry(node).or_default();
         queue.waiting.push_back((request, sender));
+
         if !queue.is_starting && queue.tasks < MESSAGES_MAX {
             queue.is_starting = true;
             queue.tasks += 1;
@@ -66,6 +68,7 @@ impl StateSender {
         let mut queues = self.queues.lock();
         let queue = queues.get_mut(&node)?;
         queue.is_starting = false;
+
         let mut requests = Vec::new();
         let mut senders = Vec::new();
         let mut bytes = 0;
@@ -79,7 +82,9 @@ impl StateSender {
                 senders.push(sender);
             }
         }
+
         if requests.is_empty() {
+            debug_assert!(queue.waiting.is_empty(), "a task ends only when its queue is empty");
             queue.tasks -= 1;
             return None;
         }
@@ -111,6 +116,7 @@ async fn deliver(runtime: Arc<Coordinators>, node: BrokerId) {
                     .unwrap_or_default()
             }
         };
+
         for (sender, response) in senders.into_iter().zip(responses) {
             // Fails if the operation has timed out.
             let _ = sender.send(response);
