@@ -40,13 +40,20 @@ pub(crate) struct Parsed {
     serial: u64,
 }
 
-type Entry = (Source, Result<Parsed, Error>);
+/// A result of the parser with its source, which tells apart sources with the same key.
+#[derive(Debug)]
+struct Entry {
+    source: Source,
+    parsed: Result<Parsed, Error>,
+}
+
 type Comparison = Result<Arc<[Difference]>, chronik_schema::Error>;
 
 impl Source {
     /// Different sources can have the same key.
     fn key(&self) -> u128 {
-        let schemas = std::iter::once(&self.schema).chain(self.imports.iter().map(|it| &it.1));
+        let imports = self.imports.iter().map(|(_, schema)| schema);
+        let schemas = std::iter::once(&self.schema).chain(imports);
         schemas.fold(u128::from(self.checks == Checks::New), |key, schema| {
             key.rotate_left(1) ^ u128::from_be_bytes(schema.guid().0)
         })
@@ -54,9 +61,12 @@ impl Source {
 
     fn is_same(&self, other: &Self) -> bool {
         let mut pairs = self.imports.iter().zip(&other.imports);
-        (self.checks, self.imports.len()) == (other.checks, other.imports.len())
+        self.checks == other.checks
+            && self.imports.len() == other.imports.len()
             && self.schema.has_same_text(&other.schema)
-            && pairs.all(|(one, other)| one.0 == other.0 && one.1.has_same_text(&other.1))
+            && pairs.all(|((name, schema), (other_name, other_schema))| {
+                name == other_name && schema.has_same_text(other_schema)
+            })
     }
 
     fn parse(&self) -> Result<Schema, Error> {
@@ -66,7 +76,9 @@ impl Source {
                 "the schemaType is {schema_type:?}; use AVRO, JSON or PROTOBUF"
             ))
         })?;
-        let imports = self.imports.iter().map(|(name, it)| Reference { name, text: it.text() });
+
+        let imports =
+            self.imports.iter().map(|(name, schema)| Reference { name, text: schema.text() });
         Schema::parse(format, self.schema.text(), &imports.collect::<Vec<_>>(), self.checks)
             .map_err(Error::invalid_schema)
     }
@@ -75,19 +87,23 @@ impl Source {
 impl SchemaCache {
     pub(crate) fn get(&self, source: &Source) -> Option<Result<Parsed, Error>> {
         let entry = lock(&self.schemas).get(&source.key())?;
-        entry.0.is_same(source).then(|| entry.1.clone())
+        entry.source.is_same(source).then(|| entry.parsed.clone())
     }
 
     /// Errors are cached too, because each record with an invalid schema asks for it.
     pub(crate) fn parse(&self, source: Source) -> Result<Parsed, Error> {
-        self.get(&source).unwrap_or_else(|| {
-            let serial = self.next_serial.fetch_add(1, Ordering::Relaxed);
-            let parsed = source.parse().map(|schema| Parsed { schema, serial });
-            let imports = source.imports.iter().map(|(name, it)| name.len() + it.text().len());
-            let bytes = source.schema.bytes() + imports.sum::<usize>();
-            lock(&self.schemas).insert(source.key(), Arc::new((source, parsed.clone())), bytes);
-            parsed
-        })
+        if let Some(cached) = self.get(&source) {
+            return cached;
+        }
+
+        let serial = self.next_serial.fetch_add(1, Ordering::Relaxed);
+        let parsed = source.parse().map(|schema| Parsed { schema, serial });
+
+        let imports = source.imports.iter().map(|(name, schema)| name.len() + schema.text().len());
+        let bytes = source.schema.bytes() + imports.sum::<usize>();
+        let key = source.key();
+        lock(&self.schemas).insert(key, Arc::new(Entry { source, parsed: parsed.clone() }), bytes);
+        parsed
     }
 
     /// The number of calls of a parser.
@@ -105,14 +121,18 @@ impl SchemaCache {
     ) -> Comparison {
         let key = (reader.serial, writer.serial, policy);
         let cached = lock(&self.comparisons).get(&key);
-        cached.unwrap_or_else(|| {
-            let result: Comparison =
-                reader.schema.differences(&writer.schema, policy).map(Arc::from);
-            let differences = result.as_deref().unwrap_or_default().iter();
-            let bytes = differences.map(|it| size_of_val(it) + it.path.len() + it.reason.len());
-            lock(&self.comparisons).insert(key, result.clone(), bytes.sum());
-            result
-        })
+        if let Some(cached) = cached {
+            return cached;
+        }
+
+        let result: Comparison = reader.schema.differences(&writer.schema, policy).map(Arc::from);
+
+        let differences = result.as_deref().unwrap_or_default().iter();
+        let bytes = differences.map(|difference| {
+            size_of_val(difference) + difference.path.len() + difference.reason.len()
+        });
+        lock(&self.comparisons).insert(key, result.clone(), bytes.sum());
+        result
     }
 }
 

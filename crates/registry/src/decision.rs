@@ -86,20 +86,29 @@ pub fn decide(image: &SchemaImage, request: &Request, environment: &Environment<
     let Request { route, scope, parameters } = request;
     let reader = Reader { image, rights: environment.rights };
     let outcome = Decider { image, reader, environment, parameters }.dispatch(route, scope);
-    let is_check = matches!(route, Route::Check(..));
-    let is_final = environment.is_current
-        || match &outcome {
-            Ok(decision) => decision.records.is_empty() && !is_check,
-            Err(failure) => matches!(failure, Failure::Denied(_)),
-        };
+    if !environment.is_current && needs_current_image(route, &outcome) {
+        return Response::from(outdated()).into();
+    }
+
     match outcome {
-        _ if !is_final => Response::from(outdated()).into(),
         Ok(decision) => decision,
         Err(Failure::Error(error)) => Response::from(error).into(),
         Err(Failure::Denied(right)) => denial(format!("This needs {right}."), right),
         Err(Failure::Unreadable(what, right)) => {
             denial(format!("Reading {what} needs DESCRIBE on the topic of its subject."), right)
         }
+    }
+}
+
+/// Whether an outcome must not be sent if the image can lack recent records.
+fn needs_current_image(route: &Route, outcome: &Outcome) -> bool {
+    match outcome {
+        // What exists can be served, but a change or a verdict depends on the latest versions.
+        Ok(decision) => !decision.records.is_empty() || matches!(route, Route::Check(..)),
+        // Rights are not stored in the image.
+        Err(Failure::Denied(_)) => false,
+        // Later records can add what is missing, or make it readable.
+        Err(Failure::Error(_) | Failure::Unreadable(..)) => true,
     }
 }
 

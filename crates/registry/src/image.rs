@@ -166,6 +166,7 @@ impl SchemaImage {
             None => vec![prefix.into()],
         };
         prefixes.sort();
+
         prefixes.into_iter().flat_map(move |prefix| {
             let context = subject::context_of(&prefix).len();
             let from = self.subjects.range(prefix.clone()..);
@@ -190,13 +191,16 @@ impl SchemaImage {
         let is_plain = subject::context_of(subject).is_empty();
         let contexts = is_plain.then_some(&self.contexts).into_iter().flat_map(OrdMap::keys);
         let others = contexts.filter(|context| !context.is_empty());
-        std::iter::once(subject.into()).chain(others.map(|it| subject::qualify(it, subject)))
+        std::iter::once(subject.into())
+            .chain(others.map(|context| subject::qualify(context, subject)))
     }
 
     /// The subject that this one stands for. Aliases of aliases are not followed.
     pub(crate) fn resolve_alias<'a>(&'a self, subject: &'a str) -> Cow<'a, str> {
-        let config = self.config(subject).filter(|_| !subject::is_context(subject));
-        match config.and_then(|config| config.alias.as_deref()) {
+        if subject::is_context(subject) {
+            return subject.into();
+        }
+        match self.config(subject).and_then(|config| config.alias.as_deref()) {
             None | Some("") => subject.into(),
             Some(alias) => subject::qualify(subject::context_of(subject), alias),
         }
@@ -239,7 +243,8 @@ impl SchemaImage {
         subject: &'a str,
     ) -> impl Iterator<Item = (&'a Key, &'a Association)> {
         let from = self.associations.range(Key::Association(subject.into(), Arc::default())..);
-        from.map(|(key, it)| (key, &**it)).take_while(move |(_, it)| it.subject == subject)
+        from.map(|(key, association)| (key, &**association))
+            .take_while(move |(_, association)| association.subject == subject)
     }
 
     /// Whether the image has a record with this key.
@@ -247,7 +252,9 @@ impl SchemaImage {
         match key {
             Key::Schema(subject, number) => self.version(subject, *number).is_some(),
             Key::Config(scope) => self.configs.contains_key(scope),
-            Key::HighestId(name) => self.context(name).is_some_and(|it| it.stored_highest_id > 0),
+            Key::HighestId(name) => {
+                self.context(name).is_some_and(|context| context.stored_highest_id > 0)
+            }
             Key::Mode(scope) => self.modes.contains_key(scope),
             Key::Context(name) => self.context(name).is_some_and(|context| context.has_record),
             Key::Association(..) => self.associations.contains_key(key),

@@ -226,6 +226,10 @@ impl Value {
             Key::Schema(subject, _) => {
                 let fields: SchemaFields = from_object(bytes)?;
                 let SchemaFields { id, schema_type, references, metadata, rule_set, .. } = fields;
+                if id < 0 {
+                    return None;
+                }
+
                 let guid = match fields.md5 {
                     Some(md5) => Some(Guid(STANDARD.decode(md5).ok()?.try_into().ok()?)),
                     None => None,
@@ -233,7 +237,6 @@ impl Value {
                 let body = SchemaBody { schema: fields.schema, ..SchemaBody::default() };
                 let body = SchemaBody { schema_type, references, metadata, rule_set, ..body };
                 let schema = StoredSchema::new(subject::context_of(subject), body).with_guid(guid);
-                let id = (id >= 0).then_some(id)?;
                 Self::Schema { id, is_deleted: fields.deleted, schema: Arc::new(schema) }
             }
             Key::Config(_) => Self::Config(Arc::new(from_object(bytes)?)),

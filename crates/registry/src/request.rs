@@ -154,7 +154,9 @@ impl Request {
                 // Unless the subject itself has the ID, later records can select another context.
                 let scope = image.resolve_alias(&self.scope);
                 let is_certain = crate::subject::is_context(&scope)
-                    || image.find_use(SchemaId::Id(id), &scope).is_some_and(|it| **it.0 == *scope);
+                    || image
+                        .find_use(SchemaId::Id(id), &scope)
+                        .is_some_and(|(subject, _)| **subject == *scope);
                 is_certain && reader.by_id(id, &scope).is_ok()
             }
             Route::GetByGuid(guid) => reader.by_guid(guid).is_ok(),

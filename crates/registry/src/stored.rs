@@ -25,8 +25,8 @@ pub struct StoredSchema {
     pub(crate) fingerprint: Fingerprint,
 }
 
-/// The hash of the identity of a schema, from its first comparison on. It saves a search the parser for each version.
-/// It follows from the rest, so it does not count for equality.
+/// The hash of the identity of a schema, known after its first comparison. With it, a search need
+/// not parse each version. It is derived from the schema, so it does not count for equality.
 #[derive(Debug, Default)]
 pub(crate) struct Fingerprint(AtomicU64);
 
@@ -70,6 +70,7 @@ impl StoredSchema {
             None => Format::Avro.name().into(),
             Some(name) => Format::from_name(&name).map_or(name.into(), |known| known.name().into()),
         };
+
         let extras = (!references.is_empty() || metadata.is_some() || rule_set.is_some())
             .then(|| Box::new(Extras { context: context.into(), references, metadata, rule_set }));
         let guid = digest(&schema, extras.as_deref());
@@ -137,8 +138,8 @@ impl StoredSchema {
 
     /// The size that counts for the limit of the registry.
     pub(crate) fn bytes(&self) -> usize {
-        let extras = |it: &Extras| to_json(&(&it.references, &it.metadata, &it.rule_set)).len();
-        self.text.len() + self.extras.as_deref().map_or(0, extras)
+        let Some(extras) = &self.extras else { return self.text.len() };
+        self.text.len() + to_json(&(&extras.references, &extras.metadata, &extras.rule_set)).len()
     }
 
     /// The fields of a response that depend only on the schema.
@@ -162,6 +163,7 @@ fn digest(text: &str, extras: Option<&Extras>) -> Guid {
         add(&mut md5, [&reference.name, &reference.subject]);
         md5.update(reference.version.to_be_bytes());
     }
+
     if let Some(metadata) = extras.and_then(|extras| extras.metadata.as_ref()) {
         md5.update([1]);
         for (path, tags) in &metadata.tags {
@@ -169,6 +171,7 @@ fn digest(text: &str, extras: Option<&Extras>) -> Guid {
         }
         add(&mut md5, entries(&metadata.properties).chain(&metadata.sensitive));
     }
+
     if let Some(rule_set) = extras.and_then(|extras| extras.rule_set.as_ref()) {
         md5.update([1]);
         for rule in rule_set.rules() {
@@ -181,6 +184,7 @@ fn digest(text: &str, extras: Option<&Extras>) -> Guid {
         }
         add(&mut md5, &rule_set.enable_at);
     }
+
     Guid(md5.finalize().into())
 }
 

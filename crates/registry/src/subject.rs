@@ -19,6 +19,8 @@ pub(crate) const ALL_CONTEXTS: &str = ":*:";
 pub(crate) const HIGHEST_ID: &str = "__highest_id";
 /// The longest name of a new subject, with its context.
 const NAME_BYTES_MAX: usize = 1024;
+/// The most characters of an invalid name in its error message.
+const SHOWN_CHARS_MAX: usize = 100;
 
 /// The context and the name within it.
 pub(crate) fn split(scope: &str) -> (&str, &str) {
@@ -104,6 +106,6 @@ pub(crate) fn check_subject(subject: &str) -> Result<(), Error> {
 }
 
 fn invalid(scope: &str, reason: &str) -> Error {
-    let start: String = scope.chars().take(100).collect();
+    let start: String = scope.chars().take(SHOWN_CHARS_MAX).collect();
     Error::new(code::INVALID_SUBJECT, format!("The subject {start:?} is invalid: {reason}."))
 }

@@ -178,12 +178,16 @@ impl ConfigUpdate {
 
     /// The configuration after the update.
     pub fn apply(&self, old: &Config) -> Config {
-        let mut fields = old.to_update();
-        for name in &self.cleared {
-            let name = name.strip_suffix("Level").unwrap_or(name);
-            fields.as_object_mut().map(|fields| fields.remove(name));
+        let mut body = old.to_update();
+        if let Some(fields) = body.as_object_mut() {
+            for name in &self.cleared {
+                // In the form of an update, `compatibilityLevel` has the name `compatibility`.
+                fields.remove(name.strip_suffix("Level").unwrap_or(name));
+            }
         }
-        Config::deserialize(fields).unwrap_or_else(|_| old.clone()).updated(self.set.clone())
+
+        let remaining = Config::deserialize(body).unwrap_or_else(|_| old.clone());
+        remaining.updated(self.set.clone())
     }
 }
 
@@ -222,7 +226,9 @@ impl Config {
 
     /// Whether it adds metadata or rules to new versions.
     pub(crate) fn adds_to_versions(&self) -> bool {
-        [&self.default_metadata, &self.override_metadata].iter().any(|it| it.is_some())
-            || [&self.default_rule_set, &self.override_rule_set].iter().any(|it| it.is_some())
+        self.default_metadata.is_some()
+            || self.override_metadata.is_some()
+            || self.default_rule_set.is_some()
+            || self.override_rule_set.is_some()
     }
 }

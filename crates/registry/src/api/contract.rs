@@ -8,6 +8,9 @@ use serde_json::Value;
 use super::or_default;
 use crate::{Error, code};
 
+/// The longest name of a rule.
+const NAME_CHARS_MAX: usize = 256;
+
 /// Properties of a schema and tags of its fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
@@ -116,6 +119,7 @@ impl RuleSet {
         const MIGRATION: &[&str] = &["UPGRADE", "DOWNGRADE", "UPDOWN"];
         const OTHER: &[&str] = &["WRITE", "READ", "WRITEREAD"];
         let invalid = |cause| Error::new(code::INVALID_RULES, format!("Invalid rules: {cause}."));
+
         self.enable_at.take_if(|place| place.is_empty());
         if !matches!(
             self.enable_at.as_deref(),
@@ -125,6 +129,7 @@ impl RuleSet {
                 "enableAt must be ALL, CLIENT, GATEWAY, SERVER or NONE".to_owned(),
             ));
         }
+
         let mut names = BTreeSet::new();
         for (rules, modes) in [
             (&mut self.migration_rules, MIGRATION),
@@ -136,7 +141,10 @@ impl RuleSet {
                 let fault =
                     if is_unique { rule.complete(modes) } else { Some("a unique name".into()) };
                 if let Some(needed) = fault {
-                    return Err(invalid(format!("the rule '{:.256}' needs {needed}", rule.name)));
+                    let name = &rule.name;
+                    return Err(invalid(format!(
+                        "the rule '{name:.NAME_CHARS_MAX$}' needs {needed}"
+                    )));
                 }
             }
         }
@@ -147,17 +155,22 @@ impl RuleSet {
 impl Rule {
     /// Fills in the defaults, and returns what an invalid rule needs.
     fn complete(&mut self, modes: &[&str]) -> Option<String> {
-        for (field, default) in [(&mut self.kind, "TRANSFORM"), (&mut self.mode, "WRITEREAD")] {
-            if field.is_empty() {
-                field.push_str(default);
-            }
+        if self.kind.is_empty() {
+            self.kind.push_str("TRANSFORM");
         }
+        if self.mode.is_empty() {
+            self.mode.push_str("WRITEREAD");
+        }
+
         let is_name = self.name.starts_with(|c: char| c.is_alphabetic() || c == '_')
             && self.name.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '-')
-            && self.name.chars().count() <= 256;
+            && self.name.chars().count() <= NAME_CHARS_MAX;
         let has_two_actions = self.on_success.contains(',') || self.on_failure.contains(',');
         Some(if !is_name {
-            "a name of at most 256 letters, digits, _ and - that begins with a letter or _".into()
+            format!(
+                "a name of at most {NAME_CHARS_MAX} letters, digits, _ and - that begins with a \
+                 letter or _"
+            )
         } else if self.executor.is_empty() {
             "a type".into()
         } else if !matches!(self.kind.as_str(), "TRANSFORM" | "CONDITION") {

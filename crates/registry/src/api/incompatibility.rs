@@ -29,6 +29,7 @@ impl Incompatibility {
             Some((reasons, rest)) => (reasons, rest.split('}').next().and_then(|n| n.parse().ok())),
             None => (text, None),
         };
+
         let unquote = |field: &str| {
             let field = field.trim_start();
             let field = field.strip_prefix(['\'', '"']).unwrap_or(field);

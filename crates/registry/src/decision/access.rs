@@ -44,10 +44,12 @@ impl<'a> Reader<'a> {
     ) -> Result<Option<&'a Version>, Failure> {
         let version = self.image.select(subject, selector);
         if self.may_describe(subject)
-            || version.is_some_and(|it| self.reaches(subject, it.number, &mut BTreeSet::new()))
+            || version
+                .is_some_and(|version| self.reaches(subject, version.number, &mut BTreeSet::new()))
         {
             return Ok(version);
         }
+
         let what = format!("a version of '{subject}'");
         Err(Failure::Unreadable(what, Right::on(Operation::Describe, subject)))
     }
@@ -56,13 +58,18 @@ impl<'a> Reader<'a> {
     pub(crate) fn by_id(&self, id: i32, scope: &str) -> Result<Use<'a>, Failure> {
         let preferred = self.image.find_use(SchemaId::Id(id), scope);
         let context = match (preferred, subject::split(scope)) {
-            (Some(found), _) if self.may_describe(found.0) => return Ok(found),
+            (Some((subject, version)), _) if self.may_describe(subject) => {
+                return Ok((subject, version));
+            }
             (Some((subject, _)), _) => subject::context_of(subject),
             (None, (context, name)) if context.is_empty() || name.is_empty() => context,
             (None, _) => return Err(Error::schema_not_found(id).into()),
         };
+
         let context = self.image.context(context);
-        self.choose(SchemaId::Id(id), || context.into_iter().flat_map(move |it| it.uses_of(id)))
+        self.choose(SchemaId::Id(id), || {
+            context.into_iter().flat_map(move |context| context.uses_of(id))
+        })
     }
 
     /// A version with this GUID, in any context.
@@ -70,7 +77,9 @@ impl<'a> Reader<'a> {
         let image = self.image;
         self.choose(SchemaId::Guid(guid), || {
             let contexts = image.contexts().map(|(_, context)| context);
-            contexts.flat_map(move |it| it.ids_of(guid).flat_map(move |id| it.uses_of(id)))
+            contexts.flat_map(move |context| {
+                context.ids_of(guid).flat_map(move |id| context.uses_of(id))
+            })
         })
     }
 
@@ -81,22 +90,27 @@ impl<'a> Reader<'a> {
     {
         let versions =
             || uses().filter_map(|(name, number)| Some((name, self.image.version(name, number)?)));
+
         let mut deleted = None;
-        for found in versions().filter(|(name, _)| self.may_describe(name)) {
-            if !found.1.is_deleted {
-                return Ok(found);
+        for (name, version) in versions().filter(|(name, _)| self.may_describe(name)) {
+            if !version.is_deleted {
+                return Ok((name, version));
             }
-            deleted = deleted.or(Some(found));
+            deleted = deleted.or(Some((name, version)));
         }
-        if let Some(found) = deleted {
-            return Ok(found);
+        if let Some(deleted) = deleted {
+            return Ok(deleted);
         }
+
         let first = versions().next().ok_or_else(|| Error::schema_not_found(id))?;
         if mutations::read_id_without_right() {
             return Ok(first);
         }
+
+        // No subject of the schema is readable, but a readable schema can reference it.
         let mut visited = BTreeSet::new();
-        let referenced = versions().find(|it| self.reaches(it.0, it.1.number, &mut visited));
+        let referenced =
+            versions().find(|(name, version)| self.reaches(name, version.number, &mut visited));
         referenced.ok_or_else(|| {
             Failure::Unreadable(format!("schema {id}"), Right::on(Operation::Describe, first.0))
         })
@@ -107,7 +121,10 @@ impl<'a> Reader<'a> {
     fn reaches(&self, subject: &str, number: i32, visited: &mut BTreeSet<(&'a Name, i32)>) -> bool {
         let mut pending = vec![self.image.referrers(subject, number)];
         while let Some(referrers) = pending.pop() {
-            for (name, version) in referrers.filter(|it| visited.insert((it.0, it.1.number))) {
+            for (name, version) in referrers {
+                if !visited.insert((name, version.number)) {
+                    continue;
+                }
                 if self.may_describe(name) {
                     return true;
                 }

@@ -56,8 +56,14 @@ impl Batch {
                 self.put(&Key::HighestId(name.clone()), &Value::HighestId(context.highest_id()));
             }
         }
+
+        // These records are already deleted in the image, so their tombstones remove nothing that a
+        // client can read.
         let image = self.after.clone();
-        for key in image.spellings().orphans().filter(|_| !mutations::delete_one_key_spelling()) {
+        for key in image.spellings().orphans() {
+            if mutations::delete_one_key_spelling() {
+                continue;
+            }
             if self.bytes + RECORD_OVERHEAD + key.len() > bytes_max {
                 break;
             }
@@ -93,24 +99,29 @@ impl Decider<'_> {
     pub(super) fn commit(&self, mut batch: Batch, change: Change, response: Response) -> Outcome {
         let limits = self.environment.limits;
         batch.secure(limits.batch_bytes);
-        let total = batch.after.counts().bytes;
-        let message = if batch.bytes > limits.batch_bytes {
-            format!(
+
+        if batch.bytes > limits.batch_bytes {
+            let message = format!(
                 "The change needs {} bytes, but max.message.bytes of the topic {SCHEMAS} is {}. \
                  Raise it, or make a smaller change.",
                 batch.bytes, limits.batch_bytes
-            )
-        } else if total > limits.total_bytes && total > self.image.counts().bytes {
-            format!(
+            );
+            return Err(Error::new(code::TOO_LARGE, message).into());
+        }
+
+        // A registry above its limit still accepts changes that do not enlarge it, such as
+        // deletions.
+        let total = batch.after.counts().bytes;
+        if total > limits.total_bytes && total > self.image.counts().bytes {
+            let message = format!(
                 "The registry would have {total} bytes, but schema.registry.max.bytes is {}. Raise \
                  it, or delete subjects permanently.",
                 limits.total_bytes
-            )
-        } else {
-            let records = batch.records;
-            return Ok(Decision { response, records, change: Some(change), denied: None });
-        };
-        Err(Error::new(code::TOO_LARGE, message).into())
+            );
+            return Err(Error::new(code::TOO_LARGE, message).into());
+        }
+
+        Ok(Decision { response, records: batch.records, change: Some(change), denied: None })
     }
 }
 

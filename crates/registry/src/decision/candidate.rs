@@ -36,7 +36,9 @@ impl Candidate {
         let latest = latest.map(|version| &version.schema);
         let inherited = latest.and_then(|schema| without_version(schema.metadata()));
         let metadata = self.stored.metadata().cloned().or(inherited);
-        let rule_set = self.stored.rule_set().or(latest.and_then(|it| it.rule_set())).cloned();
+        let rule_set =
+            self.stored.rule_set().or(latest.and_then(|schema| schema.rule_set())).cloned();
+
         let metadata =
             [config.default_metadata.clone(), metadata, config.override_metadata.clone()];
         let rule_set =
@@ -80,6 +82,7 @@ impl<'a> Decider<'a> {
             let cause = format!("it has more than {REFERENCES_MAX} references");
             return Err(Error::invalid_schema(cause).into());
         }
+
         for reference in &mut body.references {
             if reference.name.is_empty() {
                 return Err(Error::invalid_schema("a reference has no name").into());
@@ -105,27 +108,33 @@ impl<'a> Decider<'a> {
         sent: &Arc<StoredSchema>,
         config: &Config,
     ) -> Result<Candidate, Error> {
-        let checked = (config.validate_new_schemas != Some(false))
-            .then(|| self.image.parse_with(sent, Checks::New, self.environment.cache));
-        let (parsed, rejection) = match checked {
-            Some(Ok(parsed)) => (parsed, None),
-            Some(Err(error)) => (self.parse(sent).map_err(|_| error.clone())?, Some(error)),
-            None => (self.parse(sent)?, None),
+        let (parsed, rejection) = if config.validate_new_schemas == Some(false) {
+            (self.parse(sent)?, None)
+        } else {
+            match self.image.parse_with(sent, Checks::New, self.environment.cache) {
+                Ok(parsed) => (parsed, None),
+                // The schema can still be equal to an existing version, if it parses without the
+                // checks.
+                Err(error) => (self.parse(sent).map_err(|_| error.clone())?, Some(error)),
+            }
         };
+
         let mut body = sent.to_body();
-        if self.normalizes(config) {
+        let normalizes = self.normalizes(config);
+        if normalizes {
             body.schema = parsed.schema.normalized();
             body.references.sort_by(|a, b| (&a.subject, a.version).cmp(&(&b.subject, b.version)));
             body.references.dedup();
         } else {
             body.schema = parsed.schema.canonical();
         }
+
         // Comparisons use the text that is stored, as they will when it is an earlier version.
         let stored = stored(subject, body);
         let as_sent = parsed.schema;
         let parsed = self.parse(&stored)?;
+
         let is_descriptor = is_descriptor(sent);
-        let normalizes = self.normalizes(config);
         let mut other_identities =
             Vec::from_iter(parsed.schema.identity_at_confluent(is_descriptor, normalizes));
         if is_descriptor && normalizes {
@@ -147,7 +156,10 @@ impl<'a> Decider<'a> {
         sent: &StoredSchema,
         config: &Config,
     ) -> Option<&'a Version> {
-        versions.find(|version| version.schema.is_same(sent)).filter(|_| !self.normalizes(config))
+        if self.normalizes(config) {
+            return None;
+        }
+        versions.find(|version| version.schema.is_same(sent))
     }
 
     /// The first version with the candidate's GUID, or else the first with another spelling of it, or else the first
@@ -158,7 +170,7 @@ impl<'a> Decider<'a> {
         candidate: &Candidate,
     ) -> Option<&'a Version> {
         let find = |identity: &str| self.find_identity(versions.clone(), candidate, identity);
-        let same = versions.clone().find(|it| it.schema.is_same(&candidate.stored));
+        let same = versions.clone().find(|version| version.schema.is_same(&candidate.stored));
         same.or_else(|| find(candidate.parsed.schema.identity()))
             .or_else(|| candidate.other_identities.iter().find_map(|identity| find(identity)))
     }
@@ -169,14 +181,17 @@ impl<'a> Decider<'a> {
         versions: impl Iterator<Item = &'a Version> + Clone,
         candidate: &Candidate,
     ) -> Option<&'a Version> {
-        self.find_equal(versions.clone(), candidate).or_else(|| {
-            let forms = [&candidate.parsed.schema, &candidate.as_sent];
-            let mut identities = forms.into_iter().flat_map(Schema::lookup_identities);
-            identities
-                .find_map(|identity| self.find_identity(versions.clone(), candidate, &identity))
-        })
+        if let Some(equal) = self.find_equal(versions.clone(), candidate) {
+            return Some(equal);
+        }
+
+        let forms = [&candidate.parsed.schema, &candidate.as_sent];
+        let mut identities = forms.into_iter().flat_map(Schema::lookup_identities);
+        identities.find_map(|identity| self.find_identity(versions.clone(), candidate, &identity))
     }
 
+    /// The first version whose parsed schema has this identity, and that agrees with the candidate
+    /// in type, references, rules and metadata.
     fn find_identity(
         &self,
         mut versions: impl Iterator<Item = &'a Version>,
@@ -187,15 +202,19 @@ impl<'a> Decider<'a> {
         let fingerprint = Fingerprint::of(identity);
         versions.find(|version| {
             let old = &version.schema;
-            old.fingerprint.get().is_none_or(|known| known == fingerprint)
+            let can_match = old.fingerprint.get().is_none_or(|known| known == fingerprint)
                 && new.schema_type() == old.schema_type()
                 && (new.references().is_empty() || new.references() == old.references())
                 && new.rule_set() == old.rule_set()
-                && has_metadata_of(new, version)
-                && self.parse(old).is_ok_and(|parsed| {
-                    old.fingerprint.set(parsed.schema.identity());
-                    parsed.schema.identity() == identity
-                })
+                && has_metadata_of(new, version);
+            if !can_match {
+                return false;
+            }
+
+            // Parsing is costly. With the fingerprint, later searches can skip this version.
+            let Ok(parsed) = self.parse(old) else { return false };
+            old.fingerprint.set(parsed.schema.identity());
+            parsed.schema.identity() == identity
         })
     }
 }
@@ -211,6 +230,7 @@ fn has_metadata_of(new: &StoredSchema, version: &Version) -> bool {
     }
 }
 
+/// The metadata without [`VERSION_PROPERTY`]; `None` if that was its only content.
 fn without_version(metadata: Option<&Metadata>) -> Option<Metadata> {
     let mut metadata = metadata?.clone();
     let had_version = metadata.properties.remove(VERSION_PROPERTY).is_some();

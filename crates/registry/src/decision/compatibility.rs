@@ -24,35 +24,50 @@ impl<'a> Decider<'a> {
         body: &SchemaBody,
     ) -> Outcome {
         self.reader.require(Operation::Describe, subject)?;
-        let selected =
-            only.and_then(|it| self.image.select(subject, it)).filter(|it| !it.is_deleted);
+
+        let selected = only.and_then(|selector| self.image.select(subject, selector));
+        let selected = selected.filter(|version| !version.is_deleted);
         if let (Some(Selector::Number(number)), None) = (only, selected) {
             return Err(super::read::version_not_found(number).into());
         }
-        let all = self.image.newest_first(subject, false).filter(|_| only.is_none());
-        let config = self.image.effective_config(subject);
-        let verdict = || -> Result<Vec<String>, Failure> {
-            let candidate = self.candidate(subject, &self.sent(subject, body)?, &config)?;
-            self.check_new(&candidate)?;
-            let candidate = candidate.inherit(subject, &config, self.image.latest(subject));
-            Ok(self.incompatibilities(&candidate, selected.into_iter().chain(all), &config)?)
+
+        let verdict = match only {
+            Some(_) => self.verdict(subject, body, selected.into_iter()),
+            None => self.verdict(subject, body, self.image.newest_first(subject, false)),
         };
         let verbose = self.parameters.verbose;
-        let messages = match verdict() {
+        let messages = match verdict {
             Err(Failure::Error(error)) if verbose && error.code == code::INVALID_SCHEMA => {
                 vec![error.message]
             }
             other => other?,
         };
+
         let is_compatible = messages.is_empty();
         respond(&CompatibilityBody { is_compatible, messages: verbose.then_some(messages) })
+    }
+
+    /// The reasons why the schema of a request cannot follow the `earlier` versions.
+    fn verdict(
+        &self,
+        subject: &str,
+        body: &SchemaBody,
+        earlier: impl Iterator<Item = &'a Version>,
+    ) -> Result<Vec<String>, Failure> {
+        let config = self.image.effective_config(subject);
+        let candidate = self.candidate(subject, &self.sent(subject, body)?, &config)?;
+        self.check_new(&candidate)?;
+
+        let candidate = candidate.inherit(subject, &config, self.image.latest(subject));
+        Ok(self.incompatibilities(&candidate, earlier, &config)?)
     }
 
     /// The checks that only a new version has to pass.
     pub(super) fn check_new(&self, candidate: &Candidate) -> Result<(), Error> {
         for reference in candidate.stored.references() {
             let subject = candidate.stored.target(reference);
-            if self.image.version(&subject, reference.version).is_none_or(|it| it.is_deleted) {
+            let referenced = self.image.version(&subject, reference.version);
+            if referenced.is_none_or(|version| version.is_deleted) {
                 return Err(Error::missing_reference(&subject, reference));
             }
         }
@@ -74,6 +89,7 @@ impl<'a> Decider<'a> {
             let conflicts = reserved_conflicts(candidate, earlier.peek().copied());
             messages.extend(conflicts.iter().map(ToString::to_string));
         }
+
         let count = match level {
             Level::None => 0,
             Level::Backward | Level::Forward | Level::Full => 1,
@@ -96,6 +112,7 @@ impl<'a> Decider<'a> {
                 break;
             }
         }
+
         if !messages.is_empty() {
             messages.push(format!(
                 "{{validateFields: '{validates_fields}', compatibility: '{level}'}}"
@@ -113,10 +130,12 @@ impl<'a> Decider<'a> {
         let old_name = format!("version {}", version.number);
         let failed = |cause: &dyn std::fmt::Display| {
             Error::invalid_schema(format!(
-                "it cannot be compared with {old_name}: {cause}. The level NONE skips the comparison."
+                "it cannot be compared with {old_name}: {cause}. The level NONE skips the \
+                 comparison."
             ))
         };
         let old = self.parse(&version.schema).map_err(|error| failed(&error))?;
+
         let new = (&candidate.parsed, NEW);
         let old = (&old, old_name.as_str());
         let directions = match config.compatibility_level.unwrap_or_default() {
@@ -128,11 +147,12 @@ impl<'a> Decider<'a> {
             Policy::Strict => chronik_schema::Policy::Strict,
             Policy::Lenient => chronik_schema::Policy::Lenient,
         };
+
         let mut reasons = Vec::new();
-        for (reader, writer) in directions {
-            let differences = self.environment.cache.differences(reader.0, writer.0, policy);
+        for ((reader, reader_name), (writer, writer_name)) in directions {
+            let differences = self.environment.cache.differences(reader, writer, policy);
             for difference in differences.map_err(|error| failed(&error))?.iter() {
-                let named = difference.with_names(reader.1, writer.1);
+                let named = difference.with_names(reader_name, writer_name);
                 reasons.push(incompatibility(named.error_type, &named.path, named.reason));
             }
         }
@@ -148,6 +168,7 @@ fn reserved_conflicts(candidate: &Candidate, latest: Option<&Version>) -> Vec<In
         let reason = format!("{NEW} no longer lists the name in {RESERVED_PROPERTY}");
         incompatibility("RESERVED_FIELD_REMOVED", name, reason)
     });
+
     let fields = candidate.parsed.schema.field_names();
     let used = fields.iter().filter(|name| names.contains(name.as_str())).map(|name| {
         let reason = format!("{NEW} has a field whose name is listed in {RESERVED_PROPERTY}");

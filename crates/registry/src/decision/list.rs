@@ -42,6 +42,7 @@ impl Decider<'_> {
         if self.image.newest_first(subject, with_deleted).next().is_none() {
             return Err(Error::subject_not_found(subject).into());
         }
+
         self.list(self.image.versions(subject).iter().filter_map(|version| {
             if parameters.deleted_as_negative && version.is_deleted {
                 return Some(-version.number);
@@ -55,20 +56,22 @@ impl Decider<'_> {
     /// The IDs of the schemas that reference a version.
     pub(super) fn list_referrers(&self, subject: &str, selector: Selector) -> Outcome {
         let (subject, version) = self.find_version(subject, selector, true)?;
-        let referrers = self.image.referrers(&subject, version.number).filter(|it| self.shows(*it));
+        let referrers = self.image.referrers(&subject, version.number);
+        let referrers = referrers.filter(|(name, version)| self.shows(name, version));
         let ids: BTreeSet<_> =
             referrers.map(|(name, version)| (subject::context_of(name), version.id)).collect();
         self.list(ids.into_iter().map(|(_, id)| id))
     }
 
-    fn shows(&self, (subject, version): (&Name, &Version)) -> bool {
+    /// Whether a list may contain this version.
+    fn shows(&self, subject: &Name, version: &Version) -> bool {
         (self.parameters.deleted || !version.is_deleted) && self.reader.may_describe(subject)
     }
 
     pub(super) fn list_subjects_of_id(&self, id: i32, scope: &str) -> Outcome {
         let mut uses = self.uses_of_id(id, scope)?;
         uses.dedup_by(|one, other| one.subject == other.subject);
-        self.list(uses.into_iter().map(|it| it.subject))
+        self.list(uses.into_iter().map(|entry| entry.subject))
     }
 
     pub(super) fn list_versions_of_id(&self, id: i32, scope: &str) -> Outcome {
@@ -80,7 +83,7 @@ impl Decider<'_> {
         let context = self.image.context(subject::context_of(subject));
         let uses = context.into_iter().flat_map(|context| context.uses_of(id));
         let shown = uses.filter(|&(name, number)| {
-            self.image.version(name, number).is_some_and(|version| self.shows((name, version)))
+            self.image.version(name, number).is_some_and(|version| self.shows(name, version))
         });
         Ok(shown
             .map(|(name, version)| SubjectVersion { subject: name.to_string(), version })
@@ -98,7 +101,10 @@ impl Decider<'_> {
     pub(super) fn list_contexts(&self) -> Outcome {
         let is_visible = |name: &str| {
             self.reader.may_describe(name)
-                || self.image.subjects_in(name).any(|(it, _)| self.reader.may_describe(it))
+                || self
+                    .image
+                    .subjects_in(name)
+                    .any(|(subject, _)| self.reader.may_describe(subject))
         };
         let others = (self.image.contexts())
             .filter(|(name, context)| !name.is_empty() && context.is_listed() && is_visible(name));
@@ -112,22 +118,13 @@ impl Decider<'_> {
         let aliased = aliases.keys().map(String::as_str).filter(|name| !has_prefix(name, prefix));
         let subjects = self.image.subjects_with_prefix(prefix).map(|(name, _)| &**name);
         let subjects = subjects.chain(aliased).filter(|name| self.reader.may_describe(name));
-        let versions =
-            subjects.filter(|name| self.listed_associations(name).is_some()).flat_map(|name| {
-                let all = self.image.versions(name);
-                let last =
-                    all.iter().rposition(|version| parameters.deleted || !version.is_deleted);
-                let skipped = if parameters.latest_only { last.unwrap_or(0) } else { 0 };
-                all.iter().skip(skipped).map(move |version| (name, version))
-            });
-        let selected = versions.filter(|(_, version)| {
-            let mut rules = version.schema.rule_set().into_iter().flat_map(|it| it.rules());
-            (parameters.deleted || !version.is_deleted)
-                && (parameters.rule_type.is_empty()
-                    || rules.any(|rule| rule.executor == parameters.rule_type))
-        });
-        let page: Vec<_> = parameters.page(selected).take(SCHEMAS_MAX).collect();
-        if page.iter().map(|(_, it)| it.schema.bytes()).sum::<usize>() > SCHEMAS_BYTES_MAX {
+        let subjects = subjects.filter(|name| self.listed_associations(name).is_some());
+        let versions = subjects
+            .flat_map(|name| self.listed_versions(name).map(move |version| (name, version)));
+
+        let page: Vec<_> = parameters.page(versions).take(SCHEMAS_MAX).collect();
+        let bytes: usize = page.iter().map(|(_, version)| version.schema.bytes()).sum();
+        if bytes > SCHEMAS_BYTES_MAX {
             let message = format!(
                 "The list has more than {} MiB. Use a smaller limit.",
                 SCHEMAS_BYTES_MAX >> 20
@@ -137,12 +134,30 @@ impl Decider<'_> {
         if page.is_empty() && !self.environment.is_current {
             return Err(outdated().into());
         }
+
         let bodies = page.into_iter().map(|(name, version)| SchemaBody {
             aliases: aliases.get(name).cloned().unwrap_or_default(),
             associations: self.listed_associations(name).unwrap_or_default(),
             ..version.to_body(name)
         });
         respond(&bodies.collect::<Vec<_>>())
+    }
+
+    /// The versions of a subject that the parameters of `GET /schemas` select.
+    fn listed_versions(&self, subject: &str) -> impl Iterator<Item = &Version> {
+        let parameters = self.parameters;
+        let all = self.image.versions(subject);
+        let latest = all.iter().rposition(|version| parameters.deleted || !version.is_deleted);
+        let skipped = if parameters.latest_only { latest.unwrap_or(0) } else { 0 };
+
+        all.iter().skip(skipped).filter(move |version| {
+            if version.is_deleted && !parameters.deleted {
+                return false;
+            }
+            let mut rules = version.schema.rule_set().into_iter().flat_map(|set| set.rules());
+            parameters.rule_type.is_empty()
+                || rules.any(|rule| rule.executor == parameters.rule_type)
+        })
     }
 
     /// The aliases with this prefix, by the subject that they stand for.
@@ -166,13 +181,18 @@ impl Decider<'_> {
         {
             return Some(Vec::new());
         }
+
         let all = self.image.associations_of(subject).map(|(_, association)| association);
-        let mut found: Vec<_> = all.filter(|it| self.has_types(it)).cloned().collect();
-        if found.is_empty() {
-            return parameters.lifecycles.iter().any(|it| it == "NONE").then_some(found);
+        let mut matching: Vec<_> =
+            all.filter(|association| self.has_types(association)).cloned().collect();
+        if matching.is_empty() {
+            let lists_unassociated = parameters.lifecycles.iter().any(|name| name == "NONE");
+            return if lists_unassociated { Some(Vec::new()) } else { None };
         }
-        found.retain(|it| is_any_or_empty(&it.lifecycle, &parameters.lifecycles));
-        (!found.is_empty()).then_some(found)
+
+        matching
+            .retain(|association| is_any_or_empty(&association.lifecycle, &parameters.lifecycles));
+        (!matching.is_empty()).then_some(matching)
     }
 
     fn has_types(&self, association: &Association) -> bool {
@@ -182,19 +202,19 @@ impl Decider<'_> {
 
     /// Serializers ask for them first, so an outdated image serves them also if there are none.
     pub(super) fn list_associations(&self, associated: &Associated, subject: &str) -> Outcome {
-        let selected = self.image.associations().filter(|it| {
+        let selected = self.image.associations().filter(|association| {
             let is_associated = match associated {
-                Associated::Subject => it.subject == subject,
-                Associated::ResourceId(id) => it.resource_id == *id,
+                Associated::Subject => association.subject == subject,
+                Associated::ResourceId(id) => association.resource_id == *id,
                 Associated::Resource { namespace, name } => {
-                    (namespace == "-" || *namespace == it.resource_namespace)
-                        && (name == "-" || *name == it.resource_name)
+                    (namespace == "-" || *namespace == association.resource_namespace)
+                        && (name == "-" || *name == association.resource_name)
                 }
             };
             is_associated
-                && self.has_types(it)
-                && is_any_or_empty(&it.lifecycle, &self.parameters.lifecycles)
-                && self.reader.may_describe(&it.subject)
+                && self.has_types(association)
+                && is_any_or_empty(&association.lifecycle, &self.parameters.lifecycles)
+                && self.reader.may_describe(&association.subject)
         });
         respond(&self.parameters.page(selected).collect::<Vec<_>>())
     }

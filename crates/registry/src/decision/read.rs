@@ -33,7 +33,9 @@ impl<'a> Decider<'a> {
         'a: 's,
     {
         let is_present = |name: &Cow<'_, str>| {
-            self.image.select(name, selector).is_some_and(|it| with_deleted || !it.is_deleted)
+            self.image
+                .select(name, selector)
+                .is_some_and(|version| with_deleted || !version.is_deleted)
         };
         let name = self.image.namesakes(subject).find(is_present).unwrap_or(subject.into());
         match self.reader.version(&name, selector)? {
@@ -72,6 +74,7 @@ impl<'a> Decider<'a> {
             version.schema.metadata().is_some()
                 && properties.all(|(key, value)| version.schema.property(key) == Some(value))
         };
+
         let version =
             self.image.newest_first(subject, self.parameters.deleted).find(has_properties);
         let version = version.ok_or_else(|| self.missing_schema(subject))?;
@@ -81,13 +84,16 @@ impl<'a> Decider<'a> {
     /// The version that has the schema, in the first of the subject's namesakes.
     pub(super) fn look_up(&self, subject: &str, body: &SchemaBody) -> Outcome {
         self.reader.require(Operation::Describe, subject)?;
+
         let mut failure = None;
         for name in self.image.namesakes(subject) {
             if name != subject && self.image.versions(&name).is_empty() {
                 continue;
             }
             match self.find_schema(&name, body) {
-                Ok(Some(it)) => return self.reply(&it.schema, it.to_body(&name), Shape::Object),
+                Ok(Some(version)) => {
+                    return self.reply(&version.schema, version.to_body(&name), Shape::Object);
+                }
                 Err(error) if name == subject => failure = Some(error),
                 Ok(None) | Err(_) => {}
             }
@@ -106,11 +112,18 @@ impl<'a> Decider<'a> {
         if let Some(version) = self.find_verbatim(versions.clone(), &sent, &config) {
             return Ok(Some(version));
         }
+
         let plain = self.candidate(subject, &sent, &config)?;
-        Ok(self.find_for_lookup(versions.clone(), &plain).or_else(|| {
-            let full = plain.inherit(subject, &config, self.image.latest(subject));
-            self.find_for_lookup(versions.filter(|_| !full.stored.is_same(&plain.stored)), &full)
-        }))
+        if let Some(version) = self.find_for_lookup(versions.clone(), &plain) {
+            return Ok(Some(version));
+        }
+
+        // A registration of this request would have added inherited metadata and rules.
+        let full = plain.inherit(subject, &config, self.image.latest(subject));
+        if full.stored.is_same(&plain.stored) {
+            return Ok(None);
+        }
+        Ok(self.find_for_lookup(versions, &full))
     }
 
     pub(super) fn get_by_id(&self, id: i32, scope: &str, shape: Shape) -> Outcome {
@@ -121,8 +134,10 @@ impl<'a> Decider<'a> {
             body.version = None;
         }
         if self.parameters.fetch_max_id {
-            body.max_id =
-                self.image.context(subject::context_of(subject)).map(|it| it.highest_id());
+            body.max_id = self
+                .image
+                .context(subject::context_of(subject))
+                .map(|context| context.highest_id());
         }
         self.reply(&version.schema, body, shape)
     }

@@ -18,6 +18,7 @@ struct Addition {
 }
 
 impl Decider<'_> {
+    /// Responds with the version that already has the schema, or else adds one.
     pub(super) fn register(&self, subject: &str, body: &SchemaBody) -> Outcome {
         // An alias can name any subject.
         subject::check_subject(subject)?;
@@ -25,9 +26,12 @@ impl Decider<'_> {
         if let (Mode::Import, Some(id)) = (mode, body.id) {
             return self.import(subject, id, body);
         }
+
+        // Either right is enough to get an existing version. A new version needs WRITE.
         if !self.reader.may_describe(subject) {
             self.reader.require(Operation::Write, subject)?;
         }
+
         let config = self.image.effective_config(subject);
         let latest = self.image.latest(subject);
         let sent = match latest {
@@ -35,32 +39,35 @@ impl Decider<'_> {
             Some(latest) if body.schema.trim().is_empty() => {
                 let metadata = body.metadata.clone();
                 let rule_set = body.rule_set.clone();
-                candidate::stored(
-                    subject,
-                    SchemaBody { metadata, rule_set, ..latest.schema.to_body() },
-                )
+                let changed = SchemaBody { metadata, rule_set, ..latest.schema.to_body() };
+                candidate::stored(subject, changed)
             }
             _ => self.sent(subject, body)?,
         };
+
         // Some clients send 0 for no ID.
         let id = body.id.filter(|id| *id > 0);
-        let live = self.image.newest_first(subject, false);
-        let live = live.take(if body.version == Some(-1) { 1 } else { usize::MAX }).filter(|it| {
-            id.is_none_or(|id| id == it.id) && body.version.is_none_or(|n| n < 0 || n == it.number)
-        });
-        let as_sent = live.clone().take(if config.adds_to_versions() { 0 } else { usize::MAX });
-        if let Some(version) = self.find_verbatim(as_sent.clone(), &sent, &config) {
-            return self.existing(version);
-        }
-        let plain = self.candidate(subject, &sent, &config)?;
-        let candidate = plain.inherit(subject, &config, latest);
-        let is_changed = config.adds_to_versions() || !candidate.stored.is_same(&plain.stored);
-        let equal = self.find_equal(as_sent, &plain);
-        if let Some(version) =
-            equal.or_else(|| self.find_equal(live.filter(|_| is_changed), &candidate))
+        let eligible = self.eligible_versions(subject, id, body.version);
+        // If the configuration adds metadata or rules, only a version that has them counts as
+        // equal.
+        let matches_as_sent = !config.adds_to_versions();
+        if matches_as_sent
+            && let Some(version) = self.find_verbatim(eligible.clone(), &sent, &config)
         {
             return self.existing(version);
         }
+
+        let plain = self.candidate(subject, &sent, &config)?;
+        if matches_as_sent && let Some(version) = self.find_equal(eligible.clone(), &plain) {
+            return self.existing(version);
+        }
+
+        let candidate = plain.inherit(subject, &config, latest);
+        let was_searched = matches_as_sent && candidate.stored.is_same(&plain.stored);
+        if !was_searched && let Some(version) = self.find_equal(eligible, &candidate) {
+            return self.existing(version);
+        }
+
         let right = self.reader.require(Operation::Write, subject)?;
         let batch = self.batch_in(subject)?;
         let refusal = match (mode, id) {
@@ -72,6 +79,21 @@ impl Decider<'_> {
             }
         };
         Err(Error::new(code::NOT_PERMITTED, format!("{} {refusal}.", title(subject))).into())
+    }
+
+    /// The versions that a registration with this ID and version number can return, the newest
+    /// first. With the number -1, only the latest version counts.
+    fn eligible_versions(
+        &self,
+        subject: &str,
+        id: Option<i32>,
+        number: Option<i32>,
+    ) -> impl Iterator<Item = &Version> + Clone {
+        let count = if number == Some(-1) { 1 } else { usize::MAX };
+        self.image.newest_first(subject, false).take(count).filter(move |version| {
+            id.is_none_or(|id| id == version.id)
+                && number.is_none_or(|number| number < 0 || number == version.number)
+        })
     }
 
     /// Checks a new version, and gives it its number and ID.
@@ -93,11 +115,16 @@ impl Decider<'_> {
             );
             return Err(Error::new(code::INCOMPATIBLE, message));
         }
+
         let number = self.next_number(subject)?;
-        if let Some(requested) = requested.filter(|it| *it > 0 && *it != number) {
+        if let Some(requested) = requested
+            && requested > 0
+            && requested != number
+        {
             let cause = format!("the next version of the subject is {number}, not {requested}");
             return Err(Error::invalid_schema(cause));
         }
+
         let is_numbered = |schema: &StoredSchema| schema.property(VERSION_PROPERTY).is_some();
         if requested.is_some()
             || is_numbered(&candidate.stored)
@@ -108,6 +135,7 @@ impl Decider<'_> {
                 properties.insert(VERSION_PROPERTY.to_owned(), number.to_string());
             });
         }
+
         let (id, schema) = self.assign_id(subject, candidate.stored)?;
         Ok(Addition { number, id, schema })
     }
@@ -122,11 +150,14 @@ impl Decider<'_> {
         let Some(context) = self.image.context(subject::context_of(subject)) else {
             return Ok((first, schema));
         };
-        let own = self.image.newest_first(subject, true).map(|it| (it.id, &it.schema));
+
+        let own =
+            self.image.newest_first(subject, true).map(|version| (version.id, &version.schema));
         let others = context.ids_of(schema.guid()).filter_map(|id| Some((id, context.schema(id)?)));
-        if let Some((id, stored)) = own.chain(others).find(|(_, it)| it.is_same(&schema)) {
+        if let Some((id, stored)) = own.chain(others).find(|(_, stored)| stored.is_same(&schema)) {
             return Ok((id, stored.clone()));
         }
+
         let message = "The context has used its last ID. Register the schema in another context.";
         let id = context.highest_id().checked_add(1).map(|id| id.max(first));
         Ok((id.ok_or_else(|| Error::new(code::NOT_PERMITTED, message))?, schema))
@@ -148,8 +179,10 @@ impl Decider<'_> {
             let body = SchemaBody { schema: parsed.canonical(), ..schema.to_body() };
             schema = candidate::stored(subject, body);
         }
+
         let refuse = |message: String| Err(Error::new(code::NOT_PERMITTED, message).into());
-        match self.image.context(subject::context_of(subject)).and_then(|it| it.schema(id)) {
+        let context = self.image.context(subject::context_of(subject));
+        match context.and_then(|context| context.schema(id)) {
             Some(stored) if stored.is_same(&schema) => schema = stored.clone(),
             Some(_) => {
                 return refuse(format!(
@@ -159,6 +192,7 @@ impl Decider<'_> {
             }
             None => {}
         }
+
         let present = match body.version.filter(|number| *number > 0) {
             Some(number) => self.image.version(subject, number),
             None => self.image.newest_first(subject, false).find(|version| version.id == id),
@@ -174,13 +208,9 @@ impl Decider<'_> {
             (_, Some(number @ 1..)) => number,
             _ => self.next_number(subject)?,
         };
-        self.add(
-            self.batch_in(subject)?,
-            subject,
-            &Addition { number, id, schema },
-            right,
-            "imported",
-        )
+
+        let batch = self.batch_in(subject)?;
+        self.add(batch, subject, &Addition { number, id, schema }, right, "imported")
     }
 
     fn add(
@@ -198,7 +228,10 @@ impl Decider<'_> {
         }
         let value = Value::Schema { id, is_deleted: false, schema: schema.clone() };
         batch.put(&Key::Schema(subject.into(), number), &value);
-        // The new version takes the place of deleted ones with its ID. An import copies those too.
+
+        // The new version replaces soft-deleted versions with its ID, which stays readable through
+        // it. Referenced versions stay, and so do all during an import, which copies soft-deleted
+        // versions too.
         for old in self.image.versions(subject) {
             if old.is_deleted
                 && old.id == id
@@ -208,6 +241,7 @@ impl Decider<'_> {
                 batch.delete(&Key::Schema(subject.into(), old.number));
             }
         }
+
         let description = format!("{verb} version {number} with ID {id}");
         let change = Change { right, subject: subject.to_owned(), description };
         self.commit(batch, change, self.registration(number, id, schema)?)

@@ -32,6 +32,7 @@ impl Decider<'_> {
     pub(super) fn set_config(&self, scope: &str, update: &ConfigUpdate) -> Outcome {
         let right = self.reader.require(Operation::AlterConfigs, scope)?;
         let mut batch = self.batch_in(scope)?;
+
         let config = update.apply(self.image.config(scope).unwrap_or(&Config::default()));
         let response = Response::json(&config.to_update());
         if config != Config::default() {
@@ -42,6 +43,7 @@ impl Decider<'_> {
         } else {
             return Ok(response.into());
         }
+
         let change = Change { right, subject: scope.to_owned(), description: describe(update) };
         self.commit(batch, change, response)
     }
@@ -51,6 +53,7 @@ impl Decider<'_> {
         let mut batch = self.batch_in(scope)?;
         let config = or_default(scope, self.image.config(scope).cloned());
         let config = config.ok_or_else(|| Error::subject_not_found(scope))?;
+
         batch.delete(&Key::Config(scope.into()));
         let description = "deleted the configuration".to_owned();
         let change = Change { right, subject: scope.to_owned(), description };
@@ -59,9 +62,11 @@ impl Decider<'_> {
 
     pub(super) fn get_mode(&self, scope: &str) -> Outcome {
         self.require_describe(scope)?;
-        let mode = match or_default(scope, self.image.mode(scope)) {
-            _ if self.parameters.default_to_global => self.image.effective_mode(scope),
-            mode => mode.ok_or_else(|| no_own(code::MODE_NOT_FOUND, scope))?,
+        let mode = if self.parameters.default_to_global {
+            self.image.effective_mode(scope)
+        } else {
+            let own = or_default(scope, self.image.mode(scope));
+            own.ok_or_else(|| no_own(code::MODE_NOT_FOUND, scope))?
         };
         respond(&ModeBody { mode })
     }
@@ -69,16 +74,20 @@ impl Decider<'_> {
     pub(super) fn set_mode(&self, scope: &str, mode: Option<Mode>) -> Outcome {
         let Some(mode) = mode else { return self.clear_mode(scope) };
         let is_import = mode == Mode::Import;
-        let right =
-            self.reader.require(Operation::AlterConfigs, if is_import { "" } else { scope })?;
+        // An import chooses IDs, which all subjects of a context share, so it needs the right on
+        // the cluster.
+        let scope_of_right = if is_import { "" } else { scope };
+        let right = self.reader.require(Operation::AlterConfigs, scope_of_right)?;
         let mut batch = self.batch()?;
+
         let mut description = format!("set the mode {mode}");
         if is_import && !self.parameters.force && self.image.effective_mode(scope) != mode {
-            match self.clear_for_import(&mut batch, scope)? {
-                0 => {}
-                count => description += &format!(", and removed {count} soft-deleted versions"),
+            let count = self.clear_for_import(&mut batch, scope)?;
+            if count > 0 {
+                description += &format!(", and removed {count} soft-deleted versions");
             }
         }
+
         batch.put(&Key::Mode(scope.into()), &Value::Mode(mode));
         let change = Change { right, subject: scope.to_owned(), description };
         self.commit(batch, change, Response::json(&ModeBody { mode }))
@@ -91,6 +100,7 @@ impl Decider<'_> {
         if self.image.mode(scope).is_none() {
             return Ok(response.into());
         }
+
         batch.delete(&Key::Mode(scope.into()));
         let description = "deleted the mode".to_owned();
         self.commit(batch, Change { right, subject: scope.to_owned(), description }, response)
@@ -106,10 +116,15 @@ impl Decider<'_> {
             );
             return Err(Error::new(code::NOT_PERMITTED, message));
         }
+
+        // The conditions are those of a permanent deletion: each version is soft-deleted, and no
+        // schema outside the scope references it.
         let mut count = 0;
         for (name, subject) in self.image.subjects_in(scope) {
             for version in subject.versions().iter().rev() {
-                self.check_unreferenced(name, version, true, |it| is_within(it, scope))?;
+                self.check_unreferenced(name, version, true, |referrer| {
+                    is_within(referrer, scope)
+                })?;
                 batch.delete(&Key::Schema(name.clone(), version.number));
                 count += 1;
             }
@@ -124,6 +139,7 @@ impl Decider<'_> {
         if mode.is_none() && !self.parameters.recursive {
             return Err(Error::subject_not_found(scope).into());
         }
+
         batch.delete(&Key::Mode(scope.into()));
         let mut description = "deleted the mode".to_owned();
         if self.parameters.recursive && subject::is_context(scope) {
@@ -133,6 +149,7 @@ impl Decider<'_> {
             }
             description += ", and those of the subjects";
         }
+
         let body = mode.map_or_else(|| json!({}), |mode| json!({"mode": mode}));
         let change = Change { right, subject: scope.to_owned(), description };
         self.commit(batch, change, Response::json(&body))

@@ -1,11 +1,15 @@
 //! The check of a topic that another registry has written, before this one takes it over.
 
+use std::sync::Arc;
+
 use super::SchemaImage;
 use crate::record::Key;
 use crate::subject;
 
 /// The examples in a message.
 const EXAMPLES: usize = 3;
+/// The most characters of a key in a message.
+const KEY_CHARS_MAX: usize = 200;
 
 impl SchemaImage {
     /// Checks the records of a topic that the registry is to take over, and returns warnings.
@@ -24,24 +28,29 @@ impl SchemaImage {
                 examples(versions)
             ));
         }
+
         let (versions, others): (Vec<_>, Vec<_>) = (self.malformed.iter())
             .partition(|key| matches!(Key::parse(key), Some((Key::Schema(..), _))));
-        let show = |key: &&std::sync::Arc<[u8]>| {
-            let text = String::from_utf8_lossy(key);
-            text.chars().take(200).map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
-        };
         if !versions.is_empty() {
             return Err(format!(
                 "The record of a version cannot be read, so its ID could be assigned again: {}. \
                  {REMEDY}",
-                examples(versions.iter().map(show))
+                examples(versions.iter().map(|key| printable(key)))
             ));
         }
+
+        Ok(self.adoption_warnings(&others))
+    }
+
+    /// The findings that do not prevent an adoption. `malformed` are the keys of unreadable records
+    /// other than versions.
+    fn adoption_warnings(&self, malformed: &[&Arc<[u8]>]) -> Vec<String> {
         let mut warnings = Vec::new();
-        if !others.is_empty() {
-            let keys = examples(others.iter().map(show));
+        if !malformed.is_empty() {
+            let keys = examples(malformed.iter().map(|key| printable(key)));
             warnings.push(format!("The records with these keys cannot be read: {keys}."));
         }
+
         if self.spellings.with_seq() > 0 {
             warnings.push(
                 "Keys have the field seq. Redpanda ignores some of these records by their offset, \
@@ -49,14 +58,21 @@ impl SchemaImage {
                     .to_owned(),
             );
         }
-        let dangling = self.referrers.iter().filter(|it| self.version(&it.0, it.1).is_none());
+
+        let dangling = self
+            .referrers
+            .iter()
+            .filter(|(target, number, ..)| self.version(target, *number).is_none());
         let dangling = examples(dangling.map(|(target, target_number, subject, number)| {
             format!("version {number} of {subject:?} to version {target_number} of {target:?}")
         }));
         if !dangling.is_empty() {
             warnings.push(format!("References lead to missing versions: {dangling}."));
         }
-        for (name, context) in self.contexts().filter(|(_, it)| it.would_lose_highest_id()) {
+
+        for (name, context) in
+            self.contexts().filter(|(_, context)| context.would_lose_highest_id())
+        {
             warnings.push(format!(
                 "ID {} of the context {} is deleted, and compaction can remove its last trace. Any \
                  change of the registry stores it, so that it is not assigned again.",
@@ -64,8 +80,14 @@ impl SchemaImage {
                 subject::context_name(name)
             ));
         }
-        Ok(warnings)
+        warnings
     }
+}
+
+/// The start of a key, without control characters.
+fn printable(key: &[u8]) -> String {
+    let text = String::from_utf8_lossy(key);
+    text.chars().take(KEY_CHARS_MAX).map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
 }
 
 fn examples(mut items: impl Iterator<Item = String>) -> String {

@@ -30,14 +30,15 @@ pub(crate) struct Context {
 
 impl Context {
     pub(crate) fn schema(&self, id: i32) -> Option<&Arc<StoredSchema>> {
-        let (key, schema) = self.uses.get_next(&(id, Name::default(), 0))?;
-        (key.0 == id).then_some(schema)
+        let ((next_id, ..), schema) = self.uses.get_next(&(id, Name::default(), 0))?;
+        (*next_id == id).then_some(schema)
     }
 
     /// The subjects and versions with this ID.
     pub(crate) fn uses_of(&self, id: i32) -> impl Iterator<Item = (&Name, i32)> + use<'_> {
         let from = self.uses.range((id, Name::default(), 0)..);
-        from.take_while(move |(key, _)| key.0 == id).map(|(key, _)| (&key.1, key.2))
+        from.take_while(move |((used_id, ..), _)| *used_id == id)
+            .map(|((_, subject, number), _)| (subject, *number))
     }
 
     pub(crate) fn ids_of(&self, guid: Guid) -> impl Iterator<Item = i32> + use<'_> {
@@ -65,10 +66,12 @@ impl SchemaImage {
     #[must_use]
     pub fn first_unused_id(&self, first: i32) -> i32 {
         let highest = self.contexts.values().map(Context::highest_id).max().unwrap_or(0);
-        match highest.saturating_add(LOST_IDS / 2) < first {
-            true => first,
-            false => (highest / LOST_IDS + 2).saturating_mul(LOST_IDS).saturating_add(1),
+        if highest.saturating_add(LOST_IDS / 2) < first {
+            return first;
         }
+
+        // Skip the rest of the current block of `LOST_IDS` IDs, and the whole next block.
+        (highest / LOST_IDS + 2).saturating_mul(LOST_IDS).saturating_add(1)
     }
 
     /// The schema with this GUID, or with this ID in the context of `subject` (`""` is the default
@@ -81,11 +84,13 @@ impl SchemaImage {
         if let Some((_, version)) = self.find_use(id, &subject) {
             return Some(&version.schema);
         }
+
         match id {
             SchemaId::Id(id) => self.context(subject::context_of(&subject))?.schema(id),
-            SchemaId::Guid(guid) => {
-                self.contexts.values().find_map(|it| it.schema(it.ids_of(guid).next()?))
-            }
+            SchemaId::Guid(guid) => self
+                .contexts
+                .values()
+                .find_map(|context| context.schema(context.ids_of(guid).next()?)),
         }
     }
 
@@ -109,6 +114,7 @@ impl SchemaImage {
         if subject::is_context(subject) {
             return None;
         }
+
         self.namesakes(subject).find_map(|subject| {
             let context = self.context(subject::context_of(&subject))?;
             let newest = |id| {

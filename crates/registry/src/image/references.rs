@@ -43,10 +43,14 @@ impl SchemaImage {
         if schema.references().is_empty() {
             return Ok(source);
         }
+
+        // A depth-first search. Each entry of `path` is a schema with its name and the references
+        // that remain to be visited.
         let mut names = BTreeSet::new();
         let mut path = vec![("", schema, schema.references().iter())];
         while let Some((name, importer, mut references)) = path.pop() {
-            let Some(reference) = references.find(|it| names.insert(it.name.as_str())) else {
+            let unvisited = references.find(|reference| names.insert(reference.name.as_str()));
+            let Some(reference) = unvisited else {
                 if !path.is_empty() {
                     source.imports.push((name.into(), importer.clone()));
                 }
@@ -56,6 +60,7 @@ impl SchemaImage {
                 let cause = format!("it has more than {REFERENCES_MAX} references");
                 return Err(Error::invalid_schema(cause));
             }
+
             let subject = importer.target(reference);
             let Some(Version { schema, .. }) = self.version(&subject, reference.version) else {
                 return Err(Error::missing_reference(&subject, reference));
@@ -74,7 +79,9 @@ impl SchemaImage {
     ) -> impl Iterator<Item = (&Name, &Version)> + use<'_> {
         let subject = Name::from(subject);
         let from = self.referrers.range((subject.clone(), number, Name::default(), 0)..);
-        from.take_while(move |entry| entry.0 == subject && entry.1 == number)
-            .filter_map(|(_, _, name, number)| Some((name, self.version(name, *number)?)))
+        from.take_while(move |(target, target_number, ..)| {
+            *target == subject && *target_number == number
+        })
+        .filter_map(|(_, _, name, number)| Some((name, self.version(name, *number)?)))
     }
 }

@@ -19,7 +19,9 @@ impl SchemaImage {
             }
             return;
         };
-        // Other records act on earlier ones only, so it does no harm if they stay in the log.
+
+        // Spellings are tracked only for keys that hold state. The other records act only on
+        // earlier records, so it does no harm if they stay in the log.
         let is_state = !matches!(key, Key::DeleteSubject(_) | Key::ClearSubject(_) | Key::Noop);
         let is_unusual =
             is_state && (self.spellings.of(&key).next().is_some() || key.to_bytes() != spelling);
@@ -30,18 +32,29 @@ impl SchemaImage {
                 None => self.spellings.remove(&key, spelling),
             }
         }
-        match value.map(|bytes| Value::parse(&key, bytes)) {
-            Some(Some(value)) => self.put(&key, value, timestamp_ms),
-            Some(None) => drop(self.malformed.insert(spelling.into())),
-            None => self.delete(&key),
-        }
+
         match value {
-            Some(_) if is_unusual => self.spellings.written(&key),
-            None if is_unusual => self.spellings.deleted(&key),
-            _ => {}
+            Some(bytes) => {
+                if let Some(value) = Value::parse(&key, bytes) {
+                    self.put(&key, value, timestamp_ms);
+                } else {
+                    self.malformed.insert(spelling.into());
+                }
+                if is_unusual {
+                    self.spellings.written(&key);
+                }
+            }
+            None => {
+                self.delete(&key);
+                if is_unusual {
+                    self.spellings.deleted(&key);
+                }
+            }
         }
     }
 
+    /// Lists the usual spelling of a key of the image, which is implicit while the key has no
+    /// other.
     fn list_usual_spelling(&mut self, key: &Key) {
         if self.spellings.of(key).next().is_none() && self.contains(key) {
             self.spellings.insert(key, &key.to_bytes(), false);
@@ -69,12 +82,16 @@ impl SchemaImage {
                 self.counts.bytes += scope.len() as u64;
                 self.modes.insert(scope.clone(), mode);
             }
-            (Key::Context(name), _) => self.change_context(name, |it| it.has_record = true),
+            (Key::Context(name), _) => {
+                self.change_context(name, |context| context.has_record = true)
+            }
             (Key::DeleteSubject(subject), Value::DeleteSubject(last)) => {
                 self.soft_delete(subject, last);
             }
             (Key::ClearSubject(scope), _) => self.clear(scope),
-            (_, Value::Association(it)) => drop(self.associations.insert(key.clone(), it)),
+            (_, Value::Association(association)) => {
+                self.associations.insert(key.clone(), association);
+            }
             _ => {}
         }
     }
@@ -83,14 +100,19 @@ impl SchemaImage {
         match key {
             Key::Schema(subject, number) => self.delete_version(subject, *number),
             Key::Config(scope) => {
-                let removed = self.configs.remove(scope);
-                self.counts.bytes -= removed.map_or(0, |config| config_bytes(scope, &config));
+                if let Some(config) = self.configs.remove(scope) {
+                    self.counts.bytes -= config_bytes(scope, &config);
+                }
             }
-            Key::HighestId(name) => self.change_context(name, |it| it.stored_highest_id = 0),
+            Key::HighestId(name) => {
+                self.change_context(name, |context| context.stored_highest_id = 0)
+            }
             Key::Mode(scope) => {
-                self.counts.bytes -= self.modes.remove(scope).map_or(0, |_| scope.len() as u64);
+                if self.modes.remove(scope).is_some() {
+                    self.counts.bytes -= scope.len() as u64;
+                }
             }
-            Key::Context(name) => self.change_context(name, |it| it.has_record = false),
+            Key::Context(name) => self.change_context(name, |context| context.has_record = false),
             Key::Association(..) => drop(self.associations.remove(key)),
             Key::DeleteSubject(_) | Key::ClearSubject(_) | Key::Noop => {}
         }

@@ -26,7 +26,7 @@ impl Spellings {
         let from =
             (!self.live.is_empty()).then(|| self.live.range((key.clone(), Arc::default())..));
         let entries = from.into_iter().flatten().map(|(entry, _)| entry);
-        entries.take_while(move |entry| entry.0 == *key).map(|entry| &*entry.1)
+        entries.take_while(move |(listed, _)| listed == key).map(|(_, spelling)| &**spelling)
     }
 
     /// The spellings that need a tombstone so that their deleted records do not return.

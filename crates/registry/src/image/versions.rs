@@ -14,12 +14,14 @@ impl SchemaImage {
     pub(super) fn put_version(&mut self, subject: &Name, version: Version, is_only_spelling: bool) {
         let place = (subject.clone(), version.number);
         self.second_texts.remove(&place);
+
         let replaces = is_only_spelling || !self.is_second_text(subject, &version);
-        let removed = replaces.then(|| self.remove(subject, version.number)).flatten();
+        let removed_id = if replaces { self.remove(subject, version.number) } else { None };
         if let Err(skipped) = self.insert(subject, version) {
             self.second_texts.insert(place, skipped);
         }
-        if let Some(id) = removed {
+
+        if let Some(id) = removed_id {
             self.retry_second_texts(id);
         }
     }
@@ -34,9 +36,12 @@ impl SchemaImage {
     /// Marks the versions up to `last` as deleted.
     pub(super) fn soft_delete(&mut self, name: &Name, last: i32) {
         let skipped = self.second_texts.range((name.clone(), 0)..=(name.clone(), last.max(0)));
-        for (place, version) in skipped.map(|(a, b)| (a.clone(), b.clone())).collect::<Vec<_>>() {
+        let skipped: Vec<_> =
+            skipped.map(|(place, version)| (place.clone(), version.clone())).collect();
+        for (place, version) in skipped {
             self.second_texts.insert(place, Version { is_deleted: true, ..version });
         }
+
         let Some(subject) = self.subjects.get_mut(name) else { return };
         let mut deleted = 0;
         for version in Arc::make_mut(&mut subject.versions) {
@@ -45,25 +50,33 @@ impl SchemaImage {
                 deleted += 1;
             }
         }
+
         subject.live -= deleted;
-        self.counts.subjects -= usize::from(deleted > 0 && subject.live == 0);
+        if deleted > 0 && subject.live == 0 {
+            self.counts.subjects -= 1;
+        }
         self.counts.versions -= deleted;
         self.counts.deleted_versions += deleted;
     }
 
     fn is_second_text(&self, subject: &str, version: &Version) -> bool {
-        let first = self.context(subject::context_of(subject)).and_then(|it| it.schema(version.id));
+        let context = self.context(subject::context_of(subject));
+        let first = context.and_then(|context| context.schema(version.id));
         first.is_some_and(|first| !first.is_same(&version.schema))
     }
 
+    /// Applies the skipped versions with this ID that no longer conflict with its text.
     fn retry_second_texts(&mut self, id: i32) {
         let skipped = self.second_texts.iter().filter(|(_, version)| version.id == id);
-        for (place, version) in skipped.map(|(a, b)| (a.clone(), b.clone())).collect::<Vec<_>>() {
-            if !self.is_second_text(&place.0, &version) {
+        let skipped: Vec<_> =
+            skipped.map(|(place, version)| (place.clone(), version.clone())).collect();
+        for (place, version) in skipped {
+            let (subject, number) = &place;
+            if !self.is_second_text(subject, &version) {
                 self.second_texts.remove(&place);
-                self.remove(&place.0, place.1);
-                let inserted = self.insert(&place.0, version);
-                debug_assert!(inserted.is_ok());
+                self.remove(subject, *number);
+                let inserted = self.insert(subject, version);
+                debug_assert!(inserted.is_ok(), "only a second text is refused");
             }
         }
     }
@@ -75,8 +88,10 @@ impl SchemaImage {
             self.contexts.insert(context_name.into(), Context::default());
         }
         let Some(context) = self.contexts.get_mut(context_name) else { return Err(version) };
+
         let Version { number, id, .. } = version;
-        match (id <= context.highest_id).then(|| context.schema(id)).flatten() {
+        let known = if id <= context.highest_id { context.schema(id) } else { None };
+        match known {
             Some(first) if first.is_same(&version.schema) => version.schema = first.clone(),
             Some(_) => return Err(version),
             None => {
@@ -86,6 +101,8 @@ impl SchemaImage {
                 self.counts.bytes += version.schema.bytes() as u64;
             }
         }
+
+        // All indexes share one allocation of the subject's name.
         let shared = self.subjects.get_key_value(name).map(|(shared, _)| shared.clone());
         let name = shared.as_ref().unwrap_or(name);
         context.uses.insert((id, name.clone(), number), version.schema.clone());
@@ -93,6 +110,7 @@ impl SchemaImage {
             let target = version.schema.target(reference).into();
             self.referrers.insert((target, reference.version, name.clone(), number));
         }
+
         let live = usize::from(!version.is_deleted);
         self.counts.versions += live;
         self.counts.deleted_versions += 1 - live;
@@ -103,8 +121,10 @@ impl SchemaImage {
                 // Doubling would waste more memory than a short schema takes.
                 versions.reserve_exact(1 + versions.len() / 4);
             }
-            versions.insert(versions.partition_point(|it| it.number < number), version);
-            self.counts.subjects += usize::from(subject.live == 0) * live;
+            versions.insert(versions.partition_point(|other| other.number < number), version);
+            if subject.live == 0 {
+                self.counts.subjects += live;
+            }
             subject.live += live;
         } else {
             self.subjects.insert(name.clone(), Subject { versions: Arc::new(vec![version]), live });
@@ -115,29 +135,37 @@ impl SchemaImage {
 
     /// Removes a version, and returns its ID.
     fn remove(&mut self, name: &Name, number: i32) -> Option<i32> {
-        let at = self.versions(name).binary_search_by_key(&number, |it| it.number).ok()?;
+        let position =
+            self.versions(name).binary_search_by_key(&number, |version| version.number).ok()?;
         let subject = self.subjects.get_mut(name)?;
         let Version { id, is_deleted, schema, .. } =
-            Arc::make_mut(&mut subject.versions).remove(at);
+            Arc::make_mut(&mut subject.versions).remove(position);
+
         let live = usize::from(!is_deleted);
         subject.live -= live;
-        self.counts.subjects -= usize::from(subject.live == 0) * live;
+        if !is_deleted && subject.live == 0 {
+            self.counts.subjects -= 1;
+        }
         self.counts.versions -= live;
         self.counts.deleted_versions -= 1 - live;
         self.counts.bytes -= name.len() as u64;
         if subject.versions.is_empty() {
             self.subjects.remove(name);
         }
+
         for reference in schema.references() {
             let target = Name::from(schema.target(reference));
             self.referrers.remove(&(target, reference.version, name.clone(), number));
         }
+
+        // The ID loses its schema with the last version that uses it.
         let context = self.contexts.get_mut(subject::context_of(name))?;
         context.uses.remove(&(id, name.clone(), number));
         if context.schema(id).is_none() {
             context.guids.remove(&(schema.guid(), id));
             self.counts.schemas -= 1;
             self.counts.bytes -= schema.bytes() as u64;
+            // The empty change removes the context if nothing is left of it.
             self.change_context(subject::context_of(name), |_| {});
         }
         Some(id)

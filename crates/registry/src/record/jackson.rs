@@ -10,7 +10,7 @@ use serde_json::ser::{CharEscape, CompactFormatter, Formatter, Serializer};
 pub(super) fn to_bytes(value: &impl Serialize) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(128);
     let written = value.serialize(&mut Serializer::with_formatter(&mut bytes, Jackson));
-    debug_assert!(written.is_ok());
+    debug_assert!(written.is_ok(), "the maps of a record have only strings as keys");
     bytes
 }
 

@@ -6,13 +6,18 @@ use serde_json::{Map, Value};
 use crate::api::{Config, ConfigUpdate, Level, Mode, Policy, SchemaBody};
 use crate::{Error, code};
 
+/// The most characters of a JSON error in a message.
+const CAUSE_CHARS_MAX: usize = 300;
+
 type Object = Map<String, Value>;
 
 pub(super) fn schema(bytes: &[u8]) -> Result<Box<SchemaBody>, Error> {
     const EXAMPLE: &str = r#"{"schemaType":"AVRO","schema":"\"string\""}"#;
     let mut fields = object(bytes, EXAMPLE)?;
     fields.retain(|_, value| !value.is_null());
-    let is_set = |value: &Value| value == true || value.as_array().is_some_and(|it| !it.is_empty());
+
+    let is_set =
+        |value: &Value| value == true || value.as_array().is_some_and(|list| !list.is_empty());
     for name in ["schemaTagsToAdd", "schemaTagsToRemove", "propagateSchemaTags"] {
         if fields.get(name).is_some_and(is_set) {
             let message = format!("This registry does not support changing tags. Remove {name}.");
@@ -23,10 +28,11 @@ pub(super) fn schema(bytes: &[u8]) -> Result<Box<SchemaBody>, Error> {
         let cause = format!("the field schema must be a string with its text, as in {EXAMPLE}");
         return Err(Error::invalid_schema(cause));
     }
-    if !["schema", "metadata", "ruleSet", "version"].iter().any(|it| fields.contains_key(*it)) {
+    if !["schema", "metadata", "ruleSet", "version"].iter().any(|name| fields.contains_key(*name)) {
         let cause = format!("the body has no field schema, as in {EXAMPLE}");
         return Err(Error::invalid_schema(cause));
     }
+
     let used = ["version", "id", "schemaType", "references", "metadata", "ruleSet", "schema"];
     fields.retain(|name, _| used.contains(&name.as_str()));
     unquote(&mut fields, &["id", "version"]);
@@ -34,6 +40,7 @@ pub(super) fn schema(bytes: &[u8]) -> Result<Box<SchemaBody>, Error> {
     for reference in references.into_iter().flatten().filter_map(Value::as_object_mut) {
         unquote(reference, &["version"]);
     }
+
     let mut body: SchemaBody = convert(fields)?;
     body.id = body.id.filter(|id| *id >= 0);
     body.version = body.version.filter(|version| *version != 0);
@@ -41,7 +48,9 @@ pub(super) fn schema(bytes: &[u8]) -> Result<Box<SchemaBody>, Error> {
         let message = "Invalid version in the body. Use a positive number, or -1 for the next one.";
         return Err(Error::new(code::INVALID_VERSION, message));
     }
-    body.rule_set.iter_mut().try_for_each(|rules| rules.complete())?;
+    if let Some(rules) = &mut body.rule_set {
+        rules.complete()?;
+    }
     Ok(Box::new(body))
 }
 
@@ -51,6 +60,7 @@ pub(super) fn config(bytes: &[u8]) -> Result<Box<ConfigUpdate>, Error> {
     let is_null = |name: &&str| fields.get(*name).is_some_and(Value::is_null);
     let cleared: Vec<_> = ConfigUpdate::FIELDS.into_iter().filter(is_null).collect();
     fields.retain(|_, value| !value.is_null());
+
     // Some clients send both names, and users send back what `GET` returned.
     let stored_name = take_name::<Level>(&mut fields, "compatibilityLevel");
     let level = take_name(&mut fields, "compatibility").or(stored_name).transpose()?;
@@ -62,6 +72,7 @@ pub(super) fn config(bytes: &[u8]) -> Result<Box<ConfigUpdate>, Error> {
         let message = format!("The body has no known setting. An example is {EXAMPLE}.");
         return Err(Error::new(code::INVALID_LEVEL, message));
     }
+
     let mut rule_sets = config.default_rule_set.iter_mut().chain(&mut config.override_rule_set);
     rule_sets.try_for_each(|rules| rules.complete())?;
     Ok(Box::new(ConfigUpdate { set: config, cleared }))
@@ -97,9 +108,10 @@ fn convert<T: for<'de> Deserialize<'de>>(fields: Object) -> Result<T, Error> {
 
 /// The error can quote a whole string of the body.
 fn cause(error: &serde_json::Error) -> String {
-    error.to_string().chars().take(300).collect()
+    error.to_string().chars().take(CAUSE_CHARS_MAX).collect()
 }
 
+/// Removes a field, and parses its value as the name of a `T`. An empty string counts as absent.
 fn take_name<T: std::str::FromStr>(fields: &mut Object, name: &str) -> Option<Result<T, T::Err>> {
     fields.remove(name).filter(|value| value != "").map(|value| match value {
         Value::String(text) => text.parse(),

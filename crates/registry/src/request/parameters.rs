@@ -61,7 +61,7 @@ impl Parameters {
                 "permanent" => all.permanent = is_true,
                 "recursive" => all.recursive = is_true,
                 "referenceFormat" => all.qualified_references = value == "qualified",
-                "resourceType" => all.resource_type = Some(value).filter(|it| !it.is_empty()),
+                "resourceType" => all.resource_type = Some(value).filter(|text| !text.is_empty()),
                 "ruleType" => all.rule_type = value,
                 "subject" => all.subject = value,
                 "subjectPrefix" => all.subject_prefix = Some(value),
@@ -95,17 +95,18 @@ fn positive(name: &str, value: &str) -> Result<Option<usize>, Error> {
 
 /// Decodes the percent escapes of a part of a URL.
 pub(super) fn decode(text: &str) -> Result<String, Error> {
-    let decoded = || {
-        let mut bytes = Vec::with_capacity(text.len());
-        let mut rest = text.bytes();
-        while let Some(byte) = rest.next() {
-            let mut digit = || u8::try_from(char::from(rest.next()?).to_digit(16)?).ok();
-            bytes.push(if byte == b'%' { (digit()? << 4) | digit()? } else { byte });
-        }
-        String::from_utf8(bytes).ok()
-    };
-    decoded().ok_or_else(|| {
+    try_decode(text).ok_or_else(|| {
         let message = "The URL is not percent-encoded UTF-8. Write a percent sign as %25.";
         Error::new(code::BAD_REQUEST, message)
     })
+}
+
+fn try_decode(text: &str) -> Option<String> {
+    let mut bytes = Vec::with_capacity(text.len());
+    let mut rest = text.bytes();
+    while let Some(byte) = rest.next() {
+        let mut digit = || u8::try_from(char::from(rest.next()?).to_digit(16)?).ok();
+        bytes.push(if byte == b'%' { (digit()? << 4) | digit()? } else { byte });
+    }
+    String::from_utf8(bytes).ok()
 }

@@ -17,18 +17,21 @@ pub(super) fn parse(
     let segments = path.split('/').filter(|segment| !segment.is_empty()).map(decode);
     let segments = segments.collect::<Result<Vec<_>, _>>()?;
     let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
+
     let (context, segments) = match segments.as_slice() {
         ["contexts", name, rest @ ..] => (Some(parse_context(name)?), rest),
         all => (None, all),
     };
+
     let method = if method == "HEAD" { "GET" } else { method };
-    let found = match (method, segments, &context) {
+    let matched = match (method, segments, &context) {
         ("DELETE", [], Some(_)) => Some((Route::DeleteContext, "")),
         _ => find(method, segments, parameters, body)?,
     };
-    let Some((route, scope)) = found else {
+    let Some((route, scope)) = matched else {
         return Err(no_route(method, segments, parameters));
     };
+
     let lists_all = matches!(route, Route::ListSubjects)
         && context.is_none()
         && parameters.subject_prefix.is_none();
@@ -39,6 +42,7 @@ pub(super) fn parse(
     } else {
         subject::qualify(&context.unwrap_or_default(), scope).into_owned()
     };
+
     match route {
         Route::Register(_) => subject::check_subject(&scope)?,
         Route::SetConfig(_) | Route::SetMode(_) => subject::check_scope(&scope)?,
@@ -47,6 +51,7 @@ pub(super) fn parse(
     Ok((route, scope))
 }
 
+/// The route and its scope as it was sent; `None` if no route has this method and path.
 fn find<'a>(
     method: &str,
     segments: &[&'a str],
@@ -120,6 +125,8 @@ fn find<'a>(
     }))
 }
 
+/// The error for a request without a route: an unsupported feature, another method, or an unknown
+/// path.
 fn no_route(method: &str, segments: &[&str], parameters: &Parameters) -> Error {
     let unsupported =
         |code, what| Error::new(code, format!("This registry does not support {what}."));
@@ -134,6 +141,7 @@ fn no_route(method: &str, segments: &[&str], parameters: &Parameters) -> Error {
         ["dek-registry", ..] => return unsupported(code::UNKNOWN_ROUTE, "encryption keys"),
         _ => {}
     }
+
     let mut methods = vec!["GET", "POST", "PUT", "DELETE"];
     methods.retain(|method| !matches!(find(method, segments, parameters, b""), Ok(None)));
     if methods.is_empty() {
