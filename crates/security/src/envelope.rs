@@ -28,6 +28,7 @@ pub fn seal(secrets: &[Secret], nonce: [u8; NONCE_LEN], content: &[u8]) -> Optio
     if secrets.is_empty() {
         return Some([&[PLAIN], content].concat());
     }
+
     let mut envelope = vec![ENCRYPTED, u8::try_from(secrets.len()).ok()?];
     for secret in secrets {
         let mut copy = content.to_vec();

@@ -45,7 +45,7 @@ impl Host {
     /// Parses a host. It accepts the ranges that Kafka accepts, and all spellings of an address.
     ///
     /// # Errors
-    /// See [`InvalidHost`].
+    /// The text is neither `*` nor an IP address nor a valid range.
     pub fn parse(text: &str) -> Result<Self, InvalidHost> {
         if text == WILDCARD {
             return Ok(Self::Any);
@@ -54,10 +54,12 @@ impl Host {
             let network = parse_address(text).ok_or(InvalidHost::Name)?.to_canonical();
             return Ok(Self::Range { network, bits: width(network) });
         };
+
         let network = parse_address(network).ok_or(InvalidHost::Network)?;
         if network != network.to_canonical() {
             return Err(InvalidHost::Mapped);
         }
+
         let bits = match network {
             IpAddr::V4(_) => digits(bits, 2),
             IpAddr::V6(_) => bits.parse().ok(),
@@ -103,6 +105,7 @@ fn parse_address(text: &str) -> Option<IpAddr> {
         let octets: [u8; 4] = octets.collect::<Option<Vec<_>>>()?.try_into().ok()?;
         return Some(octets.into());
     }
+
     let text = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
     let (address, zone) = text.split_once('%').unwrap_or((text, "0"));
     digits(zone, 9)?;
@@ -112,7 +115,7 @@ fn parse_address(text: &str) -> Option<IpAddr> {
 /// A number of at most `max` digits, without a sign.
 fn digits(text: &str, max: usize) -> Option<u32> {
     let is_number = text.len() <= max && text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| is_number)
+    if is_number { text.parse().ok() } else { None }
 }
 
 fn width(address: IpAddr) -> u32 {

@@ -17,16 +17,24 @@ pub(super) fn of_key(
 ) -> Option<Vec<CertificateDer<'static>>> {
     let key = any_supported_type(key).ok()?;
     let public_key = key.public_key()?;
+
     let parse = |der| Some((der, X509Certificate::from_der(CertificateDer::as_ref(der)).ok()?.1));
     let mut unused: Vec<_> = certificates.iter().filter_map(parse).collect();
-    let mut next = unused.iter().position(|(_, of)| of.public_key().raw == public_key.as_ref());
+    let mut next = unused
+        .iter()
+        .position(|(_, certificate)| certificate.public_key().raw == public_key.as_ref());
+
     let mut chain = Vec::new();
-    while let Some(position) = next.filter(|_| chain.len() < LENGTH_MAX) {
+    while let Some(position) = next {
         let (der, certificate) = unused.remove(position);
         chain.push(der.clone());
+
         let issuer = certificate.issuer().as_raw();
+        let is_root = issuer == certificate.subject().as_raw();
+        if is_root || chain.len() == LENGTH_MAX {
+            break;
+        }
         next = unused.iter().position(|(_, other)| other.subject().as_raw() == issuer);
-        next = next.filter(|_| issuer != certificate.subject().as_raw());
     }
-    Some(chain).filter(|chain| !chain.is_empty())
+    if chain.is_empty() { None } else { Some(chain) }
 }

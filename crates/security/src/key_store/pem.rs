@@ -28,7 +28,9 @@ pub(super) fn text(bytes: &[u8]) -> Option<Zeroizing<String>> {
 pub(super) fn parse(text: &str, password: Option<&Secret>) -> Result<StoreContents, StoreError> {
     let mut certificates = Vec::new();
     let mut keys = Vec::new();
-    let mut other = None;
+    // The error for a section that is often mistaken for a certificate. It counts only if the text
+    // has no certificate.
+    let mut wrong_section = None;
     for (label, bytes) in sections(text)? {
         match label {
             "CERTIFICATE" | "X509 CERTIFICATE" | "TRUSTED CERTIFICATE" => {
@@ -43,15 +45,19 @@ pub(super) fn parse(text: &str, password: Option<&Secret>) -> Result<StoreConten
                 keys.push(decrypt(&bytes, password.ok_or(StoreError::Password)?)?);
             }
             _ if label.ends_with("PRIVATE KEY") => return Err(StoreError::KeyFormat),
-            "PKCS7" => other = Some(StoreError::Pkcs7),
-            "CERTIFICATE REQUEST" | "NEW CERTIFICATE REQUEST" => other = Some(StoreError::Request),
+            "PKCS7" => wrong_section = Some(StoreError::Pkcs7),
+            "CERTIFICATE REQUEST" | "NEW CERTIFICATE REQUEST" => {
+                wrong_section = Some(StoreError::Request)
+            }
             // Such as the parameters of an elliptic curve.
             _ => {}
         }
     }
-    if certificates.is_empty() && (keys.is_empty() || other.is_some()) {
-        return Err(other.unwrap_or(StoreError::UnknownFormat));
+
+    if certificates.is_empty() && (keys.is_empty() || wrong_section.is_some()) {
+        return Err(wrong_section.unwrap_or(StoreError::UnknownFormat));
     }
+
     let entry = |key| {
         let mut chain = chain::of_key(&key, &certificates).unwrap_or_default();
         // Peers can need further certificates, such as cross-signed ones.
@@ -79,12 +85,12 @@ fn check_key_derivation(encryption: &EncryptionScheme) -> Result<(), StoreError>
     const ITERATIONS_MAX: u32 = 1_000_000;
     const MEMORY_MAX: u64 = 64 << 20;
     let is_accepted = match encryption {
-        EncryptionScheme::Pbes2(Parameters { kdf: Kdf::Pbkdf2(of), .. }) => {
-            of.iteration_count <= ITERATIONS_MAX
+        EncryptionScheme::Pbes2(Parameters { kdf: Kdf::Pbkdf2(pbkdf2), .. }) => {
+            pbkdf2.iteration_count <= ITERATIONS_MAX
         }
-        EncryptionScheme::Pbes2(Parameters { kdf: Kdf::Scrypt(of), .. }) => {
-            let blocks = u64::from(of.block_size) * u64::from(of.parallelization);
-            let memory = of.cost_parameter.saturating_mul(128 * blocks);
+        EncryptionScheme::Pbes2(Parameters { kdf: Kdf::Scrypt(scrypt), .. }) => {
+            let blocks = u64::from(scrypt.block_size) * u64::from(scrypt.parallelization);
+            let memory = scrypt.cost_parameter.saturating_mul(128 * blocks);
             memory <= MEMORY_MAX
         }
         _ => true,
@@ -106,6 +112,7 @@ fn sections(text: &str) -> Result<Vec<(&str, Vec<u8>)>, StoreError> {
         if body.contains("Proc-Type:") {
             return Err(StoreError::KeyFormat);
         }
+
         // A variable or a configuration value can have spaces or escapes in the place of line breaks.
         let body = body.replace("\\n", " ").replace("\\r", " ").replace('\\', " ");
         let encoded: String = body.split_whitespace().collect();

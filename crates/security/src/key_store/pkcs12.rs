@@ -14,15 +14,18 @@ pub(super) fn parse(bytes: &[u8], password: Option<&Secret>) -> Result<StoreCont
         Error::MacError(_) => StoreError::Password,
         other => StoreError::Pkcs12(other.to_string()),
     })?;
+
     let der = |bag: &CertificateBag| CertificateDer::from(bag.cert.as_der().to_vec());
     let certificates: Vec<_> = bags.iter().map(der).collect();
     // OpenSSL before 3.2 marks no certificate as trusted.
     let is_bundle = keys.is_empty() && !bags.iter().any(|bag| bag.trusted);
     let trusted = bags.iter().filter(|bag| bag.trusted || is_bundle).map(der).collect();
+
     let entries = keys.iter().filter_map(|bag| {
         let key = pkcs8_key(bag.key.as_der());
         let id = bag.local_key_id.as_ref().map(AsRef::<[u8]>::as_ref);
-        let own = bags.iter().find(|of| id.is_some() && of.local_key_id.as_deref() == id).map(der);
+        let own =
+            bags.iter().find(|other| id.is_some() && other.local_key_id.as_deref() == id).map(der);
         // A store can also contain an earlier certificate of the key.
         let candidates: Vec<_> = own.iter().chain(&certificates).cloned().collect();
         let chain = chain::of_key(&key, &candidates).or_else(|| Some(vec![own?]))?;
@@ -41,9 +44,11 @@ pub(super) fn decrypt_key(
     /// The object identifiers of plain content, and of an encrypted key.
     const DATA: &[u8] = &[0x06, 9, 0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 1, 7, 1];
     const KEY_BAG: &[u8] = &[0x06, 11, 0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 1, 12, 10, 1, 2];
+
     let typed = |id, content: &[u8]| element(SEQUENCE, &[id, &element(explicit(0), &[content])]);
-    let list_of = |one: &[u8]| typed(DATA, &element(OCTET_STRING, &[&element(SEQUENCE, &[one])]));
+    let list_of = |item: &[u8]| typed(DATA, &element(OCTET_STRING, &[&element(SEQUENCE, &[item])]));
     let store = element(SEQUENCE, &[VERSION, &list_of(&list_of(&typed(KEY_BAG, encrypted)))]);
+
     let archive = Pkcs12Archive::from_pkcs12(&store, password.expose());
     let archive = archive.map_err(|error| match error {
         Error::UnpadError | Error::InvalidPrivateKey => StoreError::Password,

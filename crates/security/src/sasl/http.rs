@@ -37,7 +37,11 @@ impl HttpCredentials {
         if scheme.eq_ignore_ascii_case("Bearer") && !value.contains(char::is_control) {
             return Ok(Self::Token(Secret::new(format!("n,,\u{1}auth=Bearer {value}\u{1}\u{1}"))));
         }
-        let decoded = STANDARD.decode(value).ok().filter(|_| scheme.eq_ignore_ascii_case("Basic"));
+
+        if !scheme.eq_ignore_ascii_case("Basic") {
+            return Err(LoginError::Malformed);
+        }
+        let decoded = STANDARD.decode(value).ok();
         let text = decoded.and_then(|bytes| String::from_utf8(bytes).ok()).map(Secret::new);
         let parts = text.as_ref().and_then(|text| text.expose().split_once(':'));
         let (user, password) = parts.ok_or(LoginError::Malformed)?;
@@ -61,6 +65,7 @@ impl Password {
         let Some(count) = u32::try_from(*iterations).ok().and_then(NonZeroU32::new) else {
             return false;
         };
+
         let salted = salt_password(mechanism, &self.password, salt, count);
         let derived = ScramCredential::new(mechanism, Vec::new(), *iterations, &salted);
         equal(&derived.stored_key, stored_key)

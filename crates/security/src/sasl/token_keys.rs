@@ -5,12 +5,17 @@
 //!
 //! **Invariant:** only public keys for signatures are kept.
 
+use std::ops::RangeInclusive;
+
 use base64::{
     Engine as _, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
 };
 use jsonwebtoken::{Algorithm, DecodingKey, Header};
 use serde_json::Value;
+
+/// The accepted lengths of an RSA modulus: 2048 to 8192 bits.
+const MODULUS_BYTES: RangeInclusive<usize> = 256..=1024;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &alphabet::URL_SAFE,
@@ -45,6 +50,7 @@ impl TokenKeys {
                 None => "it is not a JSON Web Key Set: it has no list `keys`".to_owned(),
             });
         };
+
         let keys: Vec<_> = listed.iter().filter_map(parse_key).collect();
         if keys.is_empty() {
             return Err("it contains no public key for signatures: RSA with 2048 to 8192 bits, \
@@ -60,52 +66,70 @@ impl TokenKeys {
     }
 }
 
+/// One key of a set; `None` if it cannot verify tokens.
 fn parse_key(key: &Value) -> Option<TokenKey> {
     use Algorithm::{ES256, ES384, EdDSA, PS256, PS384, PS512, RS256, RS384, RS512};
     let text = |name| key.get(name).and_then(Value::as_str);
-    let bytes = |name| {
-        let text = text(name)?.replace('+', "-").replace('/', "_");
-        BASE64.decode(text.split_whitespace().collect::<String>()).ok()
-    };
-    let number = |name| Some(bytes(name)?.into_iter().skip_while(|byte| *byte == 0).collect());
-    let point = |length: usize| {
-        // The mark of an uncompressed point, and coordinates of a fixed length.
-        let mut point = vec![4];
-        for name in ["x", "y"] {
-            let coordinate: Vec<u8> = number(name)?;
-            point.extend(std::iter::repeat_n(0, length.checked_sub(coordinate.len())?));
-            point.extend(coordinate);
-        }
-        Some(DecodingKey::from_ec_der(&point))
-    };
+
     let operations = key.get("key_ops").and_then(Value::as_array).filter(|list| !list.is_empty());
     let verifies =
         operations.is_none_or(|list| list.iter().any(|op| op == "verify" || op == "sign"));
     if text("use") == Some("enc") || !verifies {
         return None;
     }
-    let (mut algorithms, key) = match (text("kty")?, text("crv")) {
+
+    let (mut algorithms, decoding_key) = match (text("kty")?, text("crv")) {
         ("RSA", _) => {
-            let modulus = number("n").filter(|n: &Vec<u8>| (256..=1024).contains(&n.len()))?;
-            let key = DecodingKey::from_rsa_raw_components(&modulus, &number("e")?);
-            (vec![RS256, RS384, RS512, PS256, PS384, PS512], key)
+            let modulus = number_field(key, "n")?;
+            if !MODULUS_BYTES.contains(&modulus.len()) {
+                return None;
+            }
+            let rsa_key = DecodingKey::from_rsa_raw_components(&modulus, &number_field(key, "e")?);
+            (vec![RS256, RS384, RS512, PS256, PS384, PS512], rsa_key)
         }
-        ("EC", Some("P-256")) => (vec![ES256], point(32)?),
-        ("EC", Some("P-384")) => (vec![ES384], point(48)?),
-        ("OKP", Some("Ed25519")) => (vec![EdDSA], DecodingKey::from_ed_der(&bytes("x")?)),
+        ("EC", Some("P-256")) => (vec![ES256], curve_point(key, 32)?),
+        ("EC", Some("P-384")) => (vec![ES384], curve_point(key, 48)?),
+        ("OKP", Some("Ed25519")) => {
+            (vec![EdDSA], DecodingKey::from_ed_der(&bytes_field(key, "x")?))
+        }
         _ => return None,
     };
+
     match text("alg").map(|name| (name, name.parse::<Algorithm>())) {
         Some((_, Ok(only))) => algorithms.retain(|algorithm| *algorithm == only),
+        // These algorithms are for encryption.
         Some((name, _)) if ["RSA-OAEP", "RSA1_5", "ECDH"].iter().any(|a| name.starts_with(a)) => {
             return None;
         }
         // Such as `RSA`, which names no algorithm.
         _ => {}
     }
-    (!algorithms.is_empty()).then(|| TokenKey {
-        id: text("kid").map(str::to_owned),
-        algorithms,
-        key,
-    })
+    if algorithms.is_empty() {
+        return None;
+    }
+
+    Some(TokenKey { id: text("kid").map(str::to_owned), algorithms, key: decoding_key })
+}
+
+/// A field in base64, with either alphabet.
+fn bytes_field(key: &Value, name: &str) -> Option<Vec<u8>> {
+    let text = key.get(name)?.as_str()?.replace('+', "-").replace('/', "_");
+    BASE64.decode(text.split_whitespace().collect::<String>()).ok()
+}
+
+/// A field with a big-endian number, without its leading zeros.
+fn number_field(key: &Value, name: &str) -> Option<Vec<u8>> {
+    Some(bytes_field(key, name)?.into_iter().skip_while(|byte| *byte == 0).collect())
+}
+
+/// The key on an elliptic curve whose coordinates have `length` bytes.
+fn curve_point(key: &Value, length: usize) -> Option<DecodingKey> {
+    const UNCOMPRESSED: u8 = 4;
+    let mut point = vec![UNCOMPRESSED];
+    for name in ["x", "y"] {
+        let coordinate = number_field(key, name)?;
+        point.extend(std::iter::repeat_n(0, length.checked_sub(coordinate.len())?));
+        point.extend(coordinate);
+    }
+    Some(DecodingKey::from_ec_der(&point))
 }

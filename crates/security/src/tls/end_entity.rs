@@ -44,9 +44,11 @@ impl<'c> EndEntity<'c> {
     pub fn new(certificate: &'c [u8], host_name: Option<&str>) -> Option<Self> {
         let [signed, algorithm, signature] = children(certificate)?.try_into().ok()?;
         let mut fields = children(signed)?;
+        // The version is optional, and is replaced below.
         if fields.first()?.first() == Some(&explicit(0)) {
             fields.remove(0);
         }
+
         let mut extensions = match fields.pop_if(|last| last.first() == Some(&EXTENSIONS)) {
             Some(tagged) => children(children(tagged)?.first()?)?,
             None => Vec::new(),
@@ -60,6 +62,7 @@ impl<'c> EndEntity<'c> {
             element(SEQUENCE, &[ALTERNATIVE_NAMES, &element(OCTET_STRING, &[&names])])
         });
         extensions.extend(names.as_deref());
+
         let extensions = element(EXTENSIONS, &[&element(SEQUENCE, &extensions)]);
         let content = element(SEQUENCE, &[VERSION_3, &fields.concat(), &extensions]);
         let der = element(SEQUENCE, &[&content, algorithm, signature]).into();
@@ -85,7 +88,8 @@ pub(super) fn common_name_as_host<'c>(certificate: &'c X509Certificate<'_>) -> O
     certificate.subject().iter_common_name().last()?.as_str().ok()
 }
 
-/// See [`EndEntity::algorithm`].
+/// A signature algorithm that verifies `signed` when it is asked for `content`, the restated form
+/// of these bytes. Other messages, such as the certificates of authorities, are verified unchanged.
 #[derive(Debug)]
 pub(super) struct OverOriginal<'e> {
     inner: &'static dyn SignatureVerificationAlgorithm,

@@ -40,7 +40,7 @@ impl OwnKeys {
     /// Loads the keys. Those of an unsupported type are ignored if there are others.
     ///
     /// # Errors
-    /// See [`InvalidKey`].
+    /// No key is usable, or a key is malformed or lacks its certificate.
     pub fn new(entries: Vec<KeyEntry>) -> Result<Self, InvalidKey> {
         let mut keys = Vec::new();
         let mut reason = InvalidKey::Missing;
@@ -80,6 +80,7 @@ fn certified_key(KeyEntry { key, chain }: KeyEntry) -> Result<CertifiedKey, Inva
     if let Some(weakness) = weakness::of_key(&certificate) {
         return Err(weakness.into());
     }
+
     let key = any_supported_type(&key).map_err(|_| InvalidKey::Malformed)?;
     if key.public_key().is_some_and(|of_key| of_key.as_ref() != certificate.public_key().raw) {
         return Err(InvalidKey::Mismatch);

@@ -59,7 +59,7 @@ impl Trust {
     /// Trusts these certificates. An unusable one among others has no effect, as in Java.
     ///
     /// # Errors
-    /// See [`NoTrustedCertificates`].
+    /// None of the certificates is usable.
     pub fn new(
         certificates: impl IntoIterator<Item = CertificateDer<'static>>,
     ) -> Result<Self, NoTrustedCertificates> {
@@ -71,6 +71,7 @@ impl Trust {
             unfit: Vec::new(),
             algorithms: aws_lc_rs::default_provider().signature_verification_algorithms,
         };
+
         for der in certificates {
             let Ok((_, certificate)) = X509Certificate::from_der(&der) else { continue };
             let subject = certificate.subject().as_raw().to_vec();
@@ -81,6 +82,7 @@ impl Trust {
             if !trust.certificates.insert(der.clone()) {
                 continue;
             }
+
             if is_authority(&certificate) {
                 let anchor = webpki::anchor_from_trusted_cert(&der);
                 trust.authorities.extend(anchor.map(|anchor| anchor.to_owned()));
@@ -91,6 +93,7 @@ impl Trust {
             }
             trust.subjects.push(subject.into());
         }
+
         match trust.certificates.is_empty() {
             true => Err(NoTrustedCertificates(trust.unfit.pop().map(|(_, weakness)| weakness))),
             false => Ok(trust),
@@ -131,15 +134,17 @@ impl Trust {
         if let Some(weakness) = weakness::of_key(&certificate) {
             return Err(other(weakness));
         }
+
         let host_name = match peer {
             Peer::Server(Some(ServerName::DnsName(_))) => common_name_as_host(&certificate),
             _ => None,
         };
         let restated = EndEntity::new(der, host_name).ok_or(CertificateError::BadEncoding)?;
+
         let identity = self_signed_identity(&certificate);
-        if self.certificates.contains(der)
-            || identity.is_some_and(|id| self.self_signed.contains(&id))
-        {
+        let is_trusted_itself = self.certificates.contains(der)
+            || identity.is_some_and(|id| self.self_signed.contains(&id));
+        if is_trusted_itself {
             check_validity(&certificate, now)?;
         } else if certificate.is_ca() && !has_usage(&certificate, |usage| usage.digital_signature())
         {
@@ -147,6 +152,7 @@ impl Trust {
         } else if let Err(error) = self.verify_chain(&restated, others, peer, now) {
             return Err(self.cause(error, der, others));
         }
+
         match peer {
             Peer::Server(Some(name)) => {
                 verify_server_name(&ParsedCertificate::try_from(&restated.der)?, name)
@@ -166,6 +172,7 @@ impl Trust {
         let algorithms: Vec<_> = all.map(|inner| restated.algorithm(*inner)).collect();
         let algorithms: Vec<&dyn SignatureVerificationAlgorithm> =
             algorithms.iter().map(|algorithm| algorithm as _).collect();
+
         let usage = match peer {
             Peer::Client => KeyUsage::client_auth(),
             Peer::Server(_) => KeyUsage::server_auth(),
@@ -187,9 +194,13 @@ impl Trust {
         let unfit_issuer = chain().find_map(|der| {
             let (_, certificate) = X509Certificate::from_der(der).ok()?;
             let issuer = certificate.issuer().as_raw();
-            let found = self.unfit.iter().find(|(subject, _)| subject == issuer);
-            found.filter(|_| issuer != certificate.subject().as_raw()).map(|(_, why)| why.clone())
+            if issuer == certificate.subject().as_raw() {
+                return None;
+            }
+            let (_, weakness) = self.unfit.iter().find(|(subject, _)| subject == issuer)?;
+            Some(weakness.clone())
         });
+
         match (error, weakness::of_chain(chain()).or(unfit_issuer)) {
             (webpki::Error::CertExpired { .. }, _) => CertificateError::Expired.into(),
             (webpki::Error::CertNotValidYet { .. }, _) => CertificateError::NotValidYet.into(),
@@ -222,7 +233,7 @@ impl Trust {
         crypto::verify_tls12_signature(message, &restated.der, signature, &self.algorithms)
     }
 
-    /// The same for TLS 1.3.
+    /// Verifies that the peer of a TLS 1.3 handshake has the key of its certificate.
     ///
     /// # Errors
     /// The signature is not valid.

@@ -24,7 +24,7 @@ pub enum Expected {
     Client { is_mandatory: bool },
 }
 
-/// See the module.
+/// Verifies for rustls that the other side of a handshake is trusted, and is the expected peer.
 pub struct Verifier(pub Arc<Trust>, pub Expected);
 
 impl fmt::Debug for Verifier {

@@ -62,18 +62,25 @@ pub(super) fn subject(certificate: &X509Certificate<'_>) -> String {
     certificate.subject().to_string().escape_debug().to_string()
 }
 
+/// The weakness of the certificate's key, if its type or size is known to be unsupported.
 pub(super) fn of_key(certificate: &X509Certificate<'_>) -> Option<Weakness> {
     let info = certificate.public_key();
     let key = match info.algorithm.algorithm.to_id_string().as_str() {
         RSA => {
             let PublicKey::RSA(key) = info.parsed().ok()? else { return None };
             let bits = key.modulus.iter().skip_while(|byte| **byte == 0).count() * 8;
-            (!(2048..=8192).contains(&bits)).then(|| format!("an RSA key of {bits} bits"))?
+            if (2048..=8192).contains(&bits) {
+                return None;
+            }
+            format!("an RSA key of {bits} bits")
         }
         ELLIPTIC_CURVE => {
             let curve = info.algorithm.parameters.as_ref().and_then(|curve| curve.as_oid().ok());
             let is_known = curve.is_some_and(|curve| CURVES.contains(&&*curve.to_id_string()));
-            (!is_known).then(|| "a key on an unsupported curve".to_owned())?
+            if is_known {
+                return None;
+            }
+            "a key on an unsupported curve".to_owned()
         }
         other => KEYS.iter().find(|(id, _)| *id == other)?.1.to_owned(),
     };
@@ -84,11 +91,13 @@ pub(super) fn of_key(certificate: &X509Certificate<'_>) -> Option<Weakness> {
 pub(super) fn of_chain<'c>(chain: impl IntoIterator<Item = &'c [u8]>) -> Option<Weakness> {
     chain.into_iter().find_map(|der| {
         let (_, certificate) = X509Certificate::from_der(der).ok()?;
-        of_key(&certificate).or_else(|| {
-            let algorithm = certificate.signature_algorithm.algorithm.to_id_string();
-            let (_, hash) = SIGNATURES.iter().find(|(id, _)| *id == algorithm)?;
-            let is_issued = certificate.issuer().as_raw() != certificate.subject().as_raw();
-            is_issued.then(|| Weakness::Signature { subject: subject(&certificate), hash })
-        })
+        of_key(&certificate).or_else(|| of_signature(&certificate))
     })
+}
+
+fn of_signature(certificate: &X509Certificate<'_>) -> Option<Weakness> {
+    let algorithm = certificate.signature_algorithm.algorithm.to_id_string();
+    let (_, hash) = SIGNATURES.iter().find(|(id, _)| *id == algorithm)?;
+    let is_issued = certificate.issuer().as_raw() != certificate.subject().as_raw();
+    is_issued.then(|| Weakness::Signature { subject: subject(certificate), hash })
 }
