@@ -55,7 +55,7 @@ pub trait Feature: Send + Sync {
     }
 
     /// Deletes its files in the object store that a catalog proves to be garbage. Called on one broker of the cluster.
-    fn collect_garbage<'a>(&'a self, _: Collection<'a>) -> BoxFuture<'a, Result<(), String>> {
+    fn collect_garbage<'a>(&'a self, _: Collection<'a>) -> BoxFuture<'a, Result<(), FeatureError>> {
         Box::pin(async { Ok(()) })
     }
 
@@ -64,12 +64,12 @@ pub trait Feature: Send + Sync {
     fn check_stored_files<'a>(
         &'a self,
         _: &'a MetadataImage,
-    ) -> BoxFuture<'a, Result<Vec<String>, String>> {
+    ) -> BoxFuture<'a, Result<Vec<String>, FeatureError>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 
     /// Commits its metadata from a catalog, before a restore creates the topics. A restore can repeat the call.
-    fn restore<'a>(&'a self, _: &'a MetadataImage) -> BoxFuture<'a, Result<(), String>> {
+    fn restore<'a>(&'a self, _: &'a MetadataImage) -> BoxFuture<'a, Result<(), FeatureError>> {
         Box::pin(async { Ok(()) })
     }
 
@@ -79,7 +79,7 @@ pub trait Feature: Send + Sync {
         &self,
         _: TopicPartition,
         _: Range<i64>,
-    ) -> BoxFuture<'_, Result<(), String>> {
+    ) -> BoxFuture<'_, Result<(), FeatureError>> {
         Box::pin(async { Ok(()) })
     }
 
@@ -98,6 +98,19 @@ pub trait Feature: Send + Sync {
 
     /// Writes its metrics for a scrape.
     fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result;
+}
+
+/// The reason why a feature has not done its part of a collection, restore or repair. The texts are for the operator.
+#[derive(Debug, thiserror::Error)]
+pub enum FeatureError {
+    /// A request to the object store has failed.
+    #[error("{0}")]
+    Store(String),
+    /// The controller has not confirmed a change of the feature's metadata.
+    #[error("{0}")]
+    NotCommitted(String),
+    #[error("the node is stopping")]
+    Stopping,
 }
 
 /// The basis of one garbage collection in the object store.
@@ -126,7 +139,7 @@ impl FeatureList {
     }
 
     /// Calls [`Feature::collect_garbage`] of each feature, up to the first error.
-    pub async fn collect_garbage(&self, collection: Collection<'_>) -> Result<(), String> {
+    pub async fn collect_garbage(&self, collection: Collection<'_>) -> Result<(), FeatureError> {
         for feature in self.all()? {
             feature.collect_garbage(collection).await?;
         }
@@ -134,7 +147,10 @@ impl FeatureList {
     }
 
     /// Calls [`Feature::check_stored_files`] of each feature, up to the first error.
-    pub async fn check_stored_files(&self, catalog: &MetadataImage) -> Result<Vec<String>, String> {
+    pub async fn check_stored_files(
+        &self,
+        catalog: &MetadataImage,
+    ) -> Result<Vec<String>, FeatureError> {
         let mut faults = Vec::new();
         for feature in self.all()? {
             faults.extend(feature.check_stored_files(catalog).await?);
@@ -143,7 +159,7 @@ impl FeatureList {
     }
 
     /// Calls [`Feature::restore`] of each feature, up to the first error.
-    pub async fn restore(&self, catalog: &MetadataImage) -> Result<(), String> {
+    pub async fn restore(&self, catalog: &MetadataImage) -> Result<(), FeatureError> {
         for feature in self.all()? {
             feature.restore(catalog).await?;
         }
@@ -155,7 +171,7 @@ impl FeatureList {
         &self,
         tp: TopicPartition,
         offsets: Range<i64>,
-    ) -> Result<(), String> {
+    ) -> Result<(), FeatureError> {
         for feature in self.all()? {
             feature.prepare_give_up(tp, offsets.clone()).await?;
         }
@@ -163,9 +179,9 @@ impl FeatureList {
     }
 
     /// Fails if a stopping node has dropped a feature. A restore or a repair must not succeed without its part.
-    fn all(&self) -> Result<Vec<Arc<dyn Feature>>, String> {
+    fn all(&self) -> Result<Vec<Arc<dyn Feature>>, FeatureError> {
         let features: Option<_> = self.0.get().into_iter().flatten().map(Weak::upgrade).collect();
-        features.ok_or_else(|| "the node is stopping".to_owned())
+        features.ok_or(FeatureError::Stopping)
     }
 }
 

@@ -50,7 +50,7 @@ use chronik_core::Core;
 use chronik_core::control::kind;
 use chronik_core::controller::client::ControllerError;
 use chronik_core::controller::code_of;
-use chronik_core::feature::{Collection, Feature};
+use chronik_core::feature::{Collection, Feature, FeatureError};
 use chronik_core::partition::mode::{PartitionMode, TopicMode};
 use chronik_core::problem::{Kind, Problem};
 use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
@@ -389,25 +389,34 @@ impl Feature for Tables {
     fn collect_garbage<'a>(
         &'a self,
         collection: Collection<'a>,
-    ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(
-            async move { collector::collect(self, collection).await.map_err(|cause| cause.text) },
-        )
+    ) -> BoxFuture<'a, Result<(), FeatureError>> {
+        Box::pin(async move {
+            collector::collect(self, collection)
+                .await
+                .map_err(|cause| FeatureError::Store(cause.text))
+        })
     }
 
     fn check_stored_files<'a>(
         &'a self,
         catalog: &'a MetadataImage,
-    ) -> BoxFuture<'a, Result<Vec<String>, String>> {
+    ) -> BoxFuture<'a, Result<Vec<String>, FeatureError>> {
         Box::pin(async move {
-            damage::search_catalog(&self.store, catalog).await.map_err(|cause| cause.text)
+            damage::search_catalog(&self.store, catalog)
+                .await
+                .map_err(|cause| FeatureError::Store(cause.text))
         })
     }
 
-    fn restore<'a>(&'a self, catalog: &'a MetadataImage) -> BoxFuture<'a, Result<(), String>> {
+    fn restore<'a>(
+        &'a self,
+        catalog: &'a MetadataImage,
+    ) -> BoxFuture<'a, Result<(), FeatureError>> {
         Box::pin(async move {
             let restored = restore(&self.core, catalog).await;
-            restored.map_err(|error| format!("The tables are not created: {error}"))
+            restored.map_err(|error| {
+                FeatureError::NotCommitted(format!("The tables are not created: {error}"))
+            })
         })
     }
 
@@ -415,14 +424,14 @@ impl Feature for Tables {
         &self,
         tp: TopicPartition,
         offsets: Range<i64>,
-    ) -> BoxFuture<'_, Result<(), String>> {
+    ) -> BoxFuture<'_, Result<(), FeatureError>> {
         Box::pin(async move {
             let announced = given_up::announce(&self.core, tp, offsets).await;
             announced.map_err(|cause| {
-                format!(
+                FeatureError::NotCommitted(format!(
                     "the loss cannot be recorded in the table of the topic ({cause}); \
                      repeat the command"
-                )
+                ))
             })
         })
     }

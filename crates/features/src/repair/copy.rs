@@ -220,7 +220,7 @@ impl<'b> SegmentCopy<'b> {
                 let tp = self.log.partition();
                 let offsets = lost.start.0..lost.end.0;
                 let prepared = self.repairs.core.features.prepare_give_up(tp, offsets).await;
-                prepared.map_err(Obstacle::Failed)?;
+                prepared.map_err(|error| Obstacle::Failed(error.to_string()))?;
                 self.skipped.push(lost);
             }
         }

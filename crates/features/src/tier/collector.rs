@@ -95,7 +95,7 @@ async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
         .features
         .collect_garbage(collection)
         .await
-        .map_err(|text| CauseKind::StoreFailed.because(text))?;
+        .map_err(|error| CauseKind::StoreFailed.because(error.to_string()))?;
 
     if is_own(&tier.core.image(), &base) {
         // After a failure, the next run repeats this one.

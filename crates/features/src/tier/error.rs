@@ -1,5 +1,6 @@
 //! Errors of the work of a partition leader on its objects.
 
+use chronik_core::feature::FeatureError;
 use chronik_log::{DiskError, ReadError};
 use chronik_protocol::batch::{BatchError, BuildError};
 use chronik_tier::Cause;
@@ -28,7 +29,10 @@ pub enum RoundError {
     InvalidMarker(#[from] BatchError),
     /// Another feature has not done its part.
     #[error("{0}")]
-    Feature(String),
+    Feature(FeatureError),
+    /// The schema registry has not skipped the IDs of lost schemas.
+    #[error("{0}")]
+    Registry(String),
     #[error("the controller has rejected the pointer")]
     PointerRejected,
 

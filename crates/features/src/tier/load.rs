@@ -58,7 +58,7 @@ async fn restore_partition(
         _ => end_tier(tier, partition, pointer).await?,
     }
     if *partition.topic == *SCHEMAS {
-        skip_lost_ids(&tier.registry).await.map_err(|error| RoundError::Feature(error.message))?;
+        skip_lost_ids(&tier.registry).await.map_err(|error| RoundError::Registry(error.message))?;
     }
 
     let restored = TierPointer { is_restoring: false, ..TierPointer::clone(pointer) };

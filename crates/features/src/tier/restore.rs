@@ -18,6 +18,7 @@ use chronik_controller::{
 use chronik_coordinator::group::{EmptyGroups, LowerOffsets};
 use chronik_core::controller::ControllerError;
 use chronik_core::controller::client::{ITEMS_PER_REQUEST, split_by_weight};
+use chronik_core::feature::FeatureError;
 use chronik_metadata::record::{RestoreState, TakenOver, TierRestore};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_mirror::{SourceSetting, settings_to_copy};
@@ -53,7 +54,7 @@ enum RestoreError {
     Backup(ApiError),
     /// Another feature has not restored its part of the catalog.
     #[error("{0}")]
-    Feature(String),
+    Feature(FeatureError),
     #[error("The topics are not created: {0}")]
     Topics(ApiError),
     #[error(transparent)]

@@ -116,7 +116,7 @@ async fn check(
 
     if scope == Scope::All {
         let checked = tier.core.features.check_stored_files(image).await;
-        for text in checked.map_err(|text| CauseKind::StoreFailed.because(text))? {
+        for text in checked.map_err(|error| CauseKind::StoreFailed.because(error.to_string()))? {
             faults.push(Fault { tp: None, cause: CauseKind::DamagedObject.because(text) });
         }
     }
