@@ -231,6 +231,10 @@ pub(super) async fn remember_deletions(
         files::add(tables, vec![new], &mut stored).await?;
     }
 
+    // These files are not among the changes that the commit confirms.
+    let names: Vec<String> = stored.added.iter().map(|file| file.name.clone()).collect();
+    files::confirm(tables, &names).await?;
+
     let remembered = |file: DataFile| RemovalFile {
         name: file.name,
         bytes: file.bytes,
