@@ -2,10 +2,19 @@
 # replicas. A lower number first drains the last node, one at a time, and is refused for a controller.
 replicaCount: 3
 
-# The image of packaging/Dockerfile; also as one text, such as registry.example/chronik:0.11.0.
+# The name of the Service for clients, and the beginning of all other names. Empty: the name of the release.
+# Set it in a subchart. It cannot change after the installation.
+fullnameOverride: ""
+
+# An upgrade is refused if it would end a pod while another is down. With true, it replaces only the pods that are not
+# ready. Set it back to false when they are, so that the others get the values too.
+repair: false
+
+# The image of packaging/Dockerfile; also as one text, such as registry.example/chronik:0.12.0.
+# Empty: the repository and the version in Chart.yaml.
 image:
-  repository: chronik
-  tag: latest
+  repository: ""
+  tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -33,10 +42,13 @@ filesSecret: ""
 adminProperties: ""
 
 # The secret that the nodes share, at least 32 characters. Empty: created by the first installation and kept by upgrades.
-# Set it if the manifests are rendered without access to the cluster, for example by Argo CD.
+# To replace it, upgrade with NEW,OLD and then with NEW.
 clusterSecret: ""
+# Instead, a Secret of your own and its key.
+existingSecret: ""
+existingSecretKey: secret
 
-# The volume of each node. Kubernetes does not let an upgrade change it. An empty class selects the default of the cluster.
+# The volume of each node. docs/kubernetes.md shows how to enlarge it. An empty class selects the default of the cluster.
 # storage.size and storage.className are other names, and have precedence.
 persistence:
   size: 20Gi
@@ -47,6 +59,20 @@ storage: {}
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 2Gi }
+
+# The jobs that check an upgrade, drain and remove a node, and replace pods that a mistake has stopped.
+jobs:
+  # They need Roles in the namespace, and a connection to the API of Kubernetes.
+  enabled: true
+  # How long an upgrade waits for a pod that is down before it is refused.
+  waitSeconds: 120
+  resources:
+    requests: { cpu: 50m, memory: 64Mi }
+    limits: { cpu: 500m, memory: 1Gi }
+  annotations: {}
+  # For example sidecar.istio.io/inject: "false", if a sidecar keeps the jobs from ending.
+  podAnnotations: {}
+  podLabels: {}
 
 # Access from outside Kubernetes, through a Service for each node. It has the same protocol as the listener inside.
 external:

@@ -1,17 +1,44 @@
+{{- /* The names of all objects begin with it. */}}
+{{- define "chronik.name" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
+{{- /* They also select the nodes, so they differ between two clusters of one release, and can never change. */}}
 {{- define "chronik.labels" -}}
-app.kubernetes.io/name: chronik
+{{- $name := include "chronik.name" . -}}
+app.kubernetes.io/name: {{ if eq $name .Release.Name }}chronik{{ else }}chronik-{{ $name }}{{ end }}
 app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{- /* Empty if `lookup` finds nothing: in `helm template`, in Argo CD, and before the namespace exists. */}}
+{{- define "chronik.seesCluster" -}}
+{{ if lookup "v1" "ServiceAccount" .Release.Namespace "default" }}true{{ end }}
+{{- end }}
+
+{{- /* The setup file. It is empty without a section, because the program refuses such a file. */}}
+{{- define "chronik.setup" -}}
+{{- $sections := pick (.Values.setup | default dict) "topics" "users" "acls" "quotas" "groups" "schemas" }}
+{{- if values $sections | compact }}{{ toJson $sections }}{{ end }}
+{{- end }}
+
+{{- /* The token and the certificate for requests to Kubernetes. */}}
+{{- define "chronik.accessVolume" -}}
+name: access
+projected:
+  sources:
+    - serviceAccountToken: { path: token }
+    - configMap: { name: kube-root-ca.crt }
 {{- end }}
 
 {{- /* The DNS name of a pod is POD.DOMAIN. */}}
 {{- define "chronik.domain" -}}
-{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc
+{{ include "chronik.name" $ }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
 
 {{- /* The schema registry uses TLS if clients do. Empty if only the listener for clients has a key store. */}}
 {{- define "chronik.registryScheme" -}}
-{{- if not (hasSuffix "SSL" .Values.protocol) }}http
-{{- else if regexMatch `(?m)^\s*(listener\.name\.registry\.)?ssl\.keystore\.` .Values.properties }}https
+{{- if not (hasSuffix "SSL" (toString .Values.protocol)) }}http
+{{- else if regexMatch `(?m)^\s*(listener\.name\.registry\.)?ssl\.keystore\.` (.Values.properties | default "") }}https
 {{- end }}
 {{- end }}
 
@@ -20,18 +47,19 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{- define "chronik.serviceAccount" -}}
-{{ .Values.serviceAccount.name | default (ternary .Release.Name "default" (or .Values.serviceAccount.create (ne .Values.rackLabel ""))) }}
+{{ (.Values.serviceAccount).name | default (ternary (include "chronik.name" $) "default" (any (.Values.serviceAccount).create .Values.rackLabel)) }}
 {{- end }}
 
 {{- /* The fields that all containers have. */}}
 {{- define "chronik.container" -}}
-{{- $image := .Values.image }}
+{{- $image := .Values.image | default dict }}
 {{- if kindIs "string" $image -}}
 image: {{ $image | quote }}
 imagePullPolicy: IfNotPresent
 {{- else -}}
-image: {{ printf "%s:%s" $image.repository (toString (ternary $image.tag (int64 $image.tag) (kindIs "string" $image.tag))) | quote }}
-imagePullPolicy: {{ $image.pullPolicy }}
+{{- $tag := $image.tag | default .Chart.AppVersion -}}
+image: "{{ $image.repository | default .Chart.Annotations.imageRepository }}:{{ ternary $tag (int64 $tag) (kindIs "string" $tag) }}"
+imagePullPolicy: {{ $image.pullPolicy | default "IfNotPresent" }}
 {{- end }}
 securityContext: {{ toJson .Values.securityContext }}
 {{- end }}

@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ .Release.Name }}-configuration
+  name: {{ include "chronik.name" $ }}-configuration
   labels: {{- include "chronik.labels" . | nindent 4 }}
 stringData:
   server.properties: |
@@ -10,7 +10,7 @@ stringData:
     controller.listener.names=CONTROLLER
     listener.security.protocol.map=CONTROLLER:PLAINTEXT,EXTERNAL:{{ .Values.protocol }},{{ .Values.protocol }}:{{ .Values.protocol }}
     controller.quorum.voters=
-    {{- range $i, $id := untilStep 1 (include "chronik.voters" . | add1 | int) 1 }}{{ if $i }},{{ end }}{{ $id }}@{{ $.Release.Name }}-{{ $id }}.{{ $domain }}:9093{{ end }}
+    {{- range $i, $id := untilStep 1 (include "chronik.voters" . | add1 | int) 1 }}{{ if $i }},{{ end }}{{ $id }}@{{ include "chronik.name" $ }}-{{ $id }}.{{ $domain }}:9093{{ end }}
     admin.listener=:9644
     {{- with include "chronik.registryScheme" . }}
     schema.registry.listener={{ . }}://:8081
@@ -19,10 +19,10 @@ stringData:
     min.insync.replicas={{ ternary 2 1 (ge (int .Values.replicaCount) 3) }}
     auto.partition.rebalance.enable=true
     auto.partition.rebalance.dead.broker.ms=-1
-    {{- if .Values.setup }}
+    {{- if include "chronik.setup" . }}
     setup.file=/etc/chronik/setup.yaml
     {{- end }}
-    {{- .Values.properties | trim | nindent 4 }}
-  {{- with .Values.setup }}
-  setup.yaml: {{ toJson . | quote }}
+    {{- .Values.properties | default "" | trim | nindent 4 }}
+  {{- with include "chronik.setup" . }}
+  setup.yaml: {{ quote . }}
   {{- end }}

@@ -1,4 +1,4 @@
-{{- $external := .Values.external }}
+{{- $external := .Values.external | default dict }}
 {{- if $external.type }}
 {{- if and $external.hosts (lt (len $external.hosts) (int .Values.replicaCount)) }}
 {{- fail "external.hosts needs a host for each node" }}
@@ -7,15 +7,15 @@
 {{- fail "the nodes must advertise the names of their load balancers; set external.domain or external.hosts" }}
 {{- end }}
 {{- range $index := until (int .Values.replicaCount) }}
-{{- $pod := printf "%s-%d" $.Release.Name (add1 $index) }}
+{{- $pod := printf "%s-%d" (include "chronik.name" $) (add1 $index) }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $pod }}-external
   labels: {{- include "chronik.labels" $ | nindent 4 }}
-  {{- $name := ternary (dict "external-dns.alpha.kubernetes.io/hostname" (print $pod "." $external.domain)) dict (ne $external.domain "") }}
-  annotations: {{ merge dict $external.annotations $name | toJson }}
+  {{- $name := ternary (dict "external-dns.alpha.kubernetes.io/hostname" (print $pod "." $external.domain)) dict (any $external.domain) }}
+  annotations: {{ merge dict ($external.annotations | default dict) $name | toJson }}
 spec:
   type: {{ $external.type }}
   # A node that is catching up can already lead partitions.

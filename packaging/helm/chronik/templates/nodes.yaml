@@ -1,23 +1,32 @@
-{{- $external := .Values.external }}
+{{- $external := .Values.external | default dict }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "chronik.name" $ }}
   labels: {{- include "chronik.labels" . | nindent 4 }}
+  annotations: { chronik/chart: {{ quote .Chart.Name }} }
 spec:
   replicas: {{ .Values.replicaCount }}
   ordinals: { start: 1 }
-  serviceName: {{ .Release.Name }}-nodes
+  serviceName: {{ include "chronik.name" $ }}-nodes
   # A node becomes ready when a majority runs.
   podManagementPolicy: Parallel
+  {{- if .Values.repair }}
+  # Kubernetes ends no pod. A job replaces those that are not ready.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
+  {{- else }}
+  # Without a partition, a pod that the repair job deletes would return with its earlier values.
+  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
+  {{- end }}
   selector:
     matchLabels: {{- include "chronik.labels" . | nindent 6 }}
   template:
     metadata:
-      labels: {{ merge (include "chronik.labels" . | fromYaml) .Values.podLabels | toJson }}
-      {{- /* A change of the configuration restarts the nodes. */}}
+      labels: {{ merge (include "chronik.labels" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
+      {{- /* A change of the configuration or of the secret restarts the nodes. */}}
       {{- $own := dict "checksum/configuration" (include (print $.Template.BasePath "/configuration.yaml") . | sha256sum) }}
-      annotations: {{ merge $own .Values.podAnnotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644") | toJson }}
+      {{- with .Values.clusterSecret }}{{ $_ := set $own "checksum/cluster-secret" (include "chronik.digests" .) }}{{ end }}
+      annotations: {{ merge $own (.Values.podAnnotations | default dict) (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644") | toJson }}
     spec:
       {{- include "chronik.pod" . | nindent 6 }}
       serviceAccountName: {{ include "chronik.serviceAccount" . }}
@@ -103,7 +112,7 @@ spec:
             - name: KAFKA_LOG_DIRS
               value: /var/lib/chronik/data
             - name: KAFKA_CLUSTER_SECRET
-              valueFrom: { secretKeyRef: { name: {{ .Release.Name }}-cluster, key: secret } }
+              valueFrom: { secretKeyRef: {{ include "chronik.secretReference" . }} }
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
@@ -130,7 +139,7 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/chronik }
             - { name: configuration, mountPath: /etc/chronik/server.properties, subPath: server.properties }
-            {{- if .Values.setup }}
+            {{- if include "chronik.setup" . }}
             - { name: configuration, mountPath: /etc/chronik/setup.yaml, subPath: setup.yaml }
             {{- end }}
             {{- if .Values.filesSecret }}
@@ -144,18 +153,14 @@ spec:
             {{- end }}
       volumes:
         - name: configuration
-          secret: { secretName: {{ .Release.Name }}-configuration }
+          secret: { secretName: {{ include "chronik.name" $ }}-configuration }
         {{- if .Values.filesSecret }}
         - name: files
           secret: { secretName: {{ .Values.filesSecret }} }
         {{- end }}
         {{- if .Values.rackLabel }}
         - { name: rack, emptyDir: {} }
-        - name: access
-          projected:
-            sources:
-              - serviceAccountToken: { path: token }
-              - configMap: { name: kube-root-ca.crt }
+        - {{- include "chronik.accessVolume" . | nindent 10 }}
         {{- end }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
@@ -165,9 +170,9 @@ spec:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className | default .Values.persistence.storageClass }}
+        {{- with (.Values.storage).className | default (.Values.persistence).storageClass }}
         storageClassName: {{ ternary "" . (eq . "-") | quote }}
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.storage.size | default .Values.persistence.size }}
+            storage: {{ (.Values.storage).size | default (.Values.persistence).size | required "persistence.size is empty" }}

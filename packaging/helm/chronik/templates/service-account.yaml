@@ -1,16 +1,16 @@
 {{- $name := include "chronik.serviceAccount" . }}
-{{- if or .Values.serviceAccount.create (and .Values.rackLabel (not .Values.serviceAccount.name)) }}
+{{- if or (.Values.serviceAccount).create (and .Values.rackLabel (not (.Values.serviceAccount).name)) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
   labels: {{- include "chronik.labels" . | nindent 4 }}
-  annotations: {{ toJson .Values.serviceAccount.annotations }}
-{{- else if .Values.serviceAccount.annotations }}
+  annotations: {{ toJson (.Values.serviceAccount).annotations }}
+{{- else if (.Values.serviceAccount).annotations }}
 {{- fail "serviceAccount.annotations needs serviceAccount.create=true" }}
 {{- end }}
 {{- if .Values.rackLabel }}
-{{- $role := printf "%s-%s-rack" .Release.Namespace .Release.Name }}
+{{- $role := printf "%s-%s-rack" .Release.Namespace (include "chronik.name" $) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

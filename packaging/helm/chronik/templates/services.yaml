@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "chronik.name" $ }}
   labels: {{- include "chronik.labels" . | nindent 4 }}
 spec:
   selector: {{- include "chronik.labels" . | nindent 4 }}
@@ -14,7 +14,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
+  name: {{ include "chronik.name" $ }}-nodes
   labels: {{- include "chronik.labels" . | nindent 4 }}
 spec:
   clusterIP: None
