@@ -194,6 +194,7 @@ const SOAK: Lane = &[
         &["programs", "clients"],
     ),
     suite("helm", "tests/packages/run helm", &["helm"]),
+    suite("kubernetes", "tests/packages/run kubernetes", &["programs", "clients", "kubernetes"]),
     Stage::new("macos", 30, "tests/macos"),
     Stage::new("tls", 60, "tests/tls/run"),
     Stage::new(

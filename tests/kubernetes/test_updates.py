@@ -1,0 +1,128 @@
+"""Installations, upgrades and rollbacks, also with pods that are down and with mistakes in the values."""
+
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+from control_plane import run, until
+from load import in_use
+from release import CHART, PROGRAM, ROOT, VERSION, Release
+
+REPOSITORY = "registry.example:5000/chronik"
+RELEASES = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik/releases"
+
+
+def test_a_pending_pod_stops_an_upgrade_but_not_its_repair(release, machine):
+    release.upgrade()
+    smaller = {"requests": {"cpu": "100m"}}
+
+    with in_use(release) as load:
+        machine.fits = lambda pod: pod["metadata"]["name"] != "kafka-1" or pod["spec"]["containers"][0]["resources"]["requests"]["cpu"] == "100m"
+        release.kubectl("delete", "pod", "kafka-1", "--wait=false")
+        others = release.ready()
+        reason = release.refusal(resources=smaller, jobs={"waitSeconds": 1})
+        assert "kafka-1" in reason and "repair=true" in reason
+        load.progresses()
+
+        assert "repair=false" in release.submit(resources=smaller, repair=True)
+        until("pod 1 is ready", lambda: 1 in release.ready())
+        assert release.ready().items() >= others.items()
+
+        release.upgrade(resources=smaller)
+
+
+@pytest.mark.parametrize("mistake", [{"properties": "num.partitions=many"}, {"image": {"tag": "missing"}}], ids=["key", "image"])
+def test_corrected_first_values_make_all_pods_ready(release, mistake):
+    release.submit(**mistake)
+    until("the pods exist", lambda: all(release.api.has(f"{release.objects}/pods/kafka-{number}") for number in (1, 2, 3)))
+
+    release.upgrade()
+    release.chronik("produce", "orders", "first")
+
+
+def test_a_rollback_ends_only_the_pod_that_a_mistake_has_stopped(release):
+    release.upgrade()
+
+    with in_use(release):
+        release.submit(properties="num.partitions=many")
+        until("pod 3 fails", lambda: "many" in release.log(3))
+        others = release.ready()
+
+        release.helm("rollback", "kafka", "--wait")
+        release.settle()
+        assert len(others) == 2 and release.ready().items() >= others.items()
+
+
+def test_jobs_run_under_a_quota(release):
+    release.kubectl("create", "quota", "limits", "--hard=limits.cpu=4,limits.memory=8Gi,requests.cpu=4,requests.memory=8Gi")
+    until("the quota is in force", lambda: release.api.get(f"{release.objects}/resourcequotas/limits")["status"].get("used"))
+    values = {"replicaCount": 1, "resources": {"limits": {"cpu": 1}}}
+
+    release.upgrade("--wait-for-jobs", **values)
+    release.upgrade("--wait-for-jobs", **values, rackLabel="topology.kubernetes.io/zone", external={"type": "NodePort"})
+    assert "north" in release.chronik("config", "get", "broker/1", "broker.rack")
+
+
+@pytest.mark.parametrize(("commit", "reuse"), [("9ee4ae1", "--reset-then-reuse-values"), ("44bf34c", "--reuse-values")])
+def test_an_earlier_chart_upgrades_and_does_not_lose_its_registry(release, machine, tmp_path, commit, reuse):
+    run("sh", "-ec", f'git archive {commit}:packaging/helm/chronik | tar -xC "$0"', tmp_path, cwd=ROOT)
+    earlier = RELEASES / commit / "chronik"
+    machine.images[f"{REPOSITORY}:{commit}"] = earlier if earlier.exists() else PROGRAM
+    release.upgrade(chart=tmp_path, image=f"{REPOSITORY}:{commit}", storage={"size": "1Gi"})
+    secret = release.secret()
+
+    with in_use(release):
+        upgrade = ["upgrade", "kafka", CHART, reuse, "--set", f"image.tag={VERSION}"]
+        with pytest.raises(ChildProcessError, match=f"image.repository={REPOSITORY}"):
+            release.helm(*upgrade)
+
+        release.helm(*upgrade, "--set", f"image.repository={REPOSITORY}")
+        release.settle()
+        release.chronik("cluster", "finish-upgrade", "--yes")
+    assert release.secret() == secret
+
+
+def test_two_subcharts_are_two_clusters_and_keep_their_names(release, tmp_path):
+    shutil.copytree(CHART, tmp_path / "charts/chronik")
+    dependencies = [{"name": "chronik", "version": VERSION, "alias": alias} for alias in ("a", "b")]
+    (tmp_path / "Chart.yaml").write_text(f"apiVersion: v2\nname: shop\nversion: 1.0.0\ndependencies: {dependencies}")
+    values = {alias: {"fullnameOverride": alias, "replicaCount": 1, "properties": None} for alias in ("a", "b")}
+
+    release.submit(chart=tmp_path, **values)
+    for alias in values:
+        cluster = Release(release.api, release.folder, alias)
+        cluster.settle()
+        cluster.chronik("produce", "orders", alias)
+        assert cluster.chronik("consume", "orders", "--all", "-f", "%s").strip() == alias
+
+    values["a"]["fullnameOverride"] = "c"
+    with pytest.raises(ChildProcessError, match="fullnameOverride=a"):
+        release.submit(chart=tmp_path, **values)
+
+
+def test_a_larger_volume_needs_no_restart(release):
+    release.upgrade(replicaCount=1)
+    pods = release.ready()
+    larger = {"replicaCount": 1, "persistence": {"size": "50Gi"}}
+    with pytest.raises(ChildProcessError, match="Forbidden"):
+        release.submit(**larger)
+
+    release.kubectl("delete", "statefulset", "kafka", "--cascade=orphan")
+    release.upgrade(**larger)
+    assert release.ready() == pods
+
+
+def test_a_user_who_cannot_create_roles_can_do_without_jobs(release):
+    release.kubectl("create", "rolebinding", "editor", "--clusterrole=edit", "--user=editor")
+    for count in (1, 2):
+        release.upgrade("--kube-as-user=editor", replicaCount=count, jobs={"enabled": False})
+
+    with pytest.raises(ChildProcessError, match="jobs.enabled"):
+        release.submit(replicaCount=1, jobs={"enabled": False})
+
+
+def test_the_hooks_pass_before_an_installation_as_argo_cd_runs_them(release):
+    manifests = release.helm("template", "kafka", CHART, "--show-only=templates/job*")
+    release.kubectl("apply", "--filename=-", input=manifests)
+    release.kubectl("wait", "--for=condition=complete", "--timeout=2m", "job/kafka-drain", "job/kafka-remove")

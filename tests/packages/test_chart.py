@@ -1,0 +1,123 @@
+"""The Helm chart without a cluster: what it renders, what it refuses, and packaging/helm/check."""
+
+import json
+import re
+import subprocess
+import tomllib
+from pathlib import Path
+
+import pytest
+import yaml
+
+ROOT = Path(__file__).resolve().parents[2]
+CHART = ROOT / "packaging/helm/chronik"
+DEFAULTS = yaml.safe_load((CHART / "values.yaml").read_text())
+
+
+def run(*command, text=""):
+    done = subprocess.run(command, input=text, cwd=ROOT, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise ValueError(done.stderr)
+    return done.stdout
+
+
+def render(values="", *options, chart=CHART):
+    text = run("helm", "template", "kafka", chart, "--values=-", *options, text=values)
+    return [manifest for manifest in yaml.load_all(text, yaml.CSafeLoader) if manifest]
+
+
+@pytest.mark.parametrize(("values", "expected"), [
+    ("image: a/b:1", '"image": "a/b:1"'),
+    ("image: {tag: 20261230}", '"image": "chronik:20261230"'),
+    ("storage: {size: 1Gi}", '"storage": "1Gi"'),
+    ("persistence: {size: 2Gi}", '"storage": "2Gi"'),
+    ("nodeSelector: {disk: ssd}", '"nodeSelector": {"disk": "ssd"}'),
+    ("imagePullSecrets: [{name: a}]", '"imagePullSecrets": [{"name": "a"}]'),
+    ("podSecurityContext: {runAsUser: 7}", '"runAsUser": 7'),
+    ("external: {type: NodePort}", '"nodePort": 31094'),
+    ("external: {type: LoadBalancer, domain: a.example}", '"kafka-3.a.example"'),
+    ("rackLabel: zone", '"serviceAccountName": "kafka"'),
+    ("{serviceMonitor: {enabled: true}, prometheusRule: {enabled: true}}", '"alert": "ChronikUnreachable"'),
+    ("existingSecret: own", '{"key": "secret", "name": "own"}'),
+    ("setup: {x-week: &week {retention.ms: 6.048e+08}, topics: [{name: a, config: *week}]}", "604800000"),
+    ("setup: {users: , topics: [{name: a, partitions: '3', replicas: -1, config: }]}", "setup.file"),
+])
+def test_a_value_has_its_effect(values, expected):
+    assert expected in json.dumps(render(values))
+
+
+@pytest.mark.parametrize(("values", "reason"), [
+    ("replicas: 4", "replicas"),
+    ("replicaCount:", "replicaCount"),
+    ("persistence: {sise: 1}", "sise"),
+    ("external: {type: LoadBalancer}", "external.domain"),
+    ("setup: {topics: [{name: a, partitons: 1}]}", "partitons"),
+    ("setup: {acls: [{user: a, operations: [read]}]}", "resource"),
+    ("{clusterSecret: a, existingSecret: b}", "either"),
+    ("jobs: {enabled: false}", "existingSecret"),
+])
+def test_a_mistake_is_refused(values, reason):
+    with pytest.raises(ValueError, match=reason):
+        render(values)
+
+
+def test_empty_values_are_the_defaults():
+    needed = {"replicaCount", "protocol", "persistence", "resources", "podSecurityContext", "securityContext"}
+    assert render(json.dumps(dict.fromkeys(DEFAULTS.keys() - needed))) == render()
+    assert render("setup: {topics: , x-a: 1}") == render()
+
+
+def test_a_tag_does_not_drop_the_registry_of_a_file():
+    with pytest.raises(ValueError):
+        render("image: registry.example/chronik:0.10.0", "--set", "image.tag=1")
+
+
+def test_all_jobs_get_their_settings():
+    manifests = render("jobs: {annotations: {a: b}, podAnnotations: {c: d}, podLabels: {e: f}, resources: {limits: {cpu: 2}}}")
+    jobs = [manifest for manifest in manifests if manifest["kind"] == "Job"]
+    assert len(jobs) == 3
+    for job in jobs:
+        pod = job["spec"]["template"]
+        assert job["metadata"]["annotations"]["a"] == "b"
+        assert pod["metadata"] == {"annotations": {"c": "d"}, "labels": {"e": "f"}}
+        assert pod["spec"]["containers"][0]["resources"]["limits"] == {"cpu": 2, "memory": "1Gi"}
+
+
+def test_another_name_reaches_all_objects():
+    manifests = render("{fullnameOverride: events, rackLabel: zone, external: {type: NodePort}, serviceMonitor: {enabled: true}}")
+    assert all("events" in manifest["metadata"]["name"] for manifest in manifests)
+    assert "kafka-" not in json.dumps(manifests)
+
+
+def test_the_schema_has_the_fields_of_the_program():
+    source = (ROOT / "crates/cli/src/apply/file.rs").read_text()
+    sections = json.loads((CHART / "values.schema.json").read_text())["definitions"]
+    structs = dict(re.findall(r"pub (\w+): Option<Vec<(\w+)>", source))
+    assert structs.keys() == sections.keys()
+
+    for section, struct in structs.items():
+        body = re.search(rf"struct {struct} {{(.*?)\n}}", source, re.DOTALL)[1]
+        assert set(re.findall(r"pub (\w+):", body)) == sections[section]["items"]["properties"].keys()
+
+
+def test_the_package_has_the_image_of_its_version(tmp_path):
+    version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    run("packaging/helm/package", "registry.example/chronik", tmp_path)
+
+    manifests = render(chart=tmp_path / f"chronik-{version}.tgz")
+    assert set(re.findall(r'"image": "(.*?)"', json.dumps(manifests))) == {f"registry.example/chronik:{version}"}
+
+
+@pytest.mark.parametrize("commit", ["9ee4ae1", "44bf34c"])
+def test_check_starts_the_values_of_an_earlier_release(commit):
+    values = run("git", "show", f"{commit}:packaging/helm/chronik/values.yaml")
+    assert "3 nodes are ready" in run("packaging/helm/check", "--values", "-", text=values)
+
+
+def test_check_needs_nothing_from_a_cluster():
+    assert "4 nodes are ready" in run("packaging/helm/check", "--set", "replicaCount=4,existingSecret=own,rackLabel=zone,fullnameOverride=a")
+
+
+def test_check_shows_why_a_node_has_ended(tmp_path):
+    with pytest.raises(ValueError, match="num.partitions"):
+        run("env", f"TMPDIR={tmp_path}", "packaging/helm/check", "--set", "properties=num.partitions=many")
