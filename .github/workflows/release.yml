@@ -57,8 +57,26 @@ jobs:
           path: assets
           if-no-files-found: error
 
+  chart:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - name: Package the chart, and compare the tag with its versions
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          packaging/helm/package "ghcr.io/${GITHUB_REPOSITORY,,}" assets
+          helm show chart "assets/chronik-$version.tgz" | grep -Fx "appVersion: $version"
+      - uses: actions/upload-artifact@v7
+        with:
+          name: assets-chart
+          path: assets
+          if-no-files-found: error
+
   images:
-    needs: [ci, packages]
+    needs: [ci, packages, chart]
     strategy:
       matrix:
         include:
@@ -101,7 +119,7 @@ jobs:
         with:
           pattern: assets-*
           merge-multiple: true
-      - name: Publish the image for both architectures, and the files
+      - name: Publish the image for both architectures, the chart and the files
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
@@ -109,7 +127,10 @@ jobs:
           image=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
+          charts=oci://ghcr.io/${GITHUB_REPOSITORY,,}/charts
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          helm push "chronik-${GITHUB_REF_NAME#v}.tgz" "$charts"
           sha256sum chronik* >SHA256SUMS
           changes=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md
           gh release create "$GITHUB_REF_NAME" ./* --verify-tag --title "Chronik Stream ${GITHUB_REF_NAME#v}" \
-            --notes "Read the [changes]($changes) before an upgrade. Container image: \`$image\`."
+            --notes "Read the [changes]($changes) before an upgrade. Container image: \`$image\`. Helm chart: \`$charts/chronik\`."
