@@ -85,7 +85,8 @@ impl Placement {
         // In this order, a move that ends meanwhile still has its destination.
         let ongoing = reassignments::ongoing(client).await?;
         let metadata = client.metadata(Topics::All).await?;
-        let (mut sizes, mut free_bytes) = (HashMap::new(), HashMap::new());
+        let mut sizes = HashMap::new();
+        let mut free_bytes = HashMap::new();
         for broker in &metadata.brokers {
             let Ok(directories) = sizes::of_broker(client, broker.id).await else { continue };
             let floor = (directories.disk_total_bytes.unwrap_or(i64::MAX) / 8).min(FREE_BYTES_MIN);
@@ -109,19 +110,22 @@ impl Placement {
         mut ongoing: HashMap<PartitionName, Reassignment>,
         sizes: &HashMap<PartitionName, i64>,
     ) -> Self {
-        let (mut assignments, mut partitions) = (Vec::new(), Vec::new());
+        let mut assignments = Vec::new();
+        let mut partitions = Vec::new();
         for (number, topic) in metadata.topics.iter().enumerate() {
             for partition in &topic.partitions {
                 let name = PartitionName::new(topic.name.clone(), partition.index);
                 let bytes = sizes.get(&name).map_or(0, |size| size.unsigned_abs());
                 let moving = ongoing.remove(&name);
                 let is_fixed = moving.is_some() || partition.leader.is_none();
-                let (from, to) = (partition.replicas.clone(), partition.replicas.clone());
+                let from = partition.replicas.clone();
+                let to = partition.replicas.clone();
                 let assignment = moving.unwrap_or(Reassignment { name, from, to });
                 let replicas = assignment.to.clone();
                 let mut out_of_sync = replicas.clone();
                 out_of_sync.retain(|id| !partition.in_sync.contains(id));
-                let (topic, replica_count) = (number, None);
+                let topic = number;
+                let replica_count = None;
                 partitions.push(Partition {
                     topic,
                     replicas,
@@ -206,8 +210,10 @@ impl Placement {
         for broker in &self.metadata.brokers {
             nodes.entry(broker.id).or_default().rack.clone_from(&broker.rack);
         }
-        let (mut moves, mut copies, mut copied_bytes, mut leader_changes) =
-            (Vec::new(), 0, 0_i64, 0);
+        let mut moves = Vec::new();
+        let mut copies = 0;
+        let mut copied_bytes = 0_i64;
+        let mut leader_changes = 0;
         let states = self.metadata.topics.iter().flat_map(|topic| &topic.partitions);
         for ((one, partition), state) in planned.into_iter().zip(&self.partitions).zip(states) {
             let bytes = i64::try_from(partition.bytes).unwrap_or(i64::MAX);
@@ -252,7 +258,8 @@ impl Placement {
                 "the disk of node {node} is full; free some space, or use `chronik cluster drain {node}`"
             ));
         }
-        let (growth, free) = (share.after.bytes - share.before.bytes, *self.free_bytes.get(&node)?);
+        let growth = share.after.bytes - share.before.bytes;
+        let free = *self.free_bytes.get(&node)?;
         (growth > free).then(|| {
             format!(
                 "node {node} would receive {}, but has only {} free",
@@ -281,10 +288,16 @@ mod tests {
     fn placement(brokers: i32, partitions: &[(&[i32], &[i32])]) -> Placement {
         let address = HostPort { host: String::new(), port: 0 };
         let broker = |id| chronik_client::Broker { id, address: address.clone(), rack: None };
-        let (mut states, mut ongoing, mut sizes) = (Vec::new(), HashMap::new(), HashMap::new());
+        let mut states = Vec::new();
+        let mut ongoing = HashMap::new();
+        let mut sizes = HashMap::new();
         for (index, (from, to)) in (0..).zip(partitions) {
-            let (name, from, to) = (PartitionName::new("t", index), from.to_vec(), to.to_vec());
-            let (leader, replicas, in_sync) = (Some(from[0]), from.clone(), from.clone());
+            let name = PartitionName::new("t", index);
+            let from = from.to_vec();
+            let to = to.to_vec();
+            let leader = Some(from[0]);
+            let replicas = from.clone();
+            let in_sync = from.clone();
             states.push(chronik_client::Partition { index, leader, replicas, in_sync });
             sizes.insert(name.clone(), 1_000_000_000);
             if from != to {

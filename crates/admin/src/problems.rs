@@ -197,9 +197,11 @@ impl<'t> Symptoms<'t> {
             problems.push(new(NO_QUORUM, Severity::Bad, text, remedy, "cluster status"));
         }
         problems.extend(self.inactive.iter().map(|node| {
-            let (text, remedy) = (format!("Node {node} is not active."), "Start the node.");
+            let text = format!("Node {node} is not active.");
+            let remedy = "Start the node.";
             let problem = new("node_inactive", Severity::Bad, text, remedy, "cluster status");
-            let (id, objects) = (format!("node_inactive/{node}"), vec![format!("node/{node}")]);
+            let id = format!("node_inactive/{node}");
+            let objects = vec![format!("node/{node}")];
             Problem { id, objects, ..problem }
         }));
         for (topics, kind, severity, state) in [
@@ -223,7 +225,8 @@ impl<'t> Symptoms<'t> {
             let problem = new(kind, severity, text, remedy, "partition list --under-replicated");
             let names: BTreeSet<_> =
                 topics.iter().map(|(name, _)| format!("topic/{name}")).collect();
-            let (topic_count, objects) = (names.len(), names.into_iter().collect());
+            let topic_count = names.len();
+            let objects = names.into_iter().collect();
             problems.extend((count > 0).then_some(Problem { topic_count, objects, ..problem }));
         }
         problems

@@ -264,7 +264,8 @@ impl Restore {
 
 impl Catalog {
     fn new(catalog: &DescribedCatalog<'_>) -> Self {
-        let (number, time_ms) = (catalog.number, catalog.time_ms);
+        let number = catalog.number;
+        let time_ms = catalog.time_ms;
         Self { cluster_id: catalog.cluster_id.to_string(), number, time_ms }
     }
 }
@@ -379,7 +380,9 @@ pub async fn status(client: &Client, topics: Option<&[&str]>) -> Result<Status> 
         describe(&client.broker(node).await?, request, Duration::ZERO, read).await
     };
     let calls: Vec<_> = metadata.brokers.iter().map(|broker| ask(broker.id)).collect();
-    let (mut views, mut causes, mut failure) = (Vec::new(), Vec::new(), None);
+    let mut views = Vec::new();
+    let mut causes = Vec::new();
+    let mut failure = None;
     for (broker, result) in metadata.brokers.iter().zip(join_all(calls).await) {
         match result {
             Ok(view) => views.push(view),
@@ -438,7 +441,8 @@ pub async fn probe(client: &Client, broker: i32) -> Result<Probe> {
         DescribeTierRequest { topics: Some(Vec::new()), probes: true, ..Default::default() };
     let read = |response: &DescribeTierResponse<'_>| {
         let failures = response.probes.iter().filter_map(|one| {
-            let (operation, error) = (one.operation.to_string(), one.error.as_ref()?.to_string());
+            let operation = one.operation.to_string();
+            let error = one.error.as_ref()?.to_string();
             Some(ProbeFailure { operation, error, is_denied: one.is_denied })
         });
         Probe { url: response.url.to_string(), failures: failures.collect() }
@@ -572,7 +576,8 @@ async fn send_give_up(
     topic: &Topic,
     request: AlterTierRequest<'_>,
 ) -> Result<Vec<LostOffsets>> {
-    let (name, partition) = (&topic.name, request.partition);
+    let name = &topic.name;
+    let partition = request.partition;
     let leader = topic.partitions.iter().find(|one| one.index == partition).map(|one| one.leader);
     let leader = leader.ok_or_else(|| {
         Rejection::from(ErrorCode::LeaderNotAvailable).about(format!("{name}-{partition}"))

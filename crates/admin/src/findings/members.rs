@@ -63,8 +63,8 @@ fn away(group: &Description) -> Option<Finding> {
     let is_away = |member: &&MemberLag| member.epoch == Some(AWAY_EPOCH);
     let away: Vec<_> = group.members.iter().filter(is_away).collect();
     let ids = away.iter().map(|member| member.instance_id.clone().unwrap_or_default());
-    let (members, verb) =
-        (by_count(away.len(), "member", "members"), by_count(away.len(), "has", "have"));
+    let members = by_count(away.len(), "member", "members");
+    let verb = by_count(away.len(), "has", "have");
     (!away.is_empty()).then(|| {
         let evidence = "The partitions of a static member are not read until it returns or its \
                         session expires.";

@@ -55,8 +55,8 @@ fn missing<'n>(metadata: &Metadata, names: BTreeSet<&'n String>) -> Vec<&'n str>
 
 fn missing_topics(group: &Description, sources: &[&str], internal: &[&str]) -> Option<Finding> {
     let sentence = |kind: &str, names: &[&str]| {
-        let (topics, verb) =
-            (by_count(names.len(), "topic", "topics"), by_count(names.len(), "does", "do"));
+        let topics = by_count(names.len(), "topic", "topics");
+        let verb = by_count(names.len(), "does", "do");
         let names = enumerate(names.iter().map(|name| (*name).to_owned()));
         Finding::new(format!("The {kind} {topics} {names} {verb} not exist."))
     };

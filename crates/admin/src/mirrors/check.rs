@@ -94,7 +94,8 @@ pub async fn run(plan: Plan<'_>) -> Result<Vec<Finding>> {
     let metadata = &source.metadata(Topics::All).await?;
     let mut local = None;
     if let Some(Connected { client, .. }) = plan.local {
-        let (metadata, mirrors) = (client.metadata(Topics::All).await?, super::list(client).await?);
+        let metadata = client.metadata(Topics::All).await?;
+        let mirrors = super::list(client).await?;
         local = Some(Local { client, metadata, mirrors });
     }
     let topics = selected(metadata, plan.selection).collect();
@@ -197,7 +198,8 @@ impl Check<'_> {
 
     /// Checks the brokers of both clusters. Returns whether the other checks can run.
     async fn clusters(&mut self) -> Result<bool> {
-        let (source, metadata) = (self.source, self.metadata);
+        let source = self.source;
+        let metadata = self.metadata;
         if let Some(local) = self.local {
             if local.metadata.cluster_id == metadata.cluster_id {
                 self.error(
@@ -214,7 +216,8 @@ impl Check<'_> {
                 );
             }
         }
-        let (mut unreachable, mut by_name) = (Vec::new(), Vec::new());
+        let mut unreachable = Vec::new();
+        let mut by_name = Vec::new();
         let attempts =
             join_all(metadata.brokers.iter().map(|broker| source.broker(broker.id))).await;
         for (broker, attempt) in metadata.brokers.iter().zip(attempts) {

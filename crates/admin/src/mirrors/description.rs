@@ -192,7 +192,8 @@ pub struct Totals {
 impl Totals {
     /// The sums of these partitions.
     pub fn of<'p>(partitions: impl IntoIterator<Item = &'p MirroredPartition>) -> Self {
-        let (mut totals, mut copied) = (Self::default(), 0.0);
+        let mut totals = Self::default();
+        let mut copied = 0.0;
         for partition in partitions {
             match partition.lag() {
                 Some(lag) => totals.lag = Some(lag.saturating_add(totals.lag.unwrap_or(0))),
@@ -380,7 +381,8 @@ mod tests {
 
     #[test]
     fn a_mirror_is_promoted_when_it_has_ended_with_all_topics() {
-        let (promoted, stopping) = (("promoted", 10, 10), ("stopping", 10, 10));
+        let promoted = ("promoted", 10, 10);
+        let stopping = ("stopping", 10, 10);
         assert_eq!(mirror(false, &[promoted]).state, State::Copying);
         assert_eq!(mirror(true, &[promoted, stopping]).state, State::Stopping);
         assert_eq!(mirror(true, &[promoted]).state, State::Promoted);

@@ -107,8 +107,8 @@ pub async fn run(
     named: &[String],
     progress: impl Fn(usize, usize),
 ) -> Result<Verification> {
-    let (source, local) =
-        (Side { client: source, name: "the source" }, Side { client: local, name: "this cluster" });
+    let source = Side { client: source, name: "the source" };
+    let local = Side { client: local, name: "this cluster" };
     let mut topics: Vec<_> = mirror
         .topics
         .iter()
@@ -135,8 +135,8 @@ pub async fn run(
                 source.locate(Rejection::from(code).about(format!("topic {}", topic.topic)))
             );
         }
-        let (theirs, own) =
-            (found.map_or(0, |found| found.partitions.len()), topic.partitions.len());
+        let theirs = found.map_or(0, |found| found.partitions.len());
+        let own = topic.partitions.len();
         if theirs < own {
             let text =
                 format!("topic {}: the source has {theirs} of its {own} partitions", topic.topic);
@@ -159,7 +159,8 @@ pub async fn run(
         policies.iter().any(has_policy)
     };
     let (compacted, others): (Vec<_>, Vec<_>) = topics.iter().copied().partition(is_compacted);
-    let (mut done, total) = (0, topics.iter().map(|topic| topic.partitions.len()).sum());
+    let mut done = 0;
+    let total = topics.iter().map(|topic| topic.partitions.len()).sum();
     // The keys of one partition take all the memory.
     for (topics, by_key, at_once) in [(others, false, PARTITIONS_AT_ONCE), (compacted, true, 1)] {
         let partitions =

@@ -210,7 +210,8 @@ impl Registry {
         schema: &SchemaBody,
         normalize: bool,
     ) -> Result<CompatibilityBody> {
-        let (subject, normalize) = (encoded(subject), flag("&normalize", normalize));
+        let subject = encoded(subject);
+        let normalize = flag("&normalize", normalize);
         let target = format!("/compatibility/subjects/{subject}/versions?verbose=true{normalize}");
         self.send(with_body("POST", target, schema)).await
     }
@@ -218,7 +219,8 @@ impl Registry {
     /// Deletes a version, or all. Only soft-deleted versions can be deleted permanently.
     pub async fn delete(&self, subject: &str, version: Option<i32>, permanent: bool) -> Result<()> {
         let version = version.map(|number| format!("/versions/{number}")).unwrap_or_default();
-        let (subject, permanent) = (encoded(subject), flag("?permanent", permanent));
+        let subject = encoded(subject);
+        let permanent = flag("?permanent", permanent);
         self.remove(format!("/subjects/{subject}{version}{permanent}")).await
     }
 

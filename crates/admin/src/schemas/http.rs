@@ -68,7 +68,8 @@ impl Http {
         let nodes = self.services.iter().enumerate().cycle();
         let nodes = nodes.skip(self.current.load(Ordering::Relaxed)).take(self.services.len());
         for (index, service) in nodes {
-            let (service, request) = (Arc::clone(service), request.clone());
+            let service = Arc::clone(service);
+            let request = request.clone();
             let authorization = self.authorization.clone();
             response = chronik_env::blocking(move || {
                 let mut headers = vec![("Accept", CONTENT_TYPE), ("Content-Type", CONTENT_TYPE)];

@@ -62,8 +62,8 @@ impl<'a> Plan<'a> {
         let additions: Vec<_> =
             ordered.into_iter().filter(|(key, _)| !target.versions.contains_key(*key)).collect();
         let mode = |scope: &'a String| {
-            let (theirs, own) =
-                (source.modes.get(scope).copied(), target.modes.get(scope).copied());
+            let theirs = source.modes.get(scope).copied();
+            let own = target.modes.get(scope).copied();
             let mode = match theirs {
                 _ if scope == GLOBAL => own,
                 _ if keeps_import_mode && is_context(scope) => Some(Mode::Import),
@@ -85,7 +85,8 @@ impl<'a> Plan<'a> {
         let by_id: BTreeMap<_, _> =
             by_id.map(|(key, there)| ((context_of(&key.0), there.id), (key, there))).collect();
         let conflict = |(key, stored): (&Key, &Stored)| {
-            let ((subject, number), id) = (key, stored.id);
+            let (subject, number) = key;
+            let id = stored.id;
             if let Some(there) = self.target.versions.get(key).filter(|there| there.id != id) {
                 let other = there.id;
                 return Some(format!(

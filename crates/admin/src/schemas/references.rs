@@ -90,7 +90,9 @@ impl Registry {
             references.iter().rev().map(|one| Step::Read(subject.to_owned(), one.clone())).collect()
         };
         let mut steps = reads(subject, references);
-        let (mut names, mut found, mut bytes) = (HashSet::new(), Vec::new(), 0);
+        let mut names = HashSet::new();
+        let mut found = Vec::new();
+        let mut bytes = 0;
         while let Some(step) = steps.pop() {
             let (referrer, reference) = match step {
                 Step::Read(referrer, reference) => (referrer, reference),
@@ -132,7 +134,8 @@ impl Registry {
 
     /// The schema, and the size of all its texts.
     pub(super) async fn load_with_size(&self, body: &SchemaBody) -> Result<(Schema, usize)> {
-        let (format, text) = (format_of(body)?, body.schema.clone());
+        let format = format_of(body)?;
+        let text = body.schema.clone();
         let subject = body.subject.as_deref().unwrap_or_default();
         let dependencies = self.dependencies(subject, &body.references).await?;
         let bytes = text.len() + dependencies.iter().map(|one| one.text.len()).sum::<usize>();

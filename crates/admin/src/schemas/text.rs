@@ -41,7 +41,8 @@ fn write_key(key: Option<&str>, out: &mut String) {
 
 fn write_indented(tree: &Json, depth: usize, out: &mut String) {
     let Some(([open, close], members)) = container(tree) else { return tree.write(out) };
-    let (start, line) = (out.len(), out.rfind('\n').map_or(0, |at| at + 1));
+    let start = out.len();
+    let line = out.rfind('\n').map_or(0, |at| at + 1);
     let is_flat = depth > 0 && members.iter().all(|(_, one)| container(one).is_none());
     if (depth > 1 || is_flat) && write_inline(tree, line + LINE_BYTES_MAX, out) {
         return;
@@ -90,12 +91,14 @@ pub struct Line {
 /// depends on the next line.
 #[must_use]
 pub fn diff(old: &str, new: &str) -> Vec<Line> {
-    let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
+    let old: Vec<&str> = old.lines().collect();
+    let new: Vec<&str> = new.lines().collect();
     let is_same = |one: &str, other: &str| one.trim_end_matches(',') == other.trim_end_matches(',');
     let start = old.iter().zip(&new).take_while(|(one, other)| is_same(one, other)).count();
     let ends = old.iter().skip(start).rev().zip(new.iter().skip(start).rev());
     let end = ends.take_while(|(one, other)| is_same(one, other)).count();
-    let (rows, columns) = (old.len() - start - end, new.len() - start - end);
+    let rows = old.len() - start - end;
+    let columns = new.len() - start - end;
     let is_pair = |row: usize, column: usize| {
         old.get(row).zip(new.get(column)).is_some_and(|(one, other)| is_same(one, other))
     };
@@ -106,7 +109,8 @@ pub fn diff(old: &str, new: &str) -> Vec<Line> {
         lengths.get(row * (columns + 1) + column).copied().unwrap_or(0)
     };
     for index in (0..lengths.len()).rev() {
-        let (row, column) = (index / (columns + 1), index % (columns + 1));
+        let row = index / (columns + 1);
+        let column = index % (columns + 1);
         let length = match is_pair(start + row, start + column) {
             _ if row == rows || column == columns => 0,
             true => at(&lengths, row + 1, column + 1) + 1,
@@ -114,14 +118,18 @@ pub fn diff(old: &str, new: &str) -> Vec<Line> {
         };
         lengths.get_mut(index).into_iter().for_each(|cell| *cell = length);
     }
-    let (mut lines, mut row, mut column) = (Vec::new(), 0, 0);
+    let mut lines = Vec::new();
+    let mut row = 0;
+    let mut column = 0;
     while row < old.len() || column < new.len() {
-        let (has_old, has_new) = (row < start + rows, column < start + columns);
+        let has_old = row < start + rows;
+        let has_new = column < start + columns;
         let (in_old, in_new) = match (has_old, has_new) {
             (false, false) => (true, true),
             (true, true) if is_pair(row, column) => (true, true),
             (true, true) => {
-                let (row, column) = (row - start, column - start);
+                let row = row - start;
+                let column = column - start;
                 let is_removed = at(&lengths, row + 1, column) >= at(&lengths, row, column + 1);
                 (is_removed, !is_removed)
             }
@@ -129,7 +137,8 @@ pub fn diff(old: &str, new: &str) -> Vec<Line> {
         };
         let text = if in_new { new.get(column) } else { old.get(row) };
         let text = text.copied().unwrap_or_default().to_owned();
-        (row, column) = (row + usize::from(in_old), column + usize::from(in_new));
+        row = row + usize::from(in_old);
+        column = column + usize::from(in_new);
         lines.push(Line { old: in_old.then_some(row), new: in_new.then_some(column), text });
     }
     lines
@@ -177,7 +186,8 @@ mod tests {
             let text = || -> String {
                 (0..length + rng.below(3)).map(|_| format!("{}\n", rng.below(4))).collect()
             };
-            let (old, new) = (text(), text());
+            let old = text();
+            let new = text();
             let lines = diff(&old, &new);
             let joined = |has: fn(&Line) -> bool| -> String {
                 lines.iter().filter(|line| has(line)).map(|line| line.text.clone() + "\n").collect()

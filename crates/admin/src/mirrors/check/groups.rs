@@ -22,7 +22,8 @@ pub(super) async fn check(check: &mut Check<'_>) -> Result<()> {
     let (shared, others): (Vec<_>, Vec<_>) =
         groups.iter().partition(|group| group.kind == GroupType::Share);
     let ids: Vec<_> = others.iter().map(|group| group.id.clone()).collect();
-    let (mut denied, mut copied) = (Vec::new(), 0);
+    let mut denied = Vec::new();
+    let mut copied = 0;
     for part in ids.chunks(GROUPS_PER_REQUEST) {
         for (id, offsets) in check.source.committed_offsets(part).await? {
             match offsets {

@@ -112,7 +112,8 @@ mod tests {
             (0..).zip(ids).map(producer).collect()
         };
         let shared = |own: &[i64], theirs: &[i64]| share_a_range(&in_order(own), &in_order(theirs));
-        let (first, second) = (1 << 44, 1 << 45);
+        let first = 1 << 44;
+        let second = 1 << 45;
         assert!(shared(&[first], &[first + 1]));
         assert!(!shared(&[first], &[second]) && !shared(&[0], &[1]));
         // The way back after a failover.

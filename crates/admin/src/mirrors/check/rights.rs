@@ -131,7 +131,8 @@ pub(super) async fn logins(check: &mut Check<'_>) -> Result<()> {
         let help = "Set sasl.oauthbearer.token.endpoint.url with a client ID and secret, or pass each new token with `chronik mirror alter --from`.";
         check.warning("the mirror cannot renew the token of its login", help);
     }
-    let (mut own_users, mut own_settings) = (users::Users::new(), Vec::new());
+    let mut own_users = users::Users::new();
+    let mut own_settings = Vec::new();
     if let Some(local) = check.local {
         own_users = users::read(local.client).await.unwrap_or_default();
         own_settings = acls::broker_settings(local.client).await?;
@@ -198,7 +199,8 @@ mod tests {
     use super::*;
 
     fn setting(key: &str, value: Option<&str>, source: &'static str) -> Setting {
-        let (key, value) = (key.to_owned(), value.map(str::to_owned));
+        let key = key.to_owned();
+        let value = value.map(str::to_owned);
         Setting { key, value, default: None, source, read_only: true, documentation: None }
     }
 

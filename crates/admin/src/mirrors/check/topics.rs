@@ -25,7 +25,9 @@ const TOPIC_RIGHTS: &str = "Give the user of the mirror Describe, Read and Descr
 
 /// Checks the settings, and collects those that limit the time of the copy.
 pub(super) async fn settings(check: &mut Check<'_>, retentions: &mut Vec<Retention>) -> Result<()> {
-    let (mut denied, mut invalid, mut local_keys) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let mut denied = Vec::new();
+    let mut invalid = Vec::new();
+    let mut local_keys = BTreeSet::new();
     for part in check.topics.chunks(TOPICS_PER_REQUEST) {
         let targets: Vec<_> =
             part.iter().map(|topic| Target::Topic(topic.name.to_string())).collect();
@@ -68,8 +70,10 @@ pub(super) async fn records(check: &mut Check<'_>) -> Result<()> {
     let partitions: Vec<_> =
         check.topics.iter().flat_map(|topic| extent::partitions(topic)).collect();
     let extents = extent::read(source, &partitions, Isolation::ReadUncommitted).await?;
-    let (mut denied, mut old, mut empty, mut failed) =
-        (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let mut denied = Vec::new();
+    let mut old = Vec::new();
+    let mut empty = Vec::new();
+    let mut failed = Vec::new();
     failed.extend(
         extents
             .iter()
@@ -78,7 +82,8 @@ pub(super) async fn records(check: &mut Check<'_>) -> Result<()> {
     );
     let starts = extents.iter().filter(|(name, one)| one.records() > 0 || name.partition == 0);
     let fetches = starts.filter_map(|(name, one)| {
-        let (start, records) = (one.start?, one.records());
+        let start = one.start?;
+        let records = one.records();
         Some(async move { (name, records, batches::fetch(source, name, start, 1).await) })
     });
     let mut results = stream::iter(fetches).buffer_unordered(FETCHES_AT_ONCE);
@@ -146,7 +151,8 @@ pub(super) async fn invisible(check: &mut Check<'_>, stored: BTreeSet<&str>) -> 
 
 pub(super) fn conflicts(check: &mut Check<'_>) {
     let Some(local) = check.local else { return };
-    let (mut copied, mut own) = (Vec::new(), Vec::new());
+    let mut copied = Vec::new();
+    let mut own = Vec::new();
     for topic in check.topics.iter().filter(|topic| local.metadata.topic(&topic.name).is_some()) {
         match local.mirrors.iter().find(|mirror| mirror.writes(&topic.name)) {
             Some(mirror) => copied.push(format!("{} (mirror {})", topic.name, mirror.mirror)),

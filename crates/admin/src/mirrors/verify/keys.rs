@@ -185,7 +185,8 @@ mod tests {
 
     #[test]
     fn a_lost_tombstone_and_another_value_are_differences() {
-        let (value, tombstone) = ((0, "a", Some("1")), (1, "a", None));
+        let value = (0, "a", Some("1"));
+        let tombstone = (1, "a", None);
         assert!(
             difference(&[value, tombstone], &[value], 0)
                 .unwrap()
@@ -207,11 +208,13 @@ mod tests {
         let names: Vec<_> = (0..100).map(|number| number.to_string()).collect();
         let log: Vec<_> =
             (0..).zip(&names).map(|(offset, key)| (offset, key.as_str(), Some("v"))).collect();
-        let (mut first, mut seen) = (Some(0), 0);
+        let mut first = Some(0);
+        let mut seen = 0;
         while let Some(from) = first {
             let mut pass = keys(from, 10, &log, &log);
             assert!(pass.last.len() <= 10);
-            (first, seen) = (pass.hashes.end().checked_add(1), seen + pass.last.len());
+            first = pass.hashes.end().checked_add(1);
+            seen = seen + pass.last.len();
             pass.keep_different();
             assert!(pass.last.is_empty());
         }

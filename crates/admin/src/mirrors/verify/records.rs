@@ -26,7 +26,8 @@ pub(super) async fn compare(pair: &Pair<'_>, range: Range<i64>) -> Result<Option
     loop {
         let cursor =
             |side| Cursor { side, name: &pair.name, range: from..range.end, fetched: Bytes::new() };
-        let (mut theirs, mut own) = (cursor(pair.source), cursor(pair.local));
+        let mut theirs = cursor(pair.source);
+        let mut own = cursor(pair.local);
         let error = loop {
             match try_join(theirs.next(), own.next()).await {
                 Ok((None, None)) => return Ok(None),
@@ -79,7 +80,8 @@ impl Cursor<'_> {
     /// The next batch that is not a placeholder.
     async fn next(&mut self) -> Result<Option<Batch>> {
         let clock = &self.side.client.env().clock;
-        let (mut advanced, mut is_retry) = (clock.monotonic(), false);
+        let mut advanced = clock.monotonic();
+        let mut is_retry = false;
         while !self.range.is_empty() {
             let Some(found) = batches(&self.fetched).next() else {
                 if is_retry {
@@ -90,8 +92,8 @@ impl Cursor<'_> {
                 }
                 let fetched =
                     fetch(self.side.client, self.name, self.range.start, FETCH_BYTES).await;
-                (self.fetched, is_retry) =
-                    (fetched.map_err(|error| self.side.locate(error))?, true);
+                self.fetched = fetched.map_err(|error| self.side.locate(error))?;
+                is_retry = true;
                 continue;
             };
             let (header, length) =
@@ -106,7 +108,9 @@ impl Cursor<'_> {
             let bytes = self.fetched.split_to(length);
             let next = header.base_offset.0.saturating_add(i64::from(header.last_offset_delta) + 1);
             if next > self.range.start {
-                (self.range.start, advanced, is_retry) = (next, clock.monotonic(), false);
+                self.range.start = next;
+                advanced = clock.monotonic();
+                is_retry = false;
                 if !header.is_placeholder() && header.base_offset.0 < self.range.end {
                     return Ok(Some((header, bytes)));
                 }

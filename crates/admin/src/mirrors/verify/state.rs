@@ -71,7 +71,8 @@ pub(super) async fn compare(
 ) -> Result<()> {
     let read =
         async |side: Side<'_>| values(side.client, scope).await.map_err(|error| side.locate(error));
-    let (mut different, first) = (read(source).await?, read(local).await?);
+    let mut different = read(source).await?;
+    let first = read(local).await?;
     let count = |is_kind: fn(&Item) -> bool| different.keys().filter(|item| is_kind(item)).count();
     result.settings = count(|item| matches!(item, Item::Setting { .. }));
     result.group_offsets = count(|item| matches!(item, Item::Offset { .. }));
@@ -94,7 +95,8 @@ pub(super) async fn compare(
     result.moved_groups = moved.into_iter().collect();
 
     let clock = &local.client.env().clock;
-    let (begin, is_paused) = (clock.monotonic(), scope.mirror.state == State::Paused);
+    let begin = clock.monotonic();
+    let is_paused = scope.mirror.state == State::Paused;
     let has_stale_copies = |extra: &[Item], mirror: &Mirror| {
         let has = |is_kind: fn(&Item) -> bool| {
             extra.iter().find(|item| is_kind(item) && !own_rights.contains(item)).cloned()
@@ -113,7 +115,8 @@ pub(super) async fn compare(
         && clock.monotonic().since(begin) < COPY_TIME
     {
         tokio::time::sleep(INTERVAL).await;
-        let (theirs, own) = (read(source).await?, read(local).await?);
+        let theirs = read(source).await?;
+        let own = read(local).await?;
         keep_lasting(&mut different, &first, &theirs, &own);
         let now = only_here(&theirs, &own);
         // The copy follows if one of them has disappeared.
@@ -174,7 +177,8 @@ fn keep_lasting(different: &mut Values, first: &Values, theirs: &Values, own: &V
 }
 
 async fn values(client: &Client, scope: &Scope<'_>) -> Result<Values> {
-    let (mirror, mut values) = (scope.mirror, Values::new());
+    let mirror = scope.mirror;
+    let mut values = Values::new();
     let selection =
         Selection::new(&mirror.include, &mirror.exclude).ok().filter(|_| scope.is_whole);
     let mut existing = Vec::new();

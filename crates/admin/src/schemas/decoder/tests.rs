@@ -52,7 +52,8 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
-        let (mock, clock) = (Arc::new(Mock::default()), Arc::new(ManualClock::new(Timestamp(0))));
+        let mock = Arc::new(Mock::default());
+        let clock = Arc::new(ManualClock::new(Timestamp(0)));
         let decoder = Decoder::new(Registry::new("mock", mock.clone()), clock.clone());
         Self { mock, clock, decoder }
     }

@@ -76,7 +76,8 @@ impl Snapshot {
     pub(super) fn in_order(&self) -> Vec<(&Key, &Stored)> {
         let mut pending: Vec<_> = self.versions.iter().map(|entry| (entry, false)).collect();
         pending.sort_by_key(|((key, stored), _)| std::cmp::Reverse((stored.id, *key)));
-        let (mut visited, mut ordered) = (BTreeSet::new(), Vec::new());
+        let mut visited = BTreeSet::new();
+        let mut ordered = Vec::new();
         while let Some(((key, stored), has_references)) = pending.pop() {
             if has_references {
                 ordered.push((key, stored));
