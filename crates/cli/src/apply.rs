@@ -233,7 +233,8 @@ impl Setup {
     /// It is invalid, or a password is missing.
     pub fn read(env: &Env, path: &Path) -> Result<Self> {
         let file = WantedFile::read(env, path)?;
-        let (users, acls) = (access::read_users(env, &file)?, access::read_acls(&file)?);
+        let users = access::read_users(env, &file)?;
+        let acls = access::read_acls(&file)?;
         Ok(Self { users, acls, quotas: limits::read_quotas(&file)?, file })
     }
 
@@ -342,10 +343,14 @@ impl Setup {
 
     async fn execute(&self, context: Option<&Context>, client: &Client, plan: Plan) -> Result<()> {
         let changes = requests(plan.passwords.into_iter().map(Change::Other).chain(plan.changes));
-        let (total, wanted) = (changes.len(), self.file.topics.as_deref().unwrap_or_default());
-        let (mut failures, mut may_delete, mut may_widen) = (Vec::new(), true, true);
+        let total = changes.len();
+        let wanted = self.file.topics.as_deref().unwrap_or_default();
+        let mut failures = Vec::new();
+        let mut may_delete = true;
+        let mut may_widen = true;
         for change in changes {
-            let (is_removal, widens) = (change.is_removal(), change.widens_rights());
+            let is_removal = change.is_removal();
+            let widens = change.widens_rights();
             let result = match change {
                 _ if (is_removal && !may_delete) || (widens == Some(true) && !may_widen) => Err(
                     Failure::other(format!("{change}: skipped, because another change has failed")),
@@ -382,7 +387,8 @@ async fn run_with(
     setup: &Setup,
     is_loss: fn(&Change) -> bool,
 ) -> Result<()> {
-    let (client, output) = (context.client().await?, &context.output);
+    let client = context.client().await?;
+    let output = &context.output;
     let registry = setup.file.schemas.as_ref().map(|_| context.registry()).transpose()?;
     let mode = if args.prune { Mode::Prune } else { Mode::Add };
     let plan = setup.plan(&client, context.connection_options(), registry.as_ref(), mode).await?;

@@ -166,7 +166,8 @@ fn known_name(name: &str) -> Option<(usize, &'static str)> {
 
 /// Sets the known properties. Returns the names of the others.
 fn select(entries: &[(String, String)], properties: &mut Properties) -> Result<Vec<String>> {
-    let (mut known, mut unused) = (Vec::new(), Vec::new());
+    let mut known = Vec::new();
+    let mut unused = Vec::new();
     for (name, value) in entries {
         match known_name(name) {
             // Only for the host name, an empty value differs from the default.

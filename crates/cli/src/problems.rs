@@ -12,7 +12,8 @@ const TOPICS_MAX: usize = 5;
 
 /// Each cause with its start and remedy, and its consequences below it.
 pub(crate) fn text(problems: &[Problem], now: Timestamp) -> String {
-    let (quiet, mut text) = (style::QUIET, String::new());
+    let quiet = style::QUIET;
+    let mut text = String::new();
     for group in problems.chunk_by(|_, next| next.cause.is_some()) {
         let Some((cause, consequences)) = group.split_first() else { continue };
         let (word, style) = match cause.severity {
@@ -39,7 +40,8 @@ pub(crate) fn text(problems: &[Problem], now: Timestamp) -> String {
 /// The sentence about the start, if it is known.
 pub(crate) fn since(problem: &Problem, now: Timestamp) -> Option<String> {
     let start = Timestamp(problem.since_ms?);
-    let (time, age) = (TimeFormat::new(now).format(start), now.millis_since(start).max(0));
+    let time = TimeFormat::new(now).format(start);
+    let age = now.millis_since(start).max(0);
     Some(format!("Since {time} ({}).", duration(age)))
 }
 

@@ -154,11 +154,13 @@ pub(crate) fn parse_urls(text: &str) -> Result<(Vec<String>, Option<String>)> {
         true => text.replace(", http", "\nhttp").replace(",http", "\nhttp"),
         false => text.replace(',', "\n"),
     };
-    let (mut urls, mut login) = (Vec::new(), None);
+    let mut urls = Vec::new();
+    let mut login = None;
     for url in separated.lines().map(str::trim).filter(|url| !url.is_empty()) {
         let (scheme, rest) = url.split_once("://").unwrap_or(("", url));
         let (user_info, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
-        let (scheme, rest) = (scheme.to_ascii_lowercase(), rest.trim_end_matches('/'));
+        let scheme = scheme.to_ascii_lowercase();
+        let rest = rest.trim_end_matches('/');
         let is_valid = ["", "http", "https"].contains(&scheme.as_str())
             && !rest.is_empty()
             && rest.chars().all(|c| c.is_ascii_graphic() && !"?#{}<>$\"".contains(c));

@@ -141,7 +141,8 @@ const OF_TABLE: &[Column<TableColumn>] = &[
 ];
 
 pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()> {
-    let (client, output) = (context.client().await?, &context.output);
+    let client = context.client().await?;
+    let output = &context.output;
     match command {
         TableCommand::Status { topic } => {
             status(context, &tables::status(&client, topic.as_deref()).await?.tables)

@@ -136,7 +136,8 @@ async fn verify(
 
     context.output.object(&result, || {
         let objects = plural(usize::try_from(result.objects).unwrap_or(0), "object");
-        let (size, partitions) = (bytes(result.bytes), plural(result.partitions, "partition"));
+        let size = bytes(result.bytes);
+        let partitions = plural(result.partitions, "partition");
         let part = if is_deep { "all bytes" } else { "the trailers" };
         let faults = match result.faults.as_slice() {
             [] => "No fault.\n".to_owned(),
@@ -229,7 +230,8 @@ async fn give_up(
 
 async fn claim(context: &Context, client: &Client, options: &ChangeArgs) -> Result<()> {
     let status = tier::status(client, Some(&[])).await?;
-    let (url, id) = (line(require_store(&status)?), own_id(client).await?);
+    let url = line(require_store(&status)?);
+    let id = own_id(client).await?;
     let effect = format!(
         "Make this cluster the owner of the objects under its ID {id} in {url}.\n\
          After remote.log.delete.delay.ms, it deletes all of them that it does not know. This cannot be undone.\n\

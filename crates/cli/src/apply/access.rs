@@ -99,7 +99,8 @@ impl Planner<'_> {
         let own = self.connection.security.login.as_ref().map(|login| login.user.clone());
         for user in wanted {
             let User { name, password, mechanisms } = user;
-            let (object, old) = (format!("user {name}"), existing.remove(name).unwrap_or_default());
+            let object = format!("user {name}");
+            let old = existing.remove(name).unwrap_or_default();
             if self.mode == Mode::Start && !old.is_empty() {
                 continue;
             }
@@ -148,8 +149,11 @@ impl Planner<'_> {
         options.security.tokens = None;
         let mut is_current = None;
         for mechanism in user.mechanisms.iter().copied().map(Mechanism::Scram) {
-            let (user, password) = (user.name.clone(), user.password.clone());
-            options.security.login = Some(ClientCredentials { mechanism, user, password });
+            options.security.login = Some(ClientCredentials {
+                mechanism,
+                user: user.name.clone(),
+                password: user.password.clone(),
+            });
             match Connection::open(&self.client.contact(), &options)
                 .await
                 .map_err(|error| error.reason)

@@ -124,7 +124,8 @@ impl Planner<'_> {
 
 /// The subjects that are not named, each before those that it refers to. One that a remaining subject refers to remains.
 async fn unused_subjects(registry: &Registry, named: &BTreeSet<String>) -> Result<Vec<String>> {
-    let (mut remaining, mut unused) = (BTreeMap::new(), Vec::new());
+    let mut remaining = BTreeMap::new();
+    let mut unused = Vec::new();
     for subject in registry.subjects(false).await? {
         let mut used = BTreeSet::new();
         for number in registry.versions(&subject, false).await? {

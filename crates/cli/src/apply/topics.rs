@@ -52,7 +52,9 @@ pub(super) enum Change {
 
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (good, warn, bad) = (style::GOOD, style::WARN, style::BAD);
+        let good = style::GOOD;
+        let warn = style::WARN;
+        let bad = style::BAD;
         match self {
             Self::Create { topic, partitions, replicas, config } => {
                 write!(f, "{good}+ {topic}{good:#}")?;

@@ -106,19 +106,18 @@ impl Consumption<'_> {
                     .iter()
                     .map(|header| (&*header.key, header.value.as_deref()))
                     .collect();
-                let (partition, key, value) =
-                    (partition.partition, record.key.as_deref(), record.value.as_deref());
-                let (row, mut found) = (
-                    Record {
-                        partition,
-                        offset: *offset,
-                        timestamp: record.timestamp.0,
-                        key,
-                        value,
-                        headers: &headers,
-                    },
-                    Found::default(),
-                );
+                let partition = partition.partition;
+                let key = record.key.as_deref();
+                let value = record.value.as_deref();
+                let row = Record {
+                    partition,
+                    offset: *offset,
+                    timestamp: record.timestamp.0,
+                    key,
+                    value,
+                    headers: &headers,
+                };
+                let mut found = Found::default();
                 for (part, of_registry) in
                     [(Part::Key, schemas::Part::Key), (Part::Value, schemas::Part::Value)]
                 {

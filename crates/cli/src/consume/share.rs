@@ -183,7 +183,8 @@ impl Member<'_> {
             }
             let (printed, later) = rest.split_at_checked(count).unwrap_or_default();
             self.consumer.acknowledge(printed, self.outcome);
-            (rest, self.sink.left) = (later, self.sink.left - count);
+            rest = later;
+            self.sink.left = self.sink.left - count;
         }
         Ok(())
     }

@@ -71,7 +71,8 @@ pub(super) async fn write(
     findings: &[Finding],
     path: &Path,
 ) -> Result<()> {
-    let (mut files, now) = (Files::default(), context.now());
+    let mut files = Files::default();
+    let now = context.now();
     files.add("doctor", Ok(findings));
     if let Some(client) = client {
         files.add("problems", problems::read(client).await);

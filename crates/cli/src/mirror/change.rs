@@ -73,7 +73,8 @@ pub(super) async fn alter(context: &Context, args: &AlterArgs) -> Result<()> {
             .as_ref()
             .map(|all| all.iter().filter(|one| !one.is_empty()).cloned().collect::<Vec<_>>())
     });
-    let (include, exclude) = (include.as_deref(), exclude.as_deref());
+    let include = include.as_deref();
+    let exclude = exclude.as_deref();
     source::selection(include.unwrap_or_default(), exclude.unwrap_or_default())?;
     let options = args.from.as_ref().map(|from| source::options(context, from)).transpose()?;
     let action = Action::Alter(Definition {
@@ -108,11 +109,13 @@ pub(super) async fn resume(context: &Context, Target { name, yes }: &Target) -> 
 }
 
 pub(super) async fn resync(context: &Context, args: &ResyncArgs) -> Result<()> {
-    let (Target { name, yes }, action) = (&args.target, Action::Resync(&args.topics));
+    let Target { name, yes } = &args.target;
+    let action = Action::Resync(&args.topics);
     let client = context.client().await?;
     require_topics(&mirrors::describe(&client, name).await?, &args.topics)?;
     mirrors::validate(&client.any().await?, name, action).await?;
-    let (topics, tables) = (listed(&args.topics), table::ending_with(&client, &args.topics).await?);
+    let topics = listed(&args.topics);
+    let tables = table::ending_with(&client, &args.topics).await?;
     let effect = format!(
         "{tables}Delete the local records of {topics}. Those that the source no longer has are lost.\n\
          So are the offsets that groups have committed for them here, and the copied ACLs that stay only for these groups."
@@ -132,7 +135,8 @@ pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
     let mirror = mirrors::describe(&client, name).await?;
     let open = mirror.topics.iter().filter(|topic| topic.state != State::Promoted);
     let open: Vec<_> = open.map(|topic| &topic.topic).collect();
-    let (count, names) = (plural(open.len(), "topic"), listed(&open));
+    let count = plural(open.len(), "topic");
+    let names = listed(&open);
     let effect = match (open.is_empty(), args.delete_topics) {
         (true, false) => format!("Delete mirror {name}. Its topics stay."),
         (true, true) => format!("Delete mirror {name}. Its promoted topics stay."),

@@ -27,7 +27,8 @@ pub struct CheckArgs {
 }
 
 pub(super) async fn run(context: &Context, CheckArgs { copy }: &CheckArgs) -> Result<()> {
-    let (selection, options) = (copy.selection()?, source::options(context, &copy.from)?);
+    let selection = copy.selection()?;
+    let options = source::options(context, &copy.from)?;
     let client = source::connect(context, &options).await?;
     let local = local(context, &client).await;
     let plan = Plan {

@@ -46,7 +46,8 @@ pub struct CreateArgs {
 
 pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
     let CreateArgs { name, copy, .. } = args;
-    let (selection, options) = (copy.selection()?, source::options(context, &copy.from)?);
+    let selection = copy.selection()?;
+    let options = source::options(context, &copy.from)?;
     let client = context.client().await?;
     let existing = mirrors::list(&client).await?;
     if existing.iter().any(|mirror| mirror.mirror == *name) {
@@ -54,7 +55,8 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
             .about(format!("mirror {name}"))
             .into());
     }
-    let (mut conflicts, mut tables) = (Vec::new(), String::new());
+    let mut conflicts = Vec::new();
+    let mut tables = String::new();
     if !args.no_check || args.replace {
         let source = source::connect(context, &options).await?;
         if !args.no_check {
@@ -134,7 +136,8 @@ async fn find_conflicts(
     selection: &Selection,
     mirrors: &[Mirror],
 ) -> Result<Vec<String>> {
-    let (theirs, own) = (source.metadata(Topics::All).await?, local.metadata(Topics::All).await?);
+    let theirs = source.metadata(Topics::All).await?;
+    let own = local.metadata(Topics::All).await?;
     let names = selected(&theirs, selection).map(|topic| topic.name.to_string());
     Ok(names
         .filter(|name| {

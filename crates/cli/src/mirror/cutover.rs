@@ -114,7 +114,8 @@ impl FailoverArgs {
 }
 
 pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()> {
-    let (cutover, Target { name, yes }) = (&args.cutover, &args.cutover.target);
+    let cutover = &args.cutover;
+    let Target { name, yes } = &args.cutover.target;
     let client = context.client().await?;
     let mut mirror = cutover.describe(&client).await?;
     let action = match args.keep_offsets {
@@ -235,7 +236,8 @@ async fn attempts(
     action: Action<'_>,
     wait: Duration,
 ) -> Result<Mirror> {
-    let (name, clock) = (&args.target.name, &context.env.clock);
+    let name = &args.target.name;
+    let clock = &context.env.clock;
     let begin = clock.monotonic();
     // The time at which the cluster accepted the cutover.
     let mut accepted = None;

@@ -124,7 +124,8 @@ pub(super) async fn run(context: &Context, args: &StatusArgs) -> Result<()> {
 }
 
 fn text(mirror: &Mirror, is_wide: bool, width: Option<usize>) -> String {
-    let (name, source) = (&mirror.mirror, line(&mirror.bootstrap.join(",")));
+    let name = &mirror.mirror;
+    let source = line(&mirror.bootstrap.join(","));
     let mut text = format!(
         "{name}: {}, {} from {source}\n",
         mirror.state.name(),

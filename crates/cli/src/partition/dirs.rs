@@ -130,7 +130,8 @@ async fn describe(
         for (topic, found) in
             dir.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
         {
-            let (topic, partition) = (topic.name.to_string(), found.partition_index);
+            let topic = topic.name.to_string();
+            let partition = found.partition_index;
             let name = PartitionName::new(topic.as_str(), partition);
             if selected.is_some_and(|selected| !selected.contains(&name)) {
                 continue;
@@ -141,7 +142,8 @@ async fn describe(
                 node,
                 ..Replica::default()
             });
-            let (path, bytes) = (dir.log_dir.to_string(), found.partition_size);
+            let path = dir.log_dir.to_string();
+            let bytes = found.partition_size;
             match found.is_future_key {
                 true => (replica.moving_to, replica.copied_bytes) = (Some(path), Some(bytes)),
                 false => (replica.directory, replica.size_bytes) = (path, bytes),
@@ -187,7 +189,8 @@ fn directory<'d>(dirs: &'d [Directory], node: i32, path: &str) -> Result<&'d Dir
 pub(super) async fn list(context: &Context, args: &DirsArgs) -> Result<()> {
     let client = context.client().await?;
     let selected = select(&client, &args.topics).await?;
-    let (mut rows, mut offline) = (Vec::new(), None);
+    let mut rows = Vec::new();
+    let mut offline = None;
     for node in nodes(&client, args.node).await? {
         let (dirs, replicas) = describe(&client, node, Some(&selected)).await?;
         offline = offline.or_else(|| dirs.iter().find_map(|dir| dir.failure(node)));
@@ -200,7 +203,8 @@ pub(super) async fn list(context: &Context, args: &DirsArgs) -> Result<()> {
 }
 
 pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> {
-    let (client, node) = (context.client().await?, args.node);
+    let client = context.client().await?;
+    let node = args.node;
     nodes(&client, Some(node)).await?;
     let selected = select(&client, &args.topics).await?;
     let (dirs, mut replicas) = describe(&client, node, Some(&selected)).await?;
@@ -220,8 +224,8 @@ pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> 
     if replicas.is_empty() {
         return context.output.message(&format!("The replicas are in {to} already.\n"));
     }
-    let (count, size) =
-        (replicas.len(), units::bytes(replicas.iter().map(|one| one.size_bytes).sum::<i64>()));
+    let count = replicas.len();
+    let size = units::bytes(replicas.iter().map(|one| one.size_bytes).sum::<i64>());
     let what = format!("{} ({size}) of node {node} to {to}", plural(count, "replica"));
     if args.dry_run {
         return context.output.message(&format!("Would move {what}.\n"));
@@ -252,10 +256,12 @@ async fn request(
     });
     let dirs = vec![AlterReplicaLogDir { path: to.into(), topics: topics.collect() }];
     let reply = client.broker(node).await?.call(&AlterReplicaLogDirsRequest { dirs }).await?;
-    let (mut accepted, mut failures) = (BTreeSet::new(), Vec::new());
+    let mut accepted = BTreeSet::new();
+    let mut failures = Vec::new();
     for topic in &reply.decode()?.results {
         for result in &topic.partitions {
-            let (topic, partition) = (&*topic.topic_name, result.partition_index);
+            let topic = &*topic.topic_name;
+            let partition = result.partition_index;
             let Err(rejection) = Rejection::check(result.error_code, None) else {
                 accepted.insert(PartitionName::new(topic, partition));
                 continue;

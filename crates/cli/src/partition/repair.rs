@@ -212,7 +212,8 @@ fn finish(context: &Context, checks: Checks, summary: &str) -> Result<()> {
         for Replica { topic, partition, node, damage, skip_error, .. } in &damaged {
             for one in damage {
                 let file = one.file.as_ref().map(|file| format!(" in {file}")).unwrap_or_default();
-                let (offsets, reason) = (offsets(one), &one.reason);
+                let offsets = offsets(one);
+                let reason = &one.reason;
                 message +=
                     &format!("\n  {topic}-{partition} on node {node}: {offsets}{file}: {reason}");
             }

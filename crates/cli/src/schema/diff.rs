@@ -100,7 +100,8 @@ async fn side(
         let name = format!("version {}", body.version.unwrap_or_default());
         return Ok((name, registry.load(&body).await?));
     }
-    let (env, path) = (&context.env, Path::new(side));
+    let env = &context.env;
+    let path = Path::new(side);
     let file = SchemaFile::read(env, Some(registry), path, &args.subject, &args.options).await?;
     Ok((side.to_owned(), file.main.schema))
 }

@@ -174,7 +174,8 @@ impl Reader<'_> {
             return Err(invalid(path, format!("the imports have more than {limits}")));
         }
         self.open.push(imports::normalized(path));
-        let (mut uses, mut missing) = (Vec::new(), Vec::new());
+        let mut uses = Vec::new();
+        let mut missing = Vec::new();
         for name in imports::names(self.format, &text) {
             let is_found = Box::pin(self.import(path, &name)).await?;
             if is_found { &mut uses } else { &mut missing }.push(name);
@@ -189,7 +190,9 @@ impl Reader<'_> {
                 missing.join(", ")
             ))),
         })?;
-        let (file, subject, name) = (path.display().to_string(), String::new(), String::new());
+        let file = path.display().to_string();
+        let subject = String::new();
+        let name = String::new();
         Ok(Source { file, subject, schema, name, text, uses })
     }
 

@@ -209,7 +209,8 @@ async fn visit_one(
     registers: bool,
 ) -> schemas::Result<Outcome> {
     let subject = source.subject.as_str();
-    let (body, file) = (source.body(references), source.file.clone());
+    let body = source.body(references);
+    let file = source.file.clone();
     let mut outcome = Outcome { subject: subject.to_owned(), file, ..Outcome::default() };
     let mut found = match &body {
         Some(body) => registry.find(subject, body, normalize).await?,

@@ -37,8 +37,10 @@ pub(crate) async fn check_all(
 ) -> (Vec<(TableStatus, Verification)>, Vec<Failure>) {
     all.retain(|table| table.committed_ms.is_some());
     let progress = ProgressLine::counting(context, "Checking", "files");
-    let (total, mut done) = (all.iter().map(|one| one.files).sum::<i64>(), 0);
-    let (mut results, mut failures) = (Vec::new(), Vec::new());
+    let total = all.iter().map(|one| one.files).sum::<i64>();
+    let mut done = 0;
+    let mut results = Vec::new();
+    let mut failures = Vec::new();
     for table in all {
         let show = |files: i64| progress.set((done + files).cast_unsigned(), total.cast_unsigned());
         let verified = tables::verify(client, &table.name, is_deep, show).await;
@@ -114,13 +116,14 @@ pub(super) async fn verify(
     context.output.object(&results, || {
         let files = plural(results.iter().map(|one| one.files).sum::<i64>() as usize, "file");
         let size = bytes(results.iter().map(|one| one.bytes).sum());
-        let (part, tables) =
-            (if is_deep { "all bytes" } else { "the sizes" }, plural(all.len(), "table"));
+        let part = if is_deep { "all bytes" } else { "the sizes" };
+        let tables = plural(all.len(), "table");
         let mut text = format!("Checked {part} of {files} ({size}) in {tables}.\n");
         for (table, Verification { name, faults, .. }) in
             all.iter().filter(|(_, result)| !result.faults.is_empty())
         {
-            let (lost, remedies) = (rows(faults), remedies(table, faults, is_deep));
+            let lost = rows(faults);
+            let remedies = remedies(table, faults, is_deep);
             let _ = write!(text, "\n{name}: {lost} cannot be read.\n{}{remedies}", list(faults));
         }
         if results.iter().all(|one| one.faults.is_empty()) {

@@ -116,7 +116,8 @@ fn size(plan: &RestorePlan) -> String {
 
 fn effect(context: &Context, plan: &RestorePlan, takes_over: bool) -> String {
     let age = duration(context.now().millis_since(Timestamp(plan.catalog.time_ms)).max(0));
-    let (size, catalog) = (size(plan), name(context, &plan.catalog));
+    let size = size(plan);
+    let catalog = name(context, &plan.catalog);
     let empty = match plan.empty_topics.as_slice() {
         [] => String::new(),
         topics => {
@@ -148,7 +149,8 @@ async fn wait(context: &Context, client: &Client) -> Result<()> {
     let progress = ProgressLine::of_bytes(context, "Restoring");
     let mut total = 0;
     let clock = &context.env.clock;
-    let (mut contact, mut shown) = (clock.monotonic(), Vec::new());
+    let mut contact = clock.monotonic();
+    let mut shown = Vec::new();
     loop {
         match tier::status(client, Some(&[])).await {
             Ok(status) => {

@@ -72,7 +72,8 @@ pub(super) async fn run(context: &Context, client: &Client, selection: &Selectio
 }
 
 fn text(context: &Context, status: &Status) -> String {
-    let (is_wide, width) = (context.output.format == Format::Wide, context.output.width());
+    let is_wide = context.output.format == Format::Wide;
+    let width = context.output.width();
     let age = |time| duration(context.now().millis_since(Timestamp(time)).max(0));
     let catalog = match status.newest_catalog_ms {
         Some(time) => format!("the newest catalog is {} old", age(time)),
@@ -111,7 +112,8 @@ fn restore(context: &Context, restore: &Restore) -> String {
         return format!("Restored from {source}.\n");
     }
     let partitions = plural(usize::try_from(restore.partitions_left).unwrap_or(0), "partition");
-    let (state, size) = (&restore.state, bytes(restore.bytes_left));
+    let state = &restore.state;
+    let size = bytes(restore.bytes_left);
     format!("The restore from {source} is {state}: {partitions} ({size}) left.\n")
 }
 
@@ -127,7 +129,8 @@ pub(super) async fn catalogs(
     cluster_id: Option<&str>,
 ) -> Result<()> {
     require_store(&tier::status(client, Some(&[])).await?)?;
-    let (own, times) = (own_id(client).await?, TimeFormat::new(context.now()));
+    let own = own_id(client).await?;
+    let times = TimeFormat::new(context.now());
     let row = |catalog: Catalog| CatalogRow {
         is_this_cluster: catalog.cluster_id == own,
         time: times.format(Timestamp(catalog.time_ms)),

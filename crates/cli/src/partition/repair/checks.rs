@@ -129,7 +129,8 @@ impl Checks {
 
     /// Starts `action` on all replicas, and waits for its end.
     pub async fn run(&mut self, client: &Client, action: i8) -> Result<()> {
-        let (mut running, mut action) = (self.by_node.clone(), action);
+        let mut running = self.by_node.clone();
+        let mut action = action;
         self.failures.clear();
         loop {
             for (node, names) in &mut running {
@@ -154,7 +155,8 @@ impl Checks {
     ) -> Result<()> {
         let names = std::slice::from_ref(name);
         let mut next = request(names, DescribeLogDirsRequest::SKIP);
-        (next.skip_from, next.skip_end) = (offsets.start, offsets.end);
+        next.skip_from = offsets.start;
+        next.skip_end = offsets.end;
         while !self.send(client, node, next).await?.is_empty() {
             next = request(names, DescribeLogDirsRequest::REPORT);
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -213,7 +215,8 @@ impl Checks {
             {
                 continue;
             }
-            let (topic, partition) = (check.topic.to_string(), check.partition_index);
+            let topic = check.topic.to_string();
+            let partition = check.partition_index;
             if check.is_running {
                 running.push(PartitionName::new(topic, partition));
                 continue;

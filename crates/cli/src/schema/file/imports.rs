@@ -32,7 +32,8 @@ const FILES_MAX: usize = 2_000;
 
 /// The names that a text uses but does not define, each once. The parser reports a text that is invalid.
 pub(super) fn names(format: Format, text: &str) -> Vec<String> {
-    let (mut used, mut defined) = (Vec::new(), Vec::new());
+    let mut used = Vec::new();
+    let mut defined = Vec::new();
     let tree = || json::parse(text, Comments::Accepted).into_iter();
     match format {
         Format::Avro => tree().for_each(|tree| avro_names(&tree, "", &mut used, &mut defined)),
@@ -165,7 +166,8 @@ impl<'a> Finder<'a> {
     }
 
     fn find_type(&mut self, importer: &Path, name: &str) -> Result<Option<PathBuf>> {
-        let (env, roots) = (self.env, &self.roots);
+        let env = self.env;
+        let roots = &self.roots;
         let types = self.types.get_or_insert_with(|| avro_files(env, roots));
         let files = types.get(name).map(Vec::as_slice).unwrap_or_default();
         let short = name.rsplit('.').next().unwrap_or(name);
@@ -177,7 +179,8 @@ impl<'a> Finder<'a> {
             (Some(file), _) | (None, [file]) => Ok(Some(file.clone())),
             (None, []) => Ok(None),
             (None, [one, other, ..]) => {
-                let (one, other) = (one.display(), other.display());
+                let one = one.display();
+                let other = other.display();
                 Err(invalid(importer, format!("both {one} and {other} define {name}"))
                     .help("Name the right file after the type, or use `--reference NAME=SUBJECT`."))
             }
