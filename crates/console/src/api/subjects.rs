@@ -157,7 +157,8 @@ async fn latest(registry: &Registry, names: Vec<String>) -> (Vec<SubjectRow>, Op
         async move { registry.version(&subject, Version::Latest).await }
     });
     let mut responses = stream::iter(requests).buffered(CONCURRENCY);
-    let (mut rows, mut failure) = (Vec::new(), None::<schemas::Error>);
+    let mut rows = Vec::new();
+    let mut failure = None::<schemas::Error>;
     for subject in names {
         let is_down = failure.as_ref().is_some_and(schemas::Error::is_outage);
         let response = if is_down { None } else { responses.next().await };
@@ -200,7 +201,8 @@ async fn describe(
         registry.own_config(&subject),
         registry.mode(&subject),
     );
-    let (versions, all) = (versions?, all?);
+    let versions = versions?;
+    let all = all?;
     let version = selection.version.or(versions.last().or(all.last()).copied());
     let body = registry.version(&subject, version.map_or(Version::Latest, Version::Number)).await?;
     let reference = |api::Reference { name, subject: other, version }| {
@@ -252,7 +254,8 @@ async fn compare(
         let lines = text::diff(&with_references(&old), &with_references(&new)).into_iter();
         let lines = lines.map(|text::Line { old, new, text }| SchemaLine { old, new, text });
         let reasons = parsed.map_err(ApiError::from).and_then(|(old, new)| {
-            let (old, new) = ((&old, versions.old), (&new, versions.new));
+            let old = (&old, versions.old);
+            let new = (&new, versions.new);
             Ok((reasons(new, old, policy)?, reasons(old, new, policy)?))
         });
         let incomplete = reasons.as_ref().err().map(|error| error.text().to_owned());

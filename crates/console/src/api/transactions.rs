@@ -56,7 +56,9 @@ async fn list(Extension(view): Caller) -> Result<Json<Transactions>> {
     let mut open = transactions::list(client, false).await?;
     let idle = hanging::timeout_max(client).await;
     let hanging::Search { mut hanging, failed } = hanging::find(client, None, idle).await?;
-    let (open_count, hanging_count, count) = (open.len(), hanging.len(), failed.len());
+    let open_count = open.len();
+    let hanging_count = hanging.len();
+    let count = failed.len();
     open.truncate(ROWS_MAX);
     hanging.truncate(ROWS_MAX);
     let incomplete = failed.into_iter().next().map(|(name, rejection)| {

@@ -95,9 +95,11 @@ impl Stored {
             return;
         }
         // A summary that is a little late follows the previous one without a gap.
-        let (step, next) = (time_ms.div_euclid(STEP_MS), *last_step + WIDTH);
+        let step = time_ms.div_euclid(STEP_MS);
+        let next = *last_step + WIDTH;
         let step = if step.abs_diff(next) <= 1 { next } else { step };
-        (*last, *last_step) = (time_ms, step);
+        *last = time_ms;
+        *last_step = step;
         self.first = Some(self.first.unwrap_or(i64::MAX).min(step + 1 - WIDTH));
         match &summary.topics {
             None => self.without_records.add(step, 0.0),
@@ -194,7 +196,8 @@ mod tests {
 
     /// Summaries with their node and the last step of their minute.
     fn stored(summaries: Vec<(i32, i64, Value)>) -> Stored {
-        let (mut stored, now) = (Stored::default(), Timestamp((START + 100) * STEP_MS));
+        let mut stored = Stored::default();
+        let now = Timestamp((START + 100) * STEP_MS);
         for (node, step, fields) in summaries {
             let mut summary = json!({
                 "time_ms": (START + step) * STEP_MS, "node": node,

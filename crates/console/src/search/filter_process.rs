@@ -138,7 +138,8 @@ fn ended_at(records: &[ConsumedRecord]) -> ApiError {
         }
         [] => String::new(),
     };
-    let (memory, time) = (KIND.memory_bytes >> 20, KIND.cpu_time.as_secs());
+    let memory = KIND.memory_bytes >> 20;
+    let time = KIND.cpu_time.as_secs();
     exceeded(&format!("the filter has crashed, or needs more than {memory} MiB or {time} s{place}"))
 }
 
@@ -151,8 +152,8 @@ pub fn run_filter_process() -> Option<ExitCode> {
 
 fn serve() -> io::Result<()> {
     let connection = KIND.enter()?;
-    let (mut input, mut output) =
-        (io::BufReader::with_capacity(BUFFER_BYTES, &connection), &connection);
+    let mut input = io::BufReader::with_capacity(BUFFER_BYTES, &connection);
+    let mut output = &connection;
     let filter = match Filter::compile(&read_text(&mut input)?) {
         Ok(filter) => filter,
         Err(reason) => {
@@ -173,10 +174,12 @@ fn serve() -> io::Result<()> {
 
 fn read_record(input: &mut impl Read) -> io::Result<ConsumedRecord> {
     let partition = i32::try_from(read_number(input)?).map_err(io::Error::other)?;
-    let (offset, timestamp) = (read_number(input)?, Timestamp(read_number(input)?));
+    let offset = read_number(input)?;
+    let timestamp = Timestamp(read_number(input)?);
     let header_count = read_number(input)?;
     let partition = PartitionName::new(read_text(input)?, partition);
-    let (key, value) = (read_bytes(input)?, read_bytes(input)?);
+    let key = read_bytes(input)?;
+    let value = read_bytes(input)?;
     let header = |_| {
         Ok(RecordHeader { key: read_bytes(input)?.unwrap_or_default(), value: read_bytes(input)? })
     };

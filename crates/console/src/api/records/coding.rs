@@ -61,7 +61,8 @@ pub(super) async fn encode(
     message: Option<&str>,
 ) -> Result<()> {
     let Some(text) = part.of(record).cloned() else { return Ok(()) };
-    let (registry, subject) = (&view.schemas().await?.registry, part.subject(topic));
+    let registry = &view.schemas().await?.registry;
+    let subject = part.subject(topic);
     let (id, mut body) = match schema.parse() {
         Ok(id) => (id, registry.schema(SchemaId::Id(id), Some(&subject)).await?),
         Err(_) if schema == "latest" => {
