@@ -38,7 +38,8 @@ fn limit_files(mount: &str, groups: &str) -> Option<Vec<PathBuf>> {
     })?;
     let unescape = |path: &str| PathBuf::from(path.replace("\\040", " ").replace("\\134", "\\"));
     let mut paths = paths.split(' ').skip(3).map(unescape);
-    let (root, mount_point) = (paths.next()?, paths.next()?);
+    let root = paths.next()?;
+    let mount_point = paths.next()?;
     // A container can have only its own part of the hierarchy.
     let levels = Path::new(group).strip_prefix(root).ok()?.ancestors();
     let directories = levels.map(|level| mount_point.join(level));

@@ -43,7 +43,8 @@ pub(crate) struct Catalog {
 impl Catalog {
     /// At most `threads` passwords are hashed at a time.
     pub fn new(node: &Node, listener: &AdminListener, threads: usize) -> Arc<Self> {
-        let (tables, has_tls) = (node.table_catalog(), listener.address.tls.is_some());
+        let tables = node.table_catalog();
+        let has_tls = listener.address.tls.is_some();
         let logins = (listener.users == AdminUsers::LoggedIn)
             .then(|| node.http_logins(&listener.logins, threads));
         let downloads =

@@ -40,7 +40,8 @@ pub(crate) fn addresses(
     bound: &ListenerInfo,
     node: &Arc<RwLock<Option<Node>>>,
 ) -> AddressMap {
-    let (own, node) = (reachable(bound), Arc::clone(node));
+    let own = reachable(bound);
+    let node = Arc::clone(node);
     let is_everywhere = bound.address.ip().is_unspecified();
     let is_mapped = bound.advertised_port != own.port;
     AddressMap::new(move |broker| {

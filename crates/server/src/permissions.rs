@@ -17,8 +17,8 @@ pub(crate) fn explain(config: &NodeConfig) -> Option<String> {
         let dir = std::path::absolute(dir).ok()?;
         denied_path(&dir).map(|denied| (dir, denied))
     })?;
-    let (user, owner) =
-        (format!("{}:{}", getuid().as_raw(), getgid().as_raw()), stat(&denied).ok()?);
+    let user = format!("{}:{}", getuid().as_raw(), getgid().as_raw());
+    let owner = stat(&denied).ok()?;
     let creation =
         if denied.starts_with(&dir) { String::new() } else { format!("mkdir -p {dir:?} && ") };
     let place = if config.in_image { " For a bind mount, use the path on the host." } else { "" };

@@ -164,7 +164,8 @@ impl Registry {
         let principal = self.principal(peer, &head.headers).await?;
         peer.admit();
         let body = self.memory.read(body).await?;
-        let (path, query) = (head.uri.path(), head.uri.query().unwrap_or_default());
+        let path = head.uri.path();
+        let query = head.uri.query().unwrap_or_default();
         let request =
             chronik_registry::Request::parse(head.method.as_str(), path, query, &body.bytes)?;
         Ok(self.registry.call(&principal, address, request).await)

@@ -164,9 +164,8 @@ fn a_secured_node_applies_its_file_before_it_is_ready() {
         &file,
     ];
     let node = Node::start_with(&directory.0.join("data"), &settings);
-    let (root, produce) = (login("admin", "root"), |password| {
-        format!("chronik produce orders x {}", login("ann", password))
-    });
+    let root = login("admin", "root");
+    let produce = |password| format!("chronik produce orders x {}", login("ann", password));
     expect(&node, &directory, &produce("first"), 0, "Produced");
     expect(&node, &directory, &format!("chronik topic alter orders -p 3 -y {root}"), 0, "");
     // In Base64: admin:root, admin:none and ann:first.
@@ -204,7 +203,8 @@ fn a_secured_node_applies_its_file_before_it_is_ready() {
 
     // An entry that denies exists for as long as the one that allows.
     let acls = "{user: bob, operations: [read], resource: \"topic:*\"}, {user: bob, operations: [read], resource: topic:x, deny: true}";
-    let (allow, deny) = ("acl allow User:bob read topic:*", "acl deny User:bob read topic:x");
+    let allow = "acl allow User:bob read topic:*";
+    let deny = "acl deny User:bob read topic:x";
     run(
         &format!("echo 'acls: [{acls}]' >a.yaml; chronik apply a.yaml {root}"),
         0,

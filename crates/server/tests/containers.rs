@@ -56,7 +56,8 @@ fn a_node_is_in_sync_when_it_has_caught_up_with_the_partitions_that_have_a_leade
 
 #[test]
 fn the_console_reads_other_nodes_whose_advertised_addresses_are_for_the_host() {
-    let (admin_port, controller_ports) = (free_port(), [(); 3].map(|()| free_port()));
+    let admin_port = free_port();
+    let controller_ports = [(); 3].map(|()| free_port());
     let voters = (1..).zip(controller_ports).map(|(id, port)| format!("{id}@127.0.0.{id}:{port}"));
     let voters = format!("controller.quorum.voters={}", voters.collect::<Vec<_>>().join(","));
     let mut cluster = Cluster::start("published", &[]);

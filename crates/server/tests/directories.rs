@@ -92,7 +92,8 @@ impl Machine {
     #[track_caller]
     fn refuses(&self, dirs: &str, settings: &[&str], text: &str) {
         let files = || self.shell("find . -printf '%p %s %T@\\n' | sort");
-        let (before, program) = (files(), env!("CARGO_BIN_EXE_chronik"));
+        let before = files();
+        let program = env!("CARGO_BIN_EXE_chronik");
         let settings = [&SETTINGS, settings].concat().join(" --override ");
         let start =
             format!("timeout 20 {program} start --data-dir {dirs} --override {settings} 2>&1");
@@ -195,7 +196,8 @@ fn a_node_serves_its_other_replicas_until_a_volume_returns() {
     let partition_in = |dir: &str| {
         machine.shell(&format!("ls {dir} | sed -n s/^orders-//p | head -1")).trim().to_owned()
     };
-    let (online, offline) = (partition_in("a"), partition_in("b"));
+    let online = partition_in("a");
+    let offline = partition_in("b");
     machine.shell("mv b disk; mkdir b");
     for topic in ["first", "second"] {
         let node = machine.start("a,b", &[]);
@@ -264,7 +266,8 @@ fn a_primary_directory_that_is_older_than_a_volume_is_lossy() {
 #[test]
 fn a_snapshot_of_a_running_volume_is_lossy() {
     let machine = Machine::with_records("dir-snapshot", &[]);
-    let (epochs, node) = (machine.leader_epochs("a,b"), machine.start("a,b", &[]));
+    let epochs = machine.leader_epochs("a,b");
+    let node = machine.start("a,b", &[]);
     let known = || fs::read(machine.0.0.join("a/volumes")).unwrap();
     // The node is stopped, so that no file disappears during the copy.
     machine.shell(&format!("kill -STOP {0}; cp -a b snapshot; kill -CONT {0}", node.id()));

@@ -359,7 +359,8 @@ fn topics_that_a_user_may_not_describe_stay_hidden() {
     let _member = tools.runtime.block_on(async {
         let topics = vec!["jobs".to_owned(), "secret".to_owned()];
         let joined = ShareConsumer::join(&tools.client, "workers", topics, ShareOptions::default());
-        let (mut member, mut records) = (joined.await.unwrap(), 0);
+        let mut member = joined.await.unwrap();
+        let mut records = 0;
         while records < 2 {
             records += member.next().await.unwrap().len();
         }

@@ -61,7 +61,8 @@ impl QuietNode {
         let mut inspect = std::process::Command::new(env!("CARGO_BIN_EXE_chronik"));
         inspect.args(["journal", "inspect", "--data-dir"]).arg(self.directory.0.join("data"));
         let listing = String::from_utf8(inspect.output().unwrap().stdout).unwrap();
-        let (mut path, mut position) = ("", 0);
+        let mut path = "";
+        let mut position = 0;
         for line in listing.lines() {
             match line.split_whitespace().collect::<Vec<_>>()[..] {
                 [name, ..] if name.ends_with(".journal") => path = name,

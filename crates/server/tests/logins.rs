@@ -40,7 +40,8 @@ async fn a_connection_logs_in_again_and_a_wrong_password_is_named() {
 
     let mut options = ConnectionOptions::new("test", Duration::from_secs(30));
     let mechanism = Mechanism::from_name("SCRAM-SHA-256").unwrap();
-    let (user, password) = ("ann".to_owned(), Secret::new("right"));
+    let user = "ann".to_owned();
+    let password = Secret::new("right");
     options.security.login = Some(ClientCredentials { mechanism, user, password });
     let address = HostPort::parse(&node.address).unwrap();
     let connection = Connection::open(&address, &options).await.unwrap();
@@ -103,8 +104,8 @@ fn a_range_of_addresses_is_denied() {
 fn the_trust_store_of_the_login_module_applies_to_the_identity_provider() {
     let stores = concat!(env!("CARGO_MANIFEST_DIR"), "/../net/src/tls/tests/stores");
     // The admin listener of another node stands in for the provider. Its response is no set of keys.
-    let (directory, address) =
-        (Directory::new("provider-tls"), format!("127.0.0.1:{}", free_port()));
+    let directory = Directory::new("provider-tls");
+    let address = format!("127.0.0.1:{}", free_port());
     let listener = format!("admin.listener=https://{address}");
     let keys = format!("listener.name.admin.ssl.keystore.location={stores}/server.pem");
     let _provider = start(&directory, "PLAINTEXT", &[&listener, &keys]);

@@ -87,7 +87,8 @@ impl Site {
 
 /// A source, and a cluster in which it has the profile `source`.
 fn start_pair(name: &str) -> (Site, Site) {
-    let (source, local) = (Site::start(&format!("{name}-source"), &[]), Site::start(name, &[]));
+    let source = Site::start(&format!("{name}-source"), &[]);
+    let local = Site::start(name, &[]);
     local.run(&format!("profile set source -b {}", source.node.address));
     (source, local)
 }
@@ -204,7 +205,8 @@ fn a_mirror_is_changed_copies_a_topic_again_and_is_deleted() {
 
 #[test]
 fn a_mirror_and_the_command_line_request_and_renew_their_tokens() {
-    let (provider, address) = (IdentityProvider::start(), format!("127.0.0.1:{}", free_port()));
+    let provider = IdentityProvider::start();
+    let address = format!("127.0.0.1:{}", free_port());
     provider.change(|behavior| behavior.lifetime = Duration::from_secs(3));
     let issuer = &provider.issuer;
     let source = Site::start(
@@ -233,7 +235,8 @@ fn a_mirror_and_the_command_line_request_and_renew_their_tokens() {
         "invalid_client",
     );
     assert!(!local.run("mirror create old --from source").contains("cannot renew"));
-    let (issued, started) = (provider.issued(), Instant::now());
+    let issued = provider.issued();
+    let started = Instant::now();
     // By then the first token has expired.
     while provider.issued() < issued + 3 {
         assert!(started.elapsed() < TIMEOUT, "no new token");

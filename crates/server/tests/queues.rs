@@ -98,7 +98,8 @@ fn check_model(queue: &str, options: &str, change: impl Fn(&Tools<'_>, u64)) {
     let node = start(&directory);
     let tools = Tools::new(&node, &directory);
     create_queue(&tools, queue, options, "");
-    let (mut jobs, mut accepted) = (BTreeSet::new(), Vec::new());
+    let mut jobs = BTreeSet::new();
+    let mut accepted = Vec::new();
     for round in 1..=3 {
         let line = |job| format!("{round}-{}:{round}-{job}", draw((round, job), 20));
         let lines = (0..30 + draw((queue, round), 30)).map(line).collect::<Vec<_>>().join(" ");
@@ -185,7 +186,8 @@ fn a_last_attempt_has_no_job_of_another_partition_beside_it() {
     tools.runtime.block_on(async {
         let options = ShareOptions::default();
         let joined = ShareConsumer::join(&tools.client, "workers", vec!["jobs".into()], options);
-        let (mut consumer, mut all) = (joined.await.unwrap(), Vec::new());
+        let mut consumer = joined.await.unwrap();
+        let mut all = Vec::new();
         while all.len() < 6 {
             all.extend(consumer.next().await.unwrap());
         }

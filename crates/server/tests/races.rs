@@ -78,7 +78,8 @@ struct Stress {
 
 impl Stress {
     fn is_running(&self) -> bool {
-        let (events, elapsed) = (self.events.borrow(), self.began.elapsed());
+        let events = self.events.borrow();
+        let elapsed = self.began.elapsed();
         assert!(elapsed < TIMEOUT, "only {events:?} of {EVENTS:?}");
         elapsed < DURATION || events.len() < EVENTS.len()
     }
@@ -105,7 +106,8 @@ impl Stress {
     }
 
     async fn produce(&self) {
-        let (broker, id) = (self.connect().await, "races");
+        let broker = self.connect().await;
+        let id = "races";
         let (producer_id, producer_epoch) = until_accepted(async || {
             let find = FindCoordinatorRequest { key: id.into(), key_type: 1, ..Default::default() };
             broker.call_up_to(3, &find, TIMEOUT).await.unwrap();
@@ -210,7 +212,9 @@ impl Stress {
     fn check(&self, topic: &str, is_isolated: bool, from: i64, part: &FetchPartitionData<'_>) {
         let Records::Borrowed(bytes) = part.records else { panic!("{topic}: no records") };
         let mut aborted = part.aborted_transactions.clone().unwrap_or_default();
-        let (mut is_aborted, mut next, mut delivered) = (false, from, BTreeSet::new());
+        let mut is_aborted = false;
+        let mut next = from;
+        let mut delivered = BTreeSet::new();
         for (header, bytes) in batch::batches(bytes).map(Result::unwrap) {
             batch::verify_crc(bytes).unwrap();
             assert!(header.next_offset().0 > next, "{topic}: {header:?} after {next}");
@@ -250,7 +254,8 @@ impl Stress {
             let next = tokio::time::timeout(Duration::from_millis(200), consumer.next());
             let Ok(deliveries) = next.await.map(Result::unwrap) else { continue };
             for consumed in deliveries.iter().map(|delivery| &delivery.consumed) {
-                let (partition, offset) = (&consumed.partition, consumed.offset);
+                let partition = &consumed.partition;
+                let offset = consumed.offset;
                 assert!(is_committed(offset), "{partition:?}: aborted record {offset} in a queue");
                 assert!(consumed.record.value.as_deref() == Some(&value(offset)), "{offset}");
                 self.saw("shared");
@@ -260,7 +265,8 @@ impl Stress {
     }
 
     async fn list_offsets(&self, topic: &'static str) {
-        let (broker, mut before) = (self.connect().await, (0, 0));
+        let broker = self.connect().await;
+        let mut before = (0, 0);
         while self.is_running() {
             let list = async |timestamp| list_offset(&broker, topic, timestamp, 1).await;
             let time = self.client.env().clock.wall().0 - self.random(1_000);
@@ -378,8 +384,10 @@ async fn list_offset(
 
 #[test]
 fn each_response_shows_one_state_of_a_log_that_changes() {
-    let (directory, store) = (Directory::new("races"), Store::new("races"));
-    let (data, of_store) = (directory.0.join("data"), store.settings());
+    let directory = Directory::new("races");
+    let store = Store::new("races");
+    let data = directory.0.join("data");
+    let of_store = store.settings();
     let settings = [
         "listeners=PLAINTEXT://127.0.0.1:0",
         "admin.listener=",
@@ -408,7 +416,9 @@ fn each_response_shows_one_state_of_a_log_that_changes() {
         let bootstrap = vec![HostPort::parse(&node.address).unwrap()];
         let options = Options { bootstrap, connection: ConnectionOptions::new("test", TIMEOUT) };
         let client = Client::connect(&Env::real(), options).await.unwrap();
-        let (began, end, events) = (Instant::now(), Cell::new(0), RefCell::default());
+        let began = Instant::now();
+        let end = Cell::new(0);
+        let events = RefCell::default();
         let stress = Stress { client, began, end, events };
         let topics = TOPICS.map(|(name, _)| name);
         let fetches = topics.iter().flat_map(|topic| [(*topic, 0), (*topic, 1)]);

@@ -40,7 +40,8 @@ fn is_throttled(cluster: &Cluster) -> bool {
 fn under_load(cluster: &Cluster, work: impl FnOnce() + Send) -> usize {
     let mut producer = cluster.command("produce orders -q --timeout 40s");
     let mut producer = producer.stdin(Stdio::piped()).spawn().unwrap();
-    let (mut input, mut count) = (producer.stdin.take().unwrap(), 0);
+    let mut input = producer.stdin.take().unwrap();
+    let mut count = 0;
     std::thread::scope(|scope| {
         let work = scope.spawn(work);
         while !work.is_finished() {

@@ -120,7 +120,8 @@ fn source(name: &str) -> Shell {
 
 #[test]
 fn an_import_that_is_interrupted_after_every_change_gives_an_exact_copy() {
-    let (source, target) = (source("source"), Shell::start("target"));
+    let source = source("source");
+    let target = Shell::start("target");
     let [from, to] =
         [&source, &target].map(|one| Proxy::start("127.0.0.1:0", Some(&one.node.registry)));
     let url = from.url.replace("://", "://ann:secret@");
@@ -223,7 +224,8 @@ fn a_client_file_gives_the_login_and_certificates_of_the_registry() {
             &format!("listener.name.registry.ssl.keystore.location={STORES}/self-signed.pem"),
         ],
     );
-    let (url, closed) = (format!("https://localhost:{port}"), free_port());
+    let url = format!("https://localhost:{port}");
+    let closed = free_port();
     let file = format!(
         "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.username=ann\nsasl.password=right\n\
          schema.registry.url=https://127.0.0.1:{closed},{url}\nbasic.auth.credentials.source=USER_INFO\n\

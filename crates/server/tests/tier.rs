@@ -242,7 +242,8 @@ fn a_new_node_restores_records_groups_rights_and_schemas() {
         let texts = commands.map(|command| site.run(command)).concat();
         site.records("orders") + &site.records("prices") + &texts
     };
-    let (expected, id) = (state(&old), cluster_id(&old));
+    let expected = state(&old);
+    let id = cluster_id(&old);
     wait_for_backup(&old);
     drop(old);
 
@@ -267,7 +268,8 @@ fn a_restore_to_an_earlier_time_has_a_deleted_topic_and_needs_an_empty_cluster()
     let store = Store::new("earlier");
     let old = store.start("deleting", &[BACKUP]);
     old.run("produce orders kept");
-    let (time, id) = (wait_for_backup(&old), cluster_id(&old));
+    let time = wait_for_backup(&old);
+    let id = cluster_id(&old);
     old.run("topic delete orders --yes");
     wait_for_backup(&old);
     old.expect(&format!("tier restore {id} --yes"), 1, "needs a new ID");
@@ -326,7 +328,8 @@ fn other_commands_work_without_a_store_and_without_the_right() {
         plain.expect(&format!("tier {command}"), 1, "remote.log.storage.url");
     }
 
-    let (store, address) = (Store::new("rights"), format!("127.0.0.1:{}", free_port()));
+    let store = Store::new("rights");
+    let address = format!("127.0.0.1:{}", free_port());
     let listeners = format!("listeners=SASL_PLAINTEXT://{address},PLAINTEXT://127.0.0.1:0");
     let site =
         store.start("rights", &[BACKUP, &listeners, "sasl.enabled.mechanisms=SCRAM-SHA-512"]);

@@ -46,7 +46,8 @@ pub fn transact(
 ) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
-        let (env, connection) = (Env::real(), ConnectionOptions::new("test", TIMEOUT));
+        let env = Env::real();
+        let connection = ConnectionOptions::new("test", TIMEOUT);
         let bootstrap = vec![HostPort::parse(&node.address).unwrap()];
         let client = Client::connect(&env, Options { bootstrap, connection }).await.unwrap();
         let broker = client.any().await.unwrap();
@@ -94,7 +95,8 @@ pub fn transact(
         else {
             return;
         };
-        let (transactional_id, producer_epoch) = (id.into(), epoch);
+        let transactional_id = id.into();
+        let producer_epoch = epoch;
         let end = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed };
         until_accepted(async || {
             (broker.call_up_to(3, &end, TIMEOUT).await.unwrap().decode().unwrap().error_code, ())

@@ -126,9 +126,11 @@ async fn group_errors(node: &support::Node, member_epoch: i32) -> Vec<i16> {
     let tasks =
         StreamsGroupDescribeRequest { group_ids: group_ids("streams"), ..Default::default() };
     let group = DescribeShareGroupOffsetsRequestGroup { group_id: "share".into(), topics: None };
-    let (group_id, member_id) = (Some("share".into()), Some("m".into()));
+    let group_id = Some("share".into());
+    let member_id = Some("m".into());
     let fetch = ShareFetchRequest { group_id, member_id, max_records: 1, ..Default::default() };
-    let (group_id, member_id) = (fetch.group_id.clone(), fetch.member_id.clone());
+    let group_id = fetch.group_id.clone();
+    let member_id = fetch.member_id.clone();
     let acknowledge = ShareAcknowledgeRequest { group_id, member_id, ..Default::default() };
     let alter = AlterShareGroupOffsetsRequest { group_id: "share".into(), topics: Vec::new() };
     let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: "missing".into() }];

@@ -111,8 +111,8 @@ impl Call {
         if self.catalog.logins.is_none() {
             return Ok("none".to_owned());
         }
-        let (key, now_ms) =
-            (tables.token_key().await.map_err(Error::unavailable)?, tables.now_ms());
+        let key = tables.token_key().await.map_err(Error::unavailable)?;
+        let now_ms = tables.now_ms();
         Ok(Claims::new(user, Some(table), now_ms, now_ms + SESSION_MS).sign(&key))
     }
 
@@ -143,8 +143,8 @@ pub(super) async fn tokens(call: Call, body: String) -> Result<Response, Error> 
     let of_form = client_id
         .zip(client_secret)
         .map(|(user, password)| format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))));
-    let (tables, header) =
-        (&call.catalog.tables, of_form.as_deref().or(call.header("authorization")));
+    let tables = &call.catalog.tables;
+    let header = of_form.as_deref().or(call.header("authorization"));
     let now_ms = tables.now_ms();
     let login = match call.own_token().filter(|_| of_form.is_none()) {
         Some(token) => call
@@ -171,7 +171,8 @@ mod tests {
 
     #[test]
     fn a_token_is_valid_only_for_its_key_its_table_and_its_time() {
-        let (ann, table) = (Principal::authenticated("ann").unwrap(), Some(Uuid([1; 16])));
+        let ann = Principal::authenticated("ann").unwrap();
+        let table = Some(Uuid([1; 16]));
         let token = Claims::new(&ann, table, 0, 10).sign(b"key");
         let user = |token: &str, key: &[u8], table, now_ms| {
             Claims::verify(token, key, table, now_ms)?.principal()

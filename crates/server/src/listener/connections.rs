@@ -100,7 +100,8 @@ impl State {
 
     /// Returns `false` if the connection was removed before.
     fn remove(&mut self, peer: &Peer) -> bool {
-        let (address, all) = (client_network(peer.address.ip()), self.of(peer));
+        let address = client_network(peer.address.ip());
+        let all = self.of(peer);
         let Some(of_address) = all.get_mut(&address) else { return false };
         let is_removed = of_address.remove(&peer.id).is_some();
         if of_address.is_empty() {

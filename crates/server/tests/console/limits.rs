@@ -123,7 +123,8 @@ impl Browser {
         key_type: i8,
         call: impl AsyncFn(&Connection) -> i16,
     ) -> ErrorCode {
-        let (connection, begin) = (self.connection().await, Instant::now());
+        let connection = self.connection().await;
+        let begin = Instant::now();
         let find = FindCoordinatorRequest { key: "any".into(), key_type, ..Default::default() };
         loop {
             connection.call_up_to(3, &find, TIMEOUT).await.unwrap();
@@ -189,7 +190,8 @@ fn code(number: i16) -> ErrorCode {
 fn batches_too_large_without_compression_are_refused_with_little_memory() {
     let browser = Browser::start("limits-refused", &["compression.type=uncompressed"]);
     browser.create("t");
-    let (zeros, before) = (zeros(), browser.peak_bytes());
+    let zeros = zeros();
+    let before = browser.peak_bytes();
     let codes = block_on(join_all((0..30).map(|_| browser.produce("t", &zeros))));
     assert_eq!(codes, [ErrorCode::MessageTooLarge; 30]);
     let growth = (browser.peak_bytes() - before) / MIB;
@@ -203,7 +205,8 @@ fn recompression_lookups_and_the_console_share_one_budget() {
     browser.create("t");
     let large_runs = || browser.metric("chronik_large_decompressions_total");
     let ordinary = batch(BatchBuilder::new(), &vec![0; 2 * MIB]);
-    let (zeros, before) = (zeros(), browser.peak_bytes());
+    let zeros = zeros();
+    let before = browser.peak_bytes();
     let codes = block_on(join_all((0..4).map(|_| browser.produce("t", &zeros))));
     assert_eq!(codes, [ErrorCode::None; 4]);
     assert_eq!(block_on(browser.produce("t", &ordinary)), ErrorCode::None);
@@ -265,7 +268,8 @@ fn new_ids_above_a_limit_are_refused_and_existing_ones_still_work() {
 fn with_one_record(browser: Browser) -> Browser {
     browser.create("t");
     let headers = vec![RecordHeader { key: "type".into(), value: Some("order".into()) }];
-    let (key, value) = (Some("k".into()), Some("[1, 2, 3]".into()));
+    let key = Some("k".into());
+    let value = Some("[1, 2, 3]".into());
     browser.write("t", &[Record { timestamp: Timestamp(5), key, value, headers }]);
     browser
 }

@@ -22,8 +22,8 @@ fn subjects_are_checked_changed_and_compared() {
     let browser = Browser::start("console-subjects", &[NO_LISTENER]);
     assert_eq!(browser.get("/subjects")["total"], 0);
     let at = |rest: &str| format!("/subjects/a%2F%3Cb%3E{rest}");
-    let (first, second) =
-        (avro(r#"{"name":"id","type":"long"}"#), avro(r#"{"name":"id","type":"int"}"#));
+    let first = avro(r#"{"name":"id","type":"long"}"#);
+    let second = avro(r#"{"name":"id","type":"int"}"#);
     assert_eq!(browser.change("POST", &at("/check"), &first)["is_compatible"], true);
     let id = browser.change("POST", &at("/versions"), &first)["id"].clone();
     assert_eq!(browser.change("POST", &at("/check"), &first)["version"], 1);
@@ -88,8 +88,8 @@ fn records_are_encoded_decoded_and_filtered() {
         assert_eq!(rows[0]["value"]["base64"], "AAAAAALsDg==");
     }
 
-    let (key, value) =
-        (Some(b"\0\0\0\0\x63x"[..].into()), Some(b"\0\0\0\0\x02\x02rest"[..].into()));
+    let key = Some(b"\0\0\0\0\x63x"[..].into());
+    let value = Some(b"\0\0\0\0\x02\x02rest"[..].into());
     browser.write("t", &[Record { key, value, ..Record::default() }]);
     let row = browser.get("/topics/t/records/0/2");
     for (part, reason) in [("key", "does not have it"), ("value", "schema 2: ")] {

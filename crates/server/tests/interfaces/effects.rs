@@ -84,7 +84,8 @@ fn a_used_dynamic_key_is_read_after_the_start() {
 #[test]
 fn each_value_that_is_read_at_the_start_reaches_a_part_of_the_node() {
     let unread = |declarations: &[&str], readers: &[&str]| -> Vec<String> {
-        let (declarations, readers) = (code(declarations), code(readers));
+        let declarations = code(declarations);
+        let readers = code(readers);
         let fields =
             declarations.lines().filter_map(|line| line.strip_prefix("pub ")?.split_once(": "));
         let fields = fields.map(|(name, _)| name).filter(|name| !name.contains([' ', '(']));

@@ -221,7 +221,8 @@ fn of_tier(cluster: &Cluster) -> Entries {
     cluster.run("produce events 1 -P tiered");
     let mut entries = run(cluster, WITH_STORE);
     // A restore and faults would need further nodes.
-    let (restore, faults) = (Some(Restore::default()), vec![Cause::default()]);
+    let restore = Some(Restore::default());
+    let faults = vec![Cause::default()];
     let status = Status { restore, causes: faults.clone(), ..Status::default() };
     add_fields("json tier status ", &json!(status), &mut entries);
     let plan = RestorePlan { faults: faults.clone(), ..RestorePlan::default() };

@@ -85,7 +85,9 @@ fn table<'k>(
         };
         let doc = key.doc.trim_start_matches("Accepted for compatibility: ");
         let doc = doc.replace('*', "\\*").replace("__", "\\_\\_").replace('<', "\\<");
-        let (name, kind, cell) = (key.name, type_of(key), column(key));
+        let name = key.name;
+        let kind = type_of(key);
+        let cell = column(key);
         writeln!(text, "| `{name}` | {kind} | {default} | {cell} | {doc} |").unwrap();
     }
     text

@@ -80,8 +80,8 @@ fn add_profile(site: &Site, name: &str, address: &str, password: &str) {
 
 #[test]
 fn the_check_names_each_missing_right_and_the_password_is_never_shown() {
-    let ((source, address), local) =
-        (start_with_logins("rights-source"), Site::start("rights", &[]));
+    let (source, address) = start_with_logins("rights-source");
+    let local = Site::start("rights", &[]);
     source.run("topic create orders hidden");
     source.run("produce orders a && chronik consume orders -g billing --from start -n 1");
     add_profile(&local, "source", &address, PASSWORD);
@@ -122,8 +122,8 @@ fn the_check_names_each_missing_right_and_the_password_is_never_shown() {
 
 #[test]
 fn changes_need_alter_on_the_cluster_and_a_loss_of_that_right_is_announced() {
-    let (source, (local, address)) =
-        (Site::start("access-source", &[]), start_with_logins("access"));
+    let source = Site::start("access-source", &[]);
+    let (local, address) = start_with_logins("access");
     add_profile(&local, "user", &address, PASSWORD);
     let from = format!("--from {}", source.node.address);
     local.expect("-P user mirror list", 7, "not authorized");

@@ -76,7 +76,8 @@ fn a_follower_that_has_skipped_entries_catches_up_with_the_same_leader() {
 fn a_follower_with_a_restored_disk_abstains_and_catches_up() {
     let mut cluster = start("abstain-restored", &[]);
     let (_, _, [follower, _]) = roles(&cluster);
-    let (disk, backup) = (data(&cluster, follower), cluster.directory.0.join("backup"));
+    let disk = data(&cluster, follower);
+    let backup = cluster.directory.0.join("backup");
     cluster.kill(follower);
     copy(&disk, &backup);
     cluster.start_node(follower, &[]);

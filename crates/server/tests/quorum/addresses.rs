@@ -16,7 +16,8 @@ fn start_broker(cluster: &mut Cluster) {
 /// Waits without a command, which would follow the old addresses in the metadata.
 fn wait_until_serving(cluster: &Cluster, id: usize) {
     const API_VERSIONS: [u8; 14] = [0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0, 0];
-    let (started, limit) = (Instant::now(), Duration::from_secs(40));
+    let started = Instant::now();
+    let limit = Duration::from_secs(40);
     let request = || {
         let mut socket = TcpStream::connect(("127.0.0.1", cluster.ports[id - 1].0))?;
         socket.set_read_timeout(Some(limit))?;

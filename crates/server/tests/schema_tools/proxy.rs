@@ -64,7 +64,8 @@ impl State {
             fields.find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, value)| value)
         };
         let mut words = head.first()?.split(' ');
-        let (method, target) = (words.next()?, words.next()?);
+        let method = words.next()?;
+        let target = words.next()?;
         let mut body = String::new();
         let length = header("Content-Length").map_or(0, |length| length.parse().unwrap());
         input.take(length).read_to_string(&mut body).ok()?;

@@ -54,7 +54,8 @@ fn backups_continue_schema_ids_jump_and_a_cluster_is_taken_over_once() {
     let first_id = cluster_id(&first);
     let second = restore(&store, first, "twice-second");
     second.run("produce prices -k milk 2");
-    let (expected, second_id) = (second.records("prices"), cluster_id(&second));
+    let expected = second.records("prices");
+    let second_id = cluster_id(&second);
     wait_for_backup(&second);
 
     let other = store.start("twice-other", &[]);
@@ -180,7 +181,8 @@ fn a_transaction_whose_marker_missed_the_backup_is_complete_in_a_mirror() {
 
 #[test]
 fn a_copy_with_a_backup_becomes_compacted_with_its_source() {
-    let (source, store) = (Site::start("tier-policy-source", &[]), Store::new("policy"));
+    let source = Site::start("tier-policy-source", &[]);
+    let store = Store::new("policy");
     let local = store.start("policy", &[BACKUP, "log.cleaner.backoff.ms=100"]);
     source.run("produce people -k ann private");
     local.run(&format!("mirror create old --from {}", source.node.address));
@@ -311,7 +313,8 @@ fn a_backup_follows_a_trimmed_start() {
 
 #[test]
 fn a_partition_that_cannot_become_compacted_ends_no_backup() {
-    let (source, store) = (Site::start("tier-mixed-source", &[]), Store::new("mixed"));
+    let source = Site::start("tier-mixed-source", &[]);
+    let store = Store::new("mixed");
     let local = store.start("mixed", &[BACKUP, "log.local.retention.ms=1"]);
     source.run("topic create orders -p 2 -c segment.ms=1 && chronik produce orders -p 0 -k a 1");
     local.run(&format!("mirror create old --from {}", source.node.address));
@@ -328,7 +331,8 @@ fn a_partition_that_cannot_become_compacted_ends_no_backup() {
 fn a_store_that_is_set_back_gets_its_objects_again() {
     let store = Store::new("set-back");
     let old = store.start("set-back", &[BACKUP]);
-    let (folder, copy) = (store.0.0.join(cluster_id(&old)), store.0.0.join("snapshot"));
+    let folder = store.0.0.join(cluster_id(&old));
+    let copy = store.0.0.join("snapshot");
     old.run("produce orders 1");
     wait_for_backup(&old);
     old.run(&format!("topic list && cp -r {folder:?} {copy:?}; true"));
