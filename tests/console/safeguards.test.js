@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { launch, openPage } from "./browser.js";
 import { Cluster } from "./cluster.js";
-import { checkForms, complete } from "./forms.js";
+import { checkForms, complete, screenshots } from "./forms.js";
 
 /** @type {Cluster} */
 let cluster;
@@ -68,5 +68,19 @@ test("Messages shows a new record, finds plain text, and marks an aborted record
   await page.getByRole("link", { name: "Show the new record 0:1" }).click();
   await page.getByRole("button", { name: "Produce again" }).waitFor();
   assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
+test("a remedy links to the manual that the node serves", async () => {
+  const { page } = await openPage(browser, cluster.url);
+  const json = { error: "it failed", hint: "See docs/setup-files.md#deletion." };
+  await page.route("**/api/v1/transactions", (route) => route.fulfill({ status: 500, json }));
+  await page.goto("/transactions");
+
+  const opened = page.waitForEvent("popup");
+  await page.getByRole("link", { name: "docs/setup-files.md#deletion" }).click();
+  const manual = await opened;
+  assert.equal(await manual.locator(":target").innerText(), "Deletion");
+  await manual.screenshot({ path: `${screenshots}manual.png` });
   await page.context().close();
 });

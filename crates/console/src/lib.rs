@@ -25,6 +25,7 @@ mod event_log;
 mod events;
 mod failure;
 mod history;
+mod manual;
 mod mirrors;
 mod own_node;
 mod prefix;
@@ -122,8 +123,8 @@ impl Console {
         Ok(settings::alter(view.client().await?, &Target::Cluster, &change, true).await?)
     }
 
-    /// The routes of the API and of the pages.
+    /// The routes of the API, the pages and the manual.
     pub fn router(&self) -> Router {
-        api::router(Arc::clone(&self.sessions)).fallback(assets::serve)
+        api::router(Arc::clone(&self.sessions)).merge(manual::router()).fallback(assets::serve)
     }
 }

@@ -24,6 +24,7 @@ export function Help() {
         { class: "headers" },
         KEYS.map(([keys, effect]) => [el("dt", null, el("kbd", null, keys)), el("dd", null, effect)]),
       ),
+      el("p", null, el("a", { href: "/manual/", target: "manual" }, "Open the manual")),
       el("p", null, "The command line has the same functions: ", el("code", null, "chronik --help")),
       el("p", { class: "quiet" }, `Chronik Stream ${version}, cluster ${cluster}, ${bootstrap}`),
     ],

@@ -5,6 +5,7 @@ import { path } from "../lib/route.js";
 import { recent } from "../lib/time.js";
 import { count } from "../lib/units.js";
 import { Command } from "./command.js";
+import { WithManualLinks } from "./text.js";
 
 /** @typedef {import("../api").Problem} Problem */
 
@@ -46,7 +47,7 @@ function outage(cause, consequences) {
         { "aria-label": "Consequences" },
         consequences.map((problem) => el("li", { key: problem.text }, problem.text, topicsOf(problem))),
       ),
-    el("p", null, cause.remedy, " ", cause.page && el("a", { href: cause.page }, "Show details")),
+    el("p", null, use(WithManualLinks, { text: cause.remedy ?? "" }), " ", cause.page && el("a", { href: cause.page }, "Show details")),
     cause.command && use(Command, { text: cause.command }),
   );
 }
@@ -64,7 +65,13 @@ function hint({ severity, text, page, command, remedy }) {
     "li",
     { key: text },
     el("span", { class: `mark ${severity}`, role: "img", "aria-label": severity === "bad" ? "Urgent" : "Warning" }, "!"),
-    el("div", null, el("p", null, text), remedy && el("p", { class: "quiet" }, remedy), command && use(Command, { text: command })),
+    el(
+      "div",
+      null,
+      el("p", null, use(WithManualLinks, { text })),
+      remedy && el("p", { class: "quiet" }, use(WithManualLinks, { text: remedy })),
+      command && use(Command, { text: command }),
+    ),
     page && el("a", { href: page }, "Show details"),
   );
 }

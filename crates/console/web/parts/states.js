@@ -3,6 +3,7 @@
 import { el, use } from "../lib/element.js";
 import { count, plural } from "../lib/units.js";
 import { Command } from "./command.js";
+import { WithManualLinks } from "./text.js";
 
 /** @typedef {import("../lib/element.js").Children} Children */
 
@@ -27,7 +28,7 @@ export function FailureMessage({ failure, retry }) {
     "div",
     { class: "message failure", role: "alert" },
     el("p", null, failure.message),
-    failure.hint && el("p", { class: "quiet" }, failure.hint),
+    failure.hint && el("p", { class: "quiet" }, use(WithManualLinks, { text: failure.hint })),
     failure.command && use(Command, { text: failure.command }),
     retry && el("button", { onClick: retry }, "Try again"),
   );

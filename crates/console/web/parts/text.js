@@ -19,9 +19,16 @@ export function Readable({ text }) {
   return readable(text).map((part) => (part.escaped ? el("span", { class: "escaped" }, part.text) : part.text));
 }
 
+/** A readable text in which each address such as docs/cluster.md#voters links to the manual. @param {{ text: string }} properties */
+export function WithManualLinks({ text }) {
+  const link = (/** @type {string} */ address) => el("a", { href: address.replace("docs", "/manual"), target: "manual", class: "inline" }, address);
+  const parts = text.split(/\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/);
+  return parts.map((part, index) => (index % 2 === 1 ? link(part) : use(Readable, { text: part })));
+}
+
 /** A readable text with commands in backticks. @param {{ text: string }} properties */
 export function Sentence({ text }) {
-  return text.split(/`([^`]+)`/).map((part, index) => el(index % 2 === 1 ? "code" : "span", null, use(Readable, { text: part })));
+  return text.split(/`([^`]+)`/).map((part, index) => el(index % 2 === 1 ? "code" : "span", null, use(WithManualLinks, { text: part })));
 }
 
 /** The link in the first column of a table; the keys j and k select it. @param {{ href: string, name: string }} properties */
