@@ -26,6 +26,11 @@ const ROUTER: &str = "crates/broker/src/request/router.rs";
 const FEATURES: &str = "crates/features/src/";
 const ISOLATED_FEATURES: &[&str] = &["mirror", "queues", "repair", "tables", "tier"];
 
+/// The folder of the command line, and its only files that import `args`. That module imports every
+/// command, so an import from a command or a shared part would be a cycle.
+const CLI: &str = "crates/cli/src/";
+const USERS_OF_ARGS: &[&str] = &["lib.rs", "manual.rs"];
+
 /// Marks of unfinished code.
 const UNFINISHED: &[&str] = &["todo!(", "unimplemented!(", "dbg!(", "FIXME", " XXX", " HACK"];
 
@@ -37,6 +42,9 @@ pub fn faults(root: &Path) -> Vec<String> {
         }
         for feature in imported_features(&path, &text) {
             faults.push(format!("{path}: must not import {feature}; use a hook of `Feature`"));
+        }
+        if imports_args(&path, &text) {
+            faults.push(format!("{path}: must not import args; shared options are in options.rs"));
         }
 
         let test_file = is_test_file(&path);
@@ -93,6 +101,13 @@ fn imported_features<'t>(path: &str, text: &'t str) -> Vec<&'t str> {
 
     let modules = text.split("crate::").skip(1).flat_map(first_segments);
     modules.filter(|module| *module != own && ISOLATED_FEATURES.contains(module)).collect()
+}
+
+/// Whether the file at `path` uses the definition of all commands although it must not.
+fn imports_args(path: &str, text: &str) -> bool {
+    let is_restricted = path.strip_prefix(CLI).is_some_and(|file| !USERS_OF_ARGS.contains(&file));
+    let mut names = text.split("crate::").skip(1).flat_map(first_segments);
+    is_restricted && names.any(|name| ["args", "Cli", "Command"].contains(&name))
 }
 
 /// The first segment of each path at the start of `text`: `a` and `d` for `{a::{b, c}, d}`.
@@ -171,6 +186,16 @@ mod tests {
             assert!(imported_features("crates/features/src/lib.rs", text).is_empty());
         }
         assert!(imported_features(path, "use crate::{registry, store}; f(a, tables)").is_empty());
+    }
+
+    #[test]
+    fn shared_parts_of_the_command_line_do_not_import_args() {
+        let shared = "crates/cli/src/context.rs";
+        for text in ["use crate::{args::Cli, exit};", "crate::Cli::command()"] {
+            assert!(imports_args(shared, text), "{text}");
+            assert!(!imports_args("crates/cli/src/manual.rs", text));
+        }
+        assert!(!imports_args(shared, "use crate::options::Global; run(args)"));
     }
 
     #[test]

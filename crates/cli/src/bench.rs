@@ -26,6 +26,15 @@ use crate::{
     units::{parse_duration, parse_size},
 };
 
+/// The line with which a node and `chronik bench` say that they are slow; `None` in an optimized build.
+pub const UNOPTIMIZED_NOTICE: Option<&str> = if cfg!(debug_assertions) {
+    Some(
+        "this build is not optimized; `cargo build --release` makes the fast one, target/release/chronik",
+    )
+} else {
+    None
+};
+
 /// Records per second of `bench e2e` without `--rate`: enough for percentiles, too few to fill queues.
 const E2E_RATE: u64 = 1000;
 /// Limit of unacknowledged records. With more, the latency is mainly that of the own queue.
@@ -167,7 +176,7 @@ pub(crate) async fn run(context: &Context, command: &BenchCommand) -> Result<()>
     let (BenchCommand::Produce(args) | BenchCommand::Consume(args) | BenchCommand::E2e(args)) =
         command;
     check_options(command, args)?;
-    if let Some(notice) = crate::UNOPTIMIZED_NOTICE {
+    if let Some(notice) = UNOPTIMIZED_NOTICE {
         context.output.note(&format!("Note: {notice}."));
     }
     context.confirm_change("Write records for a measurement.", args.yes)?;
@@ -175,7 +184,7 @@ pub(crate) async fn run(context: &Context, command: &BenchCommand) -> Result<()>
     let topic = topic::Topic::prepare(context, &client, args.topic.as_deref()).await?;
     let measured = tokio::select! {
         measured = measure(context, command, args, &client, &topic) => measured,
-        () = crate::interrupted() => Err(Failure::other("interrupted")),
+        () = crate::signals::interrupted() => Err(Failure::other("interrupted")),
     };
     topic.remove(&client).await?;
     measured

@@ -130,6 +130,12 @@ pub(crate) fn shorten(text: &str, width: usize) -> String {
     start.chain(std::iter::once('…')).chain(end).collect()
 }
 
+/// IDs separated by commas; `-` without any.
+pub(crate) fn ids(ids: &[i32]) -> String {
+    let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
+    if ids.is_empty() { "-".to_owned() } else { ids.join(",") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,21 +1,20 @@
-//! Shell completion, with the topics, groups, subjects, mirrors and profiles that exist.
+//! Shell completion, with the topics, groups, subjects and mirrors that exist.
 
 use std::time::Duration;
 
 use chronik_client::{GroupType, Topics};
-use chronik_env::{Env, arguments};
-use clap::{CommandFactory, ValueEnum};
+use chronik_env::arguments;
+use clap::ValueEnum;
 use clap_complete::{
     CompletionCandidate,
     env::{CompleteEnv, Shells},
 };
 
 use crate::{
-    args::{Cli, Global},
     context::Context,
     failure::{Failure, Result},
+    options::Global,
     output::Output,
-    profile::Profiles,
 };
 
 /// Variable with which the shell requests completions.
@@ -39,8 +38,8 @@ pub enum Shell {
 }
 
 /// Responds to a request of the shell and exits. Does nothing for other calls of the program.
-pub(crate) fn respond() {
-    CompleteEnv::with_factory(Cli::command).var(VARIABLE).complete();
+pub(crate) fn respond(definition: fn() -> clap::Command) {
+    CompleteEnv::with_factory(definition).var(VARIABLE).complete();
 }
 
 /// Prints the code that connects a shell with [`respond`].
@@ -94,11 +93,6 @@ pub(crate) fn subjects() -> Vec<CompletionCandidate> {
         let subjects = context.registry()?.subjects(false).await?.into_iter();
         Ok(subjects.filter(|subject| !subject.contains(char::is_control)).collect())
     })
-}
-
-pub(crate) fn profiles() -> Vec<CompletionCandidate> {
-    let profiles = Profiles::read(&Env::real()).unwrap_or_default();
-    profiles.profiles.into_keys().map(CompletionCandidate::new).collect()
 }
 
 /// The names that a cluster returns; none if it does not respond.

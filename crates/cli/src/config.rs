@@ -6,11 +6,11 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use crate::{
-    args::NodeArgs,
     columns::{Align, Cell, Column},
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    options::NodeArgs,
     output::warn,
     settings::{self, Setting, Target, parse_setting},
 };

@@ -38,7 +38,8 @@ use crate::{
     exit::Exit,
     extent::{self, Extent, OutOfRange},
     failure::{Failure, Result},
-    output::{Format, closed_pipe},
+    format::Format,
+    output::closed_pipe,
     position::{Moment, Place},
     records::print::RecordPrinter,
     schema::file::FileOptions,
@@ -169,7 +170,7 @@ pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
     }
     let result = tokio::select! {
         result = consumption.run() => result,
-        () = crate::interrupted() => {
+        () = crate::signals::interrupted() => {
             if is_parquet {
                 return Err(Failure::other("interrupted; the Parquet file is incomplete"));
             }

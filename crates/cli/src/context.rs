@@ -11,10 +11,9 @@ use chronik_env::Env;
 use chronik_types::{CONSOLE_CLIENT_ID, HostPort, Timestamp};
 
 use crate::{
-    Cluster,
-    args::Global,
     exit::Exit,
     failure::{Failure, Result},
+    options::Global,
     output::{Output, warn, write_error},
     profile::{Profiles, Protection},
     properties::{self, Properties},
@@ -26,6 +25,22 @@ use crate::{
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 const CLIENT_ID: &str = "chronik-cli";
+
+/// The cluster that the global options select.
+pub struct Cluster {
+    /// The environment of the process.
+    pub env: Env,
+    /// The addresses, and the settings of connections.
+    pub options: Options,
+    /// The schema registry; `None` if the user has disabled it.
+    pub registry: Option<Registry>,
+    /// Whether that is only the default port of the brokers, where none may be.
+    pub is_registry_guessed: bool,
+    /// Whether the profile rejects changes.
+    pub is_read_only: bool,
+    /// Standard output.
+    pub output: Output,
+}
 
 /// The settings of a command.
 pub struct Context {

@@ -29,11 +29,11 @@ use self::{
 };
 use crate::{
     apply::Setup,
-    args::Global,
     cluster,
     columns::{Align, Cell, Column},
     failure::{Failure, Result},
     lines::lines,
+    options::Global,
     output::{Output, warn},
     properties::Properties,
     registry, style,

@@ -13,7 +13,8 @@ use clap::Args;
 use crate::{
     context::Context,
     failure::{Failure, Result},
-    output::{Format, closed_pipe},
+    format::Format,
+    output::closed_pipe,
     position::{Moment, TimeFormat},
     records::highlight::printable,
     style,
@@ -55,7 +56,7 @@ fn parse_object(text: &str) -> Result<String, &'static str> {
 pub(crate) async fn run(context: &Context, args: &EventsArgs) -> Result<()> {
     tokio::select! {
         result = print_all(context, args) => result,
-        () = crate::interrupted() => Ok(()),
+        () = crate::signals::interrupted() => Ok(()),
         () = closed_pipe() => Ok(()),
     }
 }

@@ -33,12 +33,14 @@ mod events;
 mod exit;
 mod failure;
 mod files;
+mod format;
 mod group;
 mod habits;
 mod import;
 mod lines;
 mod manual;
 mod mirror;
+mod options;
 mod output;
 mod partition;
 mod position;
@@ -72,29 +74,24 @@ use chronik_admin::{extent, lag, sizes, sum, units};
 use clap::{CommandFactory, FromArgMatches, error::ErrorKind, parser::ValueSource};
 
 pub use apply::{Setup, StartReport};
-pub use args::{Cli, Command, ConsoleArgs, Global, JournalCommand, NodeArgs, QuorumCommand};
+pub use args::{Cli, Command, ConsoleArgs, JournalCommand, QuorumCommand};
+pub use bench::UNOPTIMIZED_NOTICE;
 pub use browser::open_browser;
 pub use columns::{Align, Cell, Column};
+pub use context::Cluster;
 pub use dev::DevNode;
 pub use dev::initial_topics::initial_dev_topics;
 pub use exit::Exit;
 pub use failure::Failure;
+pub use format::Format;
 pub use import::client_options;
 pub use lines::lines;
-pub use output::{Format, Output};
+pub use options::{Global, NodeArgs};
+pub use output::Output;
 pub use produce::producer;
 pub use signals::{end_on_signals, interrupted};
 
-/// The line with which a node and `chronik bench` say that they are slow; `None` in an optimized build.
-pub const UNOPTIMIZED_NOTICE: Option<&str> = if cfg!(debug_assertions) {
-    Some(
-        "this build is not optimized; `cargo build --release` makes the fast one, target/release/chronik",
-    )
-} else {
-    None
-};
-
-use self::{args::Color, context::Context};
+use self::{context::Context, options::Color};
 
 /// Threads that decode records while the main thread prints them.
 const WORKER_THREADS: usize = 2;
@@ -103,7 +100,7 @@ impl Cli {
     /// Parses the command line of this process. Exits with an explanation if it is invalid.
     #[must_use]
     pub fn from_process() -> (Global, Command) {
-        completion::respond();
+        completion::respond(Self::command);
         let words = chronik_env::arguments();
         let matches = Self::of_program().try_get_matches();
         let matches = matches.unwrap_or_else(|error| habits::add_pointer(error, &words).exit());
@@ -214,22 +211,6 @@ pub fn run(global: &Global, command: &Command) -> Exit {
 #[must_use]
 pub fn run_async(command: impl Future<Output = Result<(), Failure>>) -> Exit {
     finish(block_on(command))
-}
-
-/// The cluster that the global options select.
-pub struct Cluster {
-    /// The environment of the process.
-    pub env: chronik_env::Env,
-    /// The addresses, and the settings of connections.
-    pub options: chronik_client::Options,
-    /// The schema registry; `None` if the user has disabled it.
-    pub registry: Option<chronik_admin::schemas::Registry>,
-    /// Whether that is only the default port of the brokers, where none may be.
-    pub is_registry_guessed: bool,
-    /// Whether the profile rejects changes.
-    pub is_read_only: bool,
-    /// Standard output.
-    pub output: Output,
 }
 
 /// Checks that the selected cluster responds.

@@ -20,8 +20,8 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::plain,
     records::highlight::printable,
-    schema::plain,
 };
 
 /// A command for mirrors.

@@ -2,7 +2,6 @@
 
 use std::{
     io::{self, IsTerminal, Write},
-    str::FromStr,
     time::Duration,
 };
 
@@ -10,54 +9,15 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::{
-    args::Global,
     columns::{Column, table},
     failure::{Failure, Result},
+    format::Format,
+    options::Global,
     template::{Part, Template},
 };
 
 /// Interval in which a closed pipe is detected while there is no output.
 const PIPE_CHECK_INTERVAL: Duration = Duration::from_millis(200);
-
-/// An output format.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Format {
-    /// Aligned columns.
-    #[default]
-    Table,
-    /// Aligned columns, with those that take more time.
-    Wide,
-    /// JSON; one object per line for records.
-    Json,
-    /// YAML.
-    Yaml,
-    /// One Parquet file of records.
-    Parquet,
-    /// A line for each row, by a template.
-    Template(TemplateFormat),
-}
-
-/// A template as output format.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TemplateFormat(pub(crate) Template);
-
-impl FromStr for Format {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text {
-            "table" | "text" => Ok(Self::Table),
-            "wide" => Ok(Self::Wide),
-            "json" => Ok(Self::Json),
-            "yaml" => Ok(Self::Yaml),
-            "parquet" => Ok(Self::Parquet),
-            template if template.contains(['%', '\\']) => {
-                Ok(Self::Template(TemplateFormat(template.parse()?)))
-            }
-            _ => Err("use json, yaml, wide, table, or a template such as '%{name}\\n'".to_owned()),
-        }
-    }
-}
 
 /// Standard output.
 #[derive(Clone, Debug)]
@@ -201,8 +161,22 @@ pub(crate) fn write_error(text: &str) {
 /// Prints warnings, also with `--quiet`: they say that a change does not do what the user expects.
 pub(crate) fn warn(warnings: &[String]) {
     for warning in warnings {
-        write_error(&format!("Warning: {}\n", crate::schema::plain(warning)));
+        write_error(&format!("Warning: {}\n", plain(warning)));
     }
+}
+
+/// Text of others without control characters, except line breaks and tabs. The escapes are valid in JSON and Protobuf.
+pub(crate) fn plain(text: &str) -> String {
+    use std::fmt::Write as _;
+
+    let mut out = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c.is_control() && c != '\n' && c != '\t' {
+            true => _ = write!(out, "\\u{:04x}", u32::from(c)),
+            false => out.push(c),
+        }
+    }
+    out
 }
 
 /// Completes when the reader of standard output has ended.
@@ -252,13 +226,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-
-    #[test]
-    fn formats_are_recognized() {
-        assert_eq!("json".parse(), Ok(Format::Json));
-        assert!(matches!("%{name}".parse(), Ok(Format::Template(_))));
-        assert!("jsn".parse::<Format>().unwrap_err().contains("json"));
-    }
 
     #[test]
     fn templates_are_expanded_for_each_row() {

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use chronik_env::{Env, env_var};
+use clap_complete::CompletionCandidate;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -114,4 +115,10 @@ impl Profiles {
             Failure::new(Exit::Configuration, format!("profile {name} does not exist")).help(help)
         })
     }
+}
+
+/// The names of all profiles, for shell completion.
+pub(crate) fn candidates() -> Vec<CompletionCandidate> {
+    let profiles = Profiles::read(&Env::real()).unwrap_or_default();
+    profiles.profiles.into_keys().map(CompletionCandidate::new).collect()
 }

@@ -7,12 +7,12 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use crate::{
-    args::Global,
     columns::{Align, Cell, Column},
     exit::Exit,
     failure::{Failure, Result},
     files,
     import::{self, Imported},
+    options::Global,
     output::Output,
     profile::{Profile, Profiles, Protection},
     properties::{self, BOOTSTRAP, Properties},

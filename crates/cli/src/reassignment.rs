@@ -9,11 +9,11 @@ use chronik_admin::{
 use chronik_client::{Client, PartitionName, Rejection, Topics};
 
 use crate::{
+    columns::ids,
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
     progress::ProgressLine,
-    topic::ids,
     units::{bytes, plural},
 };
 
@@ -126,7 +126,7 @@ impl<'a> Moves<'a> {
         }
         let waited = tokio::select! {
             result = self.wait() => result,
-            () = crate::interrupted() => Err(Failure::other("interrupted")),
+            () = crate::signals::interrupted() => Err(Failure::other("interrupted")),
         };
         waited.map_err(|failure| {
             Failure::new(Exit::Partial, format!("{}; the moves continue", failure.message))

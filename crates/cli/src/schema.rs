@@ -10,8 +10,6 @@ pub(crate) mod register;
 mod settings;
 mod show;
 
-use std::fmt::Write as _;
-
 use chronik_admin::{
     explanation::Cause,
     schemas::{Error, Registry, Version},
@@ -26,6 +24,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::plain,
     registry::{self, OptionalRegistry},
     similarity::nearest,
 };
@@ -139,18 +138,6 @@ async fn missing(registry: &Registry, subject: &str, version: Version) -> Failur
         None => "`chronik schema list` shows all subjects.".to_owned(),
     };
     failure(format!("subject {subject} does not exist")).help(help)
-}
-
-/// Text of others without control characters, except line breaks and tabs. The escapes are valid in JSON and Protobuf.
-pub(crate) fn plain(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c.is_control() && c != '\n' && c != '\t' {
-            true => _ = write!(out, "\\u{:04x}", u32::from(c)),
-            false => out.push(c),
-        }
-    }
-    out
 }
 
 impl From<Error> for Failure {

@@ -22,7 +22,7 @@ use crate::{
     exit::Exit,
     extent,
     failure::{Failure, Result},
-    schema::plain,
+    output::plain,
     units::{bytes, parse_duration, plural},
 };
 

@@ -12,7 +12,6 @@ mod trim;
 use clap::Subcommand;
 
 pub(crate) use chronik_admin::topics::{NewTopic, create_topic, delete_topics};
-pub(crate) use describe::ids;
 pub(crate) use select::{existing, find_one, require};
 
 use crate::{apply, context::Context, failure::Result};

@@ -16,7 +16,7 @@ pub(crate) async fn watch(
     let Some(interval) = interval else { return print().await };
     let mut ticks = tokio::time::interval(interval.max(Duration::from_millis(100)));
     let mut closed = std::pin::pin!(closed_pipe());
-    let mut interrupted = std::pin::pin!(crate::interrupted());
+    let mut interrupted = std::pin::pin!(crate::signals::interrupted());
     loop {
         tokio::select! {
             _ = ticks.tick() => {}

@@ -21,7 +21,8 @@ use serde::Serialize;
 use super::values::Difference;
 use crate::{
     failure::{Failure, Result},
-    schema::{file::SchemaFile, plain, register::register},
+    output::plain,
+    schema::{file::SchemaFile, register::register},
     style,
 };
 

@@ -13,7 +13,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
-    output::Format,
+    format::Format,
     reassignment::{self, Moves, report},
     units::{bytes, plural},
 };

@@ -10,9 +10,8 @@ use chronik_types::HostPort;
 use serde_json::{Value, json};
 
 use crate::{
-    columns::{Align, Cell, Column, table},
+    columns::{Align, Cell, Column, ids, table},
     style,
-    topic::ids,
 };
 
 /// Limit of partitions in the table.

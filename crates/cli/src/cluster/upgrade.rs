@@ -6,11 +6,10 @@ use chronik_types::ErrorCode;
 use clap::Args;
 
 use crate::{
-    columns::{Align, Cell, Column, table},
+    columns::{Align, Cell, Column, ids, table},
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
-    topic::ids,
 };
 
 const NODES: [Column<NodeVersion>; 2] = [

@@ -19,12 +19,10 @@ use super::ConsumeArgs;
 use crate::{
     context::Context,
     failure::{Failure, Result},
+    output::plain,
     records::print::RecordPrinter,
     registry::OptionalRegistry,
-    schema::{
-        file::{FileOptions, SchemaFile},
-        plain,
-    },
+    schema::file::{FileOptions, SchemaFile},
 };
 
 /// Limit of the messages about values that are not decoded automatically.

@@ -48,7 +48,7 @@ pub(super) async fn run(
         return Ok(());
     }
     let mut member = Member::new(client, group, args.topics.clone());
-    let end = crate::interrupted();
+    let end = crate::signals::interrupted();
     tokio::pin!(end);
     loop {
         let assigned = tokio::select! {

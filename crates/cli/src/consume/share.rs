@@ -71,7 +71,7 @@ pub(super) async fn run(consumption: &mut Consumption<'_>, group: &str) -> Resul
         // A write that has completed comes before the end of the reader.
         biased;
         ended = member.read() => ended,
-        () = crate::interrupted() => Ok(()),
+        () = crate::signals::interrupted() => Ok(()),
         () = closed_pipe() => Ok(()),
     };
     let failed = member.failed + report(context, consumer.close().await);

@@ -10,7 +10,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
-    table,
+    profile, table,
     units::plural,
 };
 
@@ -21,7 +21,7 @@ pub struct AlterArgs {
     #[command(flatten)]
     target: Target,
     /// New addresses or a profile of the same source; replaces the certificates and the login too
-    #[arg(long, group = "change", value_name = "HOST:PORT,…|PROFILE", add = ArgValueCandidates::new(completion::profiles))]
+    #[arg(long, group = "change", value_name = "HOST:PORT,…|PROFILE", add = ArgValueCandidates::new(profile::candidates))]
     from: Option<String>,
     /// Replace the regular expressions for new topics to copy; '' selects all. Copied topics continue
     #[arg(long = "match", group = "change", value_name = "REGEX")]

@@ -225,7 +225,7 @@ async fn complete(
     );
     tokio::select! {
         result = attempts(context, client, args, action, wait) => result,
-        () = crate::interrupted() => Err(Failure::new(Exit::Partial, "interrupted").help(help)),
+        () = crate::signals::interrupted() => Err(Failure::new(Exit::Partial, "interrupted").help(help)),
     }
 }
 

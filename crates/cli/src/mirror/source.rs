@@ -6,12 +6,11 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 
 use crate::{
-    args::Global,
-    completion,
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
-    profile::Profiles,
+    options::Global,
+    profile::{self, Profiles},
     units::parse_size,
 };
 
@@ -21,7 +20,7 @@ const HELP: &str = "--from takes HOST:PORT, or a profile with TLS and a login (`
 #[derive(Args, Debug)]
 pub(super) struct CopyArgs {
     /// The cluster to copy, which is only read: its addresses, or a profile with TLS and a login
-    #[arg(long, value_name = "HOST:PORT,…|PROFILE", add = ArgValueCandidates::new(completion::profiles))]
+    #[arg(long, value_name = "HOST:PORT,…|PROFILE", add = ArgValueCandidates::new(profile::candidates))]
     pub from: String,
     /// Copy only topics whose whole name matches a regular expression; can be repeated
     #[arg(long = "match", value_name = "REGEX")]

@@ -15,7 +15,7 @@ use crate::{
     completion,
     context::Context,
     failure::Result,
-    output::Format,
+    format::Format,
     style,
     units::{self, bytes, duration, plural},
     watch::watch,

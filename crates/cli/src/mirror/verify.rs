@@ -15,6 +15,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    profile,
     progress::ProgressLine,
     units::plural,
 };
@@ -29,7 +30,7 @@ pub struct VerifyArgs {
     #[arg(value_name = "TOPIC", add = ArgValueCandidates::new(completion::topics))]
     topics: Vec<String>,
     /// Addresses or a profile of the source; required if it has TLS or a login, which the cluster does not reveal
-    #[arg(long, value_name = "HOST:PORT,…|PROFILE", add = ArgValueCandidates::new(completion::profiles))]
+    #[arg(long, value_name = "HOST:PORT,…|PROFILE", add = ArgValueCandidates::new(profile::candidates))]
     from: Option<String>,
 }
 

@@ -5,12 +5,10 @@ use serde::Serialize;
 
 use super::{TopicPart, find};
 use crate::{
-    columns::{Align, Cell, Column},
+    columns::{Align, Cell, Column, ids},
     context::Context,
     failure::Result,
-    sizes, style,
-    topic::ids,
-    units,
+    sizes, style, units,
 };
 
 /// Arguments of `partition list`.

@@ -14,10 +14,11 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::plain,
     schema::{
         self,
         file::{FileOptions, SchemaFile},
-        parse_subject, plain, register,
+        parse_subject, register,
     },
 };
 

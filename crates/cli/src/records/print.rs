@@ -11,7 +11,8 @@ use super::{
 };
 use crate::{
     failure::{Failure, Result},
-    output::{Format, Output},
+    format::Format,
+    output::Output,
     position::TimeFormat,
     style,
     template::{Part, Template},

@@ -9,12 +9,11 @@ use clap_complete::ArgValueCandidates;
 
 use super::plain;
 use crate::{
-    args::Global,
-    completion,
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
-    profile::Profiles,
+    options::Global,
+    profile::{self, Profiles},
     registry,
     units::plural,
 };
@@ -29,7 +28,7 @@ pub(super) struct ImportArgs {
     #[arg(required_unless_present = "from_profile")]
     url: Option<String>,
     /// Copy the registry of this profile, with its login and certificates
-    #[arg(long, value_name = "NAME", add = ArgValueCandidates::new(completion::profiles))]
+    #[arg(long, value_name = "NAME", add = ArgValueCandidates::new(profile::candidates))]
     from_profile: Option<String>,
     /// Accept no schemas of clients afterwards, because the source still assigns IDs
     #[arg(long)]
@@ -117,7 +116,7 @@ async fn apply(plan: &Plan<'_>, target: &Registry) -> Result<()> {
         register schemas.\nRepeat the command to continue. `chronik schema mode --set READWRITE` gives up.";
     let applied = tokio::select! {
         applied = plan.apply(target) => applied,
-        () = crate::interrupted() => return Err(Failure::new(Exit::Partial, "interrupted").help(help)),
+        () = crate::signals::interrupted() => return Err(Failure::new(Exit::Partial, "interrupted").help(help)),
     };
     match applied {
         Ok(errors) if errors.is_empty() => Ok(()),

@@ -9,8 +9,8 @@ use crate::{
     config::ChangeArgs,
     context::Context,
     failure::{Failure, Result},
+    output::plain,
     progress::ProgressLine,
-    schema::plain,
     units::{bytes, plural},
 };
 

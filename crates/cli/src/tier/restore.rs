@@ -89,7 +89,7 @@ pub(super) async fn run(context: &Context, client: &Client, args: &RestoreArgs) 
     .await?;
     let result = tokio::select! {
         result = wait(context, client) => result,
-        () = crate::interrupted() => Err(Failure::other("interrupted")),
+        () = crate::signals::interrupted() => Err(Failure::other("interrupted")),
     };
     result.map_err(|failure| Failure::new(Exit::Partial, failure.message).help(CONTINUES))?;
     context.output.object(&plan, || {

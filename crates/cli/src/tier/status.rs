@@ -12,7 +12,7 @@ use crate::{
     columns::{Align, Cell, Column, table},
     context::Context,
     failure::Result,
-    output::Format,
+    format::Format,
     position::TimeFormat,
     units::{bytes, duration, plural},
 };

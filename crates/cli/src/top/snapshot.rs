@@ -8,12 +8,12 @@ use chronik_types::Monotonic;
 
 use crate::{
     cluster,
+    columns::ids,
     context::Context,
     extent,
     failure::Result,
     lag::{self, Ends, PartitionLag, Total},
     sum::{self, Sum},
-    topic::ids,
     units::count,
 };
 

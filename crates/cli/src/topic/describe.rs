@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use super::select::find_one;
 use crate::{
-    columns::{Align, Cell, Column, table},
+    columns::{Align, Cell, Column, ids, table},
     context::Context,
     extent,
     failure::{Failure, Result},
@@ -122,12 +122,6 @@ const GROUP_COLUMNS: [Column<GroupRow>; 3] = [
         cell: |row| Cell::known(row.behind_ms.map(units::duration)),
     },
 ];
-
-/// IDs separated by commas; `-` without any.
-pub(crate) fn ids(ids: &[i32]) -> String {
-    let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
-    if ids.is_empty() { "-".to_owned() } else { ids.join(",") }
-}
 
 pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
     let client = context.client().await?;

@@ -14,10 +14,10 @@ use clap::Args;
 
 use super::{Diagnosis, history::Period, observe};
 use crate::{
+    columns::ids,
     context::Context,
     failure::Result,
     partition::{TopicPart, find},
-    topic::ids,
     units::{parse_duration, plural},
 };
 
