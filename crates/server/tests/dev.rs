@@ -31,11 +31,10 @@ fn check_metrics(admin: &str) {
     let exported: BTreeSet<&str> =
         metrics.lines().filter_map(|line| line.split(['{', ' ']).next()).collect();
     let name = Regex::new(r"\b(chronik|process)_\w+").unwrap();
-    for file in ["grafana/chronik.json", "prometheus/alerts.yml", "../docs/operations.md"] {
+    for file in ["grafana/chronik.json", "prometheus/alerts.yml", "../docs/jmx-metrics.md"] {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../packaging").join(file);
         let text = std::fs::read_to_string(path).unwrap();
-        let text = text.rsplit("## Kafka's JMX metrics").next().unwrap();
-        let used: BTreeSet<&str> = name.find_iter(text).map(|found| found.as_str()).collect();
+        let used: BTreeSet<&str> = name.find_iter(&text).map(|found| found.as_str()).collect();
         let unknown: Vec<_> = used.difference(&exported).collect();
         assert!(!used.is_empty() && unknown.is_empty(), "{file} uses {unknown:?}\n{metrics}");
     }
