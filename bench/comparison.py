@@ -20,23 +20,23 @@ LARGE = Row("large batches, MB/s", "large")
 MEMORY = Row("memory after all loads, MiB", "node", "loaded_mb")
 WRITES = [
     LATENCY,
-    Row("the same, p99, ms", "latency", "p99_ms"),
+    Row("latency at 1,000 records/s, p99, ms", "latency", "p99_ms"),
     Row("Java, 1 partition, MB/s", "java-1"),
-    Row("its write operations per GB", "java-1", "operations_per_gb"),
+    Row("Java, 1 partition, write operations per GB", "java-1", "operations_per_gb"),
     JAVA,
-    Row("its bytes written per byte", "java-24", "bytes_per_byte"),
-    Row("its CPU seconds per GB", "java-24", "cpu_s_per_gb"),
+    Row("Java, 24 partitions, bytes written per byte", "java-24", "bytes_per_byte"),
+    Row("Java, 24 partitions, CPU seconds per GB", "java-24", "cpu_s_per_gb"),
     Row("librdkafka, 6 partitions, MB/s", "librdkafka-6"),
     MANY,
-    Row("its write operations per GB", "librdkafka-2000", "operations_per_gb"),
+    Row("librdkafka, 2,000 partitions, write operations per GB", "librdkafka-2000", "operations_per_gb"),
 ]
 ROWS = {
     "fast": [
         *WRITES,
         LARGE,
-        Row("their CPU seconds per GB", "large", "cpu_s_per_gb"),
+        Row("large batches, CPU seconds per GB", "large", "cpu_s_per_gb"),
         Row("six readers together, MB/s", "readers"),
-        Row("their CPU seconds per GB", "readers", "cpu_s_per_gb"),
+        Row("six readers together, CPU seconds per GB", "readers", "cpu_s_per_gb"),
         Row("memory after the start, MiB", "node", "idle_mb"),
         MEMORY,
         Row("start until ready, s", "node", "ready_s"),
