@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: running nodes do not reach each other"
           description: >-
-            Check firewalls, routes and name resolution between the nodes, in both directions.
+            From each machine, connect to the other node (`nc -vz HOST PORT`). Correct the firewall rule, route or DNS name that fails.
 
       - alert: ChronikNoActiveController
         expr: max by (job) (chronik_problems{kind="no_quorum"}) > 0
@@ -66,7 +66,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: partitions reject records with acks=all"
           description: >-
-            Too few replicas are in sync. Bring back the missing replicas.
+            Too few replicas are in sync. Start the nodes that `chronik partition list --under-replicated` shows as missing.
 
       - alert: ChronikDiskFull
         expr: max by (job) (chronik_problems{kind="disk_full"}) > 0
@@ -84,7 +84,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a disk does not complete writes"
           description: >-
-            Check the disk and the kernel log of the machine. Replace the disk if it does not recover.
+            Look for I/O errors with `dmesg` on the machine. Replace the disk if it does not recover.
 
       - alert: ChronikDirectoryOffline
         expr: max by (job) (chronik_problems{kind="directory_offline"}) > 0
@@ -166,7 +166,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the clocks of the nodes differ"
           description: >-
-            Check the time service (NTP) of the machine. Timestamps, retention, certificates and tokens depend on its clock.
+            Start the time service (NTP) of the machine. Timestamps, retention, certificates and tokens depend on its clock.
 
       - alert: ChronikFileLimit
         expr: max by (job) (chronik_problems{kind="file_limit"}) > 0
@@ -336,7 +336,8 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a mirror does not reach its source"
           description: >-
-            Check the source, the network and the login. If the source is lost, run `chronik mirror failover`.
+            Start the source, or correct its address or login with `chronik mirror alter --from`.
+            If the source is lost, run `chronik mirror failover`.
 
       - alert: ChronikMirrorStopped
         expr: max by (job) (chronik_problems{kind="mirror_stopped"}) > 0
@@ -392,7 +393,8 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: records wait too long for their upload"
           description: >-
-            Check the object store, the limit of the upload rate, and hanging transactions.
+            Correct the errors in `chronik tier status`, and abort the transactions in `chronik transaction list --hanging`.
+            If producers write faster than remote.log.manager.copy.max.bytes.per.second, raise that key.
 
       - alert: ChronikTableStopped
         expr: max by (job) (chronik_problems{kind="table_stopped"}) > 0
@@ -417,7 +419,8 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a table differs from its topic"
           description: >-
-            Records were deleted before the table read them, or the topic has lost records. See `chronik table status`.
+            Records were deleted before the table read them, or the topic has lost records. Produce missing records again
+            from their source. `chronik cluster health` names the table and the other remedies.
 
       - alert: ChronikTableTypeConflict
         expr: max by (job) (chronik_problems{kind="table_type_conflict"}) > 0

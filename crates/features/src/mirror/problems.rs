@@ -10,7 +10,7 @@ use crate::mirror::Mirrors;
 
 kinds! {
     MIRROR_UNREACHABLE: "mirror_unreachable", Warn,
-        "Check the source, the network and the login of the mirror. If the source is lost, fail over \
+        "Start the source, or correct its address or login with `chronik mirror alter --from`. If the source is lost, fail over \
          (docs/migrating.md).";
     MIRROR_STOPPED: "mirror_stopped", Warn,
         "The status of the mirror has the cause and the remedy for each partition.";

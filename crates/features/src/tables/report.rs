@@ -21,13 +21,16 @@ kinds! {
     TABLE_DAMAGED: "table_damaged", Bad,
         "Put the file back, for example from an earlier version in the bucket. The command shows all missing files, and the other remedies.", "chronik table verify";
     TABLE_GAP: "table_gap", Warn,
-        "Check the queries that depend on these rows. The problem ends after a day.", "chronik table status";
+        "If the table lacks records, produce them again from their source. To remove rows that the topic has lost, \
+         run `chronik table rebuild TOPIC`; the new table has only the records that the topic still has. \
+         To accept the difference, do nothing: the problem ends after a day.", "chronik table status";
     TABLE_TYPE_CONFLICT: "table_type_conflict", Warn,
         "Let queries also read the columns that the problem names, and add them to table.accepted.columns. The problem also ends when their rows have left the table.", "chronik table status";
     TABLE_ERROR_ROWS: "table_error_rows", Warn,
         "Follow the steps that the problem names. A rebuilt table has only the records that its topic still has.", "chronik table status";
     TABLE_UNPARTITIONED: "table_unpartitioned", Warn,
-        "Queries are right, but read more files. A new table with another table.partition.by has only the records that its topic still has.", "chronik table status";
+        "Queries are right, but read more files. To accept that, add the column to table.accepted.columns. \
+         Otherwise create the table again with another table.partition.by; the new table has only the records that its topic still has.", "chronik table status";
     TABLE_HISTORY_SHORT: "table_history_short", Notice,
         "Raise table.commit.interval.ms, query less often, or lower table.history.ms.";
 }

@@ -10,9 +10,10 @@ use crate::tier::{Tier, report};
 
 kinds! {
     TIER_UNAVAILABLE: "tier_unavailable", Warn,
-        "Check the object store and the settings of the node for it.", "chronik tier status";
+        "Run this command, and follow the remedy that it prints for the error of the object store.", "chronik tier status";
     TIER_BEHIND: "tier_behind", Warn,
-        "Check the object store, and whether a transaction hangs.", "chronik tier status";
+        "Correct the errors that this command shows. Abort the transactions in `chronik transaction list --hanging`. \
+         If producers write faster than remote.log.manager.copy.max.bytes.per.second, raise that key.", "chronik tier status";
     TIER_DAMAGED: "tier_damaged", Bad,
         "Put the object back, or give up its records.", "chronik tier status";
     TIER_FOREIGN_CATALOG: "tier_foreign_catalog", Bad,

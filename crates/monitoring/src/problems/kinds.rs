@@ -11,7 +11,8 @@ kinds! {
         "Wait if the node is starting or stopping. Otherwise its log output contains the reason.",
         "chronik cluster status";
     NETWORK_PARTITION: "network_partition", Bad,
-        "Check firewalls, routes and name resolution between these nodes, in both directions.";
+        "From each of these machines, connect to the other node (`nc -vz HOST PORT`). Correct the firewall rule, \
+         route or DNS name that fails.";
     NO_QUORUM: "no_quorum", Bad,
         "A majority of the voters must run and reach each other. If they are lost for good, see \
          docs/operations.md#recover-from-a-lost-quorum.",
@@ -27,7 +28,8 @@ kinds! {
          elects the best running replica, and records that only they had are lost.",
         "chronik partition elect --unclean";
     BELOW_MIN_ISR: "below_min_isr", Bad,
-        "Bring back the missing replicas. Writes continue when they have caught up.",
+        "Start the nodes of the missing replicas, or resolve their other problems. Writes continue when the \
+         replicas have caught up.",
         "chronik partition list --under-replicated";
     UNDER_REPLICATED: "under_replicated", Warn,
         "Replicas catch up by themselves when their node is active. Stop no other node until then.",
@@ -39,14 +41,14 @@ kinds! {
         "Enlarge the disk, shorten the retention of large topics, or add a node.",
         "chronik topic list --sort size";
     DISK_STALLED: "disk_stalled", Bad,
-        "Check the disk and the kernel log of the machine. Other replicas take over where enough of them are in \
+        "Look for I/O errors with `dmesg` on the machine. Other replicas take over where enough of them are in \
          sync. If the disk does not recover, replace it (docs/operations.md#a-failed-disk).";
     DIRECTORY_OFFLINE: "directory_offline", Bad,
         "Repair or mount the disk, and restart the node. If it is lost, replace it \
          (docs/operations.md#a-failed-disk).";
     CLOCK_SKEW: "clock_skew", Warn,
-        "Check the time service (NTP) of the machine. Timestamps, retention, certificates and tokens depend on its \
-         clock.";
+        "Start the time service (NTP) of the machine, for example with `timedatectl set-ntp true`. Timestamps, \
+         retention, certificates and tokens depend on its clock.";
     FILE_LIMIT: "file_limit", Warn,
         "Close unneeded clients, or raise the hard limit (LimitNOFILE, ulimit -Hn) and restart the node.";
     FOREIGN_METADATA: "foreign_metadata", Bad,
