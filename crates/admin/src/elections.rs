@@ -40,20 +40,24 @@ pub async fn elect(
             topic_partitions: Some(topics.collect()),
             timeout_ms: client.timeout_ms(),
         };
+
         let reply = client.call_controller(&request).await?;
         let response = reply.decode()?;
         Rejection::check(response.error_code, None)
             .map_err(|rejection| rejection.about("election"))?;
+
         for topic in &response.replica_election_results {
-            results.extend(topic.partition_result.iter().map(|one| {
-                let result = match Rejection::check(one.error_code, one.error_message.as_deref()) {
-                    Err(rejection) if rejection.code == ErrorCode::ElectionNotNeeded => Ok(()),
-                    result => result,
-                };
-                (PartitionName::new(&*topic.topic, one.partition_id), result)
+            results.extend(topic.partition_result.iter().map(|answer| {
+                let result =
+                    match Rejection::check(answer.error_code, answer.error_message.as_deref()) {
+                        Err(rejection) if rejection.code == ErrorCode::ElectionNotNeeded => Ok(()),
+                        result => result,
+                    };
+                (PartitionName::new(&*topic.topic, answer.partition_id), result)
             }));
         }
     }
+
     Ok(results)
 }
 
@@ -64,12 +68,15 @@ pub async fn elect(
 pub async fn elect_preferred(client: &Client) -> Result<Results> {
     let mut partitions = Vec::new();
     for topic in client.metadata(Topics::All).await?.topics {
-        for one in topic.partitions {
-            let preferred = one.replicas.first().copied().filter(|id| one.in_sync.contains(id));
-            if preferred.is_some() && preferred != one.leader {
-                partitions.push(PartitionName::new(topic.name.clone(), one.index));
+        for partition in topic.partitions {
+            // A replica that is in sync has all committed records, so its election loses none.
+            let preferred =
+                partition.replicas.first().copied().filter(|id| partition.in_sync.contains(id));
+            if preferred.is_some() && preferred != partition.leader {
+                partitions.push(PartitionName::new(topic.name.clone(), partition.index));
             }
         }
     }
+
     elect(client, &partitions, Election::Preferred).await
 }

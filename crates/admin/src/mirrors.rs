@@ -144,6 +144,7 @@ fn request<'r>(name: &'r str, action: Action<'r>) -> AlterMirrorRequest<'r> {
         copies_acls: definition.copies_acls.map_or(-1, i8::from),
         ..new(action, &[])
     };
+
     match action {
         Action::Create(definition) => define(AlterMirrorRequest::CREATE, definition),
         Action::Alter(definition) => define(AlterMirrorRequest::ALTER, definition),

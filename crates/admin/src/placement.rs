@@ -85,22 +85,26 @@ impl Placement {
         // In this order, a move that ends meanwhile still has its destination.
         let ongoing = reassignments::ongoing(client).await?;
         let metadata = client.metadata(Topics::All).await?;
+
         let mut sizes = HashMap::new();
         let mut free_bytes = HashMap::new();
         for broker in &metadata.brokers {
             let Ok(directories) = sizes::of_broker(client, broker.id).await else { continue };
             let floor = (directories.disk_total_bytes.unwrap_or(i64::MAX) / 8).min(FREE_BYTES_MIN);
-            free_bytes.extend(directories.disk_free_bytes.map(|free| (broker.id, free - floor)));
+            if let Some(free) = directories.disk_free_bytes {
+                free_bytes.insert(broker.id, free - floor);
+            }
             for (name, bytes) in directories.replicas {
                 let size: &mut i64 = sizes.entry(name).or_default();
                 *size = bytes.max(*size);
             }
         }
+
         let mut placement = Self::new(metadata, ongoing, &sizes);
         placement.free_bytes = free_bytes;
         let minimums = reassignments::min_in_sync(client, &placement.assignments).await?;
-        for (one, partition) in placement.assignments.iter().zip(&mut placement.partitions) {
-            partition.is_fixed |= one.has_fewer_replicas_than(&minimums);
+        for (assignment, partition) in placement.assignments.iter().zip(&mut placement.partitions) {
+            partition.is_fixed |= assignment.has_fewer_replicas_than(&minimums);
         }
         Ok(placement)
     }
@@ -121,18 +125,17 @@ impl Placement {
                 let from = partition.replicas.clone();
                 let to = partition.replicas.clone();
                 let assignment = moving.unwrap_or(Reassignment { name, from, to });
+
                 let replicas = assignment.to.clone();
                 let mut out_of_sync = replicas.clone();
                 out_of_sync.retain(|id| !partition.in_sync.contains(id));
-                let topic = number;
-                let replica_count = None;
                 partitions.push(Partition {
-                    topic,
+                    topic: number,
                     replicas,
                     out_of_sync,
                     bytes,
                     is_fixed,
-                    replica_count,
+                    replica_count: None,
                 });
                 assignments.push(assignment);
             }
@@ -158,17 +161,18 @@ impl Placement {
             .metadata
             .brokers
             .iter()
-            .filter(|one| leaving.as_ref().is_none_or(|leaving| leaving.id != one.id));
-        let active = others.map(|one| Broker {
-            id: one.id,
-            rack: one.rack.clone(),
-            state: if self.has_space(one.id) { State::Active } else { State::Absent },
+            .filter(|broker| leaving.as_ref().is_none_or(|leaving| leaving.id != broker.id));
+        let active = others.map(|broker| Broker {
+            id: broker.id,
+            rack: broker.rack.clone(),
+            state: if self.has_space(broker.id) { State::Active } else { State::Absent },
         });
         let brokers: Vec<_> = active.chain(leaving.clone()).collect();
+
         let mut assignments = self.assignments.clone();
-        for one in chronik_planner::plan(&brokers, partitions, goal) {
-            if let Some(assignment) = assignments.get_mut(one.partition) {
-                assignment.to = one.replicas;
+        for planned in chronik_planner::plan(&brokers, partitions, goal) {
+            if let Some(assignment) = assignments.get_mut(planned.partition) {
+                assignment.to = planned.replicas;
             }
         }
         assignments
@@ -183,7 +187,7 @@ impl Placement {
         planned
             .zip(&self.assignments)
             .filter(|(_, now)| has_node(now))
-            .map(|(one, _)| one)
+            .map(|(assignment, _)| assignment)
             .collect()
     }
 
@@ -191,13 +195,13 @@ impl Placement {
     #[must_use]
     pub fn resize(&self, topics: &[&str], count: usize) -> Vec<Reassignment> {
         let selected = HashSet::<&str>::from_iter(topics.iter().copied());
-        let is_selected = |one: &Reassignment| selected.contains(&*one.name.topic);
+        let is_selected = |assignment: &Reassignment| selected.contains(&*assignment.name.topic);
         let mut partitions = self.partitions.clone();
-        for (partition, one) in partitions.iter_mut().zip(&self.assignments) {
-            partition.replica_count = is_selected(one).then_some(count);
+        for (partition, assignment) in partitions.iter_mut().zip(&self.assignments) {
+            partition.replica_count = is_selected(assignment).then_some(count);
         }
         let mut moves = self.plan(None, &partitions, Goal::Required);
-        moves.retain(|one| is_selected(one) && one.from != one.to);
+        moves.retain(|assignment| is_selected(assignment) && assignment.from != assignment.to);
         moves
     }
 
@@ -210,28 +214,34 @@ impl Placement {
         for broker in &self.metadata.brokers {
             nodes.entry(broker.id).or_default().rack.clone_from(&broker.rack);
         }
+
         let mut moves = Vec::new();
         let mut copies = 0;
         let mut copied_bytes = 0_i64;
         let mut leader_changes = 0;
         let states = self.metadata.topics.iter().flat_map(|topic| &topic.partitions);
-        for ((one, partition), state) in planned.into_iter().zip(&self.partitions).zip(states) {
+        for ((assignment, partition), state) in
+            planned.into_iter().zip(&self.partitions).zip(states)
+        {
             let bytes = i64::try_from(partition.bytes).unwrap_or(i64::MAX);
             let can_lead = |id: &i32| state.in_sync.contains(id) || !state.replicas.contains(id);
-            let leader = one.to.first().copied().filter(can_lead).or(state.leader);
-            for id in &one.from {
+            let leader = assignment.to.first().copied().filter(can_lead).or(state.leader);
+            for id in &assignment.from {
                 nodes.entry(*id).or_default().before.add(state.leader == Some(*id), bytes);
             }
-            for id in &one.to {
+            for id in &assignment.to {
                 nodes.entry(*id).or_default().after.add(leader == Some(*id), bytes);
             }
+
             leader_changes += usize::from(leader != state.leader);
-            if one.to != partition.replicas {
-                copies += one.copies().count();
-                copied_bytes = one.copies().fold(copied_bytes, |sum, _| sum.saturating_add(bytes));
-                moves.push(one);
+            if assignment.to != partition.replicas {
+                copies += assignment.copies().count();
+                copied_bytes =
+                    assignment.copies().fold(copied_bytes, |sum, _| sum.saturating_add(bytes));
+                moves.push(assignment);
             }
         }
+
         let nodes: Vec<_> =
             nodes.into_iter().map(|(node, share)| NodeShare { node, ..share }).collect();
         let obstacle = nodes.iter().find_map(|share| self.obstacle(share));
@@ -250,14 +260,17 @@ impl Placement {
         let node = share.node;
         if self.metadata.broker(node).is_none() {
             return Some(format!(
-                "node {node} has replicas but is not active; start it, or move them with `chronik cluster drain {node}`"
+                "node {node} has replicas but is not active; start it, or move them with \
+                 `chronik cluster drain {node}`"
             ));
         }
         if !self.has_space(node) {
             return Some(format!(
-                "the disk of node {node} is full; free some space, or use `chronik cluster drain {node}`"
+                "the disk of node {node} is full; free some space, or use \
+                 `chronik cluster drain {node}`"
             ));
         }
+
         let growth = share.after.bytes - share.before.bytes;
         let free = *self.free_bytes.get(&node)?;
         (growth > free).then(|| {

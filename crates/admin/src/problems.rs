@@ -96,7 +96,7 @@ impl Problem {
 /// The nodes that do not respond.
 #[must_use]
 pub fn down_nodes(problems: &[Problem]) -> Vec<i32> {
-    problems.iter().filter(|one| one.kind == NODE_DOWN).flat_map(Problem::nodes).collect()
+    problems.iter().filter(|problem| problem.kind == NODE_DOWN).flat_map(Problem::nodes).collect()
 }
 
 /// The problems that a node reports, or else those that the metadata shows.
@@ -125,6 +125,7 @@ pub async fn reported(client: &Client) -> Result<Option<Vec<Problem>>> {
         }
         outcome => return outcome,
     }
+
     // During an upgrade, another node can have the list.
     for broker in client.metadata(Topics::None).await?.brokers {
         if let Ok(connection) = client.broker(broker.id).await
@@ -163,8 +164,14 @@ impl<'t> Symptoms<'t> {
     #[must_use]
     pub fn of(status: &'t Status) -> Self {
         let topics = |is_offline: bool| {
-            let is_counted = |one: &&UnhealthyPartition| one.leader.is_none() == is_offline;
-            status.unhealthy.iter().filter(is_counted).map(|one| (one.topic.as_str(), 1)).collect()
+            let is_counted =
+                |partition: &&UnhealthyPartition| partition.leader.is_none() == is_offline;
+            status
+                .unhealthy
+                .iter()
+                .filter(is_counted)
+                .map(|partition| (partition.topic.as_str(), 1))
+                .collect()
         };
         let inactive = status.nodes.iter().filter(|node| !node.is_active());
         Self {
@@ -190,12 +197,14 @@ impl<'t> Symptoms<'t> {
             command: Some(format!("chronik {command}")),
             cause: None,
         };
+
         let mut problems = Vec::new();
         if !self.has_leader {
             let text = "The metadata quorum has no leader.".to_owned();
             let remedy = "A majority of the voters must run and reach each other.";
             problems.push(new(NO_QUORUM, Severity::Bad, text, remedy, "cluster status"));
         }
+
         problems.extend(self.inactive.iter().map(|node| {
             let text = format!("Node {node} is not active.");
             let remedy = "Start the node.";
@@ -204,6 +213,7 @@ impl<'t> Symptoms<'t> {
             let objects = vec![format!("node/{node}")];
             Problem { id, objects, ..problem }
         }));
+
         for (topics, kind, severity, state) in [
             (
                 &self.offline,
@@ -218,7 +228,11 @@ impl<'t> Symptoms<'t> {
                 "a replica that is not in sync",
             ),
         ] {
-            let count = topics.iter().map(|(_, count)| count).sum();
+            let count: usize = topics.iter().map(|(_, count)| count).sum();
+            if count == 0 {
+                continue;
+            }
+
             let verb = if count == 1 { "has" } else { "have" };
             let text = format!("{} {verb} {state}.", plural(count, "partition"));
             let remedy = "Start the nodes of the missing replicas.";
@@ -227,7 +241,7 @@ impl<'t> Symptoms<'t> {
                 topics.iter().map(|(name, _)| format!("topic/{name}")).collect();
             let topic_count = names.len();
             let objects = names.into_iter().collect();
-            problems.extend((count > 0).then_some(Problem { topic_count, objects, ..problem }));
+            problems.push(Problem { topic_count, objects, ..problem });
         }
         problems
     }

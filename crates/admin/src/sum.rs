@@ -14,8 +14,13 @@ pub struct Sum {
 impl FromIterator<Option<i64>> for Sum {
     fn from_iter<I: IntoIterator<Item = Option<i64>>>(figures: I) -> Self {
         let mut unknown = 0;
-        let known = figures.into_iter().inspect(|figure| unknown += usize::from(figure.is_none()));
-        let sum = known.flatten().reduce(i64::saturating_add);
+        let mut sum: Option<i64> = None;
+        for figure in figures {
+            match figure {
+                Some(figure) => sum = Some(sum.unwrap_or(0).saturating_add(figure)),
+                None => unknown += 1,
+            }
+        }
         Self { value: sum.filter(|sum| *sum > 0 || unknown == 0), unknown }
     }
 }

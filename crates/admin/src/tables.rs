@@ -101,9 +101,9 @@ impl TableStatus {
             *table;
         let columns = table.columns.as_ref().map(|all| {
             all.iter()
-                .map(|one| TableColumn {
-                    name: one.name.to_string(),
-                    column_type: one.column_type.to_string(),
+                .map(|column| TableColumn {
+                    name: column.name.to_string(),
+                    column_type: column.column_type.to_string(),
                 })
                 .collect()
         });

@@ -38,15 +38,17 @@ pub fn parse(text: &str) -> Result<u64, String> {
 /// See [`chronik_client::Error`].
 pub async fn set(client: &Client, moves: &[Reassignment], rate: u64) -> Result<()> {
     let mut all = reassignments::ongoing(client).await?;
-    all.extend(moves.iter().map(|one| (one.name.clone(), one.clone())));
+    all.extend(moves.iter().map(|moving| (moving.name.clone(), moving.clone())));
+
     let mut brokers = BTreeSet::new();
     let mut topics: BTreeMap<&str, [Vec<(i32, i32)>; 2]> = BTreeMap::new();
-    for one in all.values().filter(|one| one.copies().next().is_some()) {
-        brokers.extend(one.from.iter().chain(&one.to).copied());
-        let [senders, receivers] = topics.entry(&one.name.topic).or_default();
-        senders.extend(one.from.iter().map(|id| (one.name.partition, *id)));
-        receivers.extend(one.copies().map(|id| (one.name.partition, id)));
+    for moving in all.values().filter(|moving| moving.copies().next().is_some()) {
+        brokers.extend(moving.from.iter().chain(&moving.to).copied());
+        let [senders, receivers] = topics.entry(&moving.name.topic).or_default();
+        senders.extend(moving.from.iter().map(|id| (moving.name.partition, *id)));
+        receivers.extend(moving.copies().map(|id| (moving.name.partition, id)));
     }
+
     let rates = RATE_KEYS.map(|key| (key.to_owned(), Some(rate.to_string())));
     // A broker that is not active cannot be configured.
     for broker in client.metadata(Topics::None).await?.brokers {
@@ -54,6 +56,7 @@ pub async fn set(client: &Client, moves: &[Reassignment], rate: u64) -> Result<(
             settings::alter(client, &Target::Broker(broker.id), &rates, false).await?;
         }
     }
+
     let topic = |(name, lists): (&str, [Vec<_>; 2])| {
         let change = |(key, mut list): (&str, Vec<_>)| {
             list.sort_unstable();
@@ -72,6 +75,7 @@ pub async fn clear(client: &Client) -> Result<bool> {
     if !reassignments::ongoing(client).await?.is_empty() {
         return Ok(false);
     }
+
     let metadata = client.metadata(Topics::All).await?;
     let removal = |keys: [&str; 2]| Changes::from(keys.map(|key| (key.to_owned(), None)));
     let names = metadata.topics.iter().map(|topic| &*topic.name);
@@ -80,6 +84,7 @@ pub async fn clear(client: &Client) -> Result<bool> {
     if topics.is_empty() {
         return Ok(false);
     }
+
     // The brokers come first, because the topics show that something is left to remove.
     for broker in &metadata.brokers {
         settings::alter(client, &Target::Broker(broker.id), &removal(RATE_KEYS), false).await?;

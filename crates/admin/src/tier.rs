@@ -273,21 +273,31 @@ impl Catalog {
 impl Topic {
     fn new(name: String, mode: String, mut partitions: Vec<Partition>, count: usize) -> Self {
         // During a change of the leader, two brokers can describe a partition.
-        partitions.sort_by_key(|one| (one.index, std::cmp::Reverse((one.tier_end, one.log_end))));
-        partitions.dedup_by_key(|one| one.index);
+        partitions.sort_by_key(|partition| {
+            (partition.index, std::cmp::Reverse((partition.tier_end, partition.log_end)))
+        });
+        partitions.dedup_by_key(|partition| partition.index);
+
         let sum = |bytes: fn(&Partition) -> i64| {
             let total = partitions.iter().map(bytes).fold(0, i64::saturating_add);
             (partitions.len() >= count.max(1)).then_some(total)
         };
         let usage = Usage {
             mode,
-            local_bytes: sum(|one| one.local_bytes),
-            remote_bytes: sum(|one| one.remote_bytes),
-            pending_bytes: sum(|one| one.pending_bytes),
+            local_bytes: sum(|partition| partition.local_bytes),
+            remote_bytes: sum(|partition| partition.remote_bytes),
+            pending_bytes: sum(|partition| partition.pending_bytes),
         };
+
         let listed = partitions.last().and_then(|last| usize::try_from(last.index).ok());
         let partition_count = count.max(listed.map_or(0, |index| index + 1));
         Self { name, usage, partition_count, partitions }
+    }
+
+    /// `None` if no broker has described the partition.
+    fn leader_of(&self, index: i32) -> Option<i32> {
+        let partition = self.partitions.iter().find(|partition| partition.index == index)?;
+        Some(partition.leader)
     }
 }
 
@@ -295,19 +305,19 @@ impl Status {
     /// The view of one broker.
     fn new(node: i32, response: &DescribeTierResponse<'_>) -> Self {
         let topics = response.topics.iter().map(|topic| {
-            let partitions = topic.partitions.iter().map(|one| Partition {
-                index: one.index,
+            let partitions = topic.partitions.iter().map(|partition| Partition {
+                index: partition.index,
                 leader: node,
-                log_start: one.log_start,
-                tier_end: one.tier_end,
-                local_start: one.local_start,
-                log_end: one.log_end,
-                local_bytes: one.local_bytes,
-                remote_bytes: one.remote_bytes,
-                pending_bytes: one.pending_bytes,
-                pending_ms: one.pending_ms,
-                uploads_again: one.uploads_again,
-                uploading_bytes: one.uploading_bytes,
+                log_start: partition.log_start,
+                tier_end: partition.tier_end,
+                local_start: partition.local_start,
+                log_end: partition.log_end,
+                local_bytes: partition.local_bytes,
+                remote_bytes: partition.remote_bytes,
+                pending_bytes: partition.pending_bytes,
+                pending_ms: partition.pending_ms,
+                uploads_again: partition.uploads_again,
+                uploading_bytes: partition.uploading_bytes,
             });
             let count = usize::try_from(topic.partition_count).unwrap_or(0);
             Topic::new(topic.name.to_string(), topic.mode.to_string(), partitions.collect(), count)
@@ -334,19 +344,21 @@ impl Status {
     fn merge(views: Vec<Self>, causes: Vec<Cause>, count: impl Fn(&str) -> usize) -> Self {
         // A restore is done when all brokers know it.
         let restores = views.iter().map(|view| view.restore.as_ref());
-        let restore = restores.min_by_key(|one| one.map(Restore::is_done)).flatten().cloned();
+        let restore =
+            restores.min_by_key(|restore| restore.map(Restore::is_done)).flatten().cloned();
         let loaded =
             views.iter().flat_map(|view| &view.restore).map(|restore| restore.loaded_bytes);
         let loaded_bytes = loaded.fold(0, i64::saturating_add);
         let restore = restore.map(|restore| Restore { loaded_bytes, ..restore });
-        let mut all = Self { restore, causes, ..Self::default() };
+
+        let mut merged = Self { restore, causes, ..Self::default() };
         let mut topics = BTreeMap::new();
         for view in views {
-            all.url = all.url.or(view.url);
-            all.backup |= view.backup;
-            all.newest_catalog_ms = all.newest_catalog_ms.max(view.newest_catalog_ms);
-            all.causes.extend(view.causes);
-            all.not_backed_up.extend(view.not_backed_up);
+            merged.url = merged.url.or(view.url);
+            merged.backup |= view.backup;
+            merged.newest_catalog_ms = merged.newest_catalog_ms.max(view.newest_catalog_ms);
+            merged.causes.extend(view.causes);
+            merged.not_backed_up.extend(view.not_backed_up);
             for Topic { name, usage, partitions, partition_count } in view.topics {
                 let (_, known, reported) =
                     topics.entry(name).or_insert((usage.mode, Vec::new(), 0));
@@ -354,13 +366,14 @@ impl Status {
                 *reported = partition_count.max(*reported);
             }
         }
-        all.causes.sort_by(|a, b| a.kind.cmp(&b.kind));
+        merged.causes.sort_by(|a, b| a.kind.cmp(&b.kind));
+
         for (name, (mode, partitions, reported)) in topics {
             // The metadata lacks the topics that the user may not describe, and older nodes report no number.
             let count = count(&name).max(reported);
-            all.topics.push(Topic::new(name, mode, partitions, count));
+            merged.topics.push(Topic::new(name, mode, partitions, count));
         }
-        all
+        merged
     }
 }
 
@@ -380,6 +393,7 @@ pub async fn status(client: &Client, topics: Option<&[&str]>) -> Result<Status> 
         describe(&client.broker(node).await?, request, Duration::ZERO, read).await
     };
     let calls: Vec<_> = metadata.brokers.iter().map(|broker| ask(broker.id)).collect();
+
     let mut views = Vec::new();
     let mut causes = Vec::new();
     let mut failure = None;
@@ -392,7 +406,10 @@ pub async fn status(client: &Client, topics: Option<&[&str]>) -> Result<Status> 
             }
         }
     }
-    if let Some(error) = failure.filter(|_| views.is_empty()) {
+
+    if views.is_empty()
+        && let Some(error) = failure
+    {
         return Err(error);
     }
     let count = |name: &str| metadata.topic(name).map_or(0, |topic| topic.partitions.len());
@@ -408,9 +425,12 @@ pub async fn usage(client: &Client, topic: &str) -> Option<Usage> {
 /// cases of [`usage`].
 pub async fn tiered_bytes(client: &Client) -> BTreeMap<String, Option<i64>> {
     let has_store = status(client, Some(&[])).await.is_ok_and(|status| status.url.is_some());
-    let status = if has_store { status(client, None).await.ok() } else { None };
-    let topics = status.into_iter().flat_map(|status| status.topics);
-    let tiered = topics.filter(|topic| topic.usage.mode == "tiered");
+    if !has_store {
+        return BTreeMap::new();
+    }
+    let Ok(status) = status(client, None).await else { return BTreeMap::new() };
+
+    let tiered = status.topics.into_iter().filter(|topic| topic.usage.mode == "tiered");
     let whole = |usage: &Usage| Some(usage.remote_bytes?.saturating_add(usage.pending_bytes?));
     tiered.map(|topic| (topic.name, whole(&topic.usage))).collect()
 }
@@ -440,10 +460,10 @@ pub async fn probe(client: &Client, broker: i32) -> Result<Probe> {
     let request =
         DescribeTierRequest { topics: Some(Vec::new()), probes: true, ..Default::default() };
     let read = |response: &DescribeTierResponse<'_>| {
-        let failures = response.probes.iter().filter_map(|one| {
-            let operation = one.operation.to_string();
-            let error = one.error.as_ref()?.to_string();
-            Some(ProbeFailure { operation, error, is_denied: one.is_denied })
+        let failures = response.probes.iter().filter_map(|probe| {
+            let operation = probe.operation.to_string();
+            let error = probe.error.as_ref()?.to_string();
+            Some(ProbeFailure { operation, error, is_denied: probe.is_denied })
         });
         Probe { url: response.url.to_string(), failures: failures.collect() }
     };
@@ -466,8 +486,9 @@ pub async fn verify(
     for topic in topics {
         for partition in (0..).take(topic.partition_count) {
             // The leader repairs the damage that it has found.
-            let leader =
-                topic.partitions.iter().find(|one| one.index == partition).map(|one| one.leader);
+            let leader = topic.leader_of(partition);
+
+            // Each response says where the check continues; a negative number ends it.
             let mut from = 0;
             while from >= 0 {
                 progress(result.partitions, total);
@@ -482,7 +503,9 @@ pub async fn verify(
                 let read = |response: &AlterTierResponse<'_>| {
                     result.objects = result.objects.saturating_add(response.objects);
                     result.bytes = result.bytes.saturating_add(response.bytes);
-                    result.faults.extend(response.faults.iter().map(|one| Cause::new(None, one)));
+                    result
+                        .faults
+                        .extend(response.faults.iter().map(|fault| Cause::new(None, fault)));
                     response.next
                 };
                 from = alter(client, leader, &request, read).await?;
@@ -525,7 +548,7 @@ pub async fn restore(
         topics: response.topics,
         partitions: response.partitions,
         empty_topics: response.empty_topics.iter().map(ToString::to_string).collect(),
-        faults: response.faults.iter().map(|one| Cause::new(None, one)).collect(),
+        faults: response.faults.iter().map(|fault| Cause::new(None, fault)).collect(),
     };
 
     // The check runs in one broker.
@@ -578,16 +601,16 @@ async fn send_give_up(
 ) -> Result<Vec<LostOffsets>> {
     let name = &topic.name;
     let partition = request.partition;
-    let leader = topic.partitions.iter().find(|one| one.index == partition).map(|one| one.leader);
-    let leader = leader.ok_or_else(|| {
+    let leader = topic.leader_of(partition).ok_or_else(|| {
         Rejection::from(ErrorCode::LeaderNotAvailable).about(format!("{name}-{partition}"))
     })?;
+
     let read = |response: &AlterTierResponse<'_>| {
-        let lost = |one: &TierCause<'_>| LostOffsets {
+        let lost = |fault: &TierCause<'_>| LostOffsets {
             topic: name.clone(),
             partition,
-            first: one.first_offset,
-            last: one.end_offset - 1,
+            first: fault.first_offset,
+            last: fault.end_offset - 1,
         };
         response.faults.iter().map(lost).collect()
     };

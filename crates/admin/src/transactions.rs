@@ -73,9 +73,10 @@ pub async fn list(client: &Client, with_ended: bool) -> Result<Vec<Transaction>>
     let state_filters = if with_ended { Vec::new() } else { OPEN.map(Cow::from).to_vec() };
     let request = ListTransactionsRequest { state_filters, ..Default::default() };
     let mut listed = matching(client, &request).await?;
-    listed.retain(|one| with_ended || OPEN.contains(&one.state.as_str()));
-    listed
-        .sort_by_cached_key(|one| (one.start_ms.unwrap_or(i64::MAX), one.transactional_id.clone()));
+    listed.retain(|transaction| with_ended || OPEN.contains(&transaction.state.as_str()));
+    listed.sort_by_cached_key(|transaction| {
+        (transaction.start_ms.unwrap_or(i64::MAX), transaction.transactional_id.clone())
+    });
     Ok(listed)
 }
 
@@ -90,9 +91,10 @@ async fn matching(
         let about =
             |rejection: Rejection| rejection.about(format!("transactions of broker {broker}"));
         Rejection::check(response.error_code, None).map_err(about)?;
+
         let mut listed = Vec::new();
         for part in response.transaction_states.chunks(IDS_AT_ONCE) {
-            let ids = part.iter().map(|one| &*one.transactional_id).collect();
+            let ids = part.iter().map(|transaction| &*transaction.transactional_id).collect();
             for described in describe_at(&connection, broker, ids).await? {
                 match described {
                     Err(rejection) if rejection.code == ErrorCode::TransactionalIdNotFound => {}
@@ -114,6 +116,7 @@ async fn coordinators(client: &Client) -> Result<Vec<i32>> {
     if topic.is_some_and(|topic| topic.error == ErrorCode::UnknownTopicOrPartition) {
         return Ok(Vec::new());
     }
+
     let mut partitions = topic.iter().flat_map(|topic| &topic.partitions);
     if let Some(offline) = partitions.find(|partition| partition.leader.is_none()) {
         let about = format!("transactions in {TRANSACTION_STATE}-{}", offline.index);

@@ -27,7 +27,7 @@ fn work(member: &MemberLag) -> [BTreeSet<String>; 2] {
     };
     match (&member.tasks, &member.target) {
         (Some(tasks), _) => {
-            [&tasks.current, &tasks.target].map(|one| one.active.iter().cloned().collect())
+            [&tasks.current, &tasks.target].map(|side| side.active.iter().cloned().collect())
         }
         (None, Some(target)) => [partitions(&member.assignment), partitions(target)],
         (None, None) => Default::default(),
@@ -42,12 +42,14 @@ fn not_revoked(group: &Description) -> Option<Finding> {
     for [current, target] in group.members.iter().filter(has_epoch).map(work) {
         awaited.extend(target.difference(&current).cloned());
     }
+
     let is_late =
         |member: &&MemberLag| member.epoch.is_some_and(|own| (0..target_epoch).contains(&own));
     let late: Vec<_> = group.members.iter().filter(is_late).collect();
     if late.is_empty() || awaited.is_empty() {
         return None;
     }
+
     let things = if group.topology.is_some() { "tasks" } else { "partitions" };
     let verb = by_count(late.len(), "has", "have");
     let text = format!("{} {verb} not revoked {things} that other members wait for.", names(&late));
@@ -62,15 +64,17 @@ fn not_revoked(group: &Description) -> Option<Finding> {
 fn away(group: &Description) -> Option<Finding> {
     let is_away = |member: &&MemberLag| member.epoch == Some(AWAY_EPOCH);
     let away: Vec<_> = group.members.iter().filter(is_away).collect();
+    if away.is_empty() {
+        return None;
+    }
+
     let ids = away.iter().map(|member| member.instance_id.clone().unwrap_or_default());
     let members = by_count(away.len(), "member", "members");
     let verb = by_count(away.len(), "has", "have");
-    (!away.is_empty()).then(|| {
-        let evidence = "The partitions of a static member are not read until it returns or its \
-                        session expires.";
-        Finding::new(format!("The static {members} {} {verb} left.", enumerate(ids)))
-            .evidence(evidence.to_owned())
-    })
+    let text = format!("The static {members} {} {verb} left.", enumerate(ids));
+    let evidence =
+        "The partitions of a static member are not read until it returns or its session expires.";
+    Some(Finding::new(text).evidence(evidence.to_owned()))
 }
 
 fn old_topology(group: &Description) -> Option<Finding> {

@@ -13,34 +13,37 @@ pub const QUEUE_CHECKS: &[&str] = &["dead letters", "lock windows", "retries"];
 #[must_use]
 pub fn findings_of_queue(group: &str, queue: &Queue) -> Vec<Finding> {
     let names = |is_selected: fn(&QueuePartition) -> bool| {
-        let selected = queue.partitions.iter().filter(|one| is_selected(one));
+        let selected = queue.partitions.iter().filter(|state| is_selected(state));
         let names: Vec<_> =
-            selected.map(|one| format!("{}-{}", one.topic, one.partition)).collect();
+            selected.map(|state| format!("{}-{}", state.topic, state.partition)).collect();
         (!names.is_empty()).then(|| enumerate(names.into_iter()))
     };
     let records =
         |count: Option<i64>| plural(usize::try_from(count.unwrap_or(0)).unwrap_or(0), "record");
     let target = format!("group/{group}");
+
     let mut findings = Vec::new();
-    let error = queue.partitions.iter().find_map(|one| one.dead_letter_error.as_ref());
-    if let (Some(names), Some(error)) = (names(|one| one.dead_letter_error.is_some()), error) {
+    let error = queue.partitions.iter().find_map(|state| state.dead_letter_error.as_ref());
+    if let (Some(names), Some(error)) = (names(|state| state.dead_letter_error.is_some()), error) {
         let finding = Finding::new(format!("Dead letters of {names} cannot be written."));
         let evidence = format!("The last attempt failed: {}.", error.trim_end_matches('.'));
         findings.push(finding.evidence(evidence).command(&["events", "--about", &target]));
     }
-    if let Some(names) = names(|one| one.is_window_full && one.records.waiting > Some(0)) {
+
+    if let Some(names) = names(|state| state.is_window_full && state.records.waiting > Some(0)) {
         let text =
             format!("New records of {names} are not delivered, because the lock window is full.");
         let evidence = format!(
-            "The members have locked {}. The window has share.partition.max.record.locks offsets, and \
-             moves when its oldest record is done.",
+            "The members have locked {}. The window has share.partition.max.record.locks \
+             offsets, and moves when its oldest record is done.",
             records(queue.total.in_flight)
         );
         let key = "share.partition.max.record.locks";
         findings
             .push(Finding::new(text).evidence(evidence).command(&["config", "get", &target, key]));
     }
-    if let Some(names) = names(|one| one.records.retried > Some(0)) {
+
+    if let Some(names) = names(|state| state.records.retried > Some(0)) {
         let text = format!("The group retries {} of {names}.", records(queue.total.retried));
         let evidence = "A member released them or ended, or its work took longer than \
                         share.record.lock.duration.ms.";

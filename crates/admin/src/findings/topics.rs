@@ -27,9 +27,10 @@ pub async fn findings_of_topics(client: &Client, group: &Description) -> Result<
     let subscribed = group.members.iter().flat_map(|member| &member.topics);
     let sources: BTreeSet<&String> =
         subscribed.chain(parts().flat_map(|part| &part.source_topics)).collect();
-    let internal =
-        parts().flat_map(|one| one.repartition_source_topics.iter().chain(&one.changelog_topics));
+    let internal = parts()
+        .flat_map(|part| part.repartition_source_topics.iter().chain(&part.changelog_topics));
     let internal: BTreeSet<&String> = internal.collect();
+
     let mut findings = Vec::new();
     if !group.members.is_empty() && group.group_type() != GroupType::Classic {
         let names: Vec<&str> = sources.union(&internal).map(|name| name.as_str()).collect();
@@ -40,6 +41,7 @@ pub async fn findings_of_topics(client: &Client, group: &Description) -> Result<
             &missing(&metadata, internal),
         ));
     }
+
     if group.group_type() == GroupType::Share {
         findings.extend(dead_letter_topic(client, &group.group).await?);
     }
@@ -61,6 +63,7 @@ fn missing_topics(group: &Description, sources: &[&str], internal: &[&str]) -> O
         Finding::new(format!("The {kind} {topics} {names} {verb} not exist."))
     };
     let is_streams = group.group_type() == GroupType::Streams;
+
     // Internal topics are created only when all sources exist.
     if let Some(first) = sources.first() {
         let finding = match is_streams {
@@ -70,11 +73,14 @@ fn missing_topics(group: &Description, sources: &[&str], internal: &[&str]) -> O
         };
         return Some(finding.command(&["topic", "create", first]));
     }
+
     if !internal.is_empty() {
-        let evidence = "The cluster creates internal topics if the members may create them and it has \
-                        enough brokers for their replicas. The log output of the members has the reason.";
+        let evidence = "The cluster creates internal topics if the members may create them and \
+                        it has enough brokers for their replicas. The log output of the members \
+                        has the reason.";
         return Some(sentence("internal", internal).evidence(evidence.to_owned()));
     }
+
     (group.state == NOT_READY).then(|| {
         let text = "The members get no tasks, because the topics do not fit the topology.";
         let evidence = "Topics are missing, or those that are joined have different numbers of \
@@ -91,6 +97,7 @@ async fn dead_letter_topic(client: &Client, group: &str) -> Result<Option<Findin
     };
     let topic = value(Target::Group(group.to_owned()), DEAD_LETTER_TOPIC).await?;
     let Some(topic) = topic.ok().flatten().filter(|name| !name.is_empty()) else { return Ok(None) };
+
     let accept = format!("{ACCEPTS_DEAD_LETTERS}=true");
     Ok(match value(Target::Topic(topic.clone()), ACCEPTS_DEAD_LETTERS).await? {
         Ok(Some(value)) if value.eq_ignore_ascii_case("false") => Some(
@@ -101,8 +108,9 @@ async fn dead_letter_topic(client: &Client, group: &str) -> Result<Option<Findin
                 .command(&["config", "set", &format!("topic/{topic}"), &accept]),
         ),
         Err(rejection) if rejection.code == ErrorCode::UnknownTopicOrPartition => {
-            let evidence = "Records that are rejected or run out of attempts are dropped, unless the \
-                            brokers have errors.deadletterqueue.auto.create.topics.enable=true.";
+            let evidence = "Records that are rejected or run out of attempts are dropped, \
+                            unless the brokers have \
+                            errors.deadletterqueue.auto.create.topics.enable=true.";
             let finding = Finding::new(format!("The dead-letter topic {topic} does not exist."));
             Some(
                 finding

@@ -175,8 +175,8 @@ impl Description {
     pub fn new(id: &str, group: Group, lags: Vec<PartitionLag>) -> Self {
         let total = Total::of(&lags);
         let mut topics: BTreeMap<&str, Vec<&PartitionLag>> = BTreeMap::new();
-        for one in &lags {
-            topics.entry(&one.topic).or_default().push(one);
+        for lag in &lags {
+            topics.entry(&lag.topic).or_default().push(lag);
         }
         let topics = topics.into_iter().map(|(topic, lags)| {
             let partitions = lags.len();
@@ -184,7 +184,8 @@ impl Description {
             TopicLag { topic: topic.to_owned(), partitions, lag, unknown_partitions, behind_ms }
         });
         let topics = topics.collect();
-        let by_name: HashMap<_, _> = lags.iter().map(|one| (one.name(), one)).collect();
+
+        let by_name: HashMap<_, _> = lags.iter().map(|lag| (lag.name(), lag)).collect();
         let mut readers: HashMap<&PartitionName, Vec<&str>> = HashMap::new();
         let mut members = Vec::with_capacity(group.members.len());
         for member in &group.members {
@@ -195,11 +196,13 @@ impl Description {
             members.push(MemberLag::new(member, Total::of(own)));
         }
         members.sort_by(|a, b| (&a.client_id, &a.member).cmp(&(&b.client_id, &b.member)));
+
         let partitions = lags.into_iter().map(|lag| {
             let readers = readers.get(&lag.name()).map(Vec::as_slice).unwrap_or_default();
             let member = if let [only] = readers { Some((*only).to_owned()) } else { None };
             AssignedLag { lag, member, members: readers.len() }
         });
+
         Self {
             group: id.to_owned(),
             kind: group.kind.name(),
@@ -275,12 +278,12 @@ impl Tasks {
 
 impl Topology {
     fn new(topology: chronik_client::Topology) -> Self {
-        let parts = topology.subtopologies.into_iter().map(|one| Subtopology {
-            subtopology: one.id,
-            source_topics: one.source_topics,
-            repartition_source_topics: one.repartition_source_topics,
-            repartition_sink_topics: one.repartition_sink_topics,
-            changelog_topics: one.changelog_topics,
+        let parts = topology.subtopologies.into_iter().map(|part| Subtopology {
+            subtopology: part.id,
+            source_topics: part.source_topics,
+            repartition_source_topics: part.repartition_source_topics,
+            repartition_sink_topics: part.repartition_sink_topics,
+            changelog_topics: part.changelog_topics,
         });
         Self { epoch: topology.epoch, subtopologies: parts.collect() }
     }

@@ -57,14 +57,14 @@ impl Queue {
     #[must_use]
     pub fn new(group: &Description, reports: &[QueuePartition], is_complete: bool) -> Self {
         let reports: HashMap<_, _> =
-            reports.iter().map(|one| ((one.topic.as_str(), one.partition), one)).collect();
+            reports.iter().map(|state| ((state.topic.as_str(), state.partition), state)).collect();
         let partition = |AssignedLag { lag, .. }: &AssignedLag| {
             let report = reports.get(&(lag.topic.as_str(), lag.partition)).copied();
             report.cloned().unwrap_or_else(|| QueuePartition {
                 topic: lag.topic.clone(),
                 partition: lag.partition,
                 records: QueueCounts {
-                    waiting: lag.lag.filter(|_| is_complete),
+                    waiting: if is_complete { lag.lag } else { None },
                     in_flight: is_complete.then_some(0),
                     retried: lag.lag.filter(|lag| *lag == 0),
                     dead: None,
@@ -73,10 +73,13 @@ impl Queue {
             })
         };
         let partitions: Vec<_> = group.partitions.iter().map(partition).collect();
+
         let mut lower_bounds = Vec::new();
         let mut sum = |field: &str, value: fn(&QueueCounts) -> Option<i64>| {
-            let sum: Sum = partitions.iter().map(|one| value(&one.records)).collect();
-            lower_bounds.extend(sum.value.filter(|_| sum.unknown > 0).map(|_| field.to_owned()));
+            let sum: Sum = partitions.iter().map(|state| value(&state.records)).collect();
+            if sum.value.is_some() && sum.unknown > 0 {
+                lower_bounds.push(field.to_owned());
+            }
             sum.value
         };
         let total = QueueCounts {

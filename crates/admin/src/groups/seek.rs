@@ -61,19 +61,27 @@ pub async fn plan_seek(
     committed: &GroupPositions,
 ) -> Result<Result<Vec<Move>, OutOfRange>> {
     let extents = read_extents(client, partitions).await?;
-    let mut times = BTreeMap::new();
+
+    let mut offsets_at_time = BTreeMap::new();
     if let Destination::Time(time) = to {
         let position = Position::Time(time);
         let request = partitions.iter().map(|partition| (partition.clone(), position)).collect();
-        for (partition, found) in client.list_offsets(request, Isolation::ReadUncommitted).await? {
-            let found = found.map_err(|rejection| rejection.about(partition.to_string()))?;
-            times.extend(found.map(|found| (partition, found.offset)));
+        for (partition, listed) in client.list_offsets(request, Isolation::ReadUncommitted).await? {
+            let listed = listed.map_err(|rejection| rejection.about(partition.to_string()))?;
+            offsets_at_time.extend(listed.map(|listed| (partition, listed.offset)));
         }
-        let passed = extent::decisive(&extents).find(|(name, _)| !times.contains_key(*name));
-        if let Some((name, _)) = passed.filter(|_| time > client.env().clock.wall()) {
+
+        // Without a record at that time, the group moves to the end. For a time in the future,
+        // it would then read the records that arrive before that time.
+        let without_record =
+            extent::decisive(&extents).find(|(name, _)| !offsets_at_time.contains_key(*name));
+        if let Some((name, _)) = without_record
+            && time > client.env().clock.wall()
+        {
             return Ok(Err(OutOfRange::future(name)));
         }
     }
+
     let wanted = |name: &PartitionName, extent: Extent| {
         let (start, end) = bounds(extent).into_inner();
         let old = committed.get(name).map_or(start, |old| old.offset.clamp(start, end));
@@ -82,14 +90,18 @@ pub async fn plan_seek(
             Destination::End => end,
             Destination::Offset(offset) => offset,
             Destination::Relative(records) => old.saturating_add(records),
-            Destination::Time(_) => times.get(name).map_or(end, |found| start.max(*found).min(end)),
+            Destination::Time(_) => {
+                offsets_at_time.get(name).map_or(end, |listed| start.max(*listed).min(end))
+            }
         }
     };
+
     for (name, extent) in extent::decisive(&extents) {
         if !bounds(extent).contains(&wanted(name, extent)) {
             return Ok(Err(OutOfRange::offset(name, wanted(name, extent), extent)));
         }
     }
+
     let change = |(name, extent): (&PartitionName, &Extent)| {
         let new = if extent.records() > 0 { wanted(name, *extent) } else { *bounds(*extent).end() };
         Move::new(name, *extent, committed, new)
@@ -141,6 +153,7 @@ impl Move {
         let old = committed.get(name).map(|committed| committed.offset);
         // Deleted records are neither skipped nor read again.
         let (start, end) = bounds(extent).into_inner();
+
         // A share group has also completed records after its start offset.
         let done = committed.get(name).and_then(|old| Some(end.saturating_sub(old.lag?))).or(old);
         let difference = done.map(|done| new.clamp(start, end) - done.clamp(start, end));
@@ -161,11 +174,13 @@ pub async fn commit(
     if kind == GroupType::Share {
         return set_start_offsets(client, group, moves).await;
     }
-    let offsets = moves.iter().map(|one| {
-        let partition = PartitionName::new(one.topic.as_str(), one.partition);
-        (partition, Committed { offset: one.new, leader_epoch: -1, metadata: String::new() })
+
+    let offsets = moves.iter().map(|change| {
+        let partition = PartitionName::new(change.topic.as_str(), change.partition);
+        (partition, Committed { offset: change.new, leader_epoch: -1, metadata: String::new() })
     });
     let results = client.commit_offsets(group, &offsets.collect()).await?;
+
     let explained = |rejection: Rejection| match rejection.code {
         ErrorCode::UnknownMemberId
         | ErrorCode::IllegalGeneration
@@ -184,9 +199,9 @@ async fn set_start_offsets(
     moves: &[Move],
 ) -> Result<Results<PartitionName, ()>> {
     let topics = moves.chunk_by(|a, b| a.topic == b.topic).filter_map(|moves| {
-        let partitions = moves.iter().map(|one| AlterShareGroupOffsetsRequestPartition {
-            partition_index: one.partition,
-            start_offset: one.new,
+        let partitions = moves.iter().map(|change| AlterShareGroupOffsetsRequestPartition {
+            partition_index: change.partition,
+            start_offset: change.new,
         });
         let topic_name = moves.first()?.topic.as_str().into();
         Some(AlterShareGroupOffsetsRequestTopic { topic_name, partitions: partitions.collect() })
@@ -194,19 +209,21 @@ async fn set_start_offsets(
     let request =
         AlterShareGroupOffsetsRequest { group_id: group.into(), topics: topics.collect() };
     let request = &request;
+
     let send = |coordinator: Connection, _| async move {
         let reply = coordinator.call(request).await?;
         let response = reply.decode()?;
         let mut results = Vec::new();
         for topic in &response.responses {
-            results.extend(topic.partitions.iter().map(|one| {
-                let check = Rejection::check(one.error_code, one.error_message.as_deref());
-                (PartitionName::new(&*topic.topic_name, one.partition_index), check)
+            results.extend(topic.partitions.iter().map(|answer| {
+                let check = Rejection::check(answer.error_code, answer.error_message.as_deref());
+                (PartitionName::new(&*topic.topic_name, answer.partition_index), check)
             }));
         }
         let check = Rejection::check(response.error_code, response.error_message.as_deref());
         Ok(vec![(group.to_owned(), check.map(|()| results))])
     };
+
     let sent = client.call_coordinators(vec![(group.to_owned(), ())], send).await?.pop();
     let results = sent.map_or_else(|| Ok(Vec::new()), |(_, results)| results);
     results.map_err(|rejection| super::about(group, rejection))

@@ -40,6 +40,7 @@ pub(super) async fn fetch(
             ..Default::default()
         };
         let request = FetchRequest { max_bytes, topics: vec![topic], ..Default::default() };
+
         let reply = leader.call_up_to(BY_NAME, &request, THROTTLE_MAX).await?;
         let response = reply.decode()?;
         let data = response.responses.first().and_then(|topic| topic.partitions.first());
@@ -50,6 +51,7 @@ pub(super) async fn fetch(
         let code = data.map_or(response.error_code, |data| data.error_code);
         Ok(vec![(name.clone(), Rejection::check(code, None).map(|()| bytes))])
     };
+
     let result = client.call_leaders(vec![(name.clone(), ())], send).await?.pop();
     let result = result.map_or(Err(ErrorCode::UnknownServerError.into()), |(_, result)| result);
     result.map_err(|rejection| rejection.about(name.to_string()))

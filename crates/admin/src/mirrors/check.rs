@@ -98,12 +98,14 @@ pub async fn run(plan: Plan<'_>) -> Result<Vec<Finding>> {
         let mirrors = super::list(client).await?;
         local = Some(Local { client, metadata, mirrors });
     }
+
     let topics = selected(metadata, plan.selection).collect();
     let mut check =
         Check { plan, source, metadata, topics, local: local.as_ref(), findings: Vec::new() };
     if !check.clusters().await? {
         return Ok(check.findings);
     }
+
     macro_rules! step {
         ($what:literal, $step:expr) => {
             if let Err(error) = $step.await {
@@ -171,7 +173,8 @@ impl Check<'_> {
             Error::Unsupported { api, .. } if !["Fetch", "ListOffsets"].contains(&api) => self
                 .warning(
                     format!("{what} cannot be read, because the source has no {api} API"),
-                    "The rest is copied. `chronik mirror status` names what the mirror leaves out.",
+                    "The rest is copied. `chronik mirror status` names what the mirror leaves \
+                     out.",
                 ),
             error => self.error(
                 format!("{what} cannot be checked: {}", explain(error).message),
@@ -216,6 +219,7 @@ impl Check<'_> {
                 );
             }
         }
+
         let mut unreachable = Vec::new();
         let mut by_name = Vec::new();
         let attempts =
@@ -228,16 +232,20 @@ impl Check<'_> {
                 Err(error) => unreachable.push(explain(error).message),
             }
         }
-        let help = "This machine and each Chronik broker must reach every address in advertised.listeners of the source.";
+
+        let help = "This machine and each Chronik broker must reach every address in \
+                    advertised.listeners of the source.";
         if self.each(Level::Error, "brokers of the source are not reachable", unreachable, help) {
             return Ok(false);
         }
+
         let id = metadata.cluster_id.as_deref().unwrap_or("-");
         self.ok(format!(
             "the source is cluster {id} with {}",
             plural(metadata.brokers.len(), "reachable broker")
         ));
-        let help = "Do not delete and create a topic again during the copy: before Kafka 3.1, the mirror can notice this too late.";
+        let help = "Do not delete and create a topic again during the copy: before Kafka 3.1, \
+                    the mirror can notice this too late.";
         self.each(Level::Warning, "brokers cannot fetch by topic ID", by_name, help);
         Ok(true)
     }

@@ -203,21 +203,25 @@ impl Totals {
             totals.aborted_transactions += i64::from(partition.aborted_transactions);
             copied += (partition.end.unwrap_or(0) - partition.start.unwrap_or(0)).max(0) as f64;
         }
-        let percent = |lag| if lag == 0 { 100.0 } else { 100.0 * copied / (copied + lag as f64) };
-        totals.copied_percent = totals.lag.filter(|_| totals.unknown_partitions == 0).map(percent);
+
+        if let Some(lag) = totals.exact_lag() {
+            let percent = if lag == 0 { 100.0 } else { 100.0 * copied / (copied + lag as f64) };
+            totals.copied_percent = Some(percent);
+        }
         totals
     }
 
     /// The lag, unless it is only a lower bound.
     #[must_use]
     pub fn exact_lag(&self) -> Option<i64> {
-        self.lag.filter(|_| self.unknown_partitions == 0 && !self.is_lag_stale)
+        if self.unknown_partitions > 0 || self.is_lag_stale { None } else { self.lag }
     }
 
     /// The source can have received any number of records since its last response.
     fn mark_stale(&mut self) {
-        (self.is_lag_stale, self.lag, self.copied_percent) =
-            (true, self.lag.filter(|lag| *lag > 0), None);
+        self.is_lag_stale = true;
+        self.lag = self.lag.filter(|lag| *lag > 0);
+        self.copied_percent = None;
     }
 }
 
@@ -230,13 +234,18 @@ impl Mirror {
         let texts = |texts: &[_]| texts.iter().map(ToString::to_string).collect();
         let mut topics: Vec<_> = mirror.topics.iter().map(MirroredTopic::new).collect();
         topics.sort_by(|a, b| a.topic.cmp(&b.topic));
-        // Until it has ended, a mirror waits for new topics.
-        let least = topics.iter().map(|topic| topic.state).min().filter(|_| mirror.has_ended);
-        let state = match least {
-            None if mirror.has_ended => State::Promoted,
-            None | Some(State::Copying) if mirror.is_paused => State::Paused,
-            least => least.unwrap_or(State::Copying),
+
+        let least_advanced = if mirror.has_ended {
+            topics.iter().map(|topic| topic.state).min().unwrap_or(State::Promoted)
+        } else {
+            // Until it has ended, a mirror waits for new topics.
+            State::Copying
         };
+        let state = match least_advanced {
+            State::Copying if mirror.is_paused => State::Paused,
+            state => state,
+        };
+
         let causes: Vec<_> = mirror.causes.iter().map(Cause::new).collect();
         let stops: Vec<_> = causes.iter().filter(|cause| cause.stops_fetches()).collect();
         let is_stale = |topic: &MirroredTopic| {
@@ -244,6 +253,7 @@ impl Mirror {
                 |cause: &&Cause| cause.topic.as_ref().is_none_or(|name| *name == topic.topic);
             topic.state != State::Promoted && (mirror.is_paused || stops.iter().any(is_stopped))
         };
+
         let is_open = |topic: &&MirroredTopic| topic.state != State::Promoted;
         let has_open = topics.iter().any(|topic| is_open(&topic));
         let counted = topics.iter().filter(|topic| !has_open || is_open(topic));
@@ -252,6 +262,7 @@ impl Mirror {
             topic.totals.mark_stale();
             totals.mark_stale();
         }
+
         Self {
             mirror: mirror.name.to_string(),
             state,
@@ -266,7 +277,7 @@ impl Mirror {
             has_ended: mirror.has_ended,
             created_ms: mirror.created_ms,
             bytes_per_second: mirror.bytes_per_second,
-            remaining_ms: known(mirror.remaining_ms).filter(|_| !totals.is_lag_stale),
+            remaining_ms: if totals.is_lag_stale { None } else { known(mirror.remaining_ms) },
             copied_acls: mirror.copied_acls,
             copied_quotas: mirror.copied_quotas,
             totals,
@@ -291,20 +302,21 @@ impl Mirror {
     /// The topic with this name.
     #[must_use]
     pub fn topic(&self, name: &str) -> Option<&MirroredTopic> {
-        self.topics.get(self.topics.binary_search_by(|one| one.topic.as_str().cmp(name)).ok()?)
+        self.topics
+            .get(self.topics.binary_search_by(|mirrored| mirrored.topic.as_str().cmp(name)).ok()?)
     }
 }
 
 impl MirroredTopic {
     fn new(topic: &DescribedMirrorTopic<'_>) -> Self {
-        let partition = |one: &DescribedMirrorPartition| MirroredPartition {
-            partition: one.index,
-            start: known(one.start),
-            end: known(one.end),
-            source_end: known(one.source_end),
-            lag_ms: known(one.lag_ms),
-            final_offset: known(one.final_offset),
-            aborted_transactions: one.aborted_transactions,
+        let partition = |described: &DescribedMirrorPartition| MirroredPartition {
+            partition: described.index,
+            start: known(described.start),
+            end: known(described.end),
+            source_end: known(described.source_end),
+            lag_ms: known(described.lag_ms),
+            final_offset: known(described.final_offset),
+            aborted_transactions: described.aborted_transactions,
         };
         let partitions: Vec<_> = topic.partitions.iter().map(partition).collect();
         Self {

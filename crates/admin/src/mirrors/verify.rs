@@ -7,7 +7,7 @@ mod keys;
 mod records;
 mod state;
 
-use std::{collections::BTreeMap, ops::Range, time::Duration};
+use std::{collections::BTreeSet, ops::Range, time::Duration};
 
 use chronik_client::{Client, Error, Isolation, PartitionName, Rejection, Topics};
 use chronik_types::ErrorCode;
@@ -92,8 +92,34 @@ impl Pair<'_> {
     }
 }
 
-/// The compared and the remaining offsets of a partition, or its first difference.
-type Compared = Result<(i64, i64), String>;
+/// The result of the comparison of one partition.
+enum Compared {
+    Equal {
+        compared_offsets: i64,
+        remaining_offsets: i64,
+    },
+    /// The text describes the first difference.
+    Different(String),
+}
+
+/// The way in which the records of a partition are compared.
+#[derive(Clone, Copy)]
+enum Method {
+    /// All batches, byte for byte.
+    Batches,
+    /// The last value of each key, because each cluster compacts by itself.
+    Keys,
+}
+
+impl Method {
+    fn partitions_at_once(self) -> usize {
+        match self {
+            Self::Batches => PARTITIONS_AT_ONCE,
+            // The keys of one partition take all the memory.
+            Self::Keys => 1,
+        }
+    }
+}
 
 /// Compares these topics of a mirror; without topics the whole mirror. `progress` receives the compared partitions and
 /// their total.
@@ -117,25 +143,25 @@ pub async fn run(
 
     let names: Vec<_> = topics.iter().map(|topic| topic.topic.as_str()).collect();
     let metadata = source.client.metadata(Topics::Named(&names)).await?;
-    // The old cluster is cleaned up after each cutover.
+    // An operator can delete a topic in the source after its cutover. That is no difference.
     topics.retain(|topic| {
         let is_deleted = metadata
             .topic(&topic.topic)
-            .is_none_or(|found| found.error == ErrorCode::UnknownTopicOrPartition);
+            .is_none_or(|listed| listed.error == ErrorCode::UnknownTopicOrPartition);
         !(is_deleted && topic.state == State::Promoted && named.is_empty())
     });
+
     let mut result = Verification { topics: topics.len(), ..Verification::default() };
     for topic in &topics {
-        let found = metadata.topic(&topic.topic);
-        if let Some(code) = found
-            .map(|found| found.error)
-            .filter(|code| *code == ErrorCode::TopicAuthorizationFailed)
+        let in_source = metadata.topic(&topic.topic);
+        if let Some(listed) = in_source
+            && listed.error == ErrorCode::TopicAuthorizationFailed
         {
-            return Err(
-                source.locate(Rejection::from(code).about(format!("topic {}", topic.topic)))
-            );
+            let denial = Rejection::from(listed.error).about(format!("topic {}", topic.topic));
+            return Err(source.locate(denial));
         }
-        let theirs = found.map_or(0, |found| found.partitions.len());
+
+        let theirs = in_source.map_or(0, |listed| listed.partitions.len());
         let own = topic.partitions.len();
         if theirs < own {
             let text =
@@ -143,50 +169,47 @@ pub async fn run(
             return Ok(Verification { difference: Some(text), ..result });
         }
     }
-    let mut policies = Vec::new();
-    for side in [source, local] {
-        policies.push(
-            settings::of_topics(side.client, names.iter().copied(), &["cleanup.policy"]).await?,
-        );
-    }
-    let is_compacted = |topic: &&MirroredTopic| {
-        let has_policy = |all: &BTreeMap<String, Vec<_>>| {
-            let policy = all
-                .get(&topic.topic)
-                .and_then(|settings| settings::value(settings, "cleanup.policy"));
-            policy.is_some_and(|policy| policy.contains("compact"))
-        };
-        policies.iter().any(has_policy)
-    };
-    let (compacted, others): (Vec<_>, Vec<_>) = topics.iter().copied().partition(is_compacted);
+
+    let mut compacted_names = compacted_topics(source, &names).await?;
+    compacted_names.extend(compacted_topics(local, &names).await?);
+    let (compacted, others): (Vec<&MirroredTopic>, Vec<_>) =
+        topics.iter().copied().partition(|topic| compacted_names.contains(&topic.topic));
+
     let mut done = 0;
     let total = topics.iter().map(|topic| topic.partitions.len()).sum();
-    // The keys of one partition take all the memory.
-    for (topics, by_key, at_once) in [(others, false, PARTITIONS_AT_ONCE), (compacted, true, 1)] {
-        let partitions =
-            topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (*topic, one)));
+    for (topics, method) in [(others, Method::Batches), (compacted, Method::Keys)] {
+        let partitions = topics
+            .iter()
+            .flat_map(|topic| topic.partitions.iter().map(move |partition| (*topic, partition)));
         let comparisons = partitions.map(|(topic, partition)| async move {
             let pair = Pair {
                 source,
                 local,
                 name: PartitionName::new(topic.topic.as_str(), partition.partition),
             };
-            let compared = compare(&pair, topic, partition, by_key).await?;
-            Result::<Compared>::Ok(compared.map_err(|text| format!("{}: {text}", pair.name)))
+            let compared = compare(&pair, topic, partition, method).await;
+            (pair.name, compared)
         });
-        let mut comparisons = stream::iter(comparisons).buffered(at_once);
-        while let Some(compared) = comparisons.next().await {
+
+        let mut comparisons = stream::iter(comparisons).buffered(method.partitions_at_once());
+        while let Some((name, compared)) = comparisons.next().await {
             match compared? {
-                Ok((equal, remaining)) => {
-                    result.compared_offsets = result.compared_offsets.saturating_add(equal);
-                    result.remaining_offsets = result.remaining_offsets.saturating_add(remaining);
+                Compared::Equal { compared_offsets, remaining_offsets } => {
+                    result.compared_offsets =
+                        result.compared_offsets.saturating_add(compared_offsets);
+                    result.remaining_offsets =
+                        result.remaining_offsets.saturating_add(remaining_offsets);
                 }
-                Err(text) => return Ok(Verification { difference: Some(text), ..result }),
+                Compared::Different(text) => {
+                    result.difference = Some(format!("{name}: {text}"));
+                    return Ok(result);
+                }
             }
             done += 1;
             progress(done, total);
         }
     }
+
     let copying = topics
         .iter()
         .filter(|topic| topic.state == State::Copying)
@@ -200,36 +223,57 @@ pub async fn run(
     Ok(result)
 }
 
+/// Those of the named topics that are compacted on this side.
+async fn compacted_topics(side: Side<'_>, names: &[&str]) -> Result<BTreeSet<String>> {
+    const POLICY: &str = "cleanup.policy";
+    let mut topics = settings::of_topics(side.client, names.iter().copied(), &[POLICY]).await?;
+    topics.retain(|_, described| {
+        settings::value(described, POLICY).is_some_and(|policy| policy.contains("compact"))
+    });
+    Ok(topics.into_keys().collect())
+}
+
 async fn compare(
     pair: &Pair<'_>,
     topic: &MirroredTopic,
     partition: &MirroredPartition,
-    by_key: bool,
+    method: Method,
 ) -> Result<Compared> {
-    // In this order, the source cannot be behind.
+    // The source is asked last, so that its end includes every record that the copy has.
     let mut own = pair.local.offsets(&pair.name, Isolation::ReadUncommitted).await?;
     let theirs = pair.source.offsets(&pair.name, Isolation::ReadUncommitted).await?;
-    // Later records are not copied ones.
-    own.end =
-        own.end.min(partition.end.filter(|_| partition.final_offset.is_some()).unwrap_or(own.end));
+
+    // Records that clients have written here after the cutover are not part of the copy.
+    if partition.final_offset.is_some()
+        && let Some(copied_end) = partition.end
+    {
+        own.end = own.end.min(copied_end);
+    }
     let is_promoted = partition.final_offset.is_some() && !topic.is_failover;
     if own.end > theirs.end || (is_promoted && own.end < theirs.end) {
-        return Ok(Err(format!(
+        return Ok(Compared::Different(format!(
             "the copy ends at offset {}, and the source at {}",
             own.end, theirs.end
         )));
     }
+
     let mut range = own.start.max(theirs.start)..own.end;
-    let difference = if by_key {
-        for side in [pair.local, pair.source] {
-            range.end =
-                range.end.min(side.offsets(&pair.name, Isolation::ReadCommitted).await?.end);
+    let difference = match method {
+        Method::Batches => records::compare(pair, range.clone()).await?,
+        Method::Keys => {
+            // The last value of a key is undecided from the first open transaction on.
+            for side in [pair.local, pair.source] {
+                let committed = side.offsets(&pair.name, Isolation::ReadCommitted).await?;
+                range.end = range.end.min(committed.end);
+            }
+            keys::compare(pair, range.clone()).await?
         }
-        keys::compare(pair, range.clone()).await?
-    } else {
-        records::compare(pair, range.clone()).await?
     };
+    if let Some(text) = difference {
+        return Ok(Compared::Different(text));
+    }
+
     let length = |range: Range<i64>| range.end.saturating_sub(range.start).max(0);
-    Ok(difference
-        .map_or(Ok((length(range.clone()), length(range.end.max(theirs.start)..theirs.end))), Err))
+    let remaining = range.end.max(theirs.start)..theirs.end;
+    Ok(Compared::Equal { compared_offsets: length(range), remaining_offsets: length(remaining) })
 }

@@ -15,6 +15,8 @@ use crate::explanation::Cause;
 
 /// Limit of the subjects of a registry, and of the versions of a subject.
 const ITEMS_MAX: usize = 5_000_000;
+/// No registry limits its pages to fewer items, so a shorter page is the last one.
+const PAGE_ITEMS_MIN: usize = 100;
 
 /// A request of the REST API.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -131,8 +133,7 @@ impl Registry {
         loop {
             let known = items.len();
             let page: Vec<T> = self.get(format!("{target}&offset={known}")).await?;
-            // No registry has smaller pages.
-            let is_last = page.len() < 100;
+            let is_last = page.len() < PAGE_ITEMS_MIN;
             items.extend(page);
             if is_last || items.len() == known {
                 return Ok(items);

@@ -25,8 +25,9 @@ const TEXT_BYTES_MAX: usize = 32 << 20;
 const FAILURE_DURATION: Duration = Duration::from_secs(60);
 /// Limit of the failed requests in that time, for the keys or the values of one topic.
 const FAILURES_MAX: usize = 20;
-/// The pause after the first and after many requests without a response.
-const OUTAGE_PAUSES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
+/// The pause after the first request without a response. It doubles with each further one.
+const OUTAGE_PAUSE_MIN: Duration = Duration::from_secs(5);
+const OUTAGE_PAUSE_MAX: Duration = Duration::from_secs(300);
 
 /// The key or the value of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -184,6 +185,7 @@ impl Decoder {
         if let Some(result) = cached {
             return result;
         }
+
         let ((topic, part), _) = &key;
         let loaded = match self.registry.schema(id, Some(&part.subject(topic))).await {
             Ok(body) => self.registry.load_with_size(&body).await,
@@ -204,17 +206,22 @@ impl Cache {
         if let Some(schema) = self.schemas.get(key) {
             return Some(Ok(schema.clone()));
         }
+
         let now = clock.monotonic();
         if let Some(outage) = self.outage.as_ref().filter(|outage| now < outage.end) {
             return Some(Err(outage.error.clone()));
         }
+
         let (origin, id) = key;
         let Failures { errors, .. } = self.failures.get(origin).filter(|known| now < known.end)?;
-        let skipped = || {
+        if let Some(error) = errors.get(id) {
+            return Some(Err(error.clone()));
+        }
+        if errors.len() >= FAILURES_MAX {
             let text = format!("not requested, because {FAILURES_MAX} other IDs were unknown");
-            (errors.len() >= FAILURES_MAX).then(|| Error::new(Cause::NotFound, text))
-        };
-        errors.get(id).cloned().or_else(skipped).map(Err)
+            return Some(Err(Error::new(Cause::NotFound, text)));
+        }
+        None
     }
 
     fn insert(
@@ -234,8 +241,10 @@ impl Cache {
                 self.schemas.insert(key, schema.clone());
             }
             Err(error) if error.is_outage() => {
-                let (first, longest) = OUTAGE_PAUSES;
-                let pause = outage.map_or(first, |outage| (outage.pause * 2).min(longest));
+                let pause = match outage {
+                    Some(outage) => (outage.pause * 2).min(OUTAGE_PAUSE_MAX),
+                    None => OUTAGE_PAUSE_MIN,
+                };
                 self.outage = Some(Outage { end: now.after(pause), pause, error: error.clone() });
             }
             Err(error) => {

@@ -17,9 +17,9 @@ use futures_util::future::BoxFuture;
 use super::{Registry, Request, Transport};
 
 /// The pauses before a request is repeated, in milliseconds. Hosted registries limit the requests per second.
-const THROTTLED_PAUSES: &[u64] = &[250, 500, 1_000, 2_000, 4_000, 8_000];
+const THROTTLED_PAUSES_MS: &[u64] = &[250, 500, 1_000, 2_000, 4_000, 8_000];
 /// The same after an internal error, which a change of the leader causes.
-const FAILED_PAUSES: &[u64] = &[200, 800];
+const FAILED_PAUSES_MS: &[u64] = &[200, 800];
 
 /// The address of a registry, and the settings of its connections.
 #[derive(Clone)]
@@ -93,11 +93,12 @@ impl Transport for Http {
             loop {
                 let (status, body) = self.send_to_any(&request).await?;
                 let pauses: &[u64] = match status {
-                    429 => THROTTLED_PAUSES,
+                    429 => THROTTLED_PAUSES_MS,
                     // A deletion that has taken effect would fail when it is repeated.
-                    500 | 502..=504 if request.method != "DELETE" => FAILED_PAUSES,
+                    500 | 502..=504 if request.method != "DELETE" => FAILED_PAUSES_MS,
                     _ => &[],
                 };
+
                 let Some(pause) = pauses.get(attempt).copied() else { return Ok((status, body)) };
                 tokio::time::sleep(Duration::from_millis(pause)).await;
                 attempt += 1;

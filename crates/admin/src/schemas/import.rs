@@ -58,9 +58,11 @@ impl<'a> Plan<'a> {
         let is_deletion = |(key, stored): &&(&Key, &Stored)| {
             stored.is_deleted && target.versions.get(*key).is_none_or(|there| !there.is_deleted)
         };
+        // In reverse order, each version is deleted before the versions that it references.
         let deletions = ordered.iter().rev().filter(is_deletion).map(|(key, _)| *key).collect();
         let additions: Vec<_> =
             ordered.into_iter().filter(|(key, _)| !target.versions.contains_key(*key)).collect();
+
         let mode = |scope: &'a String| {
             let theirs = source.modes.get(scope).copied();
             let own = target.modes.get(scope).copied();
@@ -82,10 +84,12 @@ impl<'a> Plan<'a> {
     #[must_use]
     pub fn conflicts(&self) -> Vec<String> {
         let by_id = self.target.versions.iter();
-        let by_id: BTreeMap<_, _> =
-            by_id.map(|(key, there)| ((context_of(&key.0), there.id), (key, there))).collect();
+        let by_id: BTreeMap<_, _> = by_id
+            .map(|(key, there)| ((context_of(&key.subject), there.id), (key, there)))
+            .collect();
+
         let conflict = |(key, stored): (&Key, &Stored)| {
-            let (subject, number) = key;
+            let Key { subject, version: number } = key;
             let id = stored.id;
             if let Some(there) = self.target.versions.get(key).filter(|there| there.id != id) {
                 let other = there.id;
@@ -93,7 +97,8 @@ impl<'a> Plan<'a> {
                     "{subject} version {number} has ID {id}, but here ID {other}"
                 ));
             }
-            let ((owner, version), there) = by_id.get(&(context_of(subject), id))?;
+
+            let (Key { subject: owner, version }, there) = by_id.get(&(context_of(subject), id))?;
             (!is_same_text(&stored.body, &there.body)).then(|| {
                 format!(
                     "{subject} version {number} has ID {id}, which here is another schema: {owner} \
@@ -116,7 +121,7 @@ impl<'a> Plan<'a> {
     /// The numbers of the changes.
     #[must_use]
     pub fn summary(&self) -> Summary {
-        let subjects: BTreeSet<_> = self.source.versions.keys().map(|key| &key.0).collect();
+        let subjects: BTreeSet<_> = self.source.versions.keys().map(|key| &key.subject).collect();
         Summary {
             subjects: subjects.len(),
             versions: self.source.versions.len(),
@@ -148,11 +153,12 @@ impl<'a> Plan<'a> {
     /// The target does not respond, or denies the import.
     pub async fn apply(&self, registry: &Registry) -> Result<Vec<Error>> {
         self.enter_import_mode(registry).await?;
+
         let mut errors = Vec::new();
         for (key, stored) in &self.additions {
             let body = SchemaBody {
                 id: Some(stored.id),
-                version: Some(key.1),
+                version: Some(key.version),
                 schema_type: stored.body.schema_type.clone(),
                 references: stored.body.references.clone(),
                 metadata: stored.body.metadata.clone(),
@@ -160,49 +166,70 @@ impl<'a> Plan<'a> {
                 schema: stored.body.schema.clone(),
                 ..SchemaBody::default()
             };
-            collect(&mut errors, &title(key), registry.register(&key.0, &body, false).await)?;
+            collect(&mut errors, &title(key), registry.register(&key.subject, &body, false).await)?;
         }
         // A deleted version could not be referenced when the import is repeated.
         if !errors.is_empty() {
             return Ok(errors);
         }
+
+        // The source has deleted these versions. The deletion is soft, so their records stay
+        // readable.
         for key in &self.deletions {
-            collect(&mut errors, &title(key), registry.delete(&key.0, Some(key.1), false).await)?;
+            collect(
+                &mut errors,
+                &title(key),
+                registry.delete(&key.subject, Some(key.version), false).await,
+            )?;
         }
+
         // Some registries remove the settings of a subject together with its last version.
-        let result = Snapshot::read(registry, Some(self.source)).await?;
+        let imported = Snapshot::read(registry, Some(self.source)).await?;
         for (key, stored) in &self.additions {
-            if result.versions.get(*key).is_none_or(|there| there.id != stored.id) {
+            if imported.versions.get(*key).is_none_or(|there| there.id != stored.id) {
                 let text = format!("the registry has not stored it with ID {}", stored.id);
                 errors.push(Error::new(Cause::Other, text).about(title(key)));
             }
         }
-        for (scope, config) in self.configs(&result) {
+
+        for (scope, config) in self.configs(&imported) {
             let object = format!("configuration of {scope}");
             collect(&mut errors, &object, registry.set_config(scope, config).await)?;
         }
+
         if errors.is_empty() {
-            let mut modes: Vec<_> = self.changed_modes(&result).collect();
-            modes.sort_by_key(|(scope, _)| is_context(scope));
-            for (scope, mode) in modes {
-                match mode {
-                    Some(mode) => registry.set_mode(scope, mode, true).await?,
-                    None => registry.unset_mode(scope).await?,
-                }
-            }
+            self.set_final_modes(registry, &imported).await?;
         }
         Ok(errors)
+    }
+
+    /// Sets the modes of the subjects first, because the mode of a context lets clients in again.
+    async fn set_final_modes(&self, registry: &Registry, imported: &Snapshot) -> Result<()> {
+        let mut modes: Vec<_> = self.changed_modes(imported).collect();
+        modes.sort_by_key(|(scope, _)| is_context(scope));
+        for (scope, mode) in modes {
+            match mode {
+                Some(mode) => registry.set_mode(scope, mode, true).await?,
+                None => registry.unset_mode(scope).await?,
+            }
+        }
+        Ok(())
     }
 
     /// Sets the mode of the contexts that change, and of their changing subjects that have a mode of their own.
     async fn enter_import_mode(&self, registry: &Registry) -> Result<()> {
         let keys = self.additions.iter().map(|(key, _)| *key).chain(self.deletions.iter().copied());
         let configured = self.configs(self.target).map(|(scope, _)| scope.as_str());
-        let changing = keys.map(|key| key.0.as_str()).chain(configured);
-        let scopes = changing.filter(|scope| *scope != GLOBAL).flat_map(|scope| {
-            [Some(context_of(scope)), self.target.modes.contains_key(scope).then_some(scope)]
-        });
-        for scope in scopes.flatten().collect::<BTreeSet<_>>() {
+        let changing = keys.map(|key| key.subject.as_str()).chain(configured);
+        let mut scopes = BTreeSet::new();
+        for scope in changing.filter(|scope| *scope != GLOBAL) {
+            scopes.insert(context_of(scope));
+            if self.target.modes.contains_key(scope) {
+                scopes.insert(scope);
+            }
+        }
+
+        for scope in scopes {
             if self.target.modes.get(scope) != Some(&Mode::Import) {
                 registry.set_mode(scope, Mode::Import, true).await?;
             }
@@ -215,8 +242,8 @@ fn is_context(scope: &str) -> bool {
     context_of(scope) == scope
 }
 
-fn title((subject, number): &Key) -> String {
-    format!("{subject} version {number}")
+fn title(key: &Key) -> String {
+    format!("{} version {}", key.subject, key.version)
 }
 
 /// Other registries change the white space of an imported text.

@@ -63,8 +63,11 @@ pub fn parse(
     let mut names = HashSet::new();
     let references: Vec<_> = dependencies
         .iter()
-        .filter(|one| names.insert(&one.name))
-        .map(|one| chronik_schema::Reference { name: &one.name, text: &one.text })
+        .filter(|dependency| names.insert(&dependency.name))
+        .map(|dependency| chronik_schema::Reference {
+            name: &dependency.name,
+            text: &dependency.text,
+        })
         .collect();
     Schema::parse(format, text, &references, checks)
 }
@@ -87,23 +90,28 @@ impl Registry {
         references: &[Reference],
     ) -> Result<Vec<Dependency>> {
         let reads = |subject: &str, references: &[Reference]| -> Vec<Step> {
-            references.iter().rev().map(|one| Step::Read(subject.to_owned(), one.clone())).collect()
+            references
+                .iter()
+                .rev()
+                .map(|reference| Step::Read(subject.to_owned(), reference.clone()))
+                .collect()
         };
         let mut steps = reads(subject, references);
         let mut names = HashSet::new();
-        let mut found = Vec::new();
+        let mut dependencies = Vec::new();
         let mut bytes = 0;
         while let Some(step) = steps.pop() {
             let (referrer, reference) = match step {
                 Step::Read(referrer, reference) => (referrer, reference),
                 Step::Add(dependency) => {
-                    found.push(dependency);
+                    dependencies.push(dependency);
                     continue;
                 }
             };
             if !names.insert(reference.name.clone()) {
                 continue;
             }
+
             let subject = referenced_subject(&referrer, &reference);
             let version = match reference.version {
                 number @ 1.. => Version::Number(number),
@@ -112,16 +120,18 @@ impl Registry {
             let body = self.version(&subject, version).await;
             let body =
                 body.map_err(|error| error.about(format!("reference {}", reference.name)))?;
+
             bytes += body.schema.len();
             if names.len() > REFERENCES_MAX || bytes > TEXT_MAX {
                 let size = TEXT_MAX >> 20;
                 let text = format!("the references are more than {REFERENCES_MAX} or {size} MiB");
                 return Err(Error::new(Cause::Other, text));
             }
+
             steps.push(Step::Add(Dependency { name: reference.name, text: body.schema }));
             steps.extend(reads(&subject, &body.references));
         }
-        Ok(found)
+        Ok(dependencies)
     }
 
     /// Parses a schema of this registry with its references.
@@ -138,7 +148,8 @@ impl Registry {
         let text = body.schema.clone();
         let subject = body.subject.as_deref().unwrap_or_default();
         let dependencies = self.dependencies(subject, &body.references).await?;
-        let bytes = text.len() + dependencies.iter().map(|one| one.text.len()).sum::<usize>();
+        let bytes =
+            text.len() + dependencies.iter().map(|dependency| dependency.text.len()).sum::<usize>();
         let parsed = move || parse(format, &text, &dependencies, Checks::None);
         Ok((chronik_env::blocking(parsed).await?, bytes))
     }

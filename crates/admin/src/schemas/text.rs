@@ -25,9 +25,10 @@ type Container<'j> = ([char; 2], Vec<(Option<&'j str>, &'j Json)>);
 fn container(tree: &Json) -> Option<Container<'_>> {
     match &tree.value {
         Value::Array(items) => Some((['[', ']'], items.iter().map(|item| (None, item)).collect())),
-        Value::Object(members) => {
-            Some((['{', '}'], members.iter().map(|(key, one)| (Some(key.as_str()), one)).collect()))
-        }
+        Value::Object(members) => Some((
+            ['{', '}'],
+            members.iter().map(|(key, member)| (Some(key.as_str()), member)).collect(),
+        )),
         _ => None,
     }
 }
@@ -43,10 +44,11 @@ fn write_indented(tree: &Json, depth: usize, out: &mut String) {
     let Some(([open, close], members)) = container(tree) else { return tree.write(out) };
     let start = out.len();
     let line = out.rfind('\n').map_or(0, |at| at + 1);
-    let is_flat = depth > 0 && members.iter().all(|(_, one)| container(one).is_none());
+    let is_flat = depth > 0 && members.iter().all(|(_, member)| container(member).is_none());
     if (depth > 1 || is_flat) && write_inline(tree, line + LINE_BYTES_MAX, out) {
         return;
     }
+
     out.truncate(start);
     out.push(open);
     for (index, (key, member)) in members.into_iter().enumerate() {
@@ -94,6 +96,8 @@ pub fn diff(old: &str, new: &str) -> Vec<Line> {
     let old: Vec<&str> = old.lines().collect();
     let new: Vec<&str> = new.lines().collect();
     let is_same = |one: &str, other: &str| one.trim_end_matches(',') == other.trim_end_matches(',');
+
+    // The equal lines at the start and at the end need no table.
     let start = old.iter().zip(&new).take_while(|(one, other)| is_same(one, other)).count();
     let ends = old.iter().skip(start).rev().zip(new.iter().skip(start).rev());
     let end = ends.take_while(|(one, other)| is_same(one, other)).count();
@@ -102,6 +106,7 @@ pub fn diff(old: &str, new: &str) -> Vec<Line> {
     let is_pair = |row: usize, column: usize| {
         old.get(row).zip(new.get(column)).is_some_and(|(one, other)| is_same(one, other))
     };
+
     // The length of the longest common subsequence from each pair of the lines between `start` and `end` on.
     let cells = (rows + 1).saturating_mul(columns + 1);
     let mut lengths = vec![0_u32; if cells <= CELLS_MAX { cells } else { 0 }];
@@ -116,8 +121,12 @@ pub fn diff(old: &str, new: &str) -> Vec<Line> {
             true => at(&lengths, row + 1, column + 1) + 1,
             false => at(&lengths, row + 1, column).max(at(&lengths, row, column + 1)),
         };
-        lengths.get_mut(index).into_iter().for_each(|cell| *cell = length);
+        if let Some(cell) = lengths.get_mut(index) {
+            *cell = length;
+        }
     }
+
+    // At each difference, take the line whose omission leaves the longer common subsequence.
     let mut lines = Vec::new();
     let mut row = 0;
     let mut column = 0;
@@ -135,10 +144,11 @@ pub fn diff(old: &str, new: &str) -> Vec<Line> {
             }
             one_sided => one_sided,
         };
+
         let text = if in_new { new.get(column) } else { old.get(row) };
         let text = text.copied().unwrap_or_default().to_owned();
-        row = row + usize::from(in_old);
-        column = column + usize::from(in_new);
+        row += usize::from(in_old);
+        column += usize::from(in_new);
         lines.push(Line { old: in_old.then_some(row), new: in_new.then_some(column), text });
     }
     lines

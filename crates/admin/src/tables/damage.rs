@@ -98,9 +98,9 @@ pub async fn check_give_up(client: &Client, name: &str) -> Result<()> {
 ///
 /// # Errors
 /// As [`verify`].
-pub async fn give_up(client: &Client, name: &str, found: &[Fault]) -> Result<Vec<Fault>> {
+pub async fn give_up(client: &Client, name: &str, damaged: &[Fault]) -> Result<Vec<Fault>> {
     let mut removed = Vec::new();
-    for part in found.chunks(GIVEN_UP_AT_ONCE) {
+    for part in damaged.chunks(GIVEN_UP_AT_ONCE) {
         let files = part.iter().filter_map(|fault| fault.data_file.as_deref());
         let request = AlterTableRequest {
             action: AlterTableRequest::GIVE_UP,

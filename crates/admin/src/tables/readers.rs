@@ -259,13 +259,15 @@ fn clickhouse(access: &CatalogAccess) -> String {
 /// The URL without characters that could end a string or a line in any of the languages.
 fn plain(url: &str) -> String {
     let is_safe = |byte: u8| byte.is_ascii_alphanumeric() || b":/.-_[]%~".contains(&byte);
-    url.bytes()
-        .map(
-            |byte| {
-                if is_safe(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }
-            },
-        )
-        .collect()
+    let mut text = String::new();
+    for byte in url.bytes() {
+        if is_safe(byte) {
+            text.push(char::from(byte));
+        } else {
+            text += &format!("%{byte:02X}");
+        }
+    }
+    text
 }
 
 #[cfg(test)]

@@ -54,7 +54,7 @@ impl Targets {
             status.topics.iter().filter(|topic| !status.not_backed_up.contains(&topic.name))
         {
             let described: BTreeMap<_, _> =
-                topic.partitions.iter().map(|one| (one.index, one)).collect();
+                topic.partitions.iter().map(|partition| (partition.index, partition)).collect();
             for index in (0..).take(topic.partition_count) {
                 let name = PartitionName::new(topic.name.as_str(), index);
                 let Some(target) = self.ends.get_mut(&name) else { continue };

@@ -79,7 +79,7 @@ impl HangingTransaction {
         let name = format!("{}-{}", self.topic, self.partition);
         known
             .iter()
-            .find(|one| one.producer_id == self.producer_id && one.partitions.contains(&name))
+            .find(|known| known.producer_id == self.producer_id && known.partitions.contains(&name))
     }
 
     fn is_idle(&self, client: &Client, idle: Duration) -> bool {
@@ -107,27 +107,34 @@ pub async fn find(client: &Client, topic: Option<&str>, idle: Duration) -> Resul
     let names = topic.as_slice();
     let metadata = client.metadata(topic.map_or(Topics::All, |_| Topics::Named(names))).await?;
     let mut partitions = Vec::new();
-    for found in &metadata.topics {
-        if topic.is_some() && found.partitions.is_empty() {
-            return Err(Rejection::from(found.error).about(format!("topic {}", found.name)));
+    for listed in &metadata.topics {
+        if topic.is_some() && listed.partitions.is_empty() {
+            return Err(Rejection::from(listed.error).about(format!("topic {}", listed.name)));
         }
-        let name = |index| PartitionName::new(found.name.clone(), index);
-        partitions.extend(found.partitions.iter().map(|partition| name(partition.index)));
+        let name = |index| PartitionName::new(listed.name.clone(), index);
+        partitions.extend(listed.partitions.iter().map(|partition| name(partition.index)));
     }
+
     let mut search = Search::default();
     for part in partitions.chunks(PARTITIONS_AT_ONCE) {
         let unstable = unstable(client, part, &mut search.failed).await?;
         let mut open = open(client, unstable, &mut search.failed).await?;
-        open.retain(|one| one.is_idle(client, idle));
+        open.retain(|transaction| transaction.is_idle(client, idle));
+
         let known = of_coordinators(client, &open).await?;
-        open.retain(|one| one.owner(&known).is_none());
-        // A coordinator also forgets a partition when its marker is written.
+        open.retain(|transaction| transaction.owner(&known).is_none());
+
+        // A transaction that has just ended is also unknown to its coordinator. So only those
+        // hang that the partition still reports, unchanged, after the coordinator was asked.
         let mut names: Vec<_> = open.iter().map(HangingTransaction::name).collect();
         names.dedup();
         let still_open = self::open(client, names, &mut search.failed).await?;
-        search.hanging.extend(open.into_iter().filter(|one| still_open.contains(one)));
+        search
+            .hanging
+            .extend(open.into_iter().filter(|transaction| still_open.contains(transaction)));
     }
-    search.hanging.sort_by_cached_key(|one| (one.name(), one.start_offset));
+
+    search.hanging.sort_by_cached_key(|transaction| (transaction.name(), transaction.start_offset));
     Ok(search)
 }
 
@@ -141,14 +148,15 @@ async fn unstable(
     let mut offsets = async |partitions: Vec<PartitionName>, isolation| {
         let request = partitions.into_iter().map(|name| (name, Position::End)).collect();
         let mut offsets = HashMap::new();
-        for (name, found) in client.list_offsets(request, isolation).await? {
-            match found {
-                Ok(found) => offsets.extend(found.map(|found| (name, found.offset))),
+        for (name, listed) in client.list_offsets(request, isolation).await? {
+            match listed {
+                Ok(listed) => offsets.extend(listed.map(|listed| (name, listed.offset))),
                 Err(rejection) => failed.push((name, rejection)),
             }
         }
         Result::Ok(offsets)
     };
+
     let mut ends = offsets(partitions.to_vec(), Isolation::ReadUncommitted).await?;
     ends.retain(|_, end| *end > 0);
     let stable = offsets(ends.keys().cloned().collect(), Isolation::ReadCommitted).await?;
@@ -169,7 +177,8 @@ async fn open(
             failed.push((name.clone(), rejection));
             Vec::new()
         });
-        let producers = producers.into_iter().filter(|one| one.current_txn_start_offset >= 0);
+        let producers =
+            producers.into_iter().filter(|producer| producer.current_txn_start_offset >= 0);
         open.extend(producers.map(|producer| HangingTransaction {
             topic: name.topic.to_string(),
             partition: name.partition,
@@ -195,13 +204,14 @@ pub(crate) async fn request_producers(
         DescribeProducersTopicRequest { name: name.into(), partition_indexes }
     });
     let request = DescribeProducersRequest { topics: topics.collect() };
+
     let reply = leader.call(&request).await?;
     let mut results = Vec::new();
     for topic in reply.decode()?.topics {
-        for one in topic.partitions {
-            let check = Rejection::check(one.error_code, one.error_message.as_deref());
-            let name = PartitionName::new(&*topic.name, one.partition_index);
-            results.push((name, check.map(|()| one.active_producers)));
+        for answer in topic.partitions {
+            let check = Rejection::check(answer.error_code, answer.error_message.as_deref());
+            let name = PartitionName::new(&*topic.name, answer.partition_index);
+            results.push((name, check.map(|()| answer.active_producers)));
         }
     }
     Ok(results)
@@ -212,7 +222,7 @@ async fn of_coordinators(client: &Client, open: &[HangingTransaction]) -> Result
     if open.is_empty() {
         return Ok(Vec::new());
     }
-    let producer_id_filters = open.iter().map(|one| one.producer_id).collect();
+    let producer_id_filters = open.iter().map(|transaction| transaction.producer_id).collect();
     matching(client, &ListTransactionsRequest { producer_id_filters, ..Default::default() }).await
 }
 
@@ -231,27 +241,34 @@ pub async fn check(
         let open = open(client, vec![partition.clone()], &mut failed).await?;
         match failed.pop() {
             Some((_, rejection)) => Err(rejection.about(partition.to_string())),
-            None => Ok::<_, Error>(open.into_iter().find(|one| one.start_offset == start_offset)),
+            None => Ok::<_, Error>(
+                open.into_iter().find(|transaction| transaction.start_offset == start_offset),
+            ),
         }
     };
     let refuse = |message: String, help: String| Ok(Err(Refusal { message, help }));
     let place = format!("at offset {start_offset} of {partition}");
-    let found = at_offset().await?;
-    let known = of_coordinators(client, found.as_slice()).await?;
-    if let Some(owner) = found.as_ref().and_then(|found| found.owner(&known)) {
+
+    let candidate = at_offset().await?;
+    let known = of_coordinators(client, candidate.as_slice()).await?;
+    if let Some(owner) = candidate.as_ref().and_then(|candidate| candidate.owner(&known)) {
         let Transaction { transactional_id: id, state, .. } = owner;
         let abort = command(&["transaction", "abort", id]);
         return refuse(
             format!(
-                "the transaction {place} does not hang: its coordinator knows it as {id:?} ({state})"
+                "the transaction {place} does not hang: its coordinator knows it as {id:?} \
+                 ({state})"
             ),
             format!(
-                "The coordinator ends it in all its partitions. `{abort}` aborts an ongoing one now."
+                "The coordinator ends it in all its partitions. `{abort}` aborts an ongoing one \
+                 now."
             ),
         );
     }
-    match at_offset().await?.filter(|again| Some(again) == found.as_ref()) {
-        Some(found) if found.is_idle(client, idle) => Ok(Ok(found)),
+
+    // The transaction can have ended before its coordinator was asked, so read it again.
+    match at_offset().await?.filter(|again| Some(again) == candidate.as_ref()) {
+        Some(candidate) if candidate.is_idle(client, idle) => Ok(Ok(candidate)),
         Some(_) => {
             let idle = units::duration(i64::try_from(idle.as_millis()).unwrap_or(i64::MAX));
             refuse(
@@ -287,12 +304,15 @@ pub async fn abort(client: &Client, transaction: &HangingTransaction) -> Result<
             coordinator_epoch: transaction.coordinator_epoch.max(0),
             ..Default::default()
         };
+
         let reply = leader.call(&WriteTxnMarkersRequest { markers: vec![marker] }).await?;
         let markers = reply.decode()?.markers;
-        let results = markers.iter().flat_map(|one| &one.topics).flat_map(|one| &one.partitions);
+        let results =
+            markers.iter().flat_map(|marker| &marker.topics).flat_map(|topic| &topic.partitions);
         let code = results.map(|result| result.error_code).next().unwrap_or(-1);
         Ok(vec![(transaction.name(), Rejection::check(code, None))])
     };
+
     for (name, result) in client.call_leaders(vec![(name, ())], send).await? {
         result.map_err(|rejection| rejection.about(name.to_string()))?;
     }

@@ -27,10 +27,12 @@ struct Producer {
 
 pub(super) async fn hanging(check: &mut Check<'_>) -> Result<()> {
     let idle = hanging::timeout_max(check.source).await;
-    let mut found = hanging::find(check.source, None, idle).await?.hanging;
-    found.retain(|one| check.plan.selection.contains(&one.topic));
-    let partitions = found.iter().map(|one| format!("{}-{}", one.topic, one.partition));
-    let help = "They prevent the promotion. `chronik transaction list --hanging` for the source shows how to abort them.";
+    let mut transactions = hanging::find(check.source, None, idle).await?.hanging;
+    transactions.retain(|open| check.plan.selection.contains(&open.topic));
+
+    let partitions = transactions.iter().map(|open| format!("{}-{}", open.topic, open.partition));
+    let help = "They prevent the promotion. `chronik transaction list --hanging` for the source \
+                shows how to abort them.";
     check.each(Level::Warning, "transactions hang in partitions", partitions, help);
     Ok(())
 }
@@ -47,23 +49,28 @@ pub(super) async fn ranges(check: &mut Check<'_>) -> Result<()> {
     if own.is_empty() {
         return Ok(());
     }
+
     let theirs = producers(check.source, check.topics.iter().copied())
         .await
         .or_else(crate::Error::empty_if_unsupported)?;
     if share_a_range(&own, &theirs) {
         check.error(
             "both clusters assign producer IDs from the same range",
-            "Copy into a new cluster. If the source has these IDs from an earlier mirror of this cluster, use --no-check.",
+            "Copy into a new cluster. If the source has these IDs from an earlier mirror of \
+             this cluster, use --no-check.",
         );
     }
+
     let counts_from_zero = !versions::is_chronik(&check.source.any().await?).await?;
-    if counts_from_zero || theirs.iter().any(|one| !one.id.is_in_cluster_range()) {
+    if counts_from_zero || theirs.iter().any(|producer| !producer.id.is_in_cluster_range()) {
         let since = local.client.env().clock.wall().0 - ACTIVE_MS;
-        let older =
-            own.iter().filter(|one| !one.id.is_in_cluster_range() && one.last_record_ms > since);
+        let older = own.iter().filter(|producer| {
+            !producer.id.is_in_cluster_range() && producer.last_record_ms > since
+        });
         let what = "producers with an ID that the source can also assign write to local topics";
-        let help = "Restart them, so that they get an ID of this cluster, and repeat the check after 5 minutes.";
-        check.each(Level::Error, what, older.map(|one| &one.partition.topic), help);
+        let help = "Restart them, so that they get an ID of this cluster, and repeat the check \
+                    after 5 minutes.";
+        check.each(Level::Error, what, older.map(|producer| &producer.partition.topic), help);
     }
     Ok(())
 }
@@ -72,12 +79,13 @@ pub(super) async fn ranges(check: &mut Check<'_>) -> Result<()> {
 /// from this cluster has its IDs too, but no higher ones.
 fn share_a_range(own: &[Producer], theirs: &[Producer]) -> bool {
     let latest = |all: &[Producer]| {
-        let in_range = all.iter().filter(|one| one.id.is_in_cluster_range());
-        in_range.max_by_key(|one| one.last_record_ms).map(|one| one.id.0)
+        let in_range = all.iter().filter(|producer| producer.id.is_in_cluster_range());
+        in_range.max_by_key(|producer| producer.last_record_ms).map(|producer| producer.id.0)
     };
     let (Some(local), Some(source)) = (latest(own), latest(theirs)) else { return false };
     let is_in_range = |id: i64| id >> RANGE_BITS == source >> RANGE_BITS;
-    is_in_range(local) && !own.iter().any(|one| is_in_range(one.id.0) && one.id.0 >= source)
+    is_in_range(local)
+        && !own.iter().any(|producer| is_in_range(producer.id.0) && producer.id.0 >= source)
 }
 
 /// The producers of the partitions that the login may read.

@@ -42,7 +42,8 @@ pub(super) async fn acls(check: &mut Check<'_>) -> Result<()> {
     let listed = match acls::read(check.source).await {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return Ok(()),
         Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-            let finding = "the login may not describe the cluster, so the source does not list its ACLs and all its groups";
+            let finding = "the login may not describe the cluster, so the source does not list \
+                           its ACLs and all its groups";
             check.error(finding, "Give the user of the mirror Describe on the cluster.");
             return Ok(());
         }
@@ -52,11 +53,14 @@ pub(super) async fn acls(check: &mut Check<'_>) -> Result<()> {
     if !check.plan.copies_acls || listed.is_empty() {
         return Ok(());
     }
+
     let (fences, copied): (Vec<_>, Vec<_>) = listed.into_iter().partition(is_write_fence);
     check.ok(format!("{} can be read", plural(copied.len(), "ACL")));
-    let help = "They stop the producers of the source for the cutover. Add them after it if they are permanent.";
+    let help = "They stop the producers of the source for the cutover. Add them after it if \
+                they are permanent.";
     let fences = fences.iter().map(|acl| Entry::from(acl).text());
     check.each(Level::Warning, "ACLs that deny all writes are not copied", fences, help);
+
     let Some(local) = check.plan.local else { return Ok(()) };
     match lockout(local, &copied).await {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => check.warning(
@@ -88,6 +92,7 @@ async fn lockout(local: Connected<'_>, copied: &[Acl]) -> Result<Option<String>>
         }
         _ => login.user.to_string(),
     };
+
     let cluster = Resource {
         resource_type: ResourceType::Cluster,
         pattern: PatternType::Literal,
@@ -96,6 +101,7 @@ async fn lockout(local: Connected<'_>, copied: &[Acl]) -> Result<Option<String>>
     let Ok(question) = Question::new(&user, Operation::Alter, cluster, None) else {
         return Ok(None);
     };
+
     let decision = acls::explain_with(local.client, &question, copied).await?;
     let finding = format!(
         "with the copied ACLs, User:{user} may not alter this cluster or the mirror: {}",
@@ -128,9 +134,11 @@ pub(super) async fn logins(check: &mut Check<'_>) -> Result<()> {
     if options.to_source().mechanism == "OAUTHBEARER"
         && options.connection.security.tokens.is_none()
     {
-        let help = "Set sasl.oauthbearer.token.endpoint.url with a client ID and secret, or pass each new token with `chronik mirror alter --from`.";
+        let help = "Set sasl.oauthbearer.token.endpoint.url with a client ID and secret, or \
+                    pass each new token with `chronik mirror alter --from`.";
         check.warning("the mirror cannot renew the token of its login", help);
     }
+
     let mut own_users = users::Users::new();
     let mut own_settings = Vec::new();
     if let Some(local) = check.local {
@@ -146,10 +154,13 @@ pub(super) async fn logins(check: &mut Check<'_>) -> Result<()> {
     let settings = acls::broker_settings(check.source).await?;
     if settings.is_empty() {
         check.warning(
-            "the settings of the brokers cannot be read, so logins and rights outside ACLs are not checked",
-            "Give the user of the mirror DescribeConfigs on the cluster. Roles of MSK IAM or Confluent must become ACLs.",
+            "the settings of the brokers cannot be read, so logins and rights outside ACLs are \
+             not checked",
+            "Give the user of the mirror DescribeConfigs on the cluster. Roles of MSK IAM or \
+             Confluent must become ACLs.",
         );
     }
+
     let help = "Move these clients to SCRAM, OAUTHBEARER or certificates first.";
     check.each(
         Level::Warning,
@@ -169,12 +180,12 @@ pub(super) async fn logins(check: &mut Check<'_>) -> Result<()> {
 
 /// The settings with this key that an operator has set, also those of single listeners. Secrets have no value.
 fn configured<'s>(settings: &'s [Setting], key: &'s str) -> impl Iterator<Item = &'s Setting> {
-    settings.iter().filter(move |one| one.source != "default" && one.key.ends_with(key))
+    settings.iter().filter(move |setting| setting.source != "default" && setting.key.ends_with(key))
 }
 
 fn unsupported_logins(settings: &[Setting]) -> Vec<&str> {
-    let lists =
-        configured(settings, "sasl.enabled.mechanisms").filter_map(|one| one.value.as_deref());
+    let lists = configured(settings, "sasl.enabled.mechanisms")
+        .filter_map(|setting| setting.value.as_deref());
     let mechanisms = lists.flat_map(|list| list.split(',')).map(str::trim);
     let unsupported =
         mechanisms.filter(|name| !name.is_empty() && !SUPPORTED_MECHANISMS.contains(name));
@@ -185,13 +196,13 @@ fn unsupported_logins(settings: &[Setting]) -> Vec<&str> {
 
 fn outside_acls<'s>(source: &'s [Setting], local: &[Setting]) -> Vec<&'s str> {
     let deciding = OUTSIDE_ACLS.iter().flat_map(|(key, usual)| {
-        configured(source, key).filter(|one| {
-            one.value
-                .as_deref()
-                .is_none_or(|text| !usual.contains(&text) && value(local, &one.key) != Some(text))
+        configured(source, key).filter(|setting| {
+            setting.value.as_deref().is_none_or(|text| {
+                !usual.contains(&text) && value(local, &setting.key) != Some(text)
+            })
         })
     });
-    deciding.map(|one| one.key.as_str()).collect()
+    deciding.map(|setting| setting.key.as_str()).collect()
 }
 
 #[cfg(test)]

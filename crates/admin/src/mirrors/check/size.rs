@@ -50,22 +50,34 @@ pub(super) async fn check(check: &mut Check<'_>, retentions: &[Retention]) -> Re
     let mut sizes = sizes::read(check.source).await?;
     topics::invisible(check, sizes.keys().map(|name| &*name.topic).collect()).await?;
     if sizes.is_empty() && !check.topics.is_empty() {
-        let help = "Compare it with the free space yourself, or give the user of the mirror Describe on the cluster.";
+        let help = "Compare it with the free space yourself, or give the user of the mirror \
+                    Describe on the cluster.";
         check.warning("the source does not report the size of its topics", help);
         return Ok(());
     }
-    let tiered: Vec<_> = retentions.iter().flat_map(|one| one.tiered.clone()).collect();
+
+    let tiered: Vec<_> = retentions.iter().flat_map(|retention| retention.tiered.clone()).collect();
     let unknown = add_remote_tier(check.source, &tiered, &mut sizes).await?;
     let help = "The copy stores these records on its disks, too. Add them to the size.";
     check.each(Level::Warning, "the size of the remote tier is unknown", unknown, help);
-    let size_of = |topic: &Topic| -> f64 {
-        extent::partitions(topic)
-            .iter()
-            .filter_map(|name| sizes.get(name))
-            .map(|size| *size as f64)
-            .sum()
-    };
-    let total: f64 = check.topics.iter().map(|topic| size_of(topic)).sum();
+
+    check_duration(check, retentions, &sizes);
+    check_space(check, &sizes).await
+}
+
+/// The size of one replica of each partition of a topic.
+fn topic_bytes(topic: &Topic, sizes: &HashMap<PartitionName, i64>) -> f64 {
+    let partitions = extent::partitions(topic);
+    partitions.iter().filter_map(|name| sizes.get(name)).map(|size| *size as f64).sum()
+}
+
+/// Estimates the time of the copy, and reports the topics whose retention is shorter.
+fn check_duration(
+    check: &mut Check<'_>,
+    retentions: &[Retention],
+    sizes: &HashMap<PartitionName, i64>,
+) {
+    let total: f64 = check.topics.iter().map(|topic| topic_bytes(topic, sizes)).sum();
     let rate = check.plan.max_bytes_per_second.filter(|rate| *rate > 0).unwrap_or(ASSUMED_RATE);
     let millis = ((total / rate as f64).ceil() * 1000.0) as i64;
     check.ok(format!(
@@ -74,17 +86,19 @@ pub(super) async fn check(check: &mut Check<'_>, retentions: &[Retention]) -> Re
         duration(millis),
         bytes(rate)
     ));
+
     let shorter = |limit: fn(&Retention) -> Option<i64>| {
         retentions
             .iter()
-            .filter(move |one| limit(one).is_some_and(|limit| limit < millis))
-            .map(|one| &one.topic)
+            .filter(move |retention| limit(retention).is_some_and(|limit| limit < millis))
+            .map(|retention| &retention.topic)
     };
-    let help = "The source deletes records before they are copied. Increase retention.ms there, or --max-rate.";
+    let help = "The source deletes records before they are copied. Increase retention.ms there, \
+                or --max-rate.";
     check.each(
         Level::Warning,
         "the copy takes longer than retention.ms of topics",
-        shorter(|one| one.records_ms),
+        shorter(|retention| retention.records_ms),
         help,
     );
     let help =
@@ -95,20 +109,26 @@ pub(super) async fn check(check: &mut Check<'_>, retentions: &[Retention]) -> Re
         shorter(|one| one.tombstones_ms),
         help,
     );
+}
 
+/// Compares the size of all replicas of the copy with the free space of this cluster.
+async fn check_space(check: &mut Check<'_>, sizes: &HashMap<PartitionName, i64>) -> Result<()> {
     let Some(local) = check.local else { return Ok(()) };
     let settings = acls::broker_settings(local.client).await?;
     let configured = settings
         .iter()
-        .find(|one| one.key == "default.replication.factor" && one.source != "default");
-    let configured = configured.and_then(|one| one.value.as_ref()?.parse::<usize>().ok());
+        .find(|setting| setting.key == "default.replication.factor" && setting.source != "default");
+    let configured = configured.and_then(|setting| setting.value.as_ref()?.parse::<usize>().ok());
     let replicas = |topic: &Topic| {
-        let of_source = topic.partitions.iter().map(|one| one.replicas.len()).min().unwrap_or(1);
+        let of_source =
+            topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(1);
         configured.unwrap_or(of_source.min(local.metadata.brokers.len()))
     };
-    let needed =
-        check.topics.iter().map(|topic| size_of(topic) * replicas(topic) as f64).sum::<f64>()
-            as i64;
+
+    let replicated =
+        check.topics.iter().map(|topic| topic_bytes(topic, sizes) * replicas(topic) as f64);
+    let needed = replicated.sum::<f64>() as i64;
+
     let help = "Add disks or brokers, or leave topics out with --exclude.";
     let Some(free) = free_bytes(local).await else {
         check.warning(
@@ -118,11 +138,14 @@ pub(super) async fn check(check: &mut Check<'_>, retentions: &[Retention]) -> Re
         return Ok(());
     };
     let finding = format!("all replicas need {}, and {} are free", bytes(needed), bytes(free));
-    match needed {
-        _ if needed <= free / 5 * 4 => check.ok(finding),
+    let leaves_a_fifth_free = needed <= free / 5 * 4;
+    if leaves_a_fifth_free {
+        check.ok(finding);
+    } else if needed <= free || check.plan.replaces {
         // The replaced topics return their space.
-        _ if needed <= free || check.plan.replaces => check.warning(finding, help),
-        _ => check.error(finding, help),
+        check.warning(finding, help);
+    } else {
+        check.error(finding, help);
     }
     Ok(())
 }
@@ -130,8 +153,8 @@ pub(super) async fn check(check: &mut Check<'_>, retentions: &[Retention]) -> Re
 async fn free_bytes(local: &Local<'_>) -> Option<i64> {
     let mut free: i64 = 0;
     for broker in &local.metadata.brokers {
-        free = free
-            .saturating_add(sizes::of_broker(local.client, broker.id).await.ok()?.disk_free_bytes?);
+        let directories = sizes::of_broker(local.client, broker.id).await.ok()?;
+        free = free.saturating_add(directories.disk_free_bytes?);
     }
     Some(free)
 }
@@ -180,14 +203,15 @@ async fn request_first_local(
             partitions: partitions.collect(),
         })
     });
+
     let request =
         ListOffsetsRequest { replica_id: -1, topics: topics.collect(), ..Default::default() };
     let reply = leader.call(&request).await?;
     let mut results = Vec::new();
     for topic in reply.decode()?.topics {
-        results.extend(topic.partitions.iter().map(|one| {
-            let name = PartitionName::new(&*topic.name, one.partition_index);
-            (name, Rejection::check(one.error_code, None).map(|()| one.offset))
+        results.extend(topic.partitions.iter().map(|answer| {
+            let name = PartitionName::new(&*topic.name, answer.partition_index);
+            (name, Rejection::check(answer.error_code, None).map(|()| answer.offset))
         }));
     }
     Ok(results)

@@ -21,7 +21,8 @@ const TOPICS_PER_REQUEST: usize = 200;
 const FETCHES_AT_ONCE: usize = 16;
 /// A name that no cluster has. The error for it shows whether a login may describe every topic.
 const ABSENT_TOPIC: &str = "0-absent-topic-of-chronik-mirror-check";
-const TOPIC_RIGHTS: &str = "Give the user of the mirror Describe, Read and DescribeConfigs on these topics, or leave them out with --exclude.";
+const TOPIC_RIGHTS: &str = "Give the user of the mirror Describe, Read and DescribeConfigs on \
+                            these topics, or leave them out with --exclude.";
 
 /// Checks the settings, and collects those that limit the time of the copy.
 pub(super) async fn settings(check: &mut Check<'_>, retentions: &mut Vec<Retention>) -> Result<()> {
@@ -45,17 +46,17 @@ pub(super) async fn settings(check: &mut Check<'_>, retentions: &mut Vec<Retenti
             };
             for setting in &settings {
                 let (key, Some(value)) = (setting.key.as_str(), &setting.value) else { continue };
-                match COPIED_KEYS.contains(&key) {
-                    true if !is_valid_setting(key, value) => {
-                        invalid.push(format!("{key}={value} of {}", topic.name))
-                    }
-                    false if setting.is_own() => _ = local_keys.insert(key.to_owned()),
-                    _ => {}
+                let is_copied = COPIED_KEYS.contains(&key);
+                if is_copied && !is_valid_setting(key, value) {
+                    invalid.push(format!("{key}={value} of {}", topic.name));
+                } else if !is_copied && setting.is_own() {
+                    local_keys.insert(key.to_owned());
                 }
             }
             retentions.push(Retention::new(topic, &settings));
         }
     }
+
     check.each(Level::Error, "the login may not read the settings of topics", denied, TOPIC_RIGHTS);
     let help = "The copies get the local default instead. Change these values in the source.";
     check.each(Level::Warning, "Chronik does not accept settings", invalid, help);
@@ -70,20 +71,22 @@ pub(super) async fn records(check: &mut Check<'_>) -> Result<()> {
     let partitions: Vec<_> =
         check.topics.iter().flat_map(|topic| extent::partitions(topic)).collect();
     let extents = extent::read(source, &partitions, Isolation::ReadUncommitted).await?;
+
     let mut denied = Vec::new();
     let mut old = Vec::new();
     let mut empty = Vec::new();
     let mut failed = Vec::new();
-    failed.extend(
-        extents
-            .iter()
-            .filter(|(_, one)| one.start.is_none())
-            .map(|(name, _)| format!("{name} has no leader")),
-    );
-    let starts = extents.iter().filter(|(name, one)| one.records() > 0 || name.partition == 0);
-    let fetches = starts.filter_map(|(name, one)| {
-        let start = one.start?;
-        let records = one.records();
+    for (name, extent) in &extents {
+        if extent.start.is_none() {
+            failed.push(format!("{name} has no leader"));
+        }
+    }
+
+    let starts =
+        extents.iter().filter(|(name, extent)| extent.records() > 0 || name.partition == 0);
+    let fetches = starts.filter_map(|(name, extent)| {
+        let start = extent.start?;
+        let records = extent.records();
         Some(async move { (name, records, batches::fetch(source, name, start, 1).await) })
     });
     let mut results = stream::iter(fetches).buffer_unordered(FETCHES_AT_ONCE);
@@ -101,9 +104,11 @@ pub(super) async fn records(check: &mut Check<'_>) -> Result<()> {
             },
         }
     }
+
     let mut has_error =
         check.each(Level::Error, "the login may not read topics", denied, TOPIC_RIGHTS);
-    let help = "Wait for the retention of these records, or leave the topics out with --exclude and copy them with MirrorMaker.";
+    let help = "Wait for the retention of these records, or leave the topics out with --exclude \
+                and copy them with MirrorMaker.";
     has_error |= check.each(Level::Error, "topics begin with the message format 0 or 1", old, help);
     has_error |=
         check.each(Level::Error, "partitions cannot be read", failed, "Repair them in the source.");
@@ -114,6 +119,7 @@ pub(super) async fn records(check: &mut Check<'_>) -> Result<()> {
         empty,
         help,
     );
+
     if check.topics.is_empty() {
         check.warning(
             "no topic is selected",
@@ -137,12 +143,14 @@ pub(super) async fn invisible(check: &mut Check<'_>, stored: BTreeSet<&str>) -> 
     names.push(ABSENT_TOPIC);
     let mut denied = check.source.metadata(Topics::Named(&names)).await?.topics;
     denied.retain(|topic| topic.error == ErrorCode::TopicAuthorizationFailed);
+
     let existing = denied.iter().map(|topic| &*topic.name).filter(|name| *name != ABSENT_TOPIC);
     if !check.each(Level::Error, "the login may not see topics", existing, TOPIC_RIGHTS)
         && !denied.is_empty()
     {
         check.warning(
-            "the login may not describe every topic, and the mirror does not notice those that it cannot see",
+            "the login may not describe every topic, and the mirror does not notice those that \
+             it cannot see",
             "Give the user of the mirror Describe on all topics (`topic:*`).",
         );
     }
@@ -159,6 +167,7 @@ pub(super) fn conflicts(check: &mut Check<'_>) {
             None => own.push(topic.name.clone()),
         }
     }
+
     let help = "Leave them out with --exclude, or delete that mirror with --delete-topics.";
     let mut has_conflict =
         check.each(Level::Error, "a mirror already copies topics with these names", copied, help);
@@ -170,7 +179,8 @@ pub(super) fn conflicts(check: &mut Check<'_>) {
             "Leave out those to keep with --exclude.",
         ),
         false => {
-            let help = "Leave them out with --exclude, or delete them with `chronik mirror create --replace`.";
+            let help = "Leave them out with --exclude, or delete them with \
+                        `chronik mirror create --replace`.";
             check.each(Level::Error, "this cluster has topics with the same names", own, help)
         }
     };

@@ -49,13 +49,18 @@ impl Keys {
         if record.key.is_none() || !self.hashes.contains(&key) {
             return;
         }
-        let headers: Vec<_> = record.headers.iter().map(|one| (&one.key, &one.value)).collect();
+
+        let headers: Vec<_> =
+            record.headers.iter().map(|header| (&header.key, &header.value)).collect();
+        // The lowest bit is set, so that no value has the hash 0 of a tombstone.
         let content = record
             .value
             .as_ref()
             .map_or(0, |value| hash((offset, record.timestamp.0, value, headers)) | 1);
         let (theirs, own) = self.last.entry(key).or_insert((ABSENT, ABSENT));
-        *(if is_source { theirs } else { own }) = Last { offset: *offset, content };
+        let last = if is_source { theirs } else { own };
+        *last = Last { offset: *offset, content };
+
         while self.last.len() > self.limit {
             let (first, last) = self.hashes.clone().into_inner();
             self.hashes = first..=first.midpoint(last);
@@ -88,29 +93,31 @@ impl Keys {
 
 /// A difference in these offsets, which contain no open transaction.
 pub(super) async fn compare(pair: &Pair<'_>, range: Range<i64>) -> Result<Option<String>> {
-    let mut first = Some(0);
-    while let Some(from) = first {
+    let mut next_hash = Some(0);
+    while let Some(from) = next_hash {
         let mut keys = Keys { hashes: from..=u64::MAX, limit: KEYS_MAX, last: HashMap::new() };
         read(pair.source, &pair.name, range.clone(), |record| keys.add(true, record)).await?;
         read(pair.local, &pair.name, range.clone(), |record| keys.add(false, record)).await?;
         keys.keep_different();
+
         // A cluster can have removed the last record of the range because its key has a later one.
         for side in [pair.source, pair.local] {
             if !keys.last.is_empty() {
                 let later =
                     range.end..side.offsets(&pair.name, Isolation::ReadCommitted).await?.end;
-                read(side, &pair.name, later, |found| {
-                    _ = keys.last.remove(&hash(&found.record.key))
+                read(side, &pair.name, later, |consumed| {
+                    _ = keys.last.remove(&hash(&consumed.record.key))
                 })
                 .await?;
             }
         }
+
         if !keys.last.is_empty()
             && let Some(text) = keys.first_difference(pair.start().await?)
         {
             return Ok(Some(text));
         }
-        first = keys.hashes.end().checked_add(1);
+        next_hash = keys.hashes.end().checked_add(1);
     }
     Ok(None)
 }
@@ -214,7 +221,7 @@ mod tests {
             let mut pass = keys(from, 10, &log, &log);
             assert!(pass.last.len() <= 10);
             first = pass.hashes.end().checked_add(1);
-            seen = seen + pass.last.len();
+            seen += pass.last.len();
             pass.keep_different();
             assert!(pass.last.is_empty());
         }

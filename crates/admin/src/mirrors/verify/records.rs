@@ -39,6 +39,7 @@ pub(super) async fn compare(pair: &Pair<'_>, range: Range<i64>) -> Result<Option
                 Err(error) => break error,
             }
         };
+
         if error.code() != Some(ErrorCode::OffsetOutOfRange) {
             return Err(error);
         }
@@ -80,12 +81,12 @@ impl Cursor<'_> {
     /// The next batch that is not a placeholder.
     async fn next(&mut self) -> Result<Option<Batch>> {
         let clock = &self.side.client.env().clock;
-        let mut advanced = clock.monotonic();
+        let mut advanced_at = clock.monotonic();
         let mut is_retry = false;
         while !self.range.is_empty() {
-            let Some(found) = batches(&self.fetched).next() else {
+            let Some(parsed) = batches(&self.fetched).next() else {
                 if is_retry {
-                    if clock.monotonic().since(advanced) > STALL {
+                    if clock.monotonic().since(advanced_at) > STALL {
                         return Err(self.side.stalled());
                     }
                     tokio::time::sleep(PAUSE).await;
@@ -96,8 +97,9 @@ impl Cursor<'_> {
                 is_retry = true;
                 continue;
             };
+
             let (header, length) =
-                found.map(|(header, bytes)| (header, bytes.len())).map_err(|error| {
+                parsed.map(|(header, bytes)| (header, bytes.len())).map_err(|error| {
                     let reason = format!("{error}, in {}", self.side.name);
                     Error::Corrupt {
                         partition: self.name.clone(),
@@ -106,10 +108,11 @@ impl Cursor<'_> {
                     }
                 })?;
             let bytes = self.fetched.split_to(length);
+
             let next = header.base_offset.0.saturating_add(i64::from(header.last_offset_delta) + 1);
             if next > self.range.start {
                 self.range.start = next;
-                advanced = clock.monotonic();
+                advanced_at = clock.monotonic();
                 is_retry = false;
                 if !header.is_placeholder() && header.base_offset.0 < self.range.end {
                     return Ok(Some((header, bytes)));

@@ -72,44 +72,28 @@ pub(super) async fn compare(
     let read =
         async |side: Side<'_>| values(side.client, scope).await.map_err(|error| side.locate(error));
     let mut different = read(source).await?;
-    let first = read(local).await?;
+    let first_own = read(local).await?;
+
     let count = |is_kind: fn(&Item) -> bool| different.keys().filter(|item| is_kind(item)).count();
     result.settings = count(|item| matches!(item, Item::Setting { .. }));
     result.group_offsets = count(|item| matches!(item, Item::Offset { .. }));
     result.acls = count(|item| matches!(item, Item::Acl(_)));
     result.quotas = count(|item| matches!(item, Item::Quota { .. }));
+
     let own_rights = own_rights(source, local, scope).await?;
-    let mut extra = only_here(&different, &first);
+    let mut extra = only_here(&different, &first_own);
     let kept_acls = extra.iter().filter(|item| own_rights.contains(item)).count();
     different.retain(|item, _| !own_rights.contains(item));
-    different.retain(|item, theirs| first.get(item) != Some(theirs));
+    different.retain(|item, theirs| first_own.get(item) != Some(theirs));
 
-    let mut moved = BTreeSet::new();
-    different.retain(|item, theirs| {
-        let number = |text: &String| text.parse::<i64>().ok();
-        let Item::Offset { group, .. } = item else { return true };
-        let is_ahead = first.get(item).and_then(number) > number(theirs);
-        moved.extend(is_ahead.then(|| group.clone()));
-        !is_ahead
-    });
-    result.moved_groups = moved.into_iter().collect();
+    result.moved_groups = remove_moved_offsets(&mut different, &first_own);
 
+    // The mirror copies this state periodically, so a difference counts only if it lasts.
     let clock = &local.client.env().clock;
     let begin = clock.monotonic();
     let is_paused = scope.mirror.state == State::Paused;
-    let has_stale_copies = |extra: &[Item], mirror: &Mirror| {
-        let has = |is_kind: fn(&Item) -> bool| {
-            extra.iter().find(|item| is_kind(item) && !own_rights.contains(item)).cloned()
-        };
-        let exceeds = |copied: i32, theirs: usize| {
-            usize::try_from(copied).is_ok_and(|copied| copied > theirs)
-        };
-        let acl = has(|item| matches!(item, Item::Acl(_)))
-            .filter(|_| exceeds(mirror.copied_acls, result.acls + kept_acls));
-        acl.or(has(|item| matches!(item, Item::Quota { .. }))
-            .filter(|_| exceeds(mirror.copied_quotas, result.quotas)))
-    };
-    let mut stale = has_stale_copies(&extra, scope.mirror);
+    let unexplained = extra.iter().filter(|item| !own_rights.contains(item));
+    let mut stale = stale_right(unexplained, scope.mirror, result.acls + kept_acls, result.quotas);
     while (!different.is_empty() || stale.is_some())
         && !is_paused
         && clock.monotonic().since(begin) < COPY_TIME
@@ -117,17 +101,21 @@ pub(super) async fn compare(
         tokio::time::sleep(INTERVAL).await;
         let theirs = read(source).await?;
         let own = read(local).await?;
-        keep_lasting(&mut different, &first, &theirs, &own);
-        let now = only_here(&theirs, &own);
-        // The copy follows if one of them has disappeared.
-        stale = stale.filter(|_| extra.iter().all(|item| now.contains(item)));
-        extra = now;
+        keep_lasting(&mut different, &first_own, &theirs, &own);
+
+        let extra_now = only_here(&theirs, &own);
+        // If an extra item has disappeared, the mirror does follow the deletions of the source.
+        if extra.iter().any(|item| !extra_now.contains(item)) {
+            stale = None;
+        }
+        extra = extra_now;
     }
+
     result.only_here = extra.iter().map(ToString::to_string).collect();
     result.difference = different.first_key_value().map(|(item, theirs)| {
         format!(
             "{item} is {theirs} in the source, and {} here",
-            first.get(item).map_or("missing", String::as_str)
+            first_own.get(item).map_or("missing", String::as_str)
         )
     });
     let deleted = stale.map(|item| {
@@ -135,6 +123,39 @@ pub(super) async fn compare(
     });
     result.difference = result.difference.take().or(deleted);
     Ok(())
+}
+
+/// Removes the offsets that are higher here than in the source, and returns their groups.
+fn remove_moved_offsets(different: &mut Values, own: &Values) -> Vec<String> {
+    let number = |text: &String| text.parse::<i64>().ok();
+    let mut moved = BTreeSet::new();
+    different.retain(|item, theirs| {
+        let Item::Offset { group, .. } = item else { return true };
+        let is_ahead = own.get(item).and_then(number) > number(theirs);
+        if is_ahead {
+            moved.insert(group.clone());
+        }
+        !is_ahead
+    });
+    moved.into_iter().collect()
+}
+
+/// The first ACL or quota in `only_here`, if the mirror has more copies of that kind than expected.
+fn stale_right<'i>(
+    mut only_here: impl Iterator<Item = &'i Item>,
+    mirror: &Mirror,
+    expected_acls: usize,
+    expected_quotas: usize,
+) -> Option<Item> {
+    let exceeds = |copied: i32, expected: usize| {
+        usize::try_from(copied).is_ok_and(|copied| copied > expected)
+    };
+    let stale = only_here.find(|item| match item {
+        Item::Acl(_) => exceeds(mirror.copied_acls, expected_acls),
+        Item::Quota { .. } => exceeds(mirror.copied_quotas, expected_quotas),
+        Item::Partitions { .. } | Item::Setting { .. } | Item::Offset { .. } => false,
+    });
+    stale.cloned()
 }
 
 /// The ACLs in which the clusters may differ, because their applications have moved.
@@ -167,12 +188,13 @@ fn only_here(theirs: &Values, own: &Values) -> Vec<Item> {
     items.filter(|item| !theirs.contains_key(item)).cloned().collect()
 }
 
-/// A value that changes all the time is never equal in both clusters. It follows if the local one has changed.
-fn keep_lasting(different: &mut Values, first: &Values, theirs: &Values, own: &Values) {
+/// Keeps the items that still differ, and whose local value has not changed since the first read.
+/// An offset that advances all the time is never equal in both clusters, but its copy changes too.
+fn keep_lasting(different: &mut Values, first_own: &Values, theirs: &Values, own: &Values) {
     different.retain(|item, _| {
         theirs.contains_key(item)
             && own.get(item) != theirs.get(item)
-            && own.get(item) == first.get(item)
+            && own.get(item) == first_own.get(item)
     });
 }
 
@@ -180,7 +202,8 @@ async fn values(client: &Client, scope: &Scope<'_>) -> Result<Values> {
     let mirror = scope.mirror;
     let mut values = Values::new();
     let selection =
-        Selection::new(&mirror.include, &mirror.exclude).ok().filter(|_| scope.is_whole);
+        if scope.is_whole { Selection::new(&mirror.include, &mirror.exclude).ok() } else { None };
+
     let mut existing = Vec::new();
     for topic in client.metadata(Topics::All).await?.topics {
         let is_selected =
@@ -192,8 +215,11 @@ async fn values(client: &Client, scope: &Scope<'_>) -> Result<Values> {
                 topic.partitions.len().to_string(),
             );
         }
-        existing.extend(is_copied.then(|| topic.name.to_string()));
+        if is_copied {
+            existing.push(topic.name.to_string());
+        }
     }
+
     add_settings(client, &existing, &mut values).await.or_else(Error::empty_if_unsupported)?;
     if !existing.is_empty() {
         add_offsets(client, &scope.topics, &mut values)
@@ -209,12 +235,11 @@ async fn values(client: &Client, scope: &Scope<'_>) -> Result<Values> {
 async fn add_settings(client: &Client, topics: &[String], values: &mut Values) -> Result<()> {
     for part in topics.chunks(NAMES_PER_REQUEST) {
         let targets: Vec<_> = part.iter().cloned().map(Target::Topic).collect();
-        for (topic, settings) in
-            part.iter().zip(settings::describe(client, &targets, Some(COPIED_KEYS)).await?)
-        {
-            for setting in settings
-                .map_err(|rejection| rejection.about(format!("settings of topic {topic}")))?
-            {
+        let described = settings::describe(client, &targets, Some(COPIED_KEYS)).await?;
+        for (topic, settings) in part.iter().zip(described) {
+            let settings = settings
+                .map_err(|rejection| rejection.about(format!("settings of topic {topic}")))?;
+            for setting in settings {
                 if let Some(value) =
                     setting.value.filter(|value| is_valid_setting(&setting.key, value))
                 {
@@ -231,7 +256,9 @@ async fn add_settings(client: &Client, topics: &[String], values: &mut Values) -
 
 /// One spelling of a number or a list.
 fn normalized(value: &str) -> String {
-    if let (true, Ok(ratio)) = (value.contains('.'), value.trim().parse::<f64>()) {
+    if value.contains('.')
+        && let Ok(ratio) = value.trim().parse::<f64>()
+    {
         return ratio.to_string();
     }
     Vec::from_iter(value.split(',').map(str::trim).collect::<BTreeSet<_>>()).join(",")
@@ -271,10 +298,10 @@ async fn add_rights(client: &Client, values: &mut Values) -> Result<()> {
     let copied = acls.iter().filter(|acl| !is_write_fence(acl));
     values.extend(copied.map(|acl| (Item::Acl(Entry::from(acl).text()), "present".to_owned())));
     let quotas = quotas::read(client).await.or_else(Error::empty_if_unsupported)?;
-    let known = quotas.into_iter().filter(|one| Quota::from_key(&one.key).is_some());
-    values.extend(
-        known.map(|one| (Item::Quota { entity: one.entity, key: one.key }, one.value.to_string())),
-    );
+    let known = quotas.into_iter().filter(|quota| Quota::from_key(&quota.key).is_some());
+    values.extend(known.map(|quota| {
+        (Item::Quota { entity: quota.entity, key: quota.key }, quota.value.to_string())
+    }));
     Ok(())
 }
 

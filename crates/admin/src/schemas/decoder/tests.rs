@@ -134,7 +134,7 @@ async fn an_outage_is_probed_with_growing_pauses() {
     }
     assert_eq!(fixture.requests(), 4, "after 0, 5, 15 and 35 s");
     fixture.mock.is_down.store(false, Ordering::Relaxed);
-    fixture.clock.advance(OUTAGE_PAUSES.1);
+    fixture.clock.advance(OUTAGE_PAUSE_MAX);
     assert_eq!(fixture.value(b"\0\0\0\0\x01\x02").await, "1");
 }
 

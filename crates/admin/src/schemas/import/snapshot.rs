@@ -13,8 +13,12 @@ use crate::{
 /// The scope whose settings apply to all contexts.
 pub(super) const GLOBAL: &str = ":.__GLOBAL:";
 
-/// A subject and a version.
-pub(super) type Key = (String, i32);
+/// Identifies a version in a registry.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Key {
+    pub subject: String,
+    pub version: i32,
+}
 
 /// A version with its schema.
 pub(super) struct Stored {
@@ -44,48 +48,58 @@ impl Snapshot {
             Some(source) => source.scopes.clone(),
             None => scopes(registry, &subjects).await?,
         };
+
         let numbers = stream::iter(&subjects).map(|subject| async move {
             let all = registry.versions(subject, true).await?;
             let live = registry.versions(subject, false).await?;
             let numbers = all.union(&live).map(|number| (*number, !live.contains(number)));
-            Result::<_>::Ok(Vec::from_iter(numbers.map(|one| (subject.clone(), one))))
+            Result::<_>::Ok(Vec::from_iter(numbers.map(|version| (subject.clone(), version))))
         });
         let numbers: Vec<_> = numbers.buffered(CONCURRENCY).try_concat().await?;
+
         let versions = stream::iter(numbers).map(|(subject, (number, is_deleted))| async move {
             let body = registry.version(&subject, Version::Number(number)).await;
             let body = body.map_err(|error| error.about(format!("{subject} version {number}")))?;
             let stored = Stored { id: body.id.unwrap_or_default(), is_deleted, body };
-            Result::<_>::Ok(((subject, number), stored))
+            Result::<_>::Ok((Key { subject, version: number }, stored))
         });
         let versions = versions.buffered(CONCURRENCY).try_collect().await?;
+
         let settings = stream::iter(scopes.clone()).map(|scope| async move {
             let config = if_supported(&scope, registry.own_config(&scope).await)?;
             let mode = if_supported(&scope, registry.own_mode(&scope).await)?;
             Result::<_>::Ok((scope, config, mode))
         });
         let settings: Vec<_> = settings.buffered(CONCURRENCY).try_collect().await?;
+
         let mut snapshot = Self { versions, scopes, ..Self::default() };
         for (scope, config, mode) in settings {
-            snapshot.configs.extend(config.map(|config| (scope.clone(), config)));
-            snapshot.modes.extend(mode.map(|mode| (scope, mode)));
+            if let Some(config) = config {
+                snapshot.configs.insert(scope.clone(), config);
+            }
+            if let Some(mode) = mode {
+                snapshot.modes.insert(scope, mode);
+            }
         }
         Ok(snapshot)
     }
 
     /// All versions in the order of their IDs, except that each follows those that it references.
     pub(super) fn in_order(&self) -> Vec<(&Key, &Stored)> {
+        // A depth-first search. Each version returns to the stack once, below its references.
         let mut pending: Vec<_> = self.versions.iter().map(|entry| (entry, false)).collect();
         pending.sort_by_key(|((key, stored), _)| std::cmp::Reverse((stored.id, *key)));
+
         let mut visited = BTreeSet::new();
         let mut ordered = Vec::new();
-        while let Some(((key, stored), has_references)) = pending.pop() {
-            if has_references {
+        while let Some(((key, stored), are_references_ordered)) = pending.pop() {
+            if are_references_ordered {
                 ordered.push((key, stored));
             } else if visited.insert(key) {
                 pending.push(((key, stored), true));
                 let referenced = stored.body.references.iter().filter_map(|reference| {
-                    let subject = referenced_subject(&key.0, reference);
-                    self.versions.get_key_value(&(subject, reference.version))
+                    let subject = referenced_subject(&key.subject, reference);
+                    self.versions.get_key_value(&Key { subject, version: reference.version })
                 });
                 pending.extend(referenced.map(|entry| (entry, false)));
             }
