@@ -9,7 +9,8 @@ use clap::{
 };
 
 const PRODUCE: &str = "`chronik produce TOPIC` writes records";
-const CONSUME: &str = "`chronik consume TOPIC` prints the newest records and follows; `--from start` begins at the first";
+const CONSUME: &str = "`chronik consume TOPIC` prints the newest records and follows; \
+                       `--from start` begins at the first";
 const TOPICS: &str =
     "use `chronik topic list`, `create NAME`, `describe NAME`, `alter NAME` or `delete NAME`";
 const GROUPS: &str =
@@ -30,14 +31,17 @@ const POINTERS: &[(&str, &str, &str)] = &[
     ("", "-G", "use `chronik consume TOPIC --group GROUP`"),
     (
         "",
-        "-F --command-config --consumer.config --producer.config --consumer-config --producer-config",
-        "`chronik profile import FILE` reads the file; afterwards `-P default` selects its cluster",
+        "-F --command-config --consumer.config --producer.config --consumer-config \
+         --producer-config",
+        "`chronik profile import FILE` reads the file; afterwards `-P default` selects its \
+         cluster",
     ),
     ("", "--command-property --consumer-property --producer-property", "use `-X KEY=VALUE`"),
     (
         "",
         "--user --password --sasl-mechanism --tls-enabled",
-        "use `-X security.protocol=…`, `-X sasl.mechanism=…`, `-X sasl.username=…` and `-X sasl.password=…`",
+        "use `-X security.protocol=…`, `-X sasl.mechanism=…`, `-X sasl.username=…` and \
+         `-X sasl.password=…`",
     ),
     (
         "",
@@ -79,7 +83,8 @@ const POINTERS: &[(&str, &str, &str)] = &[
     ("", "offset-delete --delete-offsets", "use `chronik group forget GROUP --topic TOPIC`"),
     (
         "",
-        "consumer-groups share-groups streams-groups --reset-offsets --to-earliest --to-latest --to-offset --to-datetime --shift-by",
+        "consumer-groups share-groups streams-groups --reset-offsets --to-earliest --to-latest \
+         --to-offset --to-datetime --shift-by",
         GROUPS,
     ),
     ("group", "--list --describe --delete --group --all-groups", GROUPS),
@@ -91,7 +96,8 @@ const POINTERS: &[(&str, &str, &str)] = &[
     (
         "",
         "-t --topic",
-        "the topic is an argument, as in `chronik consume TOPIC`, `chronik produce TOPIC` or `chronik topic create TOPIC`",
+        "the topic is an argument, as in `chronik consume TOPIC`, `chronik produce TOPIC` or \
+         `chronik topic create TOPIC`",
     ),
     ("", "--json -J -o --output", "use `-f json`"),
 ];
@@ -103,16 +109,20 @@ pub(crate) fn add_pointer(mut error: Error, words: &[String]) -> Error {
             let ContextValue::String(text) = error.get(kind)? else { return None };
             text.split([' ', '=']).next()
         });
+
     let has = |wanted: &str| wanted.is_empty() || words.iter().any(|word| word == wanted);
     let is_rejected = |word| Some(word) == rejected;
-    let found = POINTERS
+    let matching = POINTERS
         .iter()
         .find(|(command, known, _)| has(command) && known.split(' ').any(is_rejected));
+
     let is_unknown =
         matches!(error.kind(), ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand);
     // kcat's `-P` has no value.
     let is_of_kcat = rejected == Some("--profile") && has("-P") && has("-t");
-    if let Some((.., pointer)) = found.filter(|_| is_unknown || is_of_kcat) {
+    if (is_unknown || is_of_kcat)
+        && let Some((.., pointer)) = matching
+    {
         error.remove(ContextKind::SuggestedArg);
         error.remove(ContextKind::SuggestedSubcommand);
         error.insert(

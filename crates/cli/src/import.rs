@@ -62,7 +62,8 @@ fn invalid(message: impl Into<String>) -> Failure {
 /// Converts the text of the file at `path`. `defaults` and `changes` have a lower and a higher precedence than it.
 pub(crate) fn convert(
     env: &Env,
-    (path, text): (&Path, &str),
+    path: &Path,
+    text: &str,
     defaults: Properties,
     changes: &[(String, String)],
 ) -> Result<Imported> {
@@ -70,15 +71,18 @@ pub(crate) fn convert(
     if !entries.iter().any(|(name, _)| known_name(name).is_some()) {
         return Err(invalid("it contains no broker addresses and no properties for TLS or SASL")
             .help(
-                "Expected the properties of a Java client, librdkafka or kcat, or the YAML of rpk.",
+                "Expected the properties of a Java client, librdkafka or kcat, or the YAML of \
+                 rpk.",
             ));
     }
+
     let mut properties = defaults;
     let mut unused = select(&entries, &mut properties)?;
     if !changes.iter().any(|(name, _)| name == "sasl.jaas.config") {
         expand_login_module(&mut properties)?;
     }
     changes.iter().try_for_each(|(name, value)| properties::set(&mut properties, name, value))?;
+
     let is_from_file = |value: &String| !changes.iter().any(|(_, typed)| typed == value);
     let is_of_registry = |name: &String| registry::PROPERTIES.contains(&name.as_str());
     let unresolved =
@@ -89,21 +93,27 @@ pub(crate) fn convert(
         return Err(invalid(format!("{name} contains a placeholder"))
             .help(format!("Add its value with `-X {name}=…`.")));
     }
+
     let bootstrap = properties.remove(BOOTSTRAP).ok_or_else(|| {
         invalid("it contains no broker addresses").help("Add them with `-b HOST:PORT`.")
     })?;
     properties::parse_bootstrap(&bootstrap, &mut properties)
         .map_err(|failure| Failure { exit: Exit::Configuration, ..failure })?;
     properties.keys().try_for_each(|name| security::require_protocol(name, &properties))?;
+
     for (name, value) in &mut properties {
         make_absolute(env, name, value, path.parent());
     }
     security::resolve(env, &properties)?;
+
     let registry_fault = match of_registry.first() {
         Some(name) => Some(format!("{name} contains a placeholder")),
         None => registry::check(env, &properties).err().map(|failure| failure.message),
     };
-    properties.retain(|name, _| registry_fault.is_none() || !is_of_registry(name));
+    if registry_fault.is_some() {
+        properties.retain(|name, _| !is_of_registry(name));
+    }
+
     unused.sort();
     unused.dedup();
     Ok(Imported { bootstrap, properties, unused, registry_fault })
@@ -128,14 +138,17 @@ pub fn client_options(
     };
     let mut entries = file.map(read).transpose()?.unwrap_or_default();
     entries.extend_from_slice(changes);
+
     let mut properties = Properties::new();
     let unused = select(&entries, &mut properties)?;
     expand_login_module(&mut properties)?;
     let bootstrap = properties::parse_bootstrap(bootstrap, &mut properties)?;
+
     let client_id = properties.get("client.id").map_or(client_id, String::as_str);
     let mut connection =
         ConnectionOptions::new(client_id, properties::timeout(&properties).unwrap_or(TIMEOUT));
     connection.security = security::resolve(env, &properties)?;
+
     entries.retain(|(name, _)| unused.contains(name));
     Ok((Options { bootstrap, connection }, entries.into_iter().collect()))
 }
@@ -149,6 +162,7 @@ fn parse(text: &str) -> Result<Vec<(String, String)>> {
     if has(OF_LIBRDKAFKA) && !has(OF_JAVA) {
         return Ok(literal.iter().map(|(name, value)| entry(name, value)).collect());
     }
+
     let entries = java::parse(text.as_bytes()).into_iter().map(|parsed| match parsed {
         Ok(parsed) => Ok(entry(&parsed.key, &parsed.value)),
         Err(error) => Err(invalid(format!("line {}: {}", error.line, error.reason))),
@@ -184,6 +198,8 @@ fn select(entries: &[(String, String)], properties: &mut Properties) -> Result<V
             }
         }
     }
+
+    // The first prefix has precedence, so its properties are set last.
     known.sort_by_key(|(rank, ..)| std::cmp::Reverse(*rank));
     known.into_iter().try_for_each(|(_, name, value)| properties::set(properties, name, value))?;
     Ok(unused)
@@ -202,6 +218,7 @@ fn check_unused(name: &str) -> Result<()> {
         return Err(invalid(format!("{name} is not supported"))
             .help("Import a copy of the file without it."));
     }
+
     let is_meant = |known: &&str| {
         (security::needs_protocol(known) || *known == PROTOCOL)
             && strsim::damerau_levenshtein(&bare, known) <= 2
@@ -244,9 +261,9 @@ pub(crate) fn make_absolute(env: &Env, name: &str, value: &mut String, other: Op
         return;
     }
     let paths = [Some(Path::new(".")), other].into_iter().flatten().map(|base| base.join(&*value));
-    let found =
+    let existing =
         paths.filter_map(|path| std::path::absolute(path).ok()).find(|path| env.disk.exists(path));
-    if let Some(path) = found.as_deref().and_then(Path::to_str) {
+    if let Some(path) = existing.as_deref().and_then(Path::to_str) {
         path.clone_into(value);
     }
 }
@@ -258,7 +275,7 @@ mod tests {
     const LOGIN: &str = "bootstrap.servers=a:1\nsecurity.protocol=SASL_PLAINTEXT\n";
 
     fn import(text: &str) -> Result<String> {
-        let imported = convert(&Env::real(), (Path::new("f"), text), Properties::new(), &[])?;
+        let imported = convert(&Env::real(), Path::new("f"), text, Properties::new(), &[])?;
         let values = imported.properties.into_values();
         Ok([imported.bootstrap].into_iter().chain(values).collect::<Vec<_>>().join(" "))
     }

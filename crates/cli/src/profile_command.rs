@@ -204,7 +204,7 @@ fn import(
     let text = files::read_text(env, file, FILE_BYTES_MAX)
         .map_err(|error| Failure::new(Exit::NotFound, format!("{}: {error}", file.display())))?;
     let imported =
-        import::convert(env, (file, &text), default_properties(), &typed_properties(global)?);
+        import::convert(env, file, &text, default_properties(), &typed_properties(global)?);
     let Imported { bootstrap, properties, unused, registry_fault } =
         imported.map_err(|failure| Failure {
             message: format!("{}: {}", file.display(), failure.message),

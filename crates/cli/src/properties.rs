@@ -98,6 +98,7 @@ pub(crate) fn set(properties: &mut Properties, name: &str, value: &str) -> Resul
         let message = format!("{name}: `{value}` is not a number of milliseconds");
         return Err(Failure::new(Exit::Configuration, message));
     }
+
     if matches!(name, "sasl.username" | "sasl.password") {
         // A login module that cannot be used is replaced as a whole.
         let _ = security::expand_login_module(properties);
@@ -105,6 +106,7 @@ pub(crate) fn set(properties: &mut Properties, name: &str, value: &str) -> Resul
     for names in ALTERNATIVES.iter().filter(|names| names.contains(&name)) {
         properties.retain(|other, _| !names.contains(&other.as_str()));
     }
+
     properties.insert(name.to_owned(), value.to_owned());
     Ok(())
 }
@@ -146,8 +148,11 @@ pub(crate) fn parse_bootstrap(text: &str, properties: &mut Properties) -> Result
             // Java's clients accept the name of any listener.
             _ => {}
         }
-        let with_port = || HostPort::parse(&format!("{part}:{DEFAULT_PORT}"));
-        HostPort::parse(part).or_else(|| (!part.contains(':')).then(with_port)?)
+
+        match HostPort::parse(part) {
+            None if !part.contains(':') => HostPort::parse(&format!("{part}:{DEFAULT_PORT}")),
+            address => address,
+        }
     };
     let addresses: Option<Vec<_>> = parts.map(parse).collect();
     addresses.filter(|addresses| !addresses.is_empty()).ok_or_else(|| {

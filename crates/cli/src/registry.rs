@@ -91,6 +91,7 @@ pub(crate) fn locate(
             timeout: if is_required { timeout } else { timeout.min(GUESS_TIMEOUT) },
         },
     };
+
     let is_guessed = !properties.contains_key(URL);
     match Registry::over_http(&options) {
         Ok(registry) => Ok(Some(OptionalRegistry { registry, is_guessed })),
@@ -134,6 +135,7 @@ fn configured(env: &Env, properties: &Properties, timeout: Duration) -> Result<H
         ))
         .help("Begin the URL with https:// or http://."));
     }
+
     let of_tls = properties
         .iter()
         .filter(|(name, _)| *name != URL)
@@ -154,6 +156,7 @@ pub(crate) fn parse_urls(text: &str) -> Result<(Vec<String>, Option<String>)> {
         true => text.replace(", http", "\nhttp").replace(",http", "\nhttp"),
         false => text.replace(',', "\n"),
     };
+
     let mut urls = Vec::new();
     let mut login = None;
     for url in separated.lines().map(str::trim).filter(|url| !url.is_empty()) {
@@ -168,13 +171,17 @@ pub(crate) fn parse_urls(text: &str) -> Result<(Vec<String>, Option<String>)> {
             urls.clear();
             break;
         }
-        login = login.or_else(|| (!user_info.is_empty()).then(|| percent_decoded(user_info)));
+
+        if login.is_none() && !user_info.is_empty() {
+            login = Some(percent_decoded(user_info));
+        }
         urls.push(match scheme.as_str() {
             "" if !rest.contains([':', '/']) => format!("http://{rest}:{DEFAULT_PORT}"),
             "" => format!("http://{rest}"),
             _ => format!("{scheme}://{rest}"),
         });
     }
+
     if urls.is_empty() {
         // The text can contain a password.
         return Err(invalid("the URL of the schema registry is invalid")
@@ -189,7 +196,10 @@ fn percent_decoded(text: &str) -> String {
     for part in parts {
         let escape = part.split_at_checked(2).and_then(|(digits, rest)| {
             let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-            Some((u8::from_str_radix(digits, 16).ok().filter(|_| is_hex)?, rest))
+            if !is_hex {
+                return None;
+            }
+            Some((u8::from_str_radix(digits, 16).ok()?, rest))
         });
         let (byte, rest) = escape.unwrap_or((b'%', part));
         bytes.push(byte);

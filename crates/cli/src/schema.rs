@@ -91,11 +91,11 @@ pub(crate) async fn expected_registry(
     context: &Context,
     client: &Client,
 ) -> Result<Option<OptionalRegistry>> {
-    let Some(found) = context.optional_registry()? else { return Ok(None) };
+    let Some(located) = context.optional_registry()? else { return Ok(None) };
     // A request for the topic by name would be logged as a denial for most users.
     let is_expected =
-        !found.is_guessed || client.metadata(Topics::All).await?.topic(SCHEMAS).is_some();
-    Ok(is_expected.then_some(found))
+        !located.is_guessed || client.metadata(Topics::All).await?.topic(SCHEMAS).is_some();
+    Ok(is_expected.then_some(located))
 }
 
 /// Rejects an empty subject, as from an unset variable, which would stand for the whole registry.
@@ -131,6 +131,7 @@ async fn missing(registry: &Registry, subject: &str, version: Version) -> Failur
         }
         .help(format!("`{list}` shows its versions."));
     }
+
     let all = registry.subjects(false).await.unwrap_or_default();
     let of_topic = all.get(&format!("{subject}-value")).map(String::as_str);
     let help = match of_topic.or_else(|| nearest(subject, all.iter().map(String::as_str))) {
@@ -152,7 +153,8 @@ impl From<Error> for Failure {
             Cause::WrongLogin => (
                 Exit::NotAuthorized,
                 Some(
-                    "Set schema.registry.url and basic.auth.user.info=USER:PASSWORD, with -X or in the profile.",
+                    "Set schema.registry.url and basic.auth.user.info=USER:PASSWORD, with -X or \
+                     in the profile.",
                 ),
             ),
             Cause::NotAuthorized => (Exit::NotAuthorized, None),

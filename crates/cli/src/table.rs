@@ -116,57 +116,42 @@ fn parse_url(text: &str) -> Result<String, &'static str> {
 }
 
 const COLUMNS: &[Column<TableStatus>] = &[
-    Column { title: "TABLE", align: Align::Left, cell: |one| one.name.as_str().into() },
-    Column { title: "MODE", align: Align::Left, cell: |one| one.mode.as_str().into() },
-    Column { title: "STATE", align: Align::Left, cell: |one| one.state.as_str().into() },
+    Column { title: "TABLE", align: Align::Left, cell: |row| row.name.as_str().into() },
+    Column { title: "MODE", align: Align::Left, cell: |row| row.mode.as_str().into() },
+    Column { title: "STATE", align: Align::Left, cell: |row| row.state.as_str().into() },
     Column {
         title: "LAG",
         align: Align::Right,
-        cell: |one| one.lag.map_or("-".to_owned(), |lag| lag.to_string()).into(),
+        cell: |row| row.lag.map_or("-".to_owned(), |lag| lag.to_string()).into(),
     },
-    Column { title: "ROWS", align: Align::Right, cell: |one| one.rows.to_string().into() },
+    Column { title: "ROWS", align: Align::Right, cell: |row| row.rows.to_string().into() },
     Column {
         title: "ERROR ROWS",
         align: Align::Right,
-        cell: |one| one.error_rows.to_string().into(),
+        cell: |row| row.error_rows.to_string().into(),
     },
-    Column { title: "LOST", align: Align::Right, cell: |one| one.lost_offsets.to_string().into() },
-    Column { title: "FILES", align: Align::Right, cell: |one| one.files.to_string().into() },
-    Column { title: "SIZE", align: Align::Right, cell: |one| bytes(one.bytes).into() },
+    Column { title: "LOST", align: Align::Right, cell: |row| row.lost_offsets.to_string().into() },
+    Column { title: "FILES", align: Align::Right, cell: |row| row.files.to_string().into() },
+    Column { title: "SIZE", align: Align::Right, cell: |row| bytes(row.bytes).into() },
 ];
 
 const OF_TABLE: &[Column<TableColumn>] = &[
-    Column { title: "COLUMN", align: Align::Left, cell: |one| plain(&one.name).into() },
-    Column { title: "TYPE", align: Align::Left, cell: |one| plain(&one.column_type).into() },
+    Column { title: "COLUMN", align: Align::Left, cell: |row| plain(&row.name).into() },
+    Column { title: "TYPE", align: Align::Left, cell: |row| plain(&row.column_type).into() },
 ];
 
 pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()> {
     let client = context.client().await?;
-    let output = &context.output;
     match command {
         TableCommand::Status { topic } => {
             status(context, &tables::status(&client, topic.as_deref()).await?.tables)
         }
-        TableCommand::Sync { topic, wait } => match tables::sync(&client, topic, *wait).await {
-            Ok(()) => {
-                let rest = behind_transactions(&client, topic).await;
-                output.message(&format!("The table {topic} is current.{rest}\n"))
-            }
-            Err(chronik_client::Error::Rejected { rejection, .. })
-                if rejection.code == ErrorCode::RequestTimedOut =>
-            {
-                Err(Failure::new(
-                    Exit::ConditionNotMet,
-                    plain(&rejection.message.unwrap_or_default()),
-                ))
-            }
-            Err(error) => Err(error.into()),
-        },
+        TableCommand::Sync { topic, wait } => sync(context, &client, topic, *wait).await,
         TableCommand::Drop { topic, options } => {
-            remove(context, &client, topic, false, options).await
+            remove(context, &client, topic, Removal::Drop, options).await
         }
         TableCommand::Rebuild { topic, options } => {
-            remove(context, &client, topic, true, options).await
+            remove(context, &client, topic, Removal::Rebuild, options).await
         }
         TableCommand::Verify { topic, deep } => {
             damage::verify(context, &client, topic.as_deref(), *deep).await
@@ -177,6 +162,21 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
         TableCommand::Connect { reader, console, login } => {
             connect(context, &client, *reader, console.as_deref(), *login).await
         }
+    }
+}
+
+async fn sync(context: &Context, client: &Client, topic: &str, wait: Duration) -> Result<()> {
+    match tables::sync(client, topic, wait).await {
+        Ok(()) => {
+            let rest = behind_transactions(client, topic).await;
+            context.output.message(&format!("The table {topic} is current.{rest}\n"))
+        }
+        Err(chronik_client::Error::Rejected { rejection, .. })
+            if rejection.code == ErrorCode::RequestTimedOut =>
+        {
+            Err(Failure::new(Exit::ConditionNotMet, plain(&rejection.message.unwrap_or_default())))
+        }
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -204,15 +204,26 @@ async fn connect(
         .object(&serde_json::json!({"url": access.url, "settings": settings}), || settings.clone())
 }
 
+/// Whether a new table replaces the removed one.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Removal {
+    Drop,
+    Rebuild,
+}
+
 async fn remove(
     context: &Context,
     client: &Client,
     name: &str,
-    rebuilds: bool,
+    removal: Removal,
     options: &ChangeArgs,
 ) -> Result<()> {
+    let rebuilds = removal == Removal::Rebuild;
+    // This request only validates, so that the user is not asked to confirm what would be refused.
     tables::drop(client, name, rebuilds, true).await?;
-    let rows = tables::status(client, Some(name)).await?.tables.first().map_or(0, |one| one.rows);
+
+    let rows =
+        tables::status(client, Some(name)).await?.tables.first().map_or(0, |status| status.rows);
     let next = if rebuilds { " A new one gets the records that the topic still has." } else { "" };
     let loss = only_in_table(client, name).await;
     let effect = format!(
@@ -222,6 +233,7 @@ async fn remove(
     if options.dry_run {
         return context.output.message(&effect);
     }
+
     context.confirm_loss(effect.trim_end(), name, options.yes)?;
     tables::drop(client, name, rebuilds, false).await?;
     context.output.message(&format!("Dropped the table {name}.{next}\n"))
@@ -257,11 +269,14 @@ pub(crate) async fn ending_with(client: &Client, topics: &[String]) -> Result<St
         }
         catalog => catalog?.tables,
     };
-    let ending = all.iter().filter(|one| one.state != "no-topic" && topics.contains(&one.name));
+
+    let ending =
+        all.iter().filter(|status| status.state != "no-topic" && topics.contains(&status.name));
     let line = |TableStatus { name, .. }: &TableStatus| {
         format!(
-            "The table {name} keeps its rows, but gets no new ones. To replace it with a table of the new copy, run \
-             `chronik table drop {name}` and `chronik topic alter {name} -c table.enable=true`.\n"
+            "The table {name} keeps its rows, but gets no new ones. To replace it with a table \
+             of the new copy, run `chronik table drop {name}` and `chronik topic alter {name} -c \
+             table.enable=true`.\n"
         )
     };
     Ok(ending.map(line).collect())
@@ -273,19 +288,34 @@ fn status(context: &Context, all: &[TableStatus]) -> Result<()> {
     if all.is_empty() {
         output.note("No tables. `chronik topic alter TOPIC -c table.enable=true` creates one.");
     }
-    for one in all.iter().filter(|_| output.is_for_people()) {
-        if let Some(columns) = &one.columns {
-            output.text(&format!("\n{}", table(OF_TABLE, columns, output.width())))?;
-        }
-        let kept = (one.divergences > 0).then_some("it has rows that its topic has lost");
-        for text in one.cause.as_deref().into_iter().chain(kept) {
-            output.note(&plain(&format!("{}: {text}.", one.name)));
+
+    if output.is_for_people() {
+        for status in all {
+            show_details(context, status)?;
         }
     }
-    match all.iter().any(|one| one.lag.is_none() && one.state != "no-topic") {
+
+    match all.iter().any(|status| status.lag.is_none() && status.state != "no-topic") {
         true => {
             Err(Failure::new(Exit::Partial, "the lag is unknown, because a leader did not respond"))
         }
         false => Ok(()),
     }
+}
+
+/// Shows the columns of a table, and what is wrong with it.
+fn show_details(context: &Context, status: &TableStatus) -> Result<()> {
+    let output = &context.output;
+    if let Some(columns) = &status.columns {
+        output.text(&format!("\n{}", table(OF_TABLE, columns, output.width())))?;
+    }
+
+    let note = |text: &str| output.note(&plain(&format!("{}: {text}.", status.name)));
+    if let Some(cause) = &status.cause {
+        note(cause);
+    }
+    if status.divergences > 0 {
+        note("it has rows that its topic has lost");
+    }
+    Ok(())
 }

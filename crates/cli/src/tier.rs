@@ -30,7 +30,8 @@ use crate::{
 };
 
 /// The remedy for topics that are not in the backup.
-pub(crate) const BACK_UP_AGAIN: &str = "To back one up, run `chronik config unset topic/NAME remote.storage.enable remote.log.copy.disable`.";
+pub(crate) const BACK_UP_AGAIN: &str = "To back one up, run `chronik config unset topic/NAME \
+                                        remote.storage.enable remote.log.copy.disable`.";
 
 /// A command for tiered storage and backup.
 #[derive(Debug, Subcommand)]
@@ -85,19 +86,17 @@ impl Selection {
         let names: Vec<_> = self.topics.iter().map(String::as_str).collect();
         require(client, &names).await?;
         let status = tier::status(client, Some(&*names).filter(|names| !names.is_empty())).await?;
-        match names.iter().find(|name| !status.topics.iter().any(|topic| topic.name == **name)) {
-            None => Ok(status),
-            Some(name) => Err(Failure::new(
-                Exit::NotFound,
-                format!("topic {name} is not in the object store"),
-            )
-            .help(match status.backup {
-                true => BACK_UP_AGAIN.to_owned(),
-                false => format!(
-                    "`chronik config set topic/{name} remote.storage.enable=true` tiers it."
-                ),
-            })),
-        }
+
+        let is_stored = |name: &str| status.topics.iter().any(|topic| topic.name == name);
+        let Some(name) = names.iter().find(|name| !is_stored(name)) else { return Ok(status) };
+        let help = match status.backup {
+            true => BACK_UP_AGAIN.to_owned(),
+            false => {
+                format!("`chronik config set topic/{name} remote.storage.enable=true` tiers it.")
+            }
+        };
+        let message = format!("topic {name} is not in the object store");
+        Err(Failure::new(Exit::NotFound, message).help(help))
     }
 }
 
@@ -134,28 +133,32 @@ async fn verify(
     };
     let unchecked = verify_tables(context, client, selection, is_deep, &mut result).await?;
 
-    context.output.object(&result, || {
-        let objects = plural(usize::try_from(result.objects).unwrap_or(0), "object");
-        let size = bytes(result.bytes);
-        let partitions = plural(result.partitions, "partition");
-        let part = if is_deep { "all bytes" } else { "the trailers" };
-        let faults = match result.faults.as_slice() {
-            [] => "No fault.\n".to_owned(),
-            faults => causes(faults, usize::MAX),
-        };
-        let files = plural(usize::try_from(result.table_files).unwrap_or(0), "file");
-        let tables = match result.tables {
-            0 => String::new(),
-            count => format!(", and {files} of {}", plural(count, "table")),
-        };
-        format!("Checked {part} of {objects} ({size}) in {partitions}{tables}.\n{faults}")
-    })?;
+    context.output.object(&result, || report(&result, is_deep))?;
+
     let total = result.tables + unchecked.len();
     Failure::summary(unchecked, total)?;
     match result.faults.len() {
         0 => Ok(()),
         faults => Err(Failure::other(format!("the store has {}", plural(faults, "fault")))),
     }
+}
+
+/// The checked amount, and all faults with their remedies.
+fn report(result: &Verification, is_deep: bool) -> String {
+    let objects = plural(usize::try_from(result.objects).unwrap_or(0), "object");
+    let size = bytes(result.bytes);
+    let partitions = plural(result.partitions, "partition");
+    let part = if is_deep { "all bytes" } else { "the trailers" };
+    let faults = match result.faults.as_slice() {
+        [] => "No fault.\n".to_owned(),
+        faults => causes(faults, usize::MAX),
+    };
+    let files = plural(usize::try_from(result.table_files).unwrap_or(0), "file");
+    let tables = match result.tables {
+        0 => String::new(),
+        count => format!(", and {files} of {}", plural(count, "table")),
+    };
+    format!("Checked {part} of {objects} ({size}) in {partitions}{tables}.\n{faults}")
 }
 
 /// Adds the tables of the selected topics to a verification. Returns the failures of those that were not checked.
@@ -202,9 +205,11 @@ async fn give_up(
     let Some(topic) = status.topics.first() else { return Ok(()) };
     let lost = tier::lost(client, topic).await?;
     if lost.is_empty() {
-        let text = "No lost offsets are known. `chronik tier verify --deep` also finds wrong bytes inside objects.\n";
+        let text = "No lost offsets are known. `chronik tier verify --deep` also finds wrong \
+                    bytes inside objects.\n";
         return context.output.object(&lost, || text.to_owned());
     }
+
     let mut list = String::new();
     for LostOffsets { topic, partition, first, last } in &lost {
         let _ = writeln!(list, "{topic}-{partition}: offsets {first} to {last}");
@@ -215,11 +220,14 @@ async fn give_up(
     if is_dry_run {
         return context.output.object(&lost, || format!("{effect}\nNothing was changed.\n"));
     }
+
     context.confirm_loss(&effect, "give up", is_confirmed)?;
+    // Each request names a confirmed range. Offsets that were lost since need a new confirmation.
     for part in &lost {
         tier::give_up(client, topic, part).await?;
     }
     context.output.object(&lost, || format!("{list}Gave up these offsets.\n"))?;
+
     match tier::lost(client, topic).await?.len() {
         0 => Ok(()),
         _ => {
@@ -234,10 +242,14 @@ async fn claim(context: &Context, client: &Client, options: &ChangeArgs) -> Resu
     let id = own_id(client).await?;
     let effect = format!(
         "Make this cluster the owner of the objects under its ID {id} in {url}.\n\
-         After remote.log.delete.delay.ms, it deletes all of them that it does not know. This cannot be undone.\n\
-         Any other cluster with this ID stops its uploads, and loses the records that only it has uploaded.\n\
-         A cluster that has taken over this one in a restore loses the restored records that this one deletes.\n\
-         If this is a new cluster with the ID of a lost one, this deletes the backup: give it another cluster.id,\n\
+         After remote.log.delete.delay.ms, it deletes all of them that it does not know. This \
+         cannot be undone.\n\
+         Any other cluster with this ID stops its uploads, and loses the records that only it \
+         has uploaded.\n\
+         A cluster that has taken over this one in a restore loses the restored records that \
+         this one deletes.\n\
+         If this is a new cluster with the ID of a lost one, this deletes the backup: give it \
+         another cluster.id,\n\
          and use `chronik tier restore` instead."
     );
     if options.dry_run {
@@ -247,8 +259,10 @@ async fn claim(context: &Context, client: &Client, options: &ChangeArgs) -> Resu
     context.confirm_loss(&effect, "claim", options.yes)?;
     tier::claim(client).await?;
     context.output.message(&format!(
-        "This cluster owns the objects under {id} in {url}, and will delete those that it does not know.\n\
-         Records on the disks that the store lacks are uploaded again; `chronik tier status` shows the progress.\n"
+        "This cluster owns the objects under {id} in {url}, and will delete those that it does \
+         not know.\n\
+         Records on the disks that the store lacks are uploaded again; `chronik tier status` \
+         shows the progress.\n"
     ))
 }
 

@@ -81,43 +81,43 @@ const COLUMNS: &[Column<Aged<Transaction>>] = &[
     Column {
         title: "TRANSACTIONAL ID",
         align: Align::Left,
-        cell: |one| printable(&one.row.transactional_id).into(),
+        cell: |aged| printable(&aged.row.transactional_id).into(),
     },
-    Column { title: "STATE", align: Align::Left, cell: |one| one.row.state.as_str().into() },
-    Column { title: "OPEN FOR", align: Align::Right, cell: |one| one.age(one.row.start_ms) },
+    Column { title: "STATE", align: Align::Left, cell: |aged| aged.row.state.as_str().into() },
+    Column { title: "OPEN FOR", align: Align::Right, cell: |aged| aged.age(aged.row.start_ms) },
     Column {
         title: "TIMEOUT",
         align: Align::Right,
-        cell: |one| units::duration(one.row.timeout_ms.into()).into(),
+        cell: |aged| units::duration(aged.row.timeout_ms.into()).into(),
     },
     Column {
         title: "PARTITIONS",
         align: Align::Right,
-        cell: |one| one.row.partitions.len().to_string().into(),
+        cell: |aged| aged.row.partitions.len().to_string().into(),
     },
 ];
 
 const HANGING_COLUMNS: &[Column<Aged<HangingTransaction>>] = &[
-    Column { title: "TOPIC", align: Align::Left, cell: |one| one.row.topic.as_str().into() },
+    Column { title: "TOPIC", align: Align::Left, cell: |aged| aged.row.topic.as_str().into() },
     Column {
         title: "PARTITION",
         align: Align::Right,
-        cell: |one| one.row.partition.to_string().into(),
+        cell: |aged| aged.row.partition.to_string().into(),
     },
     Column {
         title: "START OFFSET",
         align: Align::Right,
-        cell: |one| one.row.start_offset.to_string().into(),
+        cell: |aged| aged.row.start_offset.to_string().into(),
     },
     Column {
         title: "PRODUCER",
         align: Align::Right,
-        cell: |one| one.row.producer_id.to_string().into(),
+        cell: |aged| aged.row.producer_id.to_string().into(),
     },
     Column {
         title: "IDLE FOR",
         align: Align::Right,
-        cell: |one| one.age(Some(one.row.last_record_ms).filter(|time| *time >= 0)),
+        cell: |aged| aged.age(Some(aged.row.last_record_ms).filter(|time| *time >= 0)),
     },
 ];
 
@@ -155,9 +155,11 @@ async fn idle_time(client: &Client, chosen: Option<Duration>) -> Duration {
 async fn find(context: &Context, client: &Client, args: &ListArgs) -> Result<()> {
     let idle = idle_time(client, args.idle_for).await;
     let search = hanging::find(client, args.topic.as_deref(), idle).await?;
+
     let note = match search.hanging.first() {
         Some(HangingTransaction { topic, partition, start_offset, .. }) => format!(
-            "To abort the first: chronik transaction abort --topic {topic} --partition {partition} --start-offset {start_offset}"
+            "To abort the first: chronik transaction abort --topic {topic} --partition \
+             {partition} --start-offset {start_offset}"
         ),
         None => {
             let idle = units::duration(i64::try_from(idle.as_millis()).unwrap_or(i64::MAX));
@@ -169,6 +171,7 @@ async fn find(context: &Context, client: &Client, args: &ListArgs) -> Result<()>
     if is_known {
         context.output.note(&note);
     }
+
     let count = units::plural(search.failed.len(), "partition");
     let Some((name, rejection)) = search.failed.into_iter().next() else { return Ok(()) };
     let first = Failure::from(rejection.about(name.to_string()));

@@ -66,6 +66,7 @@ pub(super) async fn run(context: &Context, args: &RebalanceArgs) -> Result<()> {
         reassignment::end_throttle(context, &client, ongoing.is_empty() && !args.dry_run).await?;
         return reassignment::cancel(context, &client, &ongoing, args.dry_run, args.yes).await;
     }
+
     if !ongoing.is_empty() {
         let count = plural(ongoing.len(), "partition");
         context
@@ -79,17 +80,20 @@ pub(super) async fn run(context: &Context, args: &RebalanceArgs) -> Result<()> {
             Moves::new(context, &client, ongoing, None).complete().await?;
         }
     }
+
     let plan = Placement::read(&client).await?.rebalance();
     context.output.object(&plan, || text(context, &plan))?;
     if let Some(obstacle) = plan.obstacle {
         return Err(Failure::new(Exit::ConditionNotMet, obstacle));
     }
+
     if args.dry_run {
         return Ok(());
     }
     if plan.moves.is_empty() && plan.leader_changes == 0 {
         return reassignment::end_throttle(context, &client, true).await;
     }
+
     context.confirm_change("Carry out this plan.", args.yes)?;
     let rate = args.throttle.unwrap_or(throttle::REBALANCE_RATE);
     Moves::new(context, &client, plan.moves, Some(rate)).start().await?.complete().await?;

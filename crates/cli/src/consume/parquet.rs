@@ -7,16 +7,14 @@ use chronik_admin::{
     schemas::{self, Version},
 };
 use chronik_client::{ConsumedRecord, Range};
-use chronik_schema::{
-    Schema,
-    framing::{Framed, SchemaId},
-};
+use chronik_schema::{Schema, framing::Framed};
 use chronik_table::{Columns, Decoder, Export, Part, Record, RowSettings, Schemas};
 
 use super::{ConsumeArgs, Consumption, merge::Merge};
 use crate::{
     context::Context,
     failure::{Failure, Result},
+    registry::OptionalRegistry,
     units::plural,
 };
 
@@ -38,9 +36,9 @@ pub(super) fn check(context: &Context, args: &ConsumeArgs) -> Result<()> {
 
 /// The schemas of one record.
 #[derive(Default)]
-struct Found(BTreeMap<Part, Result<Schema, String>>);
+struct RecordSchemas(BTreeMap<Part, Result<Schema, String>>);
 
-impl Schemas for Found {
+impl Schemas for RecordSchemas {
     fn of(&mut self, part: Part, framed: &Framed<'_>) -> Result<Schema, String> {
         self.0
             .remove(&part)
@@ -52,98 +50,128 @@ fn failed(error: chronik_table::Error) -> Failure {
     Failure::other(format!("the Parquet file is incomplete: {error}"))
 }
 
+/// The latest schema of the values of a topic. Without it, JSON would get other columns.
+async fn latest_schema(located: &OptionalRegistry, topic: &str) -> Result<Option<Schema>> {
+    let subject = schemas::Part::Value.subject(topic);
+    let body = match located.registry.version(&subject, Version::Latest).await {
+        Ok(body) => body,
+        Err(error) if error.cause == Cause::NotFound || located.is_guessed => return Ok(None),
+        Err(error) => return Err(error.into()),
+    };
+    let schema = located.registry.load(&body).await.map_err(|error| error.about(&subject))?;
+    Ok(Some(schema))
+}
+
+/// Finds the schemas of the records of one topic.
+struct SchemaLookup {
+    topic: Arc<str>,
+    /// `None` without a registry.
+    decoder: Option<schemas::Decoder>,
+    is_registry_guessed: bool,
+}
+
+impl SchemaLookup {
+    /// An outage of the registry ends the export. Other errors belong to the row.
+    async fn schemas_of(&self, row: &Record<'_>) -> Result<RecordSchemas> {
+        let mut by_part = BTreeMap::new();
+        let Some(decoder) = &self.decoder else { return Ok(RecordSchemas::default()) };
+
+        for (part, in_registry) in
+            [(Part::Key, schemas::Part::Key), (Part::Value, schemas::Part::Value)]
+        {
+            let Some(id) = row.framed(part).map(|framed| framed.id) else { continue };
+            // Numeric keys look like schema IDs, and a guessed address usually has no registry.
+            let needs_registry = part == Part::Value || !self.is_registry_guessed;
+            let schema = match decoder.schema((Arc::clone(&self.topic), in_registry), id).await {
+                Err(error) if error.is_outage() && needs_registry => return Err(error.into()),
+                result => result.map_err(|error| format!("schema {id}: {error}")),
+            };
+            by_part.insert(part, schema);
+        }
+        Ok(RecordSchemas(by_part))
+    }
+}
+
+/// The result of one pass over the records.
+struct Pass {
+    rows: usize,
+    error_rows: usize,
+    /// An error if not all records could be read.
+    completeness: Result<()>,
+}
+
 impl Consumption<'_> {
     pub(super) async fn write_parquet(&mut self, ranges: Vec<Range>) -> Result<()> {
         let Some(topic) = self.args.topics.first().map(|name| Arc::<str>::from(name.as_str()))
         else {
             return Ok(());
         };
-        let found = self.context.optional_registry()?;
-        let mut latest = None;
-        if let Some(found) = &found {
-            let subject = schemas::Part::Value.subject(&topic);
-            match found.registry.version(&subject, Version::Latest).await {
-                // Without it, JSON would get other columns.
-                Ok(body) => {
-                    latest = Some(
-                        found.registry.load(&body).await.map_err(|error| error.about(&subject))?,
-                    )
-                }
-                Err(error) if error.cause == Cause::NotFound || found.is_guessed => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        let is_guessed = found.as_ref().is_none_or(|found| found.is_guessed);
-        let decoder = found
-            .map(|found| schemas::Decoder::new(found.registry, self.context.env.clock.clone()));
-        let schema = async |part: schemas::Part, id: SchemaId| match decoder
-            .as_ref()?
-            .schema((Arc::clone(&topic), part), id)
-            .await
-        {
-            // Numbers look like schema IDs, and most clusters have no registry at a guessed address.
-            Err(error) if error.is_outage() && (part == schemas::Part::Value || !is_guessed) => {
-                Some(Err(error))
-            }
-            result => Some(Ok(result.map_err(|error| format!("schema {id}: {error}")))),
+
+        let located = self.context.optional_registry()?;
+        let latest = match &located {
+            Some(located) => latest_schema(located, &topic).await?,
+            None => None,
         };
+        let is_registry_guessed = located.as_ref().is_none_or(|located| located.is_guessed);
+        let decoder = located
+            .map(|located| schemas::Decoder::new(located.registry, self.context.env.clock.clone()));
+        let lookup = SchemaLookup { topic, decoder, is_registry_guessed };
+
+        // The first pass only finds the columns.
         let row_decoder = Decoder::new(Columns::default(), RowSettings::default(), latest);
         let mut export = Export::new(row_decoder.map_err(failed)?);
-        let mut counts = [(0, 0); 2];
-        let mut completeness = Ok(());
-        for (pass, (rows, errors)) in counts.iter_mut().enumerate() {
-            if pass > 0 {
-                export.write_to(io::stdout()).map_err(failed)?;
-            }
-            let mut merge = Merge::new(&self.client, ranges.clone(), self.args.read_options());
-            while let Some(consumed) = merge.next().await? {
-                if !self.sink.selects(&consumed).await? {
-                    continue;
-                }
-                let ConsumedRecord { partition, offset, record, .. } = &consumed;
-                let headers: Vec<_> = record
-                    .headers
-                    .iter()
-                    .map(|header| (&*header.key, header.value.as_deref()))
-                    .collect();
-                let partition = partition.partition;
-                let key = record.key.as_deref();
-                let value = record.value.as_deref();
-                let row = Record {
-                    partition,
-                    offset: *offset,
-                    timestamp: record.timestamp.0,
-                    key,
-                    value,
-                    headers: &headers,
-                };
-                let mut found = Found::default();
-                for (part, of_registry) in
-                    [(Part::Key, schemas::Part::Key), (Part::Value, schemas::Part::Value)]
-                {
-                    if let Some(framed) = row.framed(part) {
-                        found.0.extend(
-                            schema(of_registry, framed.id)
-                                .await
-                                .transpose()?
-                                .map(|schema| (part, schema)),
-                        );
-                    }
-                }
-                *errors += usize::from(export.add(&row, &mut found).map_err(failed)?);
-                *rows += 1;
-            }
-            // The file is finished in any case, so that its rows are readable.
-            completeness = merge.check_complete();
-        }
+        self.export_rows(ranges.clone(), &lookup, &mut export).await?;
+
+        // The file is finished even if records are missing, so that its rows are readable.
+        export.write_to(io::stdout()).map_err(failed)?;
+        let Pass { rows, error_rows, completeness } =
+            self.export_rows(ranges, &lookup, &mut export).await?;
         io::Write::flush(&mut export.finish().map_err(failed)?)?;
-        let [_, (rows, errors)] = counts;
-        let with_errors = if errors > 0 {
-            format!(", {errors} of them with a cause in _kafka_error")
+
+        let with_errors = if error_rows > 0 {
+            format!(", {error_rows} of them with a cause in _kafka_error")
         } else {
             String::new()
         };
         self.context.output.note(&format!("Wrote {}{with_errors}.", plural(rows, "row")));
         completeness
+    }
+
+    /// Reads the ranges once, and adds the selected records to `export`.
+    async fn export_rows(
+        &mut self,
+        ranges: Vec<Range>,
+        lookup: &SchemaLookup,
+        export: &mut Export<io::Stdout>,
+    ) -> Result<Pass> {
+        let mut rows = 0;
+        let mut error_rows = 0;
+        let mut merge = Merge::new(&self.client, ranges, self.args.read_options());
+        while let Some(consumed) = merge.next().await? {
+            if !self.sink.selects(&consumed).await? {
+                continue;
+            }
+
+            let ConsumedRecord { partition, offset, record, .. } = &consumed;
+            let headers: Vec<_> = record
+                .headers
+                .iter()
+                .map(|header| (&*header.key, header.value.as_deref()))
+                .collect();
+            let row = Record {
+                partition: partition.partition,
+                offset: *offset,
+                timestamp: record.timestamp.0,
+                key: record.key.as_deref(),
+                value: record.value.as_deref(),
+                headers: &headers,
+            };
+
+            let mut schemas = lookup.schemas_of(&row).await?;
+            let has_error = export.add(&row, &mut schemas).map_err(failed)?;
+            error_rows += usize::from(has_error);
+            rows += 1;
+        }
+        Ok(Pass { rows, error_rows, completeness: merge.check_complete() })
     }
 }

@@ -48,16 +48,19 @@ pub(super) async fn run(consumption: &mut Consumption<'_>, group: &str) -> Resul
         Some(Place::Start) => Some(Destination::Start),
         Some(Place::End) => Some(Destination::End),
         Some(_) => {
-            let help = "It applies to partitions without a start offset. `chronik group seek` moves a group.";
+            let help = "It applies to partitions without a start offset. `chronik group seek` \
+                        moves a group.";
             return Err(Failure::usage("with --share, --from can only be start or end").help(help));
         }
     };
     if sink.left == 0 {
         return Ok(());
     }
+
     if let Some(start) = start {
         set_start(context, client, group, partitions, start).await?;
     }
+
     let outcome = match args.ack.unwrap_or_default() {
         Ack::Accept => Outcome::Accept,
         Ack::Release => Outcome::Release,
@@ -67,6 +70,7 @@ pub(super) async fn run(consumption: &mut Consumption<'_>, group: &str) -> Resul
     let options = ShareOptions { is_exact: args.number.is_some(), ..ShareOptions::default() };
     let mut consumer = ShareConsumer::join(client, group, args.topics.clone(), options).await?;
     let mut member = Member { context, consumer: &mut consumer, sink, outcome, failed: 0 };
+
     let ended = tokio::select! {
         // A write that has completed comes before the end of the reader.
         biased;
@@ -74,6 +78,7 @@ pub(super) async fn run(consumption: &mut Consumption<'_>, group: &str) -> Resul
         () = crate::signals::interrupted() => Ok(()),
         () = closed_pipe() => Ok(()),
     };
+
     let failed = member.failed + report(context, consumer.close().await);
     match ended {
         Err(failure) if failure.exit != Exit::Done => Err(failure),
@@ -99,6 +104,7 @@ async fn set_start(
         // The coordinator rejects the member with the reason.
         return Ok(());
     }
+
     let all = partitions.len();
     let known: BTreeSet<_> = positions.keys().map(|name| &name.topic).collect();
     // The broker starts the partitions that were added to a known topic at their first record.
@@ -106,6 +112,7 @@ async fn set_start(
         |name: &PartitionName| matches!(start, Destination::End) && known.contains(&name.topic);
     partitions.retain(|name| !positions.contains_key(name) && !is_added(name));
     let mut is_applied = partitions.len() == all;
+
     if !partitions.is_empty() {
         let moves = groups::plan_seek(client, start, &partitions, &positions).await??;
         match groups::commit(client, group, kind, &moves).await {
@@ -117,9 +124,11 @@ async fn set_start(
             }
         }
     }
+
     if !is_applied {
         context.output.note(
-            "The group continues at its start offsets, not at --from. `chronik group seek` moves them.",
+            "The group continues at its start offsets, not at --from. `chronik group seek` \
+             moves them.",
         );
     }
     Ok(())
@@ -170,6 +179,7 @@ impl Member<'_> {
                     break;
                 }
             }
+
             let mut written = pin!(self.sink.printer.flush_in_background());
             loop {
                 tokio::select! {
@@ -181,10 +191,12 @@ impl Member<'_> {
                     }
                 }
             }
+
+            // Only now are the records in the output, so that their acknowledgement loses none.
             let (printed, later) = rest.split_at_checked(count).unwrap_or_default();
             self.consumer.acknowledge(printed, self.outcome);
             rest = later;
-            self.sink.left = self.sink.left - count;
+            self.sink.left -= count;
         }
         Ok(())
     }

@@ -43,6 +43,7 @@ impl Cleanup {
         let (members, of_members) = io::pipe()?;
         // Before the start, so that the process never reads a part of the path.
         of_parent.write_all(directory.unwrap_or(Path::new("")).as_os_str().as_bytes())?;
+
         let mut command = Command::new(program()?);
         command.arg0(NAME).arg("dev").process_group(0);
         let process = command.stdin(parent).stdout(members).stderr(Stdio::null()).spawn()?;
@@ -75,13 +76,19 @@ pub(super) fn run(env: &Env) -> io::Result<()> {
     for ignored in [END, Signal::TERM, Signal::INT, Signal::HUP] {
         drop(signal(SignalKind::from_raw(ignored.as_raw()))?);
     }
+
+    // The input ends when `chronik dev` closes its pipe or is killed.
     let mut directory = Vec::new();
     io::stdin().read_to_end(&mut directory)?;
     kill_process_group(getpid(), END)?;
     // A paused node receives the signal only when it continues.
     kill_process_group(getpid(), Signal::CONT)?;
+
+    // This pipe ends when the last member has exited, so no node uses the directory afterwards.
     let mut members = PipeReader::from(io::stdout().as_fd().try_clone_to_owned()?);
     io::copy(&mut members, &mut io::sink())?;
+
+    // `chronik dev` names only its own temporary directory, never the one of `--keep`.
     match directory.is_empty() {
         true => Ok(()),
         false => env.disk.remove_dir_all(Path::new(OsStr::from_bytes(&directory))),

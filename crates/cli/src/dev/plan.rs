@@ -77,7 +77,8 @@ pub(super) fn parse_override(text: &str) -> Result<(String, String), String> {
         // This leaves the port to another registry.
         Some(_) if key == REGISTRY && value.is_empty() => Ok((key, value)),
         Some((option, _)) => Err(format!(
-            "`chronik dev` sets {key} for each node; use {option}, or run a node with `chronik start`"
+            "`chronik dev` sets {key} for each node; use {option}, or run a node with \
+             `chronik start`"
         )),
     }
 }
@@ -110,6 +111,7 @@ pub(super) fn plan(
         let registry_port = if args.port == Some(0) || id > 1 { 0 } else { REGISTRY_PORT };
         let has_registry = args.overrides.iter().all(|(key, _)| key != REGISTRY);
         let registry_port = has_registry.then(|| ports.prefer(registry_port));
+
         plans.push(Plan {
             id,
             client_port,
@@ -123,9 +125,12 @@ pub(super) fn plan(
             initial_topics: None,
         });
     }
+
     let voters = plans.iter().map(|plan| format!("{}@127.0.0.1:{}", plan.id, plan.controller_port));
     let voters = voters.collect::<Vec<_>>().join(",");
-    plans.iter_mut().for_each(|plan| plan.voters.clone_from(&voters));
+    for plan in &mut plans {
+        plan.voters.clone_from(&voters);
+    }
     Ok(plans)
 }
 
@@ -148,12 +153,16 @@ fn controller_ports(env: &Env, args: &DevArgs, ports: &mut Ports) -> Result<Vec<
                 .help(format!("Use `--nodes {}`, or another directory.", numbers.len())));
         }
     }
+
     for port in &mut numbers {
         let failed = |error| Failure::other(format!("port {port} for a controller: {error}"));
         *port = ports.reserve(*port).map_err(failed)?;
     }
+
     // A single controller never connects to its own port.
-    if let Some((directory, path)) = file.filter(|_| args.nodes > 1) {
+    if args.nodes > 1
+        && let Some((directory, path)) = file
+    {
         let text = numbers.iter().map(u16::to_string).collect::<Vec<_>>().join(" ");
         let written = env
             .disk
@@ -199,12 +208,14 @@ impl Plan {
         let replicas = nodes.min(&3);
         // Records stay writable while one of three nodes is stopped.
         let in_sync = if *replicas == 3 { 2 } else { 1 };
+
         // The tables of several nodes need a store that they share. A URL cannot have all characters of a path.
         let store = std::path::absolute(self.directory.with_file_name("remote"))
             .ok()
             .map(|path| path.display().to_string());
         let has_own = self.overrides.iter().any(|(key, _)| key.starts_with("remote.log.storage."));
         let store = store.filter(|path| *nodes > 1 && !has_own && !path.contains(['%', '?', '#']));
+
         [
             format!("node.id={id}"),
             format!("controller.quorum.voters={voters}"),

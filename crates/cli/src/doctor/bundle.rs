@@ -80,13 +80,14 @@ pub(super) async fn write(
         let status = status::read(client).await.map(|(status, _)| status);
         let nodes = status.iter().flat_map(|status| &status.nodes);
         for node in nodes.filter(|node| node.broker && node.is_active()) {
-            let found = settings::describe_one(client, &Target::Broker(node.id)).await;
-            files.add(&format!("settings-{}", node.id), found.map(|all| without_secrets(&all)));
+            let described = settings::describe_one(client, &Target::Broker(node.id)).await;
+            files.add(&format!("settings-{}", node.id), described.map(|all| without_secrets(&all)));
         }
         files.add("status", status.map(|status| show::json(&status)));
         files.add("topics", topics(client).await);
         files.add("events", last_events(client, now).await);
     }
+
     let missing = files.missing.clone();
     let about =
         json!({ "version": env!("CARGO_PKG_VERSION"), "time_ms": now.0, "missing": missing });
@@ -94,11 +95,13 @@ pub(super) async fn write(
     let bytes = archive::tar_gz(&files.files, now.0 / 1_000)?;
     let written = stream::write(path, &bytes);
     written.map_err(|error| Failure::other(format!("cannot write {}: {error}", path.display())))?;
+
     for (name, reason) in &missing {
         context.output.note(&format!("The archive lacks {name}.json: {reason}"));
     }
     context.output.note(&format!(
-        "Wrote {}. It contains names of hosts, topics, groups and users, but no secrets or records.",
+        "Wrote {}. It contains names of hosts, topics, groups and users, but no secrets or \
+         records.",
         path.display()
     ));
     Ok(())
@@ -117,7 +120,15 @@ fn without_secrets(settings: &[Setting]) -> BTreeMap<String, String> {
 }
 
 async fn topics(client: &Client) -> Result<Vec<Value>, chronik_client::Error> {
-    let partition = |one: &Partition| json!({ "partition": one.index, "leader": one.leader, "replicas": one.replicas, "isr": one.in_sync });
+    let partition = |partition: &Partition| {
+        json!({
+            "partition": partition.index,
+            "leader": partition.leader,
+            "replicas": partition.replicas,
+            "isr": partition.in_sync,
+        })
+    };
+
     let mut described = Vec::new();
     for part in client.metadata(Topics::All).await?.topics.chunks(TOPICS_AT_ONCE) {
         let target = |topic: &Topic| Target::Topic(topic.name.to_string());

@@ -18,10 +18,11 @@ pub(super) async fn check(
 ) -> Result<()> {
     let help = |failure: &Failure| failure.help.clone().unwrap_or_else(|| HELP.to_owned());
     let OptionalRegistry { registry, is_guessed } = match expected_registry(context, client).await {
-        Ok(Some(found)) => found,
+        Ok(Some(located)) => located,
         Ok(None) => return Ok(()),
         Err(failure) => return report.failed(&failure.message, help(&failure)),
     };
+
     let level = match registry.config("").await {
         Ok(config) => config.compatibility_level.unwrap_or_default(),
         Err(error) => {
@@ -33,13 +34,20 @@ pub(super) async fn check(
             };
         }
     };
+
     let name = registry.name();
     // Not all registries have modes.
     match registry.mode("").await.unwrap_or_default() {
-        Mode::ReadWrite => report.ok(format!("{name} is a schema registry; its compatibility is {level}")),
+        Mode::ReadWrite => {
+            report.ok(format!("{name} is a schema registry; its compatibility is {level}"))
+        }
         mode => report.warning(
-            format!("the schema registry {name} has the mode {mode}, in which producers cannot register schemas"),
-            "Complete `chronik schema import` or `chronik schema adopt`, or use `chronik schema mode --set READWRITE`.",
+            format!(
+                "the schema registry {name} has the mode {mode}, in which producers cannot \
+                 register schemas"
+            ),
+            "Complete `chronik schema import` or `chronik schema adopt`, or use \
+             `chronik schema mode --set READWRITE`.",
         ),
     }
 }

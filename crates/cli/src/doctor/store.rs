@@ -23,7 +23,8 @@ const PERMISSIONS: [(&str, &str); 4] = [
 
 pub(super) async fn check(client: &Client, down: &[i32], report: &mut Report<'_>) -> Result<()> {
     let brokers = client.metadata(Topics::None).await?.brokers;
-    let ids: Vec<_> = brokers.iter().map(|one| one.id).filter(|id| !down.contains(id)).collect();
+    let ids: Vec<_> =
+        brokers.iter().map(|broker| broker.id).filter(|id| !down.contains(id)).collect();
     let results = join_all(ids.iter().map(|id| tier::probe(client, *id))).await;
     let has_store = results.iter().flatten().any(|probe| !probe.url.is_empty());
     for (id, result) in ids.into_iter().zip(results) {
@@ -77,29 +78,36 @@ fn fault(broker: i32, Probe { url, failures }: &Probe) -> Option<(String, &'stat
         .map(|(_, permission)| *permission)
         .collect();
     let first = denied.chain(failures).next()?;
+
     if first.error.starts_with("no credentials from") {
-        let help = "The store was not asked yet. Check remote.log.storage.credentials, and the identity of the node at that service.";
+        let help = "The store was not asked yet. Check remote.log.storage.credentials, and the \
+                    identity of the node at that service.";
         return Some((format!("broker {broker} cannot log in for {url}: {}", first.error), help));
     }
+
     if url.starts_with("s3:") && !permissions.is_empty() {
         let finding = format!("broker {broker} lacks {} for {url}", permissions.join(", "));
         let help = match permissions.len() == failures.len() && first.operation != "put" {
             true => {
-                "Add this to the policy of its key; s3:ListBucket applies to the bucket, the others to its objects."
+                "Add this to the policy of its key; s3:ListBucket applies to the bucket, the \
+                 others to its objects."
             }
             false => {
-                "Check remote.log.storage.access.key and .secret.key, or add this to the policy of the key."
+                "Check remote.log.storage.access.key and .secret.key, or add this to the policy \
+                 of the key."
             }
         };
         return Some((format!("{finding}: {}", first.error), help));
     }
+
     let operations: Vec<_> = failures.iter().map(|failure| failure.operation.as_str()).collect();
     let help = match (is_directory, first.is_denied) {
         (true, _) => {
             "Check that the directory is mounted, and that the node may read and write it."
         }
         (false, true) => {
-            "Check the credentials. Azure needs the role Storage Blob Data Contributor, and Google Storage Object User."
+            "Check the credentials. Azure needs the role Storage Blob Data Contributor, and \
+             Google Storage Object User."
         }
         (false, false) => {
             "Check that the bucket exists, and remote.log.storage.url, .endpoint and .region."

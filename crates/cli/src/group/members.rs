@@ -92,10 +92,17 @@ pub(super) fn tables(group: &Description, width: Option<usize>) -> String {
         GroupType::Share => &[MEMBER, HOST, PARTITIONS, EPOCH, ASSIGNMENT],
         GroupType::Streams => &[MEMBER, HOST, LAG, EPOCH, TASKS, TARGET_TASKS],
     };
-    let members = (!group.members.is_empty()).then(|| table(columns, &group.members, width));
-    let parts = group.topology.as_ref().map(|topology| &topology.subtopologies);
-    let topology = parts.filter(|all| !all.is_empty()).map(|all| table(&TOPOLOGY, all, width));
-    members.into_iter().chain(topology).flat_map(|table| ["\n".to_owned(), table]).collect()
+
+    let mut text = String::new();
+    if !group.members.is_empty() {
+        text += &format!("\n{}", table(columns, &group.members, width));
+    }
+    if let Some(topology) = &group.topology
+        && !topology.subtopologies.is_empty()
+    {
+        text += &format!("\n{}", table(&TOPOLOGY, &topology.subtopologies, width));
+    }
+    text
 }
 
 /// Clients choose these texts.

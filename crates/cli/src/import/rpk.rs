@@ -67,14 +67,17 @@ pub(super) fn parse(text: &str) -> Result<Vec<(String, String)>> {
         Section { profiles: Some(profiles), current_profile, .. } => {
             let current = current_profile.filter(|name| !name.is_empty());
             let is_only = current.is_none() && profiles.len() == 1;
-            profiles.into_iter().find(|one| is_only || one.name == current).ok_or_else(|| {
-                invalid("current_profile names none of its profiles")
-                    .help("Select one with `rpk profile use`.")
-            })?
+            profiles.into_iter().find(|profile| is_only || profile.name == current).ok_or_else(
+                || {
+                    invalid("current_profile names none of its profiles")
+                        .help("Select one with `rpk profile use`.")
+                },
+            )?
         }
         Section { rpk: Some(section), .. } => *section,
         file => file,
     };
+
     let api = section.kafka_api.unwrap_or_default();
     let sasl =
         api.sasl.or(section.sasl).filter(|sasl| sasl.user.is_some() || sasl.password.is_some());
@@ -82,6 +85,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<(String, String)>> {
         return Err(invalid("the profile uses the login of `rpk cloud`")
             .help("Add a user and password to it with `rpk profile set`."));
     }
+
     let tls = api.tls.or(section.tls);
     let protocol = match (tls.is_some(), sasl.is_some()) {
         (false, false) => "PLAINTEXT",
@@ -89,6 +93,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<(String, String)>> {
         (false, true) => "SASL_PLAINTEXT",
         (true, true) => "SASL_SSL",
     };
+
     let brokers = api.brokers.map(|brokers| match brokers {
         Brokers::One(address) => address,
         Brokers::Many(addresses) => addresses.join(","),
@@ -105,6 +110,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<(String, String)>> {
             tls.insecure_skip_verify.then(|| "false".to_owned()),
         ),
     ];
+
     if let Some(api) = section.schema_registry {
         entries.extend(of_registry(api, sasl.is_some()));
     }
@@ -128,7 +134,9 @@ fn of_registry(api: Api, has_login: bool) -> Vec<(&'static str, Option<String>)>
         _ => return Vec::new(),
     };
     let scheme = if api.tls.is_some() { "https" } else { "http" };
-    let url = |one: String| if one.contains("://") { one } else { format!("{scheme}://{one}") };
+    let url = |address: String| {
+        if address.contains("://") { address } else { format!("{scheme}://{address}") }
+    };
     let tls = api.tls.unwrap_or_default();
     vec![
         (registry::URL, Some(addresses.into_iter().map(url).collect::<Vec<_>>().join(","))),

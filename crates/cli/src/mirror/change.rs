@@ -69,13 +69,14 @@ pub struct DeleteArgs {
 pub(super) async fn alter(context: &Context, args: &AlterArgs) -> Result<()> {
     let Target { name, yes } = &args.target;
     let [include, exclude] = [&args.include, &args.exclude].map(|patterns| {
-        patterns
-            .as_ref()
-            .map(|all| all.iter().filter(|one| !one.is_empty()).cloned().collect::<Vec<_>>())
+        patterns.as_ref().map(|all| {
+            all.iter().filter(|pattern| !pattern.is_empty()).cloned().collect::<Vec<_>>()
+        })
     });
     let include = include.as_deref();
     let exclude = exclude.as_deref();
     source::selection(include.unwrap_or_default(), exclude.unwrap_or_default())?;
+
     let options = args.from.as_ref().map(|from| source::options(context, from)).transpose()?;
     let action = Action::Alter(Definition {
         source: options.as_ref(),
@@ -84,6 +85,7 @@ pub(super) async fn alter(context: &Context, args: &AlterArgs) -> Result<()> {
         max_bytes_per_second: args.max_rate,
         copies_acls: (args.acls || args.no_acls).then_some(args.acls),
     });
+
     context.confirm_change(&format!("Change mirror {name}."), *yes)?;
     let client = context.client().await?;
     if options.is_some() {
@@ -114,11 +116,14 @@ pub(super) async fn resync(context: &Context, args: &ResyncArgs) -> Result<()> {
     let client = context.client().await?;
     require_topics(&mirrors::describe(&client, name).await?, &args.topics)?;
     mirrors::validate(&client.any().await?, name, action).await?;
+
     let topics = listed(&args.topics);
     let tables = table::ending_with(&client, &args.topics).await?;
     let effect = format!(
-        "{tables}Delete the local records of {topics}. Those that the source no longer has are lost.\n\
-         So are the offsets that groups have committed for them here, and the copied ACLs that stay only for these groups."
+        "{tables}Delete the local records of {topics}. Those that the source no longer has are \
+         lost.\n\
+         So are the offsets that groups have committed for them here, and the copied ACLs that \
+         stay only for these groups."
     );
     if args.dry_run {
         return context.show_dry_run(&effect);
@@ -133,11 +138,12 @@ pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
     let Target { name, yes } = &args.target;
     let client = context.client().await?;
     let mirror = mirrors::describe(&client, name).await?;
-    let open = mirror.topics.iter().filter(|topic| topic.state != State::Promoted);
-    let open: Vec<_> = open.map(|topic| &topic.topic).collect();
-    let count = plural(open.len(), "topic");
-    let names = listed(&open);
-    let effect = match (open.is_empty(), args.delete_topics) {
+
+    let unpromoted = mirror.topics.iter().filter(|topic| topic.state != State::Promoted);
+    let unpromoted: Vec<_> = unpromoted.map(|topic| &topic.topic).collect();
+    let count = plural(unpromoted.len(), "topic");
+    let names = listed(&unpromoted);
+    let effect = match (unpromoted.is_empty(), args.delete_topics) {
         (true, false) => format!("Delete mirror {name}. Its topics stay."),
         (true, true) => format!("Delete mirror {name}. Its promoted topics stay."),
         (false, true) => format!("Delete mirror {name}, and {count} with all records: {names}."),
@@ -156,9 +162,9 @@ pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
         true => context.confirm_loss(&effect, name, *yes)?,
         false => context.confirm_change(&effect, *yes)?,
     }
-    let deleted = mirrors::alter(&client, name, Action::Delete { with_topics: args.delete_topics })
-        .await?
-        .topics;
+    let action = Action::Delete { with_topics: args.delete_topics };
+    let deleted = mirrors::alter(&client, name, action).await?.topics;
+
     let topics = if deleted.is_empty() {
         String::new()
     } else {

@@ -31,6 +31,7 @@ pub(super) async fn run(context: &Context, CheckArgs { copy }: &CheckArgs) -> Re
     let options = source::options(context, &copy.from)?;
     let client = source::connect(context, &options).await?;
     let local = local(context, &client).await;
+
     let plan = Plan {
         source: Connected { client: &client, options: &options },
         local: local.as_ref().ok().map(|client| Connected { client, options: context.options() }),
@@ -49,9 +50,14 @@ pub(super) async fn run(context: &Context, CheckArgs { copy }: &CheckArgs) -> Re
         findings.push(Finding {
             result: Level::Warning,
             finding: format!("names, free space and producer IDs are not compared: {reason}"),
-            help: Some("-b or -P selects the cluster that receives the copy. `mirror create` repeats the check.".to_owned()),
+            help: Some(
+                "-b or -P selects the cluster that receives the copy. `mirror create` repeats \
+                 the check."
+                    .to_owned(),
+            ),
         });
     }
+
     context.output.object(&findings, || findings.iter().map(text).collect())?;
     verdict(&findings)?;
     context.output.note("The source can be copied.");

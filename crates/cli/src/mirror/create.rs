@@ -48,6 +48,7 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
     let CreateArgs { name, copy, .. } = args;
     let selection = copy.selection()?;
     let options = source::options(context, &copy.from)?;
+
     let client = context.client().await?;
     let existing = mirrors::list(&client).await?;
     if existing.iter().any(|mirror| mirror.mirror == *name) {
@@ -55,6 +56,7 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
             .about(format!("mirror {name}"))
             .into());
     }
+
     let mut conflicts = Vec::new();
     let mut tables = String::new();
     if !args.no_check || args.replace {
@@ -75,6 +77,7 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
             tables = table::ending_with(&client, &conflicts).await?;
         }
     }
+
     let action = Action::Create(copy.definition(&options));
     validate_everywhere(&client, name, action).await?;
 
@@ -95,9 +98,10 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
         false => context.confirm_loss(&effect, name, args.yes)?,
     }
 
-    // First, so that nothing is deleted if the cluster refuses the mirror.
+    // The mirror is created first, so that nothing is deleted if the cluster refuses it.
     warn(context, &mirrors::alter(&client, name, action).await?.warnings);
     if !conflicts.is_empty() {
+        // The user has confirmed the loss of these topics, and no other mirror writes them.
         replace(&client, name, &conflicts).await.map_err(|failure| {
             let help = "The mirror exists, and copies these topics when they are deleted.";
             failure.after_changes(true).help(help)
@@ -119,11 +123,11 @@ async fn replace(client: &Client, name: &str, conflicts: &[String]) -> Result<()
 
 async fn check_first(context: &Context, plan: Plan<'_>) -> Result<()> {
     let findings = run_check(plan).await?;
-    let least =
+    let is_shown =
         |level| level == Level::Error || (level == Level::Warning && !context.output.is_quiet);
-    write_error(
-        &findings.iter().filter(|one| least(one.result)).map(check::text).collect::<String>(),
-    );
+    let shown = findings.iter().filter(|finding| is_shown(finding.result));
+    write_error(&shown.map(check::text).collect::<String>());
+
     check::verdict(&findings).map_err(|failure| {
         failure.help("Nothing was changed. With --no-check, the mirror copies what it can.")
     })

@@ -55,21 +55,21 @@ pub struct FailoverArgs {
 }
 
 const LOSSES: [Column<MirroredTopic>; 4] = [
-    Column { title: "TOPIC", align: Align::Left, cell: |one| line(&one.topic).into() },
+    Column { title: "TOPIC", align: Align::Left, cell: |topic| line(&topic.topic).into() },
     Column {
         title: "LOST RECORDS",
         align: Align::Right,
-        cell: |one| Cell::known(one.totals.exact_lag().map(count)),
+        cell: |topic| Cell::known(topic.totals.exact_lag().map(count)),
     },
     Column {
         title: "ABORTED TRANSACTIONS",
         align: Align::Right,
-        cell: |one| count(one.totals.aborted_transactions).into(),
+        cell: |topic| count(topic.totals.aborted_transactions).into(),
     },
     Column {
         title: "LOWERED OFFSETS",
         align: Align::Right,
-        cell: |one| count(one.lowered_offsets.into()).into(),
+        cell: |topic| count(topic.lowered_offsets.into()).into(),
     },
 ];
 
@@ -122,16 +122,13 @@ pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()>
         true => Action::PromoteKeepingOffsets(&cutover.topics),
         false => Action::Promote(&cutover.topics),
     };
+
     if args.dry_run {
         let obstacles = mirrors::validate(&client.any().await?, name, action).await?.obstacles;
         cutover.show_notices(&cutover.describe(&client).await?, &obstacles);
-        context.output.object(&serde_json::json!({ "obstacles": obstacles }), || match obstacles.is_empty() {
-            true => "No obstacle now. The promotion also requires 10 s without writes to the source.\n".to_owned(),
-            false => causes(&obstacles, CAUSES_MAX),
-        })?;
-        let failure = Failure::new(Exit::ConditionNotMet, "the promotion would wait");
-        return if obstacles.is_empty() { Ok(()) } else { Err(failure) };
+        return show_obstacles(context, &obstacles);
     }
+
     if cutover.state(&mirror) != State::Promoted {
         // This check renews the notices. The attempts below show its obstacles and errors.
         let checked =
@@ -147,10 +144,24 @@ pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()>
         );
         mirror = complete(context, &client, cutover, action, args.wait).await?;
     }
+
     let topics = plural(cutover.topics(&mirror).count(), "topic");
     context.output.object(&mirror, || {
         format!("Promoted {topics}. Start the clients with the address of this cluster.\n")
     })
+}
+
+/// Ends the dry run of a promotion, with a failure if the promotion would wait.
+fn show_obstacles(context: &Context, obstacles: &[Cause]) -> Result<()> {
+    let object = serde_json::json!({ "obstacles": obstacles });
+    if obstacles.is_empty() {
+        let text =
+            "No obstacle now. The promotion also requires 10 s without writes to the source.\n";
+        return context.output.object(&object, || text.to_owned());
+    }
+
+    context.output.object(&object, || causes(obstacles, CAUSES_MAX))?;
+    Err(Failure::new(Exit::ConditionNotMet, "the promotion would wait"))
 }
 
 pub(super) async fn failover(
@@ -166,8 +177,10 @@ pub(super) async fn failover(
         let topics = plural(args.open(&mirror).count(), "topic");
         let lag = last_lag(Totals::of(args.open(&mirror).flat_map(|topic| &topic.partitions)));
         let effect = format!(
-            "End the copy of {topics} without the source, and abort open transactions. This cannot be undone.\n\
-             Records that are not copied are lost; {lag}. If the source runs, `mirror promote` loses nothing."
+            "End the copy of {topics} without the source, and abort open transactions. This \
+             cannot be undone.\n\
+             Records that are not copied are lost; {lag}. If the source runs, `mirror promote` \
+             loses nothing."
         );
         if is_dry_run {
             return context.show_dry_run(&effect);
@@ -177,6 +190,7 @@ pub(super) async fn failover(
         mirror =
             complete(context, &client, args, Action::Failover(&args.topics), STOPPING_TIME).await?;
     }
+
     let topics: Vec<_> = args.topics(&mirror).filter(|topic| topic.is_failover).cloned().collect();
     context.output.object(&mirror, || losses(topics, context.output.width()))
 }
@@ -198,6 +212,7 @@ fn losses(mut topics: Vec<MirroredTopic>, width: Option<usize>) -> String {
     let totals = Totals::of(topics.iter().flat_map(|topic| &topic.partitions));
     let mut text =
         format!("Failed over {}; {}.\n", plural(topics.len(), "topic"), last_lag(totals));
+
     topics.retain(|MirroredTopic { totals, lowered_offsets, .. }| {
         totals.lag > Some(0)
             || totals.unknown_partitions > 0
@@ -207,8 +222,10 @@ fn losses(mut topics: Vec<MirroredTopic>, width: Option<usize>) -> String {
     if !topics.is_empty() {
         text += &format!("\n{}\n", table(&LOSSES, &topics, width));
     }
-    text + "Records that the source received after its last response are lost too. A transaction can be committed\n\
-            in only some of its partitions, and a compacted topic that was behind can lack keys.\n"
+    text + "Records that the source received after its last response are lost too. A \
+            transaction can be committed\n\
+            in only some of its partitions, and a compacted topic that was behind can lack \
+            keys.\n"
 }
 
 /// Repeats a cutover until its topics are promoted, for at most `wait` or until Ctrl-C.
@@ -221,7 +238,8 @@ async fn complete(
 ) -> Result<Mirror> {
     let name = &args.target.name;
     let help = format!(
-        "The cutover can have begun. `chronik mirror status {name}` shows this; the same command continues."
+        "The cutover can have begun. `chronik mirror status {name}` shows this; the same \
+         command continues."
     );
     tokio::select! {
         result = attempts(context, client, args, action, wait) => result,
@@ -236,54 +254,41 @@ async fn attempts(
     action: Action<'_>,
     wait: Duration,
 ) -> Result<Mirror> {
-    let name = &args.target.name;
     let clock = &context.env.clock;
     let begin = clock.monotonic();
     // The time at which the cluster accepted the cutover.
-    let mut accepted = None;
+    let mut accepted_at = None;
     let mut shown = Vec::new();
     loop {
-        let attempt = async {
-            let mirror = mirrors::describe(client, name).await?;
-            // A failover also completes a promotion that waits for the source.
-            let sends = match args.state(&mirror) {
-                State::Promoted => false,
-                State::Stopping => accepted.is_none(),
-                State::Copying | State::Paused => true,
-            };
-            let outcome = if sends {
-                mirrors::alter(client, name, action).await?
-            } else {
-                mirrors::Outcome::default()
-            };
-            Ok::<_, chronik_admin::Error>((mirror, outcome))
-        };
-        let attempt = attempt.await;
+        let attempt = attempt_once(client, args, action, accepted_at.is_some()).await;
+
         let now = clock.monotonic();
-        let is_late = |accepted: Option<_>| {
-            now.since(begin) >= wait && accepted.is_none_or(|at| now.since(at) >= STOPPING_TIME)
+        let is_late = |accepted_at: Option<_>| {
+            now.since(begin) >= wait && accepted_at.is_none_or(|at| now.since(at) >= STOPPING_TIME)
         };
         let (mirror, outcome) = match attempt {
             Ok((mirror, _)) if args.state(&mirror) == State::Promoted => return Ok(mirror),
             Ok(attempt) => attempt,
             // A cutover outlasts the failure of a node.
-            Err(error) if error.is_retriable() && !is_late(accepted) => {
+            Err(error) if error.is_retriable() && !is_late(accepted_at) => {
                 tokio::time::sleep(RETRY).await;
                 continue;
             }
-            Err(error) => return Err(Failure::from(error).after_changes(accepted.is_some())),
+            Err(error) => return Err(Failure::from(error).after_changes(accepted_at.is_some())),
         };
+
         let obstacles = outcome.obstacles;
         if obstacles.is_empty() {
             warn(context, &outcome.warnings);
-            accepted = accepted.or(Some(now));
+            accepted_at = accepted_at.or(Some(now));
         }
-        if is_late(accepted) {
-            return Err(unfinished(&mirror, &obstacles).after_changes(accepted.is_some()));
+        if is_late(accepted_at) {
+            return Err(unfinished(&mirror, &obstacles).after_changes(accepted_at.is_some()));
         }
-        // Offsets change with each attempt.
+
+        // The texts contain offsets that change with each attempt, so they are not compared.
         let mut subjects: Vec<_> =
-            obstacles.iter().map(|one| (one.kind.clone(), one.topic.clone())).collect();
+            obstacles.iter().map(|cause| (cause.kind.clone(), cause.topic.clone())).collect();
         subjects.dedup();
         if !obstacles.is_empty() && subjects != shown {
             context.output.note(&format!(
@@ -296,12 +301,37 @@ async fn attempts(
     }
 }
 
+/// Reads the mirror, and requests the cutover if that is still necessary. Returns the mirror as it
+/// was before the request.
+async fn attempt_once(
+    client: &Client,
+    args: &FailoverArgs,
+    action: Action<'_>,
+    is_accepted: bool,
+) -> chronik_admin::Result<(Mirror, mirrors::Outcome)> {
+    let name = &args.target.name;
+    let mirror = mirrors::describe(client, name).await?;
+    let needs_request = match args.state(&mirror) {
+        State::Promoted => false,
+        // A failover also completes a promotion that waits for the source.
+        State::Stopping => !is_accepted,
+        State::Copying | State::Paused => true,
+    };
+    if !needs_request {
+        return Ok((mirror, mirrors::Outcome::default()));
+    }
+
+    let outcome = mirrors::alter(client, name, action).await?;
+    Ok((mirror, outcome))
+}
+
 fn unfinished(mirror: &Mirror, obstacles: &[Cause]) -> Failure {
     let (message, reasons, next) = match obstacles {
         [] => (
             "the cutover has begun, but is not complete",
             &*mirror.causes,
-            "It continues in the cluster. If the source is lost, `chronik mirror failover` completes it.",
+            "It continues in the cluster. If the source is lost, `chronik mirror failover` \
+             completes it.",
         ),
         _ => (
             "the conditions for the promotion are not met",

@@ -34,7 +34,10 @@ pub(super) async fn run(context: &Context, args: &FollowArgs) -> Result<()> {
     let planned =
         mirrors::validate(&client.coordinator(group).await?, name, action).await?.warnings;
     if planned.is_empty() {
-        return context.output.message(&format!("Group {group} has no own offsets in the topics that mirror {name} copies. Nothing was changed.\n"));
+        return context.output.message(&format!(
+            "Group {group} has no own offsets in the topics that mirror {name} copies. Nothing \
+             was changed.\n"
+        ));
     }
 
     let effect = format!(
@@ -42,7 +45,7 @@ pub(super) async fn run(context: &Context, args: &FollowArgs) -> Result<()> {
         lines(&planned)
     );
     if *dry_run {
-        return context.output.message(&format!("{effect}\nNothing was changed.\n"));
+        return context.show_dry_run(&effect);
     }
     context.confirm_loss(&effect, group, *yes)?;
 

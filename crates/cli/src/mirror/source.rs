@@ -14,7 +14,8 @@ use crate::{
     units::parse_size,
 };
 
-const HELP: &str = "--from takes HOST:PORT, or a profile with TLS and a login (`chronik profile set NAME -b HOST:PORT --set KEY=VALUE`).";
+const HELP: &str = "--from takes HOST:PORT, or a profile with TLS and a login (`chronik profile \
+                    set NAME -b HOST:PORT --set KEY=VALUE`).";
 
 /// What a new mirror copies.
 #[derive(Args, Debug)]

@@ -38,28 +38,28 @@ pub struct StatusArgs {
 }
 
 const MIRRORS: [Column<Mirror>; 7] = [
-    Column { title: "MIRROR", align: Align::Left, cell: |one| one.mirror.as_str().into() },
+    Column { title: "MIRROR", align: Align::Left, cell: |row| row.mirror.as_str().into() },
     Column {
         title: "SOURCE",
         align: Align::Left,
-        cell: |one| line(&one.bootstrap.join(",")).into(),
+        cell: |row| line(&row.bootstrap.join(",")).into(),
     },
-    Column { title: "STATE", align: Align::Left, cell: |one| one.state.name().into() },
+    Column { title: "STATE", align: Align::Left, cell: |row| row.state.name().into() },
     Column {
         title: "TOPICS",
         align: Align::Right,
-        cell: |one| one.topics.len().to_string().into(),
+        cell: |row| row.topics.len().to_string().into(),
     },
-    Column { title: "LAG", align: Align::Right, cell: |one| lag(&one.totals) },
+    Column { title: "LAG", align: Align::Right, cell: |row| lag(&row.totals) },
     Column {
         title: "BEHIND",
         align: Align::Right,
-        cell: |one| Cell::known(one.totals.lag_ms.map(duration)),
+        cell: |row| Cell::known(row.totals.lag_ms.map(duration)),
     },
     Column {
         title: "FAULTS",
         align: Align::Right,
-        cell: |one| match one.causes.iter().filter(|cause| cause.is_fault()).count() {
+        cell: |row| match row.causes.iter().filter(|cause| cause.is_fault()).count() {
             0 => "0".into(),
             faults => Cell::new(faults.to_string(), style::BAD),
         },
@@ -67,15 +67,15 @@ const MIRRORS: [Column<Mirror>; 7] = [
 ];
 
 const TOPICS: [Column<MirroredTopic>; 6] = [
-    Column { title: "TOPIC", align: Align::Left, cell: |one| line(&one.topic).into() },
+    Column { title: "TOPIC", align: Align::Left, cell: |row| line(&row.topic).into() },
     Column {
         title: "STATE",
         align: Align::Left,
-        cell: |one| {
-            if one.is_failover && one.state == State::Promoted {
+        cell: |row| {
+            if row.is_failover && row.state == State::Promoted {
                 "failed over"
             } else {
-                one.state.name()
+                row.state.name()
             }
             .into()
         },
@@ -83,18 +83,18 @@ const TOPICS: [Column<MirroredTopic>; 6] = [
     Column {
         title: "PARTITIONS",
         align: Align::Right,
-        cell: |one| one.partitions.len().to_string().into(),
+        cell: |row| row.partitions.len().to_string().into(),
     },
     Column {
         title: "COPIED",
         align: Align::Right,
-        cell: |one| Cell::known(one.totals.copied_percent.map(percent)),
+        cell: |row| Cell::known(row.totals.copied_percent.map(percent)),
     },
-    Column { title: "LAG", align: Align::Right, cell: |one| lag(&one.totals) },
+    Column { title: "LAG", align: Align::Right, cell: |row| lag(&row.totals) },
     Column {
         title: "BEHIND",
         align: Align::Right,
-        cell: |one| Cell::known(one.totals.lag_ms.map(duration)),
+        cell: |row| Cell::known(row.totals.lag_ms.map(duration)),
     },
 ];
 
@@ -135,6 +135,7 @@ fn text(mirror: &Mirror, is_wide: bool, width: Option<usize>) -> String {
         let _ = writeln!(text, "{}", progress(mirror));
     }
     let _ = writeln!(text, "{}", line(&definition(mirror)));
+
     let mut topics = mirror.topics.clone();
     if !is_wide && topics.len() > TOPICS_MAX {
         topics.sort_by_key(|topic| Reverse(topic.totals.lag.unwrap_or(i64::MAX)));
@@ -146,6 +147,7 @@ fn text(mirror: &Mirror, is_wide: bool, width: Option<usize>) -> String {
     if let others @ 1.. = mirror.topics.len() - topics.len() {
         let _ = writeln!(text, "{others} more with at most this lag; `-f wide` shows all.");
     }
+
     let limit = if is_wide { usize::MAX } else { CAUSES_MAX };
     for list in [&mirror.causes, &mirror.notices].into_iter().filter(|list| !list.is_empty()) {
         let _ = write!(text, "\n{}", causes(list, limit));
@@ -169,6 +171,7 @@ fn progress(mirror: &Mirror) -> String {
     let (Some(lag), Some(copied)) = (lag, copied_percent) else {
         return format!("The lag of {} is unknown.", plural(unknown_partitions, "partition"));
     };
+
     let filled = ((copied / 100.0 * BAR_WIDTH as f64) as usize).min(BAR_WIDTH);
     let bar =
         format!("{}{}  {}", "█".repeat(filled), "░".repeat(BAR_WIDTH - filled), percent(copied));
@@ -194,7 +197,9 @@ fn definition(mirror: &Mirror) -> String {
     parts.extend(mirror.include.iter().map(|pattern| format!("--match '{pattern}'")));
     parts.extend(mirror.exclude.iter().map(|pattern| format!("--exclude '{pattern}'")));
     parts.extend(mirror.max_bytes_per_second.map(|rate| format!("at most {}/s", bytes(rate))));
-    parts.extend(mirror.uses_tls.then(|| "TLS".to_owned()));
+    if mirror.uses_tls {
+        parts.push("TLS".to_owned());
+    }
     parts.extend(mirror.mechanism.clone());
     parts.join(", ")
 }

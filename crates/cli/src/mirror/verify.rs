@@ -44,17 +44,19 @@ pub(super) async fn run(context: &Context, args: &VerifyArgs) -> Result<()> {
         )
         .help("Add `--from PROFILE`."));
     }
+
     let from = args.from.clone().unwrap_or_else(|| mirror.bootstrap.join(","));
     let source = source::connect(context, &source::options(context, &from)?).await?;
-    let found = source.metadata(Topics::None).await?.cluster_id.unwrap_or_default();
-    if found != mirror.source_cluster_id {
+    let cluster_id = source.metadata(Topics::None).await?.cluster_id.unwrap_or_default();
+    if cluster_id != mirror.source_cluster_id {
         let message = format!(
-            "{from} is cluster {found}, but the source of the mirror is {}",
+            "{from} is cluster {cluster_id}, but the source of the mirror is {}",
             mirror.source_cluster_id
         );
         return Err(Failure::other(message)
             .help("Pass the addresses or the profile of the source with --from."));
     }
+
     let result = {
         let progress = ProgressLine::counting(context, "Comparing", "partitions");
         verify::run(&source, &client, &mirror, &args.topics, |done, total| {
@@ -62,11 +64,15 @@ pub(super) async fn run(context: &Context, args: &VerifyArgs) -> Result<()> {
         })
         .await?
     };
+
     context.output.object(&result, || text(&mirror, &result))?;
     let Some(difference) = &result.difference else { return Ok(()) };
-    Err(Failure::new(Exit::ConditionNotMet, format!("the clusters differ: {}", line(difference))).help(format!(
-        "`chronik mirror status {}` shows whether the copy has stopped. `mirror resync` copies a topic again.\n\
-         Offsets and quotas that were set in this cluster are not overwritten; `mirror follow` does that for a group.",
+    let message = format!("the clusters differ: {}", line(difference));
+    Err(Failure::new(Exit::ConditionNotMet, message).help(format!(
+        "`chronik mirror status {}` shows whether the copy has stopped. `mirror resync` copies \
+         a topic again.\n\
+         Offsets and quotas that were set in this cluster are not overwritten; `mirror follow` \
+         does that for a group.",
         args.name
     )))
 }
@@ -87,15 +93,18 @@ fn text(mirror: &Mirror, result: &Verification) -> String {
         .filter(|(number, _)| *number > 0)
         .map(|(number, noun)| format!(", {}", plural(*number, noun)))
         .collect();
+
     let mut text = format!(
         "No difference in {} with {}{state}.\n",
         plural(result.topics, "topic"),
         offsets(result.compared_offsets)
     );
+
     if result.remaining_offsets > 0 {
         let remaining = offsets(result.remaining_offsets);
         text += &format!(
-            "Not compared: {remaining} of the source that are not copied, or follow an open transaction.\n"
+            "Not compared: {remaining} of the source that are not copied, or follow an open \
+             transaction.\n"
         );
     }
     if !result.moved_groups.is_empty() {

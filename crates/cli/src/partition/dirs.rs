@@ -125,13 +125,14 @@ async fn describe(
     let response = reply.decode()?;
     Rejection::check(response.error_code, None)
         .map_err(|rejection| rejection.about(format!("data directories of node {node}")))?;
+
     let mut replicas = BTreeMap::new();
     for dir in &response.results {
-        for (topic, found) in
-            dir.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+        for (topic, log) in
+            dir.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |log| (topic, log)))
         {
             let topic = topic.name.to_string();
-            let partition = found.partition_index;
+            let partition = log.partition_index;
             let name = PartitionName::new(topic.as_str(), partition);
             if selected.is_some_and(|selected| !selected.contains(&name)) {
                 continue;
@@ -143,13 +144,17 @@ async fn describe(
                 ..Replica::default()
             });
             let path = dir.log_dir.to_string();
-            let bytes = found.partition_size;
-            match found.is_future_key {
-                true => (replica.moving_to, replica.copied_bytes) = (Some(path), Some(bytes)),
-                false => (replica.directory, replica.size_bytes) = (path, bytes),
+            let bytes = log.partition_size;
+            if log.is_future_key {
+                replica.moving_to = Some(path);
+                replica.copied_bytes = Some(bytes);
+            } else {
+                replica.directory = path;
+                replica.size_bytes = bytes;
             }
         }
     }
+
     let dirs = response.results.iter().map(|dir| Directory {
         path: dir.log_dir.to_string(),
         is_offline: dir.error_code != 0,
@@ -196,9 +201,10 @@ pub(super) async fn list(context: &Context, args: &DirsArgs) -> Result<()> {
         offline = offline.or_else(|| dirs.iter().find_map(|dir| dir.failure(node)));
         rows.extend(replicas);
     }
+
     rows.sort_by(|a, b| (&a.topic, a.partition, a.node).cmp(&(&b.topic, b.partition, b.node)));
     context.output.rows(&COLUMNS, &rows)?;
-    // The list lacks its replicas.
+    // The list is incomplete without the replicas of an offline directory.
     offline.map_or(Ok(()), Err)
 }
 
@@ -208,33 +214,41 @@ pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> 
     nodes(&client, Some(node)).await?;
     let selected = select(&client, &args.topics).await?;
     let (dirs, mut replicas) = describe(&client, node, Some(&selected)).await?;
+
     let target = directory(&dirs, node, &args.to)?;
     let to = &target.path;
-    let source = || dirs.iter().find_map(|dir| dir.failure(node)).filter(|_| replicas.is_empty());
-    if let Some(failure) = target.failure(node).or_else(source) {
+    if let Some(failure) = target.failure(node) {
         return Err(failure);
     }
     if replicas.is_empty() {
+        // The replicas can be in an offline directory, which does not list them.
+        if let Some(failure) = dirs.iter().find_map(|dir| dir.failure(node)) {
+            return Err(failure);
+        }
         return Err(Failure::new(
             Exit::NotFound,
             format!("node {node} has no replica of these partitions"),
         ));
     }
+
     replicas.retain(|replica| replica.directory != *to || replica.moving_to.is_some());
     if replicas.is_empty() {
         return context.output.message(&format!("The replicas are in {to} already.\n"));
     }
+
     let count = replicas.len();
-    let size = units::bytes(replicas.iter().map(|one| one.size_bytes).sum::<i64>());
+    let size = units::bytes(replicas.iter().map(|replica| replica.size_bytes).sum::<i64>());
     let what = format!("{} ({size}) of node {node} to {to}", plural(count, "replica"));
     if args.dry_run {
         return context.output.message(&format!("Would move {what}.\n"));
     }
     context.confirm_change(&format!("Move {what}."), args.yes)?;
+
     let (accepted, mut failures) = request(&client, node, to, &replicas).await?;
     if args.wait {
         failures.extend(wait(&client, node, to, &accepted).await?);
     }
+
     if failures.len() < count {
         let verb = if args.wait { "Moved" } else { "Moving" };
         let moved = plural(count - failures.len(), "replica");
@@ -256,6 +270,7 @@ async fn request(
     });
     let dirs = vec![AlterReplicaLogDir { path: to.into(), topics: topics.collect() }];
     let reply = client.broker(node).await?.call(&AlterReplicaLogDirsRequest { dirs }).await?;
+
     let mut accepted = BTreeSet::new();
     let mut failures = Vec::new();
     for topic in &reply.decode()?.results {
@@ -266,6 +281,7 @@ async fn request(
                 accepted.insert(PartitionName::new(topic, partition));
                 continue;
             };
+
             let code = rejection.code;
             let failure = Failure::from(rejection.about(format!("{topic}-{partition}")));
             failures.push(match code {

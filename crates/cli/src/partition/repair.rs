@@ -77,8 +77,10 @@ pub(super) async fn verify(context: &Context, args: &VerifyArgs) -> Result<()> {
         let metadata = client.metadata(Topics::None).await?;
         checks.add_metadata_logs(metadata.brokers.iter().map(|broker| broker.id));
     }
+
     context.output.note("Reading all segments. The nodes continue if this command ends.");
     checks.run(&client, DescribeLogDirsRequest::VERIFY).await?;
+
     let bytes = units::bytes(checks.replicas().map(|replica| replica.checked_bytes).sum());
     let replicas = plural(checks.replicas().count(), "replica");
     for (node, place) in &checks.repaired_journals {
@@ -143,6 +145,7 @@ async fn skip(
             }
         }
     }
+
     if lost.is_empty() {
         return Ok(());
     }
@@ -152,6 +155,7 @@ async fn skip(
     }
 
     context.confirm_loss(&effect, "lose records", args.yes)?;
+    // Each request spans the confirmed offsets, so newer damage before or after them stays.
     for (node, name, offsets) in lost {
         checks.skip(client, node, &name, offsets).await?;
     }
@@ -182,8 +186,10 @@ fn warn_of_unproven_transactions(rows: &[Replica]) {
     }
     if !lines.is_empty() {
         write_error(&format!(
-            "warning: the markers of these transactions may have been skipped, so their results can be wrong:\n{lines}\
-             Check that a read_committed consumer receives these records only if the application committed them, and that none is missing.\n\
+            "warning: the markers of these transactions may have been skipped, so their results \
+             can be wrong:\n\
+             {lines}Check that a read_committed consumer receives these records only if the \
+             application committed them, and that none is missing.\n\
              `chronik transaction list --hanging` shows those that do not end.\n"
         ));
     }
@@ -191,58 +197,58 @@ fn warn_of_unproven_transactions(rows: &[Replica]) {
 
 /// Shows the replicas that are or were damaged.
 fn finish(context: &Context, checks: Checks, summary: &str) -> Result<()> {
-    let (mut rows, mut failures) = checks.into_results();
+    let (mut rows, failures) = checks.into_results();
     rows.retain(Replica::is_noteworthy);
     if !rows.is_empty() || !context.output.is_for_people() {
         context.output.rows(&COLUMNS, &rows)?;
     }
     warn_of_unproven_transactions(&rows);
-    let damaged: Vec<_> = rows.iter().filter(|row| !row.damage.is_empty()).collect();
     if !summary.is_empty() {
         context.output.note(summary);
     }
-    if let Some(first) = damaged.first() {
-        let mut message = format!(
-            "{} still damaged",
-            match damaged.len() {
-                1 => "1 replica is".to_owned(),
-                count => format!("{count} replicas are"),
-            }
-        );
-        for Replica { topic, partition, node, damage, skip_error, .. } in &damaged {
-            for one in damage {
-                let file = one.file.as_ref().map(|file| format!(" in {file}")).unwrap_or_default();
-                let offsets = offsets(one);
-                let reason = &one.reason;
-                message +=
-                    &format!("\n  {topic}-{partition} on node {node}: {offsets}{file}: {reason}");
-            }
-            if let Some(cause) = skip_error {
-                message +=
-                    &format!("\n  {topic}-{partition} on node {node} was not skipped: {cause}");
-            }
-        }
-        for (node, why) in &failures {
-            message += &format!("\n  not checked on node {node}: {why}");
-        }
-        let lost = damaged.iter().find(|row| row.damage.iter().any(|damage| damage.is_lost));
-        let Replica { topic, partition, .. } = lost.unwrap_or(first);
-        let help = match lost {
-            Some(_) => format!(
-                "restore the file from a backup, or give up the records with `chronik partition repair {topic}:{partition} --skip`"
-            ),
-            None => "the nodes repeat the repair; it needs a replica with the records, and --skip needs all replicas".to_owned(),
-        };
-        return Err(Failure::new(Exit::ConditionNotMet, message).help(help));
+
+    let damaged: Vec<_> = rows.iter().filter(|row| !row.damage.is_empty()).collect();
+    if !damaged.is_empty() {
+        return Err(still_damaged(&damaged, &failures));
     }
-    match failures.pop() {
-        Some((node, why)) => Err(Failure::new(
-            Exit::Partial,
-            format!(
-                "replicas on {} were not checked; node {node}: {why}",
-                plural(failures.len() + 1, "node")
-            ),
-        )),
-        None => Ok(()),
+
+    let nodes = plural(failures.len(), "node");
+    let Some((node, why)) = failures.last() else { return Ok(()) };
+    let message = format!("replicas on {nodes} were not checked; node {node}: {why}");
+    Err(Failure::new(Exit::Partial, message))
+}
+
+/// The failure that lists the remaining damage, and the nodes that were not checked with the reasons.
+fn still_damaged(damaged: &[&Replica], unchecked: &[(i32, String)]) -> Failure {
+    let mut message = match damaged.len() {
+        1 => "1 replica is still damaged".to_owned(),
+        count => format!("{count} replicas are still damaged"),
+    };
+    for Replica { topic, partition, node, damage, skip_error, .. } in damaged {
+        for part in damage {
+            let file = part.file.as_ref().map(|file| format!(" in {file}")).unwrap_or_default();
+            let offsets = offsets(part);
+            let reason = &part.reason;
+            message +=
+                &format!("\n  {topic}-{partition} on node {node}: {offsets}{file}: {reason}");
+        }
+        if let Some(cause) = skip_error {
+            message += &format!("\n  {topic}-{partition} on node {node} was not skipped: {cause}");
+        }
     }
+    for (node, why) in unchecked {
+        message += &format!("\n  not checked on node {node}: {why}");
+    }
+
+    let lost = damaged.iter().find(|row| row.damage.iter().any(|damage| damage.is_lost));
+    let help = match lost {
+        Some(Replica { topic, partition, .. }) => format!(
+            "restore the file from a backup, or give up the records with `chronik partition \
+             repair {topic}:{partition} --skip`"
+        ),
+        None => "the nodes repeat the repair; it needs a replica with the records, and --skip \
+                 needs all replicas"
+            .to_owned(),
+    };
+    Failure::new(Exit::ConditionNotMet, message).help(help)
 }

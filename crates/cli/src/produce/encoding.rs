@@ -110,12 +110,14 @@ impl<'a> Encoding<'a> {
             && (args.register || args.files != FileOptions::default())
         {
             return Err(Failure::usage(
-                "--register, --type, --include and --reference need a file in --schema or --key-schema",
+                "--register, --type, --include and --reference need a file in --schema or \
+                 --key-schema",
             ));
         }
         if !args.has_keys() && !args.has_values() {
             return Ok(None);
         }
+
         let mut encoding =
             Self { context, registry: context.registry()?, parts: Vec::new(), is_dry_run };
         for (part, choice, subject, message) in [
@@ -127,8 +129,8 @@ impl<'a> Encoding<'a> {
             let subject = subject.ok_or_else(|| {
                 Failure::usage("a schema needs a topic on the command line, or a subject")
             })?;
-            let found = encoding.find(part, choice, &subject, message.as_deref(), args).await?;
-            encoding.parts.push(found);
+            let of_part = encoding.find(part, choice, &subject, message.as_deref(), args).await?;
+            encoding.parts.push(of_part);
         }
         Ok(Some(encoding))
     }
@@ -171,6 +173,7 @@ impl<'a> Encoding<'a> {
                 (file.main.schema.clone(), outcome.id, outcome.id.is_none().then_some(file))
             }
         };
+
         let encoder = Encoder::new(schema, message);
         let encoder = encoder.map_err(|error| Failure::usage(plain(&error.to_string())))?;
         Ok(PartEncoding { part, encoder, id: id.unwrap_or_default(), unregistered })
@@ -178,19 +181,25 @@ impl<'a> Encoding<'a> {
 
     /// Encodes a record from this line of the input. Null remains null.
     pub async fn encode(&mut self, record: &mut Record, line: Option<u64>) -> Result<()> {
+        // Encoding comes first, so that a schema is registered only if a record fits it.
         let mut encoded = self.encode_parts(record, line)?;
-        let is_new =
-            |one: &PartEncoding| one.unregistered.is_some() && one.part.of(record).is_some();
+
+        let is_new = |encoding: &PartEncoding| {
+            encoding.unregistered.is_some() && encoding.part.of(record).is_some()
+        };
         if !self.is_dry_run && self.parts.iter().any(is_new) {
-            for one in self.parts.iter_mut().filter(|one| one.part.of(record).is_some()) {
-                let Some(file) = one.unregistered.take() else { continue };
+            for encoding in
+                self.parts.iter_mut().filter(|encoding| encoding.part.of(record).is_some())
+            {
+                let Some(file) = encoding.unregistered.take() else { continue };
                 let outcome = register::register(&self.registry, &file, false).await?;
                 self.context.output.note(outcome.text().trim_end());
-                one.id =
+                encoding.id =
                     outcome.id.ok_or_else(|| Failure::other("the schema is not registered"))?;
             }
             encoded = self.encode_parts(record, line)?;
         }
+
         for (part, bytes) in encoded {
             *part.of_mut(record) = Some(bytes.into());
             // The header of a copied record would have precedence over the new ID.
@@ -208,6 +217,7 @@ impl<'a> Encoding<'a> {
                 let text = format!("{line}the {} does not fit its schema: {cause}", part.name());
                 Failure::other(plain(&text))
             };
+
             // An encoded string can be valid UTF-8, and would be encoded a second time.
             let text = std::str::from_utf8(bytes).ok().filter(|text| !text.starts_with('\0'));
             let text = text.ok_or_else(|| {

@@ -156,6 +156,7 @@ pub(crate) fn parse(line: &[u8], now: Timestamp) -> Result<Item, String> {
     if !line.trim_ascii_start().starts_with(b"{") {
         return Err(ONE_LINE.to_owned());
     }
+
     // kcat writes binary data into strings as it is. Each byte becomes a character for the parser, and a byte again.
     let is_binary = str::from_utf8(line).is_err();
     let parsed = match is_binary {
@@ -167,11 +168,13 @@ pub(crate) fn parse(line: &[u8], now: Timestamp) -> Result<Item, String> {
         match text.split_once(", expected one of") {
             _ if error.is_eof() => ONE_LINE.to_owned(),
             Some((unknown, _)) => format!(
-                "{unknown}\n  The fields are value, key, headers, timestamp, topic and partition. {AS_VALUE}"
+                "{unknown}\n  The fields are value, key, headers, timestamp, topic and \
+                 partition. {AS_VALUE}"
             ),
             None => text,
         }
     })?;
+
     let value = match (line.value, line.payload) {
         (Some(_), None) if is_binary => {
             return Err(
@@ -186,23 +189,33 @@ pub(crate) fn parse(line: &[u8], now: Timestamp) -> Result<Item, String> {
             ));
         }
     };
+
     let mut record = Record {
         timestamp: line.timestamp.map_or(now, Timestamp),
         key: line.key.map(|key| key.0),
         value: value.map(|value| value.0),
         headers: line.headers.map(|headers| headers.0).unwrap_or_default(),
     };
+
     if is_binary {
-        let headers = record.headers.iter_mut();
-        let headers = headers.flat_map(|one| [Some(&mut one.key), one.value.as_mut()]).flatten();
-        for content in record.key.iter_mut().chain(&mut record.value).chain(headers) {
-            let text = String::from_utf8_lossy(content).into_owned();
-            let bytes: Result<Bytes, _> = text.chars().map(u8::try_from).collect();
-            *content = bytes.map_err(|_| "the line is not UTF-8")?;
-        }
+        restore_bytes(&mut record)?;
     }
+
     let is_copy = line.offset.is_some();
     Ok(Item { topic: line.topic, partition: line.partition, is_copy, record })
+}
+
+/// Turns each character of the key, value and headers into the byte for which it stood in the parser.
+fn restore_bytes(record: &mut Record) -> Result<(), &'static str> {
+    let headers = record.headers.iter_mut();
+    let headers =
+        headers.flat_map(|header| [Some(&mut header.key), header.value.as_mut()]).flatten();
+    for content in record.key.iter_mut().chain(&mut record.value).chain(headers) {
+        let text = String::from_utf8_lossy(content).into_owned();
+        let bytes: Result<Bytes, _> = text.chars().map(u8::try_from).collect();
+        *content = bytes.map_err(|_| "the line is not UTF-8")?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

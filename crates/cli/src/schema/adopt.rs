@@ -40,20 +40,22 @@ impl Adoption {
 }
 
 pub(super) async fn run(context: &Context, registry: &Registry, args: &AdoptArgs) -> Result<()> {
-    let found = request(registry, true).await?;
-    let content = found.content();
-    if found.managed {
+    let state = request(registry, true).await?;
+    let content = state.content();
+    if state.managed {
         let text = || format!("The registry owns topic {SCHEMAS} already: {content}.\n");
-        return context.output.object(&found, text);
+        return context.output.object(&state, text);
     }
-    found.warnings.iter().for_each(|warning| context.output.note(&plain(warning)));
+
+    state.warnings.iter().for_each(|warning| context.output.note(&plain(warning)));
     let effect = format!(
         "Topic {SCHEMAS} contains {content}. After the adoption only the registry of this cluster \
          can write it: stop MirrorMaker and other registries first."
     );
     if args.dry_run {
-        return context.output.object(&found, || format!("{effect}\nNothing was changed.\n"));
+        return context.output.object(&state, || format!("{effect}\nNothing was changed.\n"));
     }
+
     context.confirm_loss(&effect, "adopt", args.yes)?;
     let adopted = request(registry, false).await?;
     context.output.object(&adopted, || format!("Adopted topic {SCHEMAS}: {}.\n", adopted.content()))

@@ -40,12 +40,14 @@ pub(super) async fn run(context: &Context, registry: &Registry, args: &DeleteArg
         Version::Latest => live.last().copied().unwrap_or_default(),
         Version::Number(number) => number,
     });
-    for numbers in [&mut live, &mut all] {
-        numbers.retain(|one| number.is_none_or(|number| *one == number));
+    if let Some(number) = number {
+        live.retain(|version| *version == number);
+        all.retain(|version| *version == number);
     }
     if all.is_empty() {
         return Err(missing(registry, subject, args.version.unwrap_or(Version::Latest)).await);
     }
+
     let count = if args.permanent { all.len() } else { live.len() };
     let what = plain(&match number {
         Some(number) => format!("{subject} version {number}"),
@@ -56,6 +58,7 @@ pub(super) async fn run(context: &Context, registry: &Registry, args: &DeleteArg
         let text = format!("{what} is soft-deleted already. `--permanent` removes it.\n");
         return context.output.message(&text);
     }
+
     let effect = match args.permanent {
         true => format!(
             "Delete {what} permanently. Records that need its schemas cannot be decoded any more, \
@@ -66,16 +69,20 @@ pub(super) async fn run(context: &Context, registry: &Registry, args: &DeleteArg
              its schemas."
         ),
     };
+
     if args.dry_run {
         return context.output.message(&format!("{effect}\nNothing was deleted.\n"));
     }
+
     context.confirm_loss(&effect, &plain(subject), args.yes)?;
+    // A registry accepts a permanent deletion only after a soft one.
     if !live.is_empty() {
         registry.delete(subject, number, false).await?;
     }
     if !args.permanent {
         return context.output.message(&format!("Soft-deleted {what}.\n"));
     }
+
     registry.delete(subject, number, true).await.map_err(|error| {
         let error = if live.is_empty() {
             error

@@ -14,7 +14,7 @@ use serde::Serialize;
 use super::{
     file::{FileOptions, SchemaFile},
     parse_subject, plain,
-    register::{Reason, policy, reasons},
+    register::{Named, Reason, policy, reasons},
     require,
 };
 use crate::{
@@ -58,20 +58,26 @@ pub(super) async fn run(context: &Context, registry: &Registry, args: &DiffArgs)
     let latest = Version::Latest.to_string();
     let (old, new) = match args.sides.as_slice() {
         [] => (previous(registry, &args.subject).await?.to_string(), latest),
-        [one] if one.parse::<Version>().is_ok() => (one.clone(), latest),
-        [one] => (latest, one.clone()),
+        [only] if only.parse::<Version>().is_ok() => (only.clone(), latest),
+        [only] => (latest, only.clone()),
         [old, new, ..] => (old.clone(), new.clone()),
     };
+
     let (old_name, old) = side(context, registry, args, &old).await?;
     let (new_name, new) = side(context, registry, args, &new).await?;
     // The text can be compared without the right to read the configuration.
     let config = registry.config(&args.subject).await;
     let policy = config.as_ref().map_or(Policy::Strict, policy);
+
+    let old = Named { schema: &old, name: &old_name };
+    let new = Named { schema: &new, name: &new_name };
+    let old_text = text::readable(&old.schema.canonical());
+    let new_text = text::readable(&new.schema.canonical());
     let compared = Compared {
         subject: args.subject.clone(),
-        lines: text::diff(&text::readable(&old.canonical()), &text::readable(&new.canonical())),
-        backward: reasons((&new, &new_name), (&old, &old_name), policy)?,
-        forward: reasons((&old, &old_name), (&new, &new_name), policy)?,
+        lines: text::diff(&old_text, &new_text),
+        backward: reasons(new, old, policy)?,
+        forward: reasons(old, new, policy)?,
         old: old_name,
         new: new_name,
     };
@@ -113,6 +119,7 @@ fn changes(compared: &Compared) -> String {
     if !lines.iter().any(is_changed) {
         return plain(&format!("The texts of {old} and {new} are equal.\n"));
     }
+
     let mut text = plain(&format!("--- {old}\n+++ {new}\n"));
     let mut is_skipping = false;
     for (index, line) in lines.iter().enumerate() {
@@ -140,7 +147,9 @@ fn verdicts(Compared { old, new, backward, forward, .. }: &Compared) -> String {
     {
         let (verb, end) = if reasons.is_empty() { ("reads", '.') } else { ("cannot read", ':') };
         let _ = writeln!(text, "{name}: {reader} {verb} the records of {writer}{end}");
-        reasons.iter().for_each(|reason| _ = writeln!(text, "  {reason}"));
+        for reason in reasons {
+            let _ = writeln!(text, "  {reason}");
+        }
     }
     text
 }

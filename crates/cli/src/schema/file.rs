@@ -132,11 +132,13 @@ impl SchemaFile {
             references: BTreeMap::new(),
             dependencies: Vec::new(),
         };
+
         let named: Vec<_> = options.references.iter().chain(&content.references).collect();
         for reference in &named {
             let added = reader.add_reference(Reference::clone(reference)).await;
             added.map_err(|error| error.about(format!("reference {}", reference.name)))?;
         }
+
         let mut main = reader.source(path, content.text).await?;
         // The name of a reference need not appear in the text, as with the `$id` of a JSON Schema.
         for Reference { name, .. } in named {
@@ -144,6 +146,7 @@ impl SchemaFile {
                 main.uses.push(name.clone());
             }
         }
+
         subject.clone_into(&mut main.subject);
         Ok(Self { main, imports: reader.imports, references: reader.references })
     }
@@ -173,14 +176,20 @@ impl Reader<'_> {
             let limits = format!("{REFERENCES_MAX} files or {DEPTH_MAX} levels");
             return Err(invalid(path, format!("the imports have more than {limits}")));
         }
+
         self.open.push(imports::normalized(path));
         let mut uses = Vec::new();
         let mut missing = Vec::new();
         for name in imports::names(self.format, &text) {
             let is_found = Box::pin(self.import(path, &name)).await?;
-            if is_found { &mut uses } else { &mut missing }.push(name);
+            if is_found {
+                uses.push(name);
+            } else {
+                missing.push(name);
+            }
         }
         self.open.pop();
+
         let parsed = schemas::parse(self.format, &text, &self.dependencies, Checks::New);
         let schema = parsed.map_err(|error| match missing.is_empty() {
             true => invalid(path, error),
@@ -190,10 +199,10 @@ impl Reader<'_> {
                 missing.join(", ")
             ))),
         })?;
+
+        // The caller sets the subject and the name.
         let file = path.display().to_string();
-        let subject = String::new();
-        let name = String::new();
-        Ok(Source { file, subject, schema, name, text, uses })
+        Ok(Source { file, subject: String::new(), schema, name: String::new(), text, uses })
     }
 
     /// Adds an import of the file `importer`. Returns false if it has neither a file nor a subject.
@@ -211,8 +220,10 @@ impl Reader<'_> {
                 added => Ok(added.is_ok()),
             };
         };
+
         let normalized = imports::normalized(&path);
         match self.paths.get(name) {
+            // A file that refers to itself needs no reference.
             _ if self.open.last() == Some(&normalized) => return Ok(false),
             _ if self.open.contains(&normalized) => {
                 let cause = format!("it and {name} import each other, which subjects cannot do");
@@ -225,6 +236,7 @@ impl Reader<'_> {
             }
             None => self.paths.insert(name.to_owned(), normalized),
         };
+
         let text = content::read_text(self.env, &path)?;
         let source = self.source(&path, text).await?;
         self.dependencies.push(Dependency { name: name.to_owned(), text: source.text.clone() });

@@ -47,15 +47,18 @@ pub(super) async fn run(context: &Context, target: &Registry, args: &ImportArgs)
         return Err(Failure::usage(format!("{} is both the source and the target", source.name()))
             .help("`--registry URL` or the profile selects the target."));
     }
+
     // A wrong target is reported before the source is read.
     target.config("").await?;
     let theirs = Snapshot::read(&source, None).await.map_err(|error| {
-        let help = "The source gets its login from the URL, or with its certificates from `--from-profile NAME`.";
+        let help = "The source gets its login from the URL, or with its certificates from \
+                    `--from-profile NAME`.";
         let failure = Failure::from(error.about("source"));
         if failure.help.is_some() { failure.help(help) } else { failure }
     })?;
     let own = Snapshot::read(target, Some(&theirs)).await?;
     let plan = Plan::new(&theirs, &own, args.keep_import_mode);
+
     let conflicts = plan.conflicts();
     if !conflicts.is_empty() {
         let what =
@@ -65,20 +68,23 @@ pub(super) async fn run(context: &Context, target: &Registry, args: &ImportArgs)
              `chronik schema delete SUBJECT --permanent`.",
         ));
     }
+
     let summary = plan.summary();
-    let found = format!(
+    let content = format!(
         "{} has {} with {}.",
         source.name(),
         plural(summary.subjects, "subject"),
         plural(summary.versions, "version")
     );
     if !summary.has_changes() {
-        return context.output.object(&summary, || format!("{found} Nothing is left to copy.\n"));
+        return context.output.object(&summary, || format!("{content} Nothing is left to copy.\n"));
     }
-    let effect = format!("{found} To copy to {}: {}.", target.name(), changes(&summary));
+
+    let effect = format!("{content} To copy to {}: {}.", target.name(), changes(&summary));
     if args.dry_run {
         return context.output.object(&summary, || format!("{effect}\nNothing was changed.\n"));
     }
+
     context.confirm_change(&effect, args.yes)?;
     apply(&plan, target).await?;
     if args.keep_import_mode {
@@ -86,7 +92,7 @@ pub(super) async fn run(context: &Context, target: &Registry, args: &ImportArgs)
     } else if !plan.frozen_contexts().is_empty() {
         context.output.note("The source is read-only. That mode is copied only for subjects.");
     }
-    context.output.object(&summary, || format!("{found} Copied {}.\n", changes(&summary)))
+    context.output.object(&summary, || format!("{content} Copied {}.\n", changes(&summary)))
 }
 
 /// The source gets no setting of the target.
@@ -100,6 +106,7 @@ fn source(context: &Context, args: &ImportArgs) -> Result<Registry> {
     if let Some(url) = &args.url {
         registry::parse_urls(url).map_err(|failure| Failure { exit: Exit::Usage, ..failure })?;
     }
+
     let global = Global {
         // With addresses, the current profile does not apply.
         bootstrap: context.bootstrap().first().map(ToString::to_string),
@@ -112,8 +119,9 @@ fn source(context: &Context, args: &ImportArgs) -> Result<Registry> {
 }
 
 async fn apply(plan: &Plan<'_>, target: &Registry) -> Result<()> {
-    let help = "The import is incomplete, and the mode can still be IMPORT, in which clients cannot \
-        register schemas.\nRepeat the command to continue. `chronik schema mode --set READWRITE` gives up.";
+    let help = "The import is incomplete, and the mode can still be IMPORT, in which clients \
+                cannot register schemas.\n\
+                Repeat the command to continue. `chronik schema mode --set READWRITE` gives up.";
     let applied = tokio::select! {
         applied = plan.apply(target) => applied,
         () = crate::signals::interrupted() => return Err(Failure::new(Exit::Partial, "interrupted").help(help)),

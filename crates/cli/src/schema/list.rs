@@ -98,18 +98,20 @@ pub(super) async fn subjects(
 ) -> Result<()> {
     let mut subjects = registry.subjects(args.deleted).await?;
     subjects.retain(|name| args.pattern.as_ref().is_none_or(|pattern| pattern.is_match(name)));
+
     let output = &context.output;
     let has_details =
         output.is_for_people() || output.needs(&["version", "id", "format", "deleted"]);
     let rows = stream::iter(subjects).map(|subject| async move {
-        let found = if has_details { latest(registry, &subject).await? } else { None };
-        schemas::Result::<_>::Ok(found.unwrap_or(Listed {
+        let listed = if has_details { latest(registry, &subject).await? } else { None };
+        schemas::Result::<_>::Ok(listed.unwrap_or(Listed {
             subject,
             deleted: true,
             ..Listed::default()
         }))
     });
     let rows: Vec<Listed> = rows.buffered(CONCURRENCY).try_collect().await?;
+
     if rows.is_empty() {
         let what = if args.pattern.is_some() { "matches the pattern" } else { "exists" };
         output.note(&format!(
@@ -130,6 +132,7 @@ pub(super) async fn versions(
     if listed.is_empty() {
         return Err(missing(registry, subject, Version::Latest).await);
     }
+
     let rows = stream::iter(listed).map(|number| async move {
         let body = registry.version(subject, Version::Number(number)).await;
         body.map(|body| Listed::new(subject, &body, !live.contains(&number)))

@@ -94,27 +94,29 @@ impl Outcome {
 
     /// Whether the file and its imports can be registered.
     pub fn is_compatible(&self) -> bool {
-        self.all().all(|one| one.compatible)
+        self.all().all(|outcome| outcome.compatible)
     }
 
     /// A sentence for the file and each import.
     pub fn text(&self) -> String {
         let mut text = String::new();
-        for one in self.all() {
-            let Self { subject, file, .. } = one;
-            let _ = match one.version.zip(one.id) {
-                Some((number, id)) if one.registered => {
+        for outcome in self.all() {
+            let Self { subject, file, .. } = outcome;
+            let _ = match outcome.version.zip(outcome.id) {
+                Some((number, id)) if outcome.registered => {
                     writeln!(text, "Registered {file} as {subject} version {number}, ID {id}.")
                 }
                 Some((number, id)) => {
                     writeln!(text, "{file} is {subject} version {number}, ID {id}.")
                 }
-                None if one.compatible => {
+                None if outcome.compatible => {
                     writeln!(text, "{file} can be a new version of {subject}.")
                 }
                 None => writeln!(text, "{file} cannot be a new version of {subject}:"),
             };
-            one.reasons.iter().for_each(|reason| _ = writeln!(text, "  {reason}"));
+            for reason in &outcome.reasons {
+                let _ = writeln!(text, "  {reason}");
+            }
         }
         plain(&text)
     }
@@ -150,7 +152,7 @@ pub(crate) async fn examine(
     file: &SchemaFile,
     normalize: bool,
 ) -> Result<Outcome> {
-    visit(registry, file, normalize, false).await
+    visit(registry, file, normalize, Action::Examine).await
 }
 
 /// Like [`examine`], if the subject of the file had this level and these further versions.
@@ -174,29 +176,37 @@ pub(crate) async fn register(
     file: &SchemaFile,
     normalize: bool,
 ) -> Result<Outcome> {
-    visit(registry, file, normalize, true).await
+    visit(registry, file, normalize, Action::Register).await
+}
+
+/// What happens to a schema that its subject does not have yet.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Action {
+    Examine,
+    Register,
 }
 
 async fn visit(
     registry: &Registry,
     file: &SchemaFile,
     normalize: bool,
-    registers: bool,
+    action: Action,
 ) -> Result<Outcome> {
     let mut references = file.references.clone();
     let mut outcomes: Vec<Outcome> = Vec::new();
     for source in file.imports.iter().chain([&file.main]) {
-        let outcome = visit_one(registry, source, &references, normalize, registers).await;
+        let outcome = visit_one(registry, source, &references, normalize, action).await;
         let outcome = outcome.map_err(|error| {
             let failure =
                 Failure::from(if error.is_outage() { error } else { error.about(&source.file) });
-            failure.after_changes(outcomes.iter().any(|one| one.registered))
+            failure.after_changes(outcomes.iter().any(|earlier| earlier.registered))
         })?;
-        references.extend(
-            outcome.version.map(|version| (source.name.clone(), source.reference(version))),
-        );
+        if let Some(version) = outcome.version {
+            references.insert(source.name.clone(), source.reference(version));
+        }
         outcomes.push(outcome);
     }
+
     let main = outcomes.pop().unwrap_or_default();
     Ok(Outcome { imports: outcomes, ..main })
 }
@@ -206,26 +216,27 @@ async fn visit_one(
     source: &Source,
     references: &BTreeMap<String, Reference>,
     normalize: bool,
-    registers: bool,
+    action: Action,
 ) -> schemas::Result<Outcome> {
     let subject = source.subject.as_str();
     let body = source.body(references);
     let file = source.file.clone();
     let mut outcome = Outcome { subject: subject.to_owned(), file, ..Outcome::default() };
-    let mut found = match &body {
+
+    let mut stored = match &body {
         Some(body) => registry.find(subject, body, normalize).await?,
         None => None,
     };
-    match (&found, &body) {
+    match (&stored, &body) {
         (Some(_), _) => {}
-        (None, Some(body)) if registers => {
+        (None, Some(body)) if action == Action::Register => {
             let id = registry.register(subject, body, normalize).await?;
             // Metadata of the configuration can make the version differ from the request.
             let version = match registry.find(subject, body, normalize).await? {
                 Some(version) => version,
                 None => registry.version(subject, Version::Latest).await?,
             };
-            found = Some(SchemaBody { id: Some(id), ..version });
+            stored = Some(SchemaBody { id: Some(id), ..version });
             outcome.registered = true;
         }
         (None, Some(body)) => {
@@ -239,23 +250,28 @@ async fn visit_one(
                 Err(error) => return Err(error),
             };
         }
+        // The registry cannot check a schema whose imports it does not have yet.
         (None, None) => outcome.reasons = compare(registry, source, None, &[]).await?,
     }
-    (outcome.version, outcome.id) = found.map_or((None, None), |found| (found.version, found.id));
+
+    if let Some(stored) = stored {
+        outcome.version = stored.version;
+        outcome.id = stored.id;
+    }
     Ok(Outcome { compatible: outcome.reasons.is_empty(), ..outcome })
 }
 
 /// The reasons in the messages of a negative verdict; at least one.
 fn reasons_in(messages: Vec<String>) -> Vec<Reason> {
-    let found = Incompatibility::find_all(&messages.join(", "));
+    let parsed = Incompatibility::find_all(&messages.join(", "));
     let only = |reason: String| Reason { reason, ..Reason::default() };
-    match (found.is_empty(), messages.is_empty()) {
+    match (parsed.is_empty(), messages.is_empty()) {
         (true, true) => vec![only("the registry gives no reason".to_owned())],
         (true, false) => messages.into_iter().map(only).collect(),
-        (false, _) => Vec::from_iter(found.into_iter().map(|one| Reason {
-            kind: one.kind,
-            path: one.path,
-            reason: one.reason,
+        (false, _) => Vec::from_iter(parsed.into_iter().map(|cause| Reason {
+            kind: cause.kind,
+            path: cause.path,
+            reason: cause.reason,
         })),
     }
 }
@@ -272,44 +288,47 @@ async fn compare(
     if versions.is_empty() && pending.is_empty() {
         return Ok(Vec::new());
     }
+
     let config = match registry.config(&source.subject).await {
         Err(error) if error.cause == Cause::NotFound => registry.config("").await?,
         config => config?,
     };
-    let (count, is_backward, is_forward) =
-        match level.or(config.compatibility_level).unwrap_or_default() {
-            Level::None => (0, false, false),
-            Level::Backward => (1, true, false),
-            Level::Forward => (1, false, true),
-            Level::Full => (1, true, true),
-            Level::BackwardTransitive => (usize::MAX, true, false),
-            Level::ForwardTransitive => (usize::MAX, false, true),
-            Level::FullTransitive => (usize::MAX, true, true),
-        };
+    let level = level.or(config.compatibility_level).unwrap_or_default();
+    let versions_to_compare = match level {
+        Level::None => 0,
+        Level::Backward | Level::Forward | Level::Full => 1,
+        Level::BackwardTransitive | Level::ForwardTransitive | Level::FullTransitive => usize::MAX,
+    };
+    let is_full = matches!(level, Level::Full | Level::FullTransitive);
+    let is_backward = is_full || matches!(level, Level::Backward | Level::BackwardTransitive);
+    let is_forward = is_full || matches!(level, Level::Forward | Level::ForwardTransitive);
+
     let reasons_against = |schema: &Schema, name: &str| -> schemas::Result<Vec<Reason>> {
-        let old = (schema, name);
-        let new = (&source.schema, "the new schema");
-        let mut found = Vec::new();
+        let old = Named { schema, name };
+        let new = Named { schema: &source.schema, name: "the new schema" };
+        let mut conflicts = Vec::new();
         if is_backward {
-            found.extend(reasons(new, old, policy(&config))?);
+            conflicts.extend(reasons(new, old, policy(&config))?);
         }
         if is_forward {
-            found.extend(reasons(old, new, policy(&config))?);
+            conflicts.extend(reasons(old, new, policy(&config))?);
         }
-        Ok(found)
+        Ok(conflicts)
     };
 
-    for file in pending.iter().rev().take(count) {
-        let found = reasons_against(&file.main.schema, &file.main.file)?;
-        if !found.is_empty() {
-            return Ok(found);
+    for file in pending.iter().rev().take(versions_to_compare) {
+        let conflicts = reasons_against(&file.main.schema, &file.main.file)?;
+        if !conflicts.is_empty() {
+            return Ok(conflicts);
         }
     }
-    for number in versions.into_iter().rev().take(count.saturating_sub(pending.len())) {
+    for number in versions.into_iter().rev().take(versions_to_compare.saturating_sub(pending.len()))
+    {
         let body = registry.version(&source.subject, Version::Number(number)).await?;
-        let found = reasons_against(&registry.load(&body).await?, &format!("version {number}"))?;
-        if !found.is_empty() {
-            return Ok(found);
+        let conflicts =
+            reasons_against(&registry.load(&body).await?, &format!("version {number}"))?;
+        if !conflicts.is_empty() {
+            return Ok(conflicts);
         }
     }
     Ok(Vec::new())
@@ -322,17 +341,25 @@ pub(super) fn policy(config: &Config) -> Policy {
     }
 }
 
-/// The reasons why `reader` cannot read the records of `writer`. Each has its name beside it.
+/// A schema with its name in messages.
+#[derive(Clone, Copy)]
+pub(super) struct Named<'a> {
+    pub schema: &'a Schema,
+    pub name: &'a str,
+}
+
+/// The reasons why `reader` cannot read the records of `writer`.
 pub(super) fn reasons(
-    reader: (&Schema, &str),
-    writer: (&Schema, &str),
+    reader: Named<'_>,
+    writer: Named<'_>,
     policy: Policy,
 ) -> schemas::Result<Vec<Reason>> {
     let reason = |difference: &Difference| {
-        let Difference { error_type, path, reason } = difference.with_names(reader.1, writer.1);
+        let Difference { error_type, path, reason } =
+            difference.with_names(reader.name, writer.name);
         Reason { kind: error_type.to_owned(), path, reason }
     };
-    Ok(reader.0.differences(writer.0, policy)?.iter().map(reason).collect())
+    Ok(reader.schema.differences(writer.schema, policy)?.iter().map(reason).collect())
 }
 
 #[cfg(test)]

@@ -63,8 +63,8 @@ pub(crate) fn parse_level(text: &str) -> Result<Level, String> {
 
 fn parse_mode(text: &str) -> Result<Mode, &'static str> {
     let letters = |text: &str| text.replace(['-', '_'], "").to_ascii_uppercase();
-    let found = MODES.into_iter().find(|mode| letters(mode.name()) == letters(text));
-    found.ok_or("use READWRITE, READONLY, READONLY_OVERRIDE or IMPORT")
+    let matching = MODES.into_iter().find(|mode| letters(mode.name()) == letters(text));
+    matching.ok_or("use READWRITE, READONLY, READONLY_OVERRIDE or IMPORT")
 }
 
 impl ScopeArgs {
@@ -136,6 +136,7 @@ pub(super) async fn level(
             }
         }
     }
+
     let is_own = registry.own_config(scope).await?.is_some();
     let level = registry.config(scope).await?.compatibility_level.unwrap_or_default();
     args.print(context, NAME, level.name(), is_own)
@@ -159,6 +160,7 @@ pub(super) async fn mode(
             None => registry.unset_mode(scope).await?,
         }
     }
+
     let is_own = registry.own_mode(scope).await?.is_some();
     args.print(context, NAME, registry.mode(scope).await?.name(), is_own)
 }

@@ -54,6 +54,7 @@ pub(super) async fn run(context: &Context, registry: &Registry, args: &ShowArgs)
             require(registry, subject.unwrap_or_default(), version).await?
         }
     };
+
     let shown = Shown {
         format: format_name(&body).to_owned(),
         subject: body.subject,
@@ -65,6 +66,7 @@ pub(super) async fn run(context: &Context, registry: &Registry, args: &ShowArgs)
         rule_set: body.rule_set,
         schema: body.schema,
     };
+
     // Standard output has only the schema, so that it can be saved as a file.
     if context.output.is_for_people() {
         context.output.note(&plain(&heading(&shown)));

@@ -24,11 +24,13 @@ pub(super) fn resolve(properties: &Properties) -> Result<Option<TokenSource>> {
     if !is_used {
         return Ok(None);
     }
+
     expand_login_module(&mut properties)?;
     let value = |key: &str| properties.get(key).filter(|value| !value.is_empty()).cloned();
     if mechanism == "AWS_MSK_IAM" {
         return msk(&value).map(Some);
     }
+
     if mechanism != "OAUTHBEARER" {
         return Err(invalid(format!("{URL} has no effect without sasl.mechanism=OAUTHBEARER")));
     }
@@ -58,6 +60,7 @@ fn msk(value: &dyn Fn(&str) -> Option<String>) -> Result<TokenSource> {
         invalid("AWS_MSK_IAM needs the region of the cluster")
             .help(format!("Set {AWS_REGION} or AWS_REGION, for example to eu-west-1."))
     })?;
+
     let key = |id: Option<String>, secret: Option<String>, token: Option<String>| {
         Some(AwsLogin::Key(AwsKey {
             id: id?,
@@ -80,9 +83,10 @@ fn msk(value: &dyn Fn(&str) -> Option<String>) -> Result<TokenSource> {
         }
         Some(_) => None,
     };
+
     let help = format!(
-        "Set sasl.username and sasl.password to an access key, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or \
-         {AWS_CREDENTIALS} to web-identity, container or instance."
+        "Set sasl.username and sasl.password to an access key, or AWS_ACCESS_KEY_ID and \
+         AWS_SECRET_ACCESS_KEY, or {AWS_CREDENTIALS} to web-identity, container or instance."
     );
     Ok(TokenSource::Msk {
         region,

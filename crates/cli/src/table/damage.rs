@@ -37,7 +37,8 @@ pub(crate) async fn check_all(
 ) -> (Vec<(TableStatus, Verification)>, Vec<Failure>) {
     all.retain(|table| table.committed_ms.is_some());
     let progress = ProgressLine::counting(context, "Checking", "files");
-    let total = all.iter().map(|one| one.files).sum::<i64>();
+    let total = all.iter().map(|table| table.files).sum::<i64>();
+
     let mut done = 0;
     let mut results = Vec::new();
     let mut failures = Vec::new();
@@ -91,7 +92,8 @@ fn remedies(table: &TableStatus, faults: &[Fault], is_deep: bool) -> String {
     if let Some(commands) = commands {
         let _ = writeln!(
             text,
-            "Or build the table again, with only the records that its topic still has: {commands}."
+            "Or build the table again, with only the records that its topic still has: \
+             {commands}."
         );
     }
     if has_metadata(faults) {
@@ -112,31 +114,38 @@ pub(super) async fn verify(
         let total = failures.len();
         return Failure::summary(failures, total);
     }
+
     let results: Vec<_> = all.iter().map(|(_, result)| result).collect();
-    context.output.object(&results, || {
-        let files = plural(results.iter().map(|one| one.files).sum::<i64>() as usize, "file");
-        let size = bytes(results.iter().map(|one| one.bytes).sum());
-        let part = if is_deep { "all bytes" } else { "the sizes" };
-        let tables = plural(all.len(), "table");
-        let mut text = format!("Checked {part} of {files} ({size}) in {tables}.\n");
-        for (table, Verification { name, faults, .. }) in
-            all.iter().filter(|(_, result)| !result.faults.is_empty())
-        {
-            let lost = rows(faults);
-            let remedies = remedies(table, faults, is_deep);
-            let _ = write!(text, "\n{name}: {lost} cannot be read.\n{}{remedies}", list(faults));
-        }
-        if results.iter().all(|one| one.faults.is_empty()) {
-            text += "No fault.\n";
-        }
-        text
-    })?;
+    context.output.object(&results, || report(&all, is_deep))?;
+
     let total = all.len() + failures.len();
     Failure::summary(failures, total)?;
-    match results.iter().map(|one| one.faults.len()).sum() {
+    match results.iter().map(|result| result.faults.len()).sum() {
         0 => Ok(()),
         faults => Err(Failure::other(format!("the tables have {}", plural(faults, "fault")))),
     }
+}
+
+/// The checked amount, and the faults of each table with their remedies.
+fn report(all: &[(TableStatus, Verification)], is_deep: bool) -> String {
+    let results: Vec<_> = all.iter().map(|(_, result)| result).collect();
+    let files = plural(results.iter().map(|result| result.files).sum::<i64>() as usize, "file");
+    let size = bytes(results.iter().map(|result| result.bytes).sum());
+    let part = if is_deep { "all bytes" } else { "the sizes" };
+    let tables = plural(all.len(), "table");
+    let mut text = format!("Checked {part} of {files} ({size}) in {tables}.\n");
+
+    for (table, Verification { name, faults, .. }) in
+        all.iter().filter(|(_, result)| !result.faults.is_empty())
+    {
+        let lost = rows(faults);
+        let remedies = remedies(table, faults, is_deep);
+        let _ = write!(text, "\n{name}: {lost} cannot be read.\n{}{remedies}", list(faults));
+    }
+    if results.iter().all(|result| result.faults.is_empty()) {
+        text += "No fault.\n";
+    }
+    text
 }
 
 pub(super) async fn give_up(
@@ -149,6 +158,7 @@ pub(super) async fn give_up(
     tables::check_give_up(client, name).await?;
     let (mut checked, failures) = check(context, client, Some(name), is_deep).await?;
     Failure::summary(failures, 1)?;
+
     let Some((table, Verification { faults, .. })) =
         checked.pop().filter(|(_, result)| !result.faults.is_empty())
     else {
@@ -161,6 +171,7 @@ pub(super) async fn give_up(
             Failure::other(message.trim_end()).help(remedies(&table, &faults, is_deep).trim_end())
         );
     }
+
     let effect = format!(
         "{}The table {name} will lose {}. These files cannot be put back afterwards.",
         list(&faults),
@@ -169,7 +180,9 @@ pub(super) async fn give_up(
     if options.dry_run {
         return context.output.object(&faults, || format!("{effect}\nNothing was changed.\n"));
     }
+
     context.confirm_loss(&effect, name, options.yes)?;
+    // The request names only the files that the user has confirmed.
     let removed = tables::give_up(client, name, &faults).await?;
     context.output.object(&removed, || format!("{}Gave up {}.\n", list(&removed), rows(&removed)))
 }

@@ -63,6 +63,7 @@ pub(super) async fn run(context: &Context, client: &Client, args: &RestoreArgs) 
         is_checked: false,
     };
     let plan = send(context, client, cluster_id, options).await?;
+
     let effect = effect(context, &plan, *take_over);
     if args.dry_run {
         context.output.object(&plan, || format!("{effect}\nNothing was changed.\n"))?;
@@ -73,20 +74,18 @@ pub(super) async fn run(context: &Context, client: &Client, args: &RestoreArgs) 
             _ => Ok(()),
         };
     }
+
     context.confirm_loss(&effect, "restore", args.yes)?;
     if args.yes {
         context.output.note(&effect);
     }
+
     // An old cluster that still runs can have written a newer catalog than the confirmed one.
     let at = Some(Timestamp(plan.catalog.time_ms));
     let is_checked = plan.faults.is_empty();
-    send(
-        context,
-        client,
-        cluster_id,
-        RestoreOptions { at, validate_only: false, is_checked, ..options },
-    )
-    .await?;
+    let confirmed = RestoreOptions { at, validate_only: false, is_checked, ..options };
+    send(context, client, cluster_id, confirmed).await?;
+
     let result = tokio::select! {
         result = wait(context, client) => result,
         () = crate::signals::interrupted() => Err(Failure::other("interrupted")),
@@ -127,20 +126,27 @@ fn effect(context: &Context, plan: &RestorePlan, takes_over: bool) -> String {
     let faults = causes(&plan.faults, CAUSES_MAX);
     let ownership = match takes_over {
         true => {
-            "--take-over stops the uploads of the old cluster if it still runs. After remote.log.delete.delay.ms, this\n\
-             cluster deletes the old catalogs and all objects of the old cluster that it does not use, including those\n\
+            "--take-over stops the uploads of the old cluster if it still runs. After \
+             remote.log.delete.delay.ms, this\n\
+             cluster deletes the old catalogs and all objects of the old cluster that it does \
+             not use, including those\n\
              that were uploaded after this catalog. This cannot be undone."
         }
         false => {
-            "This cluster reads the objects of the old one, and never deletes them. If the old cluster still runs, it can\n\
+            "This cluster reads the objects of the old one, and never deletes them. If the old \
+             cluster still runs, it can\n\
              delete them later. If it is lost for good, add --take-over."
         }
     };
+
     format!(
-        "Restore {size} from {catalog}, which is {age} old.\n{empty}{faults}\
-         Everything after the catalog is lost, and so are records and group offsets that were not uploaded before it\n\
-         (up to remote.log.upload.interval.ms, 15 min by default). A transaction at the cut can be incomplete.\n\
-         Mirrors are not restored.\n{ownership}"
+        "Restore {size} from {catalog}, which is {age} old.\n\
+         {empty}{faults}Everything after the catalog is lost, and so are records and group \
+         offsets that were not uploaded before it\n\
+         (up to remote.log.upload.interval.ms, 15 min by default). A transaction at the cut can \
+         be incomplete.\n\
+         Mirrors are not restored.\n\
+         {ownership}"
     )
 }
 
@@ -149,12 +155,12 @@ async fn wait(context: &Context, client: &Client) -> Result<()> {
     let progress = ProgressLine::of_bytes(context, "Restoring");
     let mut total = 0;
     let clock = &context.env.clock;
-    let mut contact = clock.monotonic();
+    let mut last_contact = clock.monotonic();
     let mut shown = Vec::new();
     loop {
         match tier::status(client, Some(&[])).await {
             Ok(status) => {
-                contact = clock.monotonic();
+                last_contact = clock.monotonic();
                 if let Some(restore) = &status.restore {
                     if restore.is_done() {
                         return Ok(());
@@ -163,8 +169,10 @@ async fn wait(context: &Context, client: &Client) -> Result<()> {
                     let done = total - restore.bytes_left + restore.loaded_bytes;
                     progress.set(done.cast_unsigned(), total.cast_unsigned());
                 }
+
                 // The texts can change with each attempt.
-                let mut kinds: Vec<_> = status.causes.iter().map(|one| one.kind.clone()).collect();
+                let mut kinds: Vec<_> =
+                    status.causes.iter().map(|cause| cause.kind.clone()).collect();
                 kinds.dedup();
                 if !kinds.is_empty() && kinds != shown {
                     context.output.note(causes(&status.causes, CAUSES_MAX).trim_end());
@@ -173,7 +181,7 @@ async fn wait(context: &Context, client: &Client) -> Result<()> {
             }
             Err(error)
                 if (error.is_retriable() || matches!(error, Error::Unreachable(_)))
-                    && clock.monotonic().since(contact) < OUTAGE_MAX => {}
+                    && clock.monotonic().since(last_contact) < OUTAGE_MAX => {}
             Err(error) => return Err(error.into()),
         }
         tokio::time::sleep(POLL).await;

@@ -29,25 +29,25 @@ const fn right<R>(title: &'static str, cell: fn(&R) -> Cell) -> Column<R> {
 }
 
 const TOPICS: [Column<Topic>; 6] = [
-    left("TOPIC", |one| line(&one.name).into()),
-    left("MODE", |one| one.usage.mode.as_str().into()),
-    right("PARTITIONS", |one| one.partition_count.to_string().into()),
-    right("LOCAL", |one| Cell::known(one.usage.local_bytes.map(bytes))),
-    right("REMOTE", |one| Cell::known(one.usage.remote_bytes.map(bytes))),
-    right("PENDING", |one| Cell::known(one.usage.pending_bytes.map(bytes))),
+    left("TOPIC", |row| line(&row.name).into()),
+    left("MODE", |row| row.usage.mode.as_str().into()),
+    right("PARTITIONS", |row| row.partition_count.to_string().into()),
+    right("LOCAL", |row| Cell::known(row.usage.local_bytes.map(bytes))),
+    right("REMOTE", |row| Cell::known(row.usage.remote_bytes.map(bytes))),
+    right("PENDING", |row| Cell::known(row.usage.pending_bytes.map(bytes))),
 ];
 
 const PARTITIONS: [Column<(String, Partition)>; 10] = [
-    left("PARTITION", |(topic, one)| format!("{topic}-{}", one.index).into()),
-    right("LEADER", |(_, one)| one.leader.to_string().into()),
-    right("START", |(_, one)| one.log_start.to_string().into()),
-    right("LOCAL START", |(_, one)| one.local_start.to_string().into()),
-    right("TIER END", |(_, one)| one.tier_end.to_string().into()),
-    right("END", |(_, one)| one.log_end.to_string().into()),
-    right("LOCAL", |(_, one)| bytes(one.local_bytes).into()),
-    right("REMOTE", |(_, one)| bytes(one.remote_bytes).into()),
-    right("PENDING", |(_, one)| bytes(one.pending_bytes).into()),
-    right("WAITING", |(_, one)| duration(one.pending_ms).into()),
+    left("PARTITION", |(topic, row)| format!("{topic}-{}", row.index).into()),
+    right("LEADER", |(_, row)| row.leader.to_string().into()),
+    right("START", |(_, row)| row.log_start.to_string().into()),
+    right("LOCAL START", |(_, row)| row.local_start.to_string().into()),
+    right("TIER END", |(_, row)| row.tier_end.to_string().into()),
+    right("END", |(_, row)| row.log_end.to_string().into()),
+    right("LOCAL", |(_, row)| bytes(row.local_bytes).into()),
+    right("REMOTE", |(_, row)| bytes(row.remote_bytes).into()),
+    right("PENDING", |(_, row)| bytes(row.pending_bytes).into()),
+    right("WAITING", |(_, row)| duration(row.pending_ms).into()),
 ];
 
 #[derive(Serialize)]
@@ -60,10 +60,10 @@ struct CatalogRow {
 }
 
 const CATALOGS: [Column<CatalogRow>; 4] = [
-    left("CLUSTER", |one| line(&one.catalog.cluster_id).into()),
-    right("CATALOG", |one| one.catalog.number.to_string().into()),
-    left("TIME", |one| one.time.as_str().into()),
-    left("THIS CLUSTER", |one| Cell::known(one.is_this_cluster.then_some("yes"))),
+    left("CLUSTER", |row| line(&row.catalog.cluster_id).into()),
+    right("CATALOG", |row| row.catalog.number.to_string().into()),
+    left("TIME", |row| row.time.as_str().into()),
+    left("THIS CLUSTER", |row| Cell::known(row.is_this_cluster.then_some("yes"))),
 ];
 
 pub(super) async fn run(context: &Context, client: &Client, selection: &Selection) -> Result<()> {
@@ -84,11 +84,15 @@ fn text(context: &Context, status: &Status) -> String {
         Some(url) => format!("{}, {backup} backup; {catalog}\n", line(url)),
         None => "No object store. remote.log.storage.url enables tiered storage.\n".to_owned(),
     };
-    text.extend(status.restore.as_ref().map(|one| restore(context, one)));
+    if let Some(progress) = &status.restore {
+        text += &restore(context, progress);
+    }
+
     if !status.topics.is_empty() {
         let _ = write!(text, "\n{}", table(&TOPICS, &status.topics, width));
     } else if status.url.is_some() {
-        text += "No topic is tiered. `chronik config set topic/NAME remote.storage.enable=true` tiers one.\n";
+        text += "No topic is tiered. `chronik config set topic/NAME remote.storage.enable=true` \
+                 tiers one.\n";
     }
     if is_wide && !status.topics.is_empty() {
         let rows = status.topics.iter().flat_map(|topic| {
@@ -96,6 +100,7 @@ fn text(context: &Context, status: &Status) -> String {
         });
         let _ = write!(text, "\n{}", table(&PARTITIONS, &rows.collect::<Vec<_>>(), width));
     }
+
     if !status.not_backed_up.is_empty() {
         let _ = write!(text, "\n{}", not_backed_up(status));
     }
@@ -129,6 +134,7 @@ pub(super) async fn catalogs(
     cluster_id: Option<&str>,
 ) -> Result<()> {
     require_store(&tier::status(client, Some(&[])).await?)?;
+
     let own = own_id(client).await?;
     let times = TimeFormat::new(context.now());
     let row = |catalog: Catalog| CatalogRow {

@@ -42,7 +42,9 @@ pub(super) async fn run(context: &Context, client: &Client, args: &SyncArgs) -> 
     let status = tier::status(client, None).await?;
     require_store(&status)?;
     if !status.backup {
-        return Err(Failure::new(Exit::ConditionNotMet, "the cluster has no backup").help("Set remote.log.backup.enable=true. Without it, the store gets only tiered topics, and no offsets of groups."));
+        let help = "Set remote.log.backup.enable=true. Without it, the store gets only tiered \
+                    topics, and no offsets of groups.";
+        return Err(Failure::new(Exit::ConditionNotMet, "the cluster has no backup").help(help));
     }
     if status.restore.as_ref().is_some_and(|restore| !restore.is_done()) {
         return Err(Failure::new(Exit::ConditionNotMet, "a restore is running")
@@ -87,6 +89,7 @@ async fn upload(
         progress.set((targets.count() - remaining.partitions.len()) as u64, targets.count() as u64);
 
         let now = clock.monotonic();
+        // The upload advances with fewer partitions, or else fewer offsets, or else more bytes on their way.
         let left =
             (remaining.partitions.len(), remaining.offsets, Reverse(remaining.uploading_bytes));
         if least.is_none_or(|least| left < least) {
@@ -99,11 +102,11 @@ async fn upload(
         if requested_at.is_none_or(|at| now.since(at) >= REQUEST_INTERVAL) {
             requested_at = Some(now);
             for leader in remaining.leaders {
-                unless_passing(sync::upload(client, leader).await)?;
+                ignore_temporary(sync::upload(client, leader).await)?;
             }
         }
         tokio::time::sleep(POLL).await;
-        status = unless_passing(tier::status(client, None).await)?.unwrap_or(status);
+        status = ignore_temporary(tier::status(client, None).await)?.unwrap_or(status);
     }
 }
 
@@ -111,8 +114,8 @@ async fn store_catalog(context: &Context, client: &Client, wait: Duration) -> Re
     let began = context.env.clock.monotonic();
     loop {
         match sync::store_catalog(client).await {
-            Err(error) if can_pass(&error) && context.env.clock.monotonic().since(began) < wait => {
-            }
+            Err(error)
+                if is_temporary(&error) && context.env.clock.monotonic().since(began) < wait => {}
             stored => return Ok(stored?),
         }
         tokio::time::sleep(REQUEST_INTERVAL).await;
@@ -120,20 +123,21 @@ async fn store_catalog(context: &Context, client: &Client, wait: Duration) -> Re
 }
 
 /// A sync outlasts the failure of a node.
-fn can_pass(error: &Error) -> bool {
+fn is_temporary(error: &Error) -> bool {
     error.is_retriable() || matches!(error, Error::Unreachable(_))
 }
 
-fn unless_passing<T>(result: std::result::Result<T, Error>) -> Result<Option<T>> {
+fn ignore_temporary<T>(result: std::result::Result<T, Error>) -> Result<Option<T>> {
     match result {
-        Err(error) if can_pass(&error) => Ok(None),
+        Err(error) if is_temporary(&error) => Ok(None),
         other => Ok(Some(other?)),
     }
 }
 
 fn stalled(status: &Status, remaining: &Remaining) -> Failure {
     let message = format!("the backup lacks records of {}", line(&listed(&remaining.partitions)));
-    let next = "An upload needs a leader, and waits for open transactions (`chronik transaction list`).\n\
+    let next = "An upload needs a leader, and waits for open transactions \
+                (`chronik transaction list`).\n\
                 `--wait DURATION` waits longer.";
     Failure::new(Exit::ConditionNotMet, message).help(causes(&status.causes, CAUSES_MAX) + next)
 }

@@ -37,8 +37,9 @@ pub(crate) async fn plan<'a>(
     let not_met = |text: String| Failure::new(Exit::ConditionNotMet, text);
     let placement = Placement::read(client).await?;
     let moves = placement.resize(topics, count);
+
     let brokers =
-        placement.metadata.brokers.iter().filter(|one| placement.has_space(one.id)).count();
+        placement.metadata.brokers.iter().filter(|broker| placement.has_space(broker.id)).count();
     let has_fewer = |name: &&str| {
         placement.metadata.topic(name).is_some_and(|topic| self::count(topic) < count)
     };
@@ -49,11 +50,12 @@ pub(crate) async fn plan<'a>(
         );
         return Err(not_met(text).help("`chronik cluster status` shows all nodes."));
     }
+
     let minimums = reassignments::min_in_sync(client, &moves).await?;
     let requested = configs.iter().rfind(|(key, _)| key == MIN_IN_SYNC);
     let requested = requested.and_then(|(_, value)| value.parse().ok());
-    for one in moves.iter().filter(|one| one.is_reduction()) {
-        let topic = &*one.name.topic;
+    for reduction in moves.iter().filter(|reduction| reduction.is_reduction()) {
+        let topic = &*reduction.name.topic;
         let minimum = requested.or(minimums.get(topic).copied());
         if let Some(minimum) = minimum.filter(|minimum| *minimum > count) {
             let text =

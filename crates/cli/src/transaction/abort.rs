@@ -50,7 +50,7 @@ pub(super) async fn run(context: &Context, client: &Client, args: &AbortArgs) ->
         (Some(id), ..) => abort_open(context, client, id, args).await,
         (None, Some(topic), Some(partition), Some(offset)) => {
             let partition = PartitionName::new(topic.as_str(), partition);
-            abort_hanging(context, client, (&partition, offset), args).await
+            abort_hanging(context, client, &partition, offset, args).await
         }
         _ => Err(Failure::usage(
             "name a transactional ID, or --topic, --partition and --start-offset",
@@ -61,7 +61,8 @@ pub(super) async fn run(context: &Context, client: &Client, args: &AbortArgs) ->
 async fn abort_hanging(
     context: &Context,
     client: &Client,
-    (partition, offset): (&PartitionName, i64),
+    partition: &PartitionName,
+    offset: i64,
     args: &AbortArgs,
 ) -> Result<()> {
     let idle = idle_time(client, args.idle_for).await;
@@ -74,11 +75,14 @@ async fn abort_hanging(
     if args.dry_run {
         return context.output.message(&format!("Would abort {what}.\n"));
     }
+
     let effect = format!(
-        "This aborts {what}. Consumers with read_committed never receive its records. This cannot be undone."
+        "This aborts {what}. Consumers with read_committed never receive its records. This \
+         cannot be undone."
     );
+
     context.confirm_loss(&effect, &partition.topic, args.yes)?;
-    // The confirmation can take any time.
+    // The confirmation can take any time, so check again that the transaction still hangs.
     hanging::abort(client, &check().await?).await?;
     context.output.message(&format!("Aborted {what}.\n"))
 }
@@ -97,16 +101,25 @@ async fn abort_open(context: &Context, client: &Client, id: &str, args: &AbortAr
              `chronik transaction list --hanging` finds those that no coordinator knows.",
         ))
     };
+
     let partitions = plural(ongoing().await?.partitions.len(), "partition");
     let what = format!("the transaction of {name} in {partitions}");
     if args.dry_run {
         return context.output.message(&format!("Would abort {what}.\n"));
     }
+
     let effect = format!(
         "This aborts {what}. Its producer is fenced and must be restarted. This cannot be undone."
     );
     context.confirm_loss(&effect, &name, args.yes)?;
     transactions::fence(client, &ongoing().await?).await?;
+
+    await_abort(context, client, id, &what).await
+}
+
+/// Waits for the end of a transaction whose producer is fenced. `what` names it in messages.
+async fn await_abort(context: &Context, client: &Client, id: &str, what: &str) -> Result<()> {
+    let name = printable(id);
     let deadline = context.env.clock.monotonic().after(client.timeout());
     loop {
         let Transaction { state, .. } = transactions::describe(client, id).await?;

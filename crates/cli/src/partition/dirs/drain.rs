@@ -125,6 +125,7 @@ async fn cordon(client: &Client, node: i32, dirs: &[Directory], drained: &str) -
     if directory(dirs, node, drained)?.is_cordoned {
         return Ok(());
     }
+
     let target = Target::Broker(node);
     let current = settings::describe_one(client, &target).await?;
     let earlier =

@@ -51,11 +51,11 @@ impl Replica {
             reason: damage.reason.to_string(),
         });
         self.damage = damage.collect();
-        self.unproven_transactions.extend(check.unproven_transactions.iter().map(|it| {
+        self.unproven_transactions.extend(check.unproven_transactions.iter().map(|unproven| {
             Transaction {
-                producer_id: it.producer_id,
-                first_offset: it.first_offset,
-                end_offset: it.end_offset,
+                producer_id: unproven.producer_id,
+                first_offset: unproven.first_offset,
+                end_offset: unproven.end_offset,
             }
         }));
         if !check.skip_error.is_empty() {
@@ -88,6 +88,7 @@ pub(super) struct Damage {
 #[derive(Default)]
 pub(super) struct Checks {
     by_node: BTreeMap<i32, Vec<PartitionName>>,
+    /// By topic, partition and node.
     results: BTreeMap<(String, i32, i32), Replica>,
     /// The nodes that have not responded or have offline replicas, and the errors.
     failures: BTreeMap<i32, String>,
@@ -136,6 +137,7 @@ impl Checks {
             for (node, names) in &mut running {
                 *names = self.send(client, *node, request(names, action)).await?;
             }
+
             running.retain(|_, names| !names.is_empty());
             if running.is_empty() {
                 return Ok(());
@@ -187,10 +189,11 @@ impl Checks {
                 "this needs a newer version of Chronik Stream; Apache Kafka has no such request";
             return Err(Failure::new(Exit::Failed, message).help(help));
         }
+
         let offline = response.results.iter().flat_map(|result| &result.topics);
         let offline: BTreeSet<_> = offline
             .flat_map(|topic| {
-                topic.partitions.iter().map(|one| (&*topic.name, one.partition_index))
+                topic.partitions.iter().map(|log| (&*topic.name, log.partition_index))
             })
             .collect();
         if let Some((topic, partition)) = offline.first() {
@@ -199,10 +202,12 @@ impl Checks {
                 count => format!(", like that of {count} more"),
             };
             let why = format!(
-                "the data directory of {topic}-{partition} is offline{others}; see `chronik cluster health`"
+                "the data directory of {topic}-{partition} is offline{others}; see \
+                 `chronik cluster health`"
             );
             self.failures.insert(node, why);
         }
+
         let mut running = Vec::new();
         for check in &response.checks {
             if !check.repaired_journals.is_empty() {
@@ -215,6 +220,7 @@ impl Checks {
             {
                 continue;
             }
+
             let topic = check.topic.to_string();
             let partition = check.partition_index;
             if check.is_running {

@@ -71,22 +71,31 @@ fn interpret(text: String, extension: &str, chosen: Option<Format>) -> Result<Co
     if text.starts_with("Obj\u{1}") || text.contains('\0') {
         return Err("the file is binary, and not the text of a schema".to_owned());
     }
+
     let tree = json::parse(&text, Comments::Accepted);
     if let Some(content) = tree.as_ref().ok().and_then(|tree| of_response(tree, chosen)) {
         return Ok(content);
     }
+
     let mut words = text.split(|c: char| !c.is_alphanumeric());
     let format = match (chosen, &tree) {
         (Some(format), _) => format,
         (None, Ok(tree)) => of_json(tree, extension).ok_or(
-            "the content does not show whether it is Avro or JSON Schema; add `--type avro` or `--type json`",
+            "the content does not show whether it is Avro or JSON Schema; add `--type avro` or \
+             `--type json`",
         )?,
         (None, Err(_)) if extension == "avdl" => {
-            return Err("Avro IDL is not supported; `avro-tools idl2schemata` converts it".to_owned());
+            return Err(
+                "Avro IDL is not supported; `avro-tools idl2schemata` converts it".to_owned()
+            );
         }
-        (None, Err(error)) if text.trim_start().starts_with(['{', '[']) => return Err(error.to_string()),
+        (None, Err(error)) if text.trim_start().starts_with(['{', '[']) => {
+            return Err(error.to_string());
+        }
         (None, Err(_)) if extension == "proto" => Format::Protobuf,
-        (None, Err(_)) if words.any(|word| ["syntax", "message"].contains(&word)) => Format::Protobuf,
+        (None, Err(_)) if words.any(|word| ["syntax", "message"].contains(&word)) => {
+            Format::Protobuf
+        }
         (None, Err(error)) => return Err(format!("neither Protobuf nor JSON: {error}")),
     };
     Ok(Content { format, text, references: Vec::new() })
@@ -94,7 +103,11 @@ fn interpret(text: String, extension: &str, chosen: Option<Format>) -> Result<Co
 
 /// The schema in a body of the REST API, or in the output of `schema show --json`.
 fn of_response(tree: &Json, chosen: Option<Format>) -> Option<Content> {
-    let text = tree.get("schema")?.as_str().filter(|_| tree.get("type").is_none())?;
+    if tree.get("type").is_some() {
+        return None;
+    }
+
+    let text = tree.get("schema")?.as_str()?;
     let name = ["schemaType", "format"].into_iter().find_map(|key| tree.get(key)?.as_str());
     let references = match tree.get("references").filter(|list| !list.is_null()) {
         Some(list) => serde_json::from_str(&list.to_string()).ok()?,

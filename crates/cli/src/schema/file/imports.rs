@@ -34,19 +34,30 @@ const FILES_MAX: usize = 2_000;
 pub(super) fn names(format: Format, text: &str) -> Vec<String> {
     let mut used = Vec::new();
     let mut defined = Vec::new();
-    let tree = || json::parse(text, Comments::Accepted).into_iter();
     match format {
-        Format::Avro => tree().for_each(|tree| avro_names(&tree, "", &mut used, &mut defined)),
-        Format::Json => tree().for_each(|tree| json_names(&tree, &mut used)),
-        Format::Protobuf => Regex::new(PROTOBUF_TOKEN).iter().for_each(|tokens| {
-            let found = tokens.captures_iter(text).filter_map(|token| Some(token.get(1)?.as_str()));
-            let own = found.filter(|name| !BUILT_IN.iter().any(|start| name.starts_with(start)));
-            used.extend(own.map(str::to_owned));
-        }),
+        Format::Avro => {
+            if let Ok(tree) = json::parse(text, Comments::Accepted) {
+                avro_names(&tree, "", &mut used, &mut defined);
+            }
+        }
+        Format::Json => {
+            if let Ok(tree) = json::parse(text, Comments::Accepted) {
+                json_names(&tree, &mut used);
+            }
+        }
+        Format::Protobuf => used = protobuf_names(text),
     }
+
     let mut seen: std::collections::BTreeSet<String> = defined.into_iter().collect();
     used.retain(|name| !name.is_empty() && seen.insert(name.clone()));
     used
+}
+
+fn protobuf_names(text: &str) -> Vec<String> {
+    let Ok(tokens) = Regex::new(PROTOBUF_TOKEN) else { return Vec::new() };
+    let imports = tokens.captures_iter(text).filter_map(|token| Some(token.get(1)?.as_str()));
+    let own = imports.filter(|name| !BUILT_IN.iter().any(|start| name.starts_with(start)));
+    own.map(str::to_owned).collect()
 }
 
 fn qualified(name: &str, namespace: &str) -> String {
@@ -142,21 +153,30 @@ impl<'a> Finder<'a> {
     fn find_proto(&self, importer: &Path, name: &str) -> Option<PathBuf> {
         let is_below =
             Path::new(name).components().all(|part| matches!(part, Component::Normal(_)));
+        if !is_below || !name.ends_with(".proto") {
+            return None;
+        }
+
         let absolute = normalized(importer);
         let above = importer.ancestors().skip(1).chain(absolute.ancestors().skip(1));
         let mut paths =
             self.roots.iter().map(PathBuf::as_path).chain(above).map(|root| root.join(name));
-        paths.find(|path| is_below && name.ends_with(".proto") && self.env.disk.exists(path))
+        paths.find(|path| self.env.disk.exists(path))
     }
 
     fn find_document(&self, importer: &Path, name: &str) -> Result<Option<PathBuf>> {
+        // A URL names no local file.
+        if name.contains(':') {
+            return Ok(None);
+        }
+
         let directories = std::iter::once(directory_of(importer));
         let directories = directories.chain(self.roots.iter().map(PathBuf::as_path));
         let mut paths = directories.map(|directory| directory.join(name));
-        let Some(path) = paths.find(|path| !name.contains(':') && self.env.disk.exists(path))
-        else {
+        let Some(path) = paths.find(|path| self.env.disk.exists(path)) else {
             return Ok(None);
         };
+
         let absolute = normalized(&path);
         if self.roots.iter().any(|root| absolute.starts_with(normalized(root))) {
             return Ok(Some(path));
@@ -170,6 +190,7 @@ impl<'a> Finder<'a> {
         let roots = &self.roots;
         let types = self.types.get_or_insert_with(|| avro_files(env, roots));
         let files = types.get(name).map(Vec::as_slice).unwrap_or_default();
+
         let short = name.rsplit('.').next().unwrap_or(name);
         let is_named = |path: &&PathBuf| {
             let stem = path.file_stem().unwrap_or_default();
