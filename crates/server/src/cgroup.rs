@@ -22,7 +22,7 @@ pub(crate) fn memory_limit(disk: &dyn Disk) -> Option<u64> {
 
 /// The files with limits in a line of `mountinfo`, if it mounts a hierarchy that can limit memory.
 fn limit_files(mount: &str, groups: &str) -> Option<Vec<PathBuf>> {
-    let has = |list: &str, name: &str| list.split(',').any(|one| one == name);
+    let has = |list: &str, name: &str| list.split(',').any(|item| item == name);
     let (paths, filesystem) = mount.split_once(" - ")?;
     let (controller, names) = match filesystem.split(' ').collect::<Vec<_>>()[..] {
         // Above `memory.high` the kernel slows the process down.
@@ -32,10 +32,12 @@ fn limit_files(mount: &str, groups: &str) -> Option<Vec<PathBuf>> {
         }
         _ => return None,
     };
+
     let group = groups.lines().find_map(|line| {
         let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
         has(controllers, controller).then_some(group)
     })?;
+
     let unescape = |path: &str| PathBuf::from(path.replace("\\040", " ").replace("\\134", "\\"));
     let mut paths = paths.split(' ').skip(3).map(unescape);
     let root = paths.next()?;

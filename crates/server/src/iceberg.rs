@@ -73,33 +73,39 @@ pub(crate) fn routes(catalog: &Started) -> Router {
         .layer(Extension(Arc::clone(catalog)))
 }
 
-/// An error in Iceberg's form: status, type and message.
-struct Error(StatusCode, &'static str, String);
+/// An error in Iceberg's form.
+struct Error {
+    status: StatusCode,
+    /// The name of Iceberg's exception.
+    kind: &'static str,
+    message: String,
+}
 
 impl Error {
+    fn new(status: StatusCode, kind: &'static str, message: String) -> Self {
+        Self { status, kind, message }
+    }
+
     fn unavailable(message: String) -> Self {
-        Self(StatusCode::SERVICE_UNAVAILABLE, "ServiceUnavailableException", message)
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, "ServiceUnavailableException", message)
     }
 
     fn forbidden(message: impl Into<String>) -> Self {
-        Self(StatusCode::FORBIDDEN, "ForbiddenException", message.into())
+        Self::new(StatusCode::FORBIDDEN, "ForbiddenException", message.into())
     }
 
     fn no_table(name: &str) -> Self {
         let message =
             format!("there is no table {name}; the topic setting table.enable=true creates one");
-        Self(StatusCode::NOT_FOUND, "NoSuchTableException", message)
+        Self::new(StatusCode::NOT_FOUND, "NoSuchTableException", message)
     }
 }
 
 impl IntoResponse for Error {
     fn into_response(self) -> Response {
-        let Self(status, kind, message) = self;
-        (
-            status,
-            Json(json!({"error": {"message": message, "type": kind, "code": status.as_u16()}})),
-        )
-            .into_response()
+        let Self { status, kind, message } = self;
+        let body = json!({"error": {"message": message, "type": kind, "code": status.as_u16()}});
+        (status, Json(body)).into_response()
     }
 }
 
@@ -115,9 +121,10 @@ impl<S: Sync> FromRequestParts<S> for Call {
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Error> {
         let catalog = parts.extensions.get::<Started>().and_then(|started| started.get().cloned());
-        let both = catalog.zip(parts.extensions.get::<Arc<Peer>>().cloned());
-        let (catalog, peer) =
-            both.ok_or_else(|| Error::unavailable(crate::readiness::NOT_RUNNING.to_owned()))?;
+        let peer = parts.extensions.get::<Arc<Peer>>().cloned();
+        let (Some(catalog), Some(peer)) = (catalog, peer) else {
+            return Err(Error::unavailable(crate::readiness::NOT_RUNNING.to_owned()));
+        };
         Ok(Self { catalog, peer, headers: parts.headers.clone() })
     }
 }
@@ -168,11 +175,11 @@ fn base_url(headers: &HeaderMap, has_tls: bool) -> String {
 }
 
 fn check_namespace(namespace: &str) -> Result<(), Error> {
-    let message = || format!("the only namespace is {NAMESPACE}");
-    namespace
-        .eq_ignore_ascii_case(NAMESPACE)
-        .then_some(())
-        .ok_or_else(|| Error(StatusCode::NOT_FOUND, "NoSuchNamespaceException", message()))
+    if namespace.eq_ignore_ascii_case(NAMESPACE) {
+        return Ok(());
+    }
+    let message = format!("the only namespace is {NAMESPACE}");
+    Err(Error::new(StatusCode::NOT_FOUND, "NoSuchNamespaceException", message))
 }
 
 /// The topic that a request means. `names` has the tables that the user may describe.
@@ -180,7 +187,7 @@ fn topic_of(names: &[String], namespace: &str, table: &str) -> Result<String, Er
     // ClickHouse splits `topics.shop.orders` at each dot, and asks for `orders` in a namespace with two levels.
     let mut levels = namespace.split([LEVEL_SEPARATOR, '.']);
     check_namespace(levels.next().unwrap_or_default())
-        .map_err(|Error(status, _, message)| Error(status, "NoSuchTableException", message))?;
+        .map_err(|error| Error { kind: "NoSuchTableException", ..error })?;
 
     let parts: Vec<_> = levels.chain([table]).collect();
     let topic = resolve(names, &parts.join(".")).to_owned();
@@ -216,8 +223,10 @@ async fn namespaces(call: Call, RawQuery(query): RawQuery) -> Result<Json<Value>
     let has_parent = query
         .iter()
         .flat_map(|query| query.split('&'))
-        .any(|one| one.strip_prefix("parent=").is_some_and(|parent| !parent.is_empty()));
-    Ok(Json(json!({"namespaces": Vec::from_iter((!has_parent).then_some([NAMESPACE]))})))
+        .any(|pair| pair.strip_prefix("parent=").is_some_and(|parent| !parent.is_empty()));
+    // The only namespace has no children.
+    let namespaces = if has_parent { Vec::new() } else { vec![[NAMESPACE]] };
+    Ok(Json(json!({"namespaces": namespaces})))
 }
 
 async fn namespace(call: Call, Path(namespace): Path<String>) -> Result<Json<Value>, Error> {
@@ -239,7 +248,7 @@ async fn exists(
 ) -> Result<StatusCode, Error> {
     let (_, names) = call.visible().await?;
     let name = topic_of(&names, &namespace, &name)?;
-    names.contains(&name).then_some(StatusCode::NO_CONTENT).ok_or_else(|| Error::no_table(&name))
+    if names.contains(&name) { Ok(StatusCode::NO_CONTENT) } else { Err(Error::no_table(&name)) }
 }
 
 async fn load(
@@ -269,20 +278,19 @@ async fn load(
             "s3.session-token": call.file_token(&user, loaded.table_id).await?,
         }),
     };
+
+    // The stored metadata is JSON already, so it is embedded without being parsed.
     let start = format!(
         r#"{{"metadata-location":{},"config":{config},"metadata":"#,
         Value::from(loaded.location)
     );
-    Ok((
-        [(header::CONTENT_TYPE, "application/json")],
-        [start.as_bytes(), &loaded.metadata, b"}"].concat(),
-    )
-        .into_response())
+    let body = [start.as_bytes(), &loaded.metadata, b"}"].concat();
+    Ok(([(header::CONTENT_TYPE, "application/json")], body).into_response())
 }
 
 async fn other(method: Method) -> Error {
     match method {
-        Method::GET | Method::HEAD => Error(
+        Method::GET | Method::HEAD => Error::new(
             StatusCode::NOT_FOUND,
             "NotFoundException",
             "this catalog has only namespaces and tables".to_owned(),

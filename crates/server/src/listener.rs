@@ -125,6 +125,7 @@ impl HttpListener {
             address: HostPort { host: host.clone(), port },
             error,
         })?;
+
         let tls = tls.clone().map(|tls| TlsAcceptor::load(tls, Arc::clone(&env.disk)));
         let tls = tls.transpose().map_err(|error| HttpListenerError::Tls { key, error })?;
         Ok(Self { env: env.clone(), key, socket, tls, port: local.port() })
@@ -135,14 +136,16 @@ impl HttpListener {
         let (stop, stopping) = watch::channel(false);
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(THREADS).thread_name(name).enable_all();
+
         let key = self.key;
-        let served = thread::Builder::new().name(name.to_owned()).spawn(move || {
-            let served = builder.build().and_then(|on| on.block_on(self.serve(service, stopping)));
+        let spawned = thread::Builder::new().name(name.to_owned()).spawn(move || {
+            let served =
+                builder.build().and_then(|runtime| runtime.block_on(self.serve(service, stopping)));
             if let Err(error) = served {
                 tracing::error!(%error, "{key} has failed");
             }
         });
-        if let Err(error) = served {
+        if let Err(error) = spawned {
             tracing::error!(%error, "the threads of {key} cannot be started");
         }
         Serving(stop)
@@ -157,6 +160,7 @@ impl HttpListener {
         }
         let connections = Connections::new(service.connections_max);
         let context = Arc::new(Context { env, key, tls, service, log: LogLimit::default() });
+
         let mut tasks = tokio::task::JoinSet::new();
         loop {
             tokio::select! {
@@ -169,7 +173,9 @@ impl HttpListener {
                 _ = stopping.changed() => break,
             }
         }
+
         drop(socket);
+        // The open connections can finish until `Serving` is dropped.
         tokio::select! {
             _ = tasks.join_all() => {}
             _ = async { while stopping.changed().await.is_ok() {} } => {}
@@ -219,15 +225,17 @@ impl Context {
                 Err(error) => self.warn(peer, &describe(&error, "client")),
             }
         };
-        let late = async {
+
+        let admission_timeout = async {
             sleep(ADMISSION_TIMEOUT).await;
             if peer.is_admitted() {
                 std::future::pending::<()>().await;
             }
         };
+
         tokio::select! {
             () = serving => {}
-            () = late => {}
+            () = admission_timeout => {}
             () = place.displaced() => self.warn(peer, "the limit of connections is reached"),
         }
     }
@@ -242,6 +250,7 @@ impl Context {
             request.extensions_mut().insert(Arc::clone(&peer));
             routes.call(request)
         });
+
         let mut http = http1::Builder::new();
         http.timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
         http.max_buf_size(HEAD_BYTES_MAX);
@@ -250,6 +259,7 @@ impl Context {
             _ = &mut connection => return,
             _ = timeout(AGE_MAX, stop.changed()) => {}
         }
+
         connection.as_mut().graceful_shutdown();
         let limit = if self.service.has_streams { Duration::MAX } else { LAST_RESPONSE_TIMEOUT };
         let _ = timeout(limit, connection).await;

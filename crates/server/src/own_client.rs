@@ -44,14 +44,22 @@ pub(crate) fn addresses(
     let node = Arc::clone(node);
     let is_everywhere = bound.address.ip().is_unspecified();
     let is_mapped = bound.advertised_port != own.port;
+
     AddressMap::new(move |broker| {
         if broker.id == me.0 {
             return Some(own.clone());
         }
-        let node = node.try_read().ok().filter(|_| is_everywhere)?;
+        if !is_everywhere {
+            return None;
+        }
+
+        let node = node.try_read().ok()?;
         let [host, own_host] = [BrokerId(broker.id), me].map(|id| node.as_ref()?.internal_host(id));
+        if host == own_host {
+            return None;
+        }
         let port = if is_mapped { own.port } else { broker.address.port };
-        (host != own_host).then_some(HostPort { host: host?, port })
+        Some(HostPort { host: host?, port })
     })
 }
 
@@ -66,18 +74,21 @@ fn client_tls(env: &Env, tls: &Tls) -> Option<ClientTls> {
             parse_store(text.expose().as_bytes(), None, tls.key_password.as_ref()).ok()
         }
     };
+
     let stores = std::iter::once(&tls.key_store).chain(&tls.trust_store).filter_map(read);
     let certificates = stores.flat_map(|store| {
         store.keys.into_iter().flat_map(|entry| entry.chain).chain(store.trusted)
     });
     let trusted = StoreContents { keys: Vec::new(), trusted: certificates.collect() };
+
     let settings = TlsSettings { trusted: Some(trusted), key: None, any_host_name: true };
-    let created = ClientTls::new(settings);
-    created
-        .inspect_err(
-            |error| tracing::warn!(%error, "the node cannot use its own listener with TLS"),
-        )
-        .ok()
+    match ClientTls::new(settings) {
+        Ok(tls) => Some(tls),
+        Err(error) => {
+            tracing::warn!(%error, "the node cannot use its own listener with TLS");
+            None
+        }
+    }
 }
 
 /// The address at which this machine reaches the listener.

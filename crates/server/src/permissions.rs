@@ -17,14 +17,15 @@ pub(crate) fn explain(config: &NodeConfig) -> Option<String> {
         let dir = std::path::absolute(dir).ok()?;
         denied_path(&dir).map(|denied| (dir, denied))
     })?;
+
     let user = format!("{}:{}", getuid().as_raw(), getgid().as_raw());
     let owner = stat(&denied).ok()?;
     let creation =
         if denied.starts_with(&dir) { String::new() } else { format!("mkdir -p {dir:?} && ") };
     let place = if config.in_image { " For a bind mount, use the path on the host." } else { "" };
     Some(format!(
-        "the node runs as user {user}, who cannot write to {}, which belongs to {}:{}\n  As root, run \
-         `{creation}chown -R {user} {dir:?}`, or start the node as the owner.{place}",
+        "the node runs as user {user}, who cannot write to {}, which belongs to {}:{}\n  As \
+         root, run `{creation}chown -R {user} {dir:?}`, or start the node as the owner.{place}",
         denied.display(),
         owner.st_uid,
         owner.st_gid

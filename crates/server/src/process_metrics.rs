@@ -35,6 +35,7 @@ impl Collector for ProcessMetrics {
         encoder
             .encode_descriptor("process_cpu_seconds", help, None, MetricType::Counter)?
             .encode_counter::<NoLabelSet, _, f64>(&usage.cpu_time.as_secs_f64(), None)?;
+
         let [resident, threads, open] = [usage.resident_bytes, usage.threads, usage.open_files]
             .map(|count| count.map(|count| count as f64));
         let limit = getrlimit(Resource::Nofile).current.map(|limit| limit as f64);
@@ -49,6 +50,7 @@ impl Collector for ProcessMetrics {
             let Some(value) = value else { continue };
             encoder.encode_descriptor(name, help, None, MetricType::Gauge)?.encode_gauge(&value)?;
         }
+
         let help = "Always 1; the label is the version of the program";
         encoder
             .encode_descriptor("chronik_build_info", help, None, MetricType::Gauge)?

@@ -57,6 +57,7 @@ pub(crate) fn run(command: &QuorumCommand, global: &Global) -> Exit {
             return Exit::Configuration;
         }
     };
+
     let output = Output::new(global);
     chronik_cli::run_async(async {
         let node = StoppedNode::open(Env::real(), &config).await.map_err(failure)?;
@@ -64,6 +65,7 @@ pub(crate) fn run(command: &QuorumCommand, global: &Global) -> Exit {
             let end = node.quorum().end();
             output.note(&format!("The entries from offset {end} on cannot be used: {damage}."));
         }
+
         match command {
             QuorumCommand::Inspect(_) => output.rows(&COLUMNS, &[inspect(&node, &config)]),
             QuorumCommand::Recover { lost, abstaining, dry_run, .. } => {
@@ -74,6 +76,8 @@ pub(crate) fn run(command: &QuorumCommand, global: &Global) -> Exit {
                     return output
                         .text("The quorum has been recovered without these nodes already.\n");
                 };
+
+                // A plan exists only if no quorum remains without the lost and abstaining voters.
                 if !dry_run {
                     node.recover(&plan).await.map_err(failure)?;
                 }
@@ -102,6 +106,7 @@ fn report(plan: &QuorumRecoveryPlan, node: BrokerId, lost: &[i32], dry_run: bool
     let recovered = &plan.recovered;
     let verb = if dry_run { "would be" } else { "is" };
     let mut lines = vec![format!("Node {node} {verb} the only voter. Lost nodes: {}.", list(lost))];
+
     for (partitions, what) in [
         (
             &recovered.incomplete,
@@ -119,16 +124,20 @@ fn report(plan: &QuorumRecoveryPlan, node: BrokerId, lost: &[i32], dry_run: bool
             more => lines.push(format!("{what}: {} and {more} more.", named.join(", "))),
         }
     }
+
     if recovered.finishes_upgrade {
         lines.push(
             "The recovery finishes the upgrade: all nodes must run this release afterwards."
                 .to_owned(),
         );
     }
+
     lines.push(match dry_run {
         true => "Nothing has changed.".to_owned(),
         false if lost.is_empty() => "Start this node, then the others.".to_owned(),
-        false => "Start this node, then the other survivors, then the lost nodes with empty data directories.".to_owned(),
+        false => "Start this node, then the other survivors, then the lost nodes with empty \
+                  data directories."
+            .to_owned(),
     });
     lines.join("\n") + "\n"
 }

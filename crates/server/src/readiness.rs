@@ -42,6 +42,7 @@ impl Readiness {
         if !in_sync || self.has_caught_up.load(Relaxed) {
             return Ok(());
         }
+
         let lagging = running.lagging_replicas();
         drop(node);
         match lagging.await {

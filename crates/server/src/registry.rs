@@ -87,6 +87,7 @@ impl<'c> Prepared<'c> {
             None => bind_default(env, settings, &registry).await?,
         };
         let url = options::url(config, &settings.address, listener.port);
+
         let threads = options::handshake_threads(config);
         let advertised = config.listeners.iter().map(|listener| &listener.advertised_host);
         let state = Registry {
@@ -98,16 +99,19 @@ impl<'c> Prepared<'c> {
             anonymous: Principal::anonymous(),
             memory: BodyMemory::default(),
         };
+
         let routes = Router::new().fallback(handle).with_state(Arc::new(state));
         let service = Service { routes, connections_max, has_streams: false };
         Some(RunningRegistry { url, serving: listener.start("registry", service) })
     }
 }
 
-const NO_CREDENTIALS: &str = "Unauthorized: send the name and password of a SASL user of this cluster (Basic), \
-                              or a token (Bearer)";
-const NO_CERTIFICATE: &str = "Unauthorized: this cluster requires a client certificate; the registry requests one with \
-                              schema.registry.listener=https://HOST:PORT and listener.name.registry.ssl.client.auth=required";
+const NO_CREDENTIALS: &str = "Unauthorized: send the name and password of a SASL user of this \
+                              cluster (Basic), or a token (Bearer)";
+const NO_CERTIFICATE: &str = "Unauthorized: this cluster requires a client certificate; the \
+                              registry requests one with \
+                              schema.registry.listener=https://HOST:PORT and \
+                              listener.name.registry.ssl.client.auth=required";
 
 async fn bind_default(
     env: &Env,
@@ -117,8 +121,9 @@ async fn bind_default(
     // The other registry can be on this machine, and starts only after the node.
     if registry.has_foreign_topic() {
         tracing::warn!(
-            "the schema registry has no listener on this node, because another registry owns the topic _schemas; \
-             to serve or adopt its schemas, set schema.registry.listener to a free port, otherwise leave it empty"
+            "the schema registry has no listener on this node, because another registry owns \
+             the topic _schemas; to serve or adopt its schemas, set schema.registry.listener to \
+             a free port, otherwise leave it empty"
         );
         return None;
     }
@@ -136,6 +141,7 @@ async fn handle(
     let result = registry.call(&peer, request).await;
     let chronik_registry::Response { status, body } = result.unwrap_or_else(Into::into);
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+
     // Schemas are text of users, which a browser must not take for a page.
     let headers = [
         (CONTENT_TYPE, HeaderValue::from_static(api::CONTENT_TYPE)),
@@ -161,9 +167,11 @@ impl Registry {
         {
             return Err(Error::new(code::DENIED, format!("Forbidden: {reason}")));
         }
+
         let principal = self.principal(peer, &head.headers).await?;
         peer.admit();
         let body = self.memory.read(body).await?;
+
         let path = head.uri.path();
         let query = head.uri.query().unwrap_or_default();
         let request =
@@ -176,7 +184,8 @@ impl Registry {
         let Some(logins) = &self.logins else {
             return Ok(peer.certificate().unwrap_or(&self.anonymous).clone());
         };
-        let header = headers.get(AUTHORIZATION).filter(|_| logins.has_users());
+
+        let header = if logins.has_users() { headers.get(AUTHORIZATION) } else { None };
         match (header, peer.certificate()) {
             (Some(header), _) => {
                 logins.log_in(header.as_bytes(), peer.address).await.ok_or_else(|| {

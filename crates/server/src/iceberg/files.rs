@@ -22,12 +22,16 @@ pub(super) fn downloads_max(memory_bytes: usize) -> usize {
     (memory_bytes / 4 / STEP_BYTES as usize).max(4)
 }
 
-/// An error in the form of S3. Its texts are ours.
-struct Refusal(StatusCode, &'static str, &'static str);
+/// An error in the form of S3. Its texts are constants, so they need no escaping in XML.
+struct Refusal {
+    status: StatusCode,
+    code: &'static str,
+    message: &'static str,
+}
 
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
-        let Self(status, code, message) = self;
+        let Self { status, code, message } = self;
         let body = format!(
             r#"<?xml version="1.0" encoding="UTF-8"?><Error><Code>{code}</Code><Message>{message}</Message></Error>"#
         );
@@ -35,16 +39,27 @@ impl IntoResponse for Refusal {
     }
 }
 
-const DENIED: Refusal = Refusal(
-    StatusCode::FORBIDDEN,
-    "AccessDenied",
-    "Only the files of a table can be read, with its session token and the right to read its topic.",
-);
-const UNAVAILABLE: Refusal = Refusal(
-    StatusCode::SERVICE_UNAVAILABLE,
-    "SlowDown",
-    "The object store fails or the node is busy; see chronik cluster health.",
-);
+const DENIED: Refusal = Refusal {
+    status: StatusCode::FORBIDDEN,
+    code: "AccessDenied",
+    message: "Only the files of a table can be read, with its session token and the right to \
+              read its topic.",
+};
+const UNAVAILABLE: Refusal = Refusal {
+    status: StatusCode::SERVICE_UNAVAILABLE,
+    code: "SlowDown",
+    message: "The object store fails or the node is busy; see chronik cluster health.",
+};
+const MISSING: Refusal = Refusal {
+    status: StatusCode::NOT_FOUND,
+    code: "NoSuchKey",
+    message: "The file is not in the store.",
+};
+const INVALID_RANGE: Refusal = Refusal {
+    status: StatusCode::RANGE_NOT_SATISFIABLE,
+    code: "InvalidRange",
+    message: "The range is not within the file.",
+};
 
 /// The bytes that a `Range` header names; `None` if the file has none of them.
 fn parse_range(text: &str, size: u64) -> Option<Range<u64>> {
@@ -63,22 +78,21 @@ pub(super) async fn get(call: Call, method: Method, Path(path): Path<String>) ->
 async fn serve(call: &Call, method: &Method, path: &str) -> Result<Response, Refusal> {
     let tables = call.catalog.tables.clone();
     // The bucket and its folder are those of the time at which the table was created.
-    let (name, table, table_id) =
-        tables.file_at(path).filter(|_| !tables.options().is_direct).ok_or(DENIED)?;
+    let (name, table, table_id) = tables.file_at(path).ok_or(DENIED)?;
+    if tables.options().is_direct {
+        return Err(DENIED);
+    }
     let user = call.file_user(table_id).await.ok_or(DENIED)?;
     call.require_read(&user, table).map_err(|_| DENIED)?;
-    let size = tables.size(name).await.map_err(|_| UNAVAILABLE)?;
-    let size =
-        size.ok_or(Refusal(StatusCode::NOT_FOUND, "NoSuchKey", "The file is not in the store."))?;
-    let outside = Refusal(
-        StatusCode::RANGE_NOT_SATISFIABLE,
-        "InvalidRange",
-        "The range is not within the file.",
-    );
-    let part =
-        call.header("range").map(|text| parse_range(text, size).ok_or(outside)).transpose()?;
+
+    let size = tables.size(name).await.map_err(|_| UNAVAILABLE)?.ok_or(MISSING)?;
+    let part = match call.header("range") {
+        Some(text) => Some(parse_range(text, size).ok_or(INVALID_RANGE)?),
+        None => None,
+    };
     let range = part.clone().unwrap_or(0..size);
-    // No name is used twice.
+
+    // No file name is used twice, so the name can be the ETag, and the date can be constant.
     let response = Response::builder()
         .header(header::CONTENT_LENGTH, range.end - range.start)
         .header(header::CONTENT_TYPE, "application/octet-stream")
@@ -91,13 +105,17 @@ async fn serve(call: &Call, method: &Method, path: &str) -> Result<Response, Ref
             .header(header::CONTENT_RANGE, format!("bytes {start}-{}/{size}", end - 1)),
         None => response,
     };
+
     if method == Method::HEAD {
         return response.body(Body::empty()).map_err(|_| UNAVAILABLE);
     }
+
     let memory =
         tokio::time::timeout(WAIT_MAX, Arc::clone(&call.catalog.downloads).acquire_owned())
             .await
             .map_err(|_| UNAVAILABLE)?;
+
+    // The stream owns the permit, so the memory stays reserved until the download ends.
     let steps = stream::try_unfold(
         (tables, name.to_owned(), range, memory),
         async |(tables, name, range, memory)| {

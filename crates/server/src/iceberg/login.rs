@@ -40,9 +40,10 @@ impl Claims {
     }
 
     fn principal(&self) -> Option<Principal> {
-        self.user
-            .as_ref()
-            .map_or(Some(Principal::anonymous()), |name| Principal::authenticated(name).ok())
+        match &self.user {
+            Some(name) => Principal::authenticated(name).ok(),
+            None => Some(Principal::anonymous()),
+        }
     }
 
     fn sign(&self, key: &[u8]) -> String {
@@ -53,17 +54,19 @@ impl Claims {
 
     /// The claims of a valid token for this table, or for the catalog.
     fn verify(token: &str, key: &[u8], table: Option<Uuid>, now_ms: i64) -> Option<Self> {
-        let (content, signature) =
-            token.strip_prefix(PREFIX).filter(|_| !key.is_empty())?.split_once('.')?;
-        hmac::verify(
-            &hmac::Key::new(hmac::HMAC_SHA256, key),
-            content.as_bytes(),
-            &URL_SAFE_NO_PAD.decode(signature).ok()?,
-        )
-        .ok()?;
+        // Until the cluster has created its key, anyone could sign a token with the empty one.
+        if key.is_empty() {
+            return None;
+        }
+
+        let (content, signature) = token.strip_prefix(PREFIX)?.split_once('.')?;
+        let signature = URL_SAFE_NO_PAD.decode(signature).ok()?;
+        let key = hmac::Key::new(hmac::HMAC_SHA256, key);
+        hmac::verify(&key, content.as_bytes(), &signature).ok()?;
+
         let claims: Self = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(content).ok()?).ok()?;
-        (now_ms < claims.expiry_ms && claims.table == table.map(|id| id.to_string()))
-            .then_some(claims)
+        let is_valid = now_ms < claims.expiry_ms && claims.table == table.map(|id| id.to_string());
+        is_valid.then_some(claims)
     }
 }
 
@@ -86,23 +89,26 @@ impl Call {
     /// The user of a password, of a token of an identity provider, or of a certificate.
     async fn log_in(&self, header: Option<&[u8]>) -> Option<Principal> {
         let Some(logins) = &self.catalog.logins else { return Some(Principal::anonymous()) };
-        match header.filter(|_| logins.has_users()) {
-            Some(header) => logins.log_in(header, self.peer.address).await,
-            None => self.peer.certificate().cloned(),
+        match header {
+            Some(header) if logins.has_users() => logins.log_in(header, self.peer.address).await,
+            _ => self.peer.certificate().cloned(),
         }
     }
 
     /// The user of a request to the catalog.
     pub(super) async fn user(&self) -> Result<Principal, Error> {
-        let user = match self.own_token().filter(|_| self.catalog.logins.is_some()) {
-            Some(token) => self.verify(token, None).await.and_then(|claims| claims.principal()),
-            None => {
+        let user = match self.own_token() {
+            Some(token) if self.catalog.logins.is_some() => {
+                self.verify(token, None).await.and_then(|claims| claims.principal())
+            }
+            _ => {
                 self.log_in(self.headers.get("authorization").map(|header| header.as_bytes())).await
             }
         };
-        let message = "log in with the name and password of a user of this cluster, or with a valid token; `chronik table connect` prints the settings";
+        let message = "log in with the name and password of a user of this cluster, or with a \
+                       valid token; `chronik table connect` prints the settings";
         user.ok_or_else(|| {
-            Error(StatusCode::UNAUTHORIZED, "NotAuthorizedException", message.to_owned())
+            Error::new(StatusCode::UNAUTHORIZED, "NotAuthorizedException", message.to_owned())
         })
     }
 
@@ -127,41 +133,55 @@ impl Call {
     }
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Deserialize)]
 struct Form {
     client_id: Option<String>,
     client_secret: Option<String>,
 }
 
+/// The credentials in the form of a request, as the value of a header `Authorization`.
+fn authorization_of_form(body: &str) -> Option<String> {
+    // A form has the syntax of a query.
+    let uri: Uri = format!("/?{}", body.trim()).parse().ok()?;
+    let Query(form) = Query::<Form>::try_from_uri(&uri).ok()?;
+    let user = form.client_id?;
+    let password = form.client_secret?;
+    Some(format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))))
+}
+
 /// OAuth's client credentials, or the exchange of a token that is still valid.
 pub(super) async fn tokens(call: Call, body: String) -> Result<Response, Error> {
-    let form = format!("/?{}", body.trim())
-        .parse::<Uri>()
-        .ok()
-        .and_then(|uri| Query::<Form>::try_from_uri(&uri).ok());
-    let Form { client_id, client_secret } = form.map(|form| form.0).unwrap_or_default();
-    let of_form = client_id
-        .zip(client_secret)
-        .map(|(user, password)| format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))));
-    let tables = &call.catalog.tables;
+    let of_form = authorization_of_form(&body);
     let header = of_form.as_deref().or(call.header("authorization"));
+
+    let tables = &call.catalog.tables;
     let now_ms = tables.now_ms();
-    let login = match call.own_token().filter(|_| of_form.is_none()) {
-        Some(token) => call
+    let login = match call.own_token() {
+        // An exchange keeps the time of the login, so that a session cannot be extended forever.
+        Some(token) if of_form.is_none() => call
             .verify(token, None)
             .await
             .and_then(|claims| Some((claims.principal()?, claims.login_ms))),
-        None => call.log_in(header.map(str::as_bytes)).await.map(|user| (user, now_ms)),
+        _ => call.log_in(header.map(str::as_bytes)).await.map(|user| (user, now_ms)),
     };
+
     let Some((user, login_ms)) = login.filter(|(_, login_ms)| now_ms - login_ms < SESSION_MS)
     else {
-        let error = json!({"error": "invalid_client", "error_description": "the name or the password is wrong, or the token is too old"});
+        let error = json!({
+            "error": "invalid_client",
+            "error_description": "the name or the password is wrong, or the token is too old",
+        });
         return Ok((StatusCode::UNAUTHORIZED, Json(error)).into_response());
     };
+
     let token = Claims::new(&user, None, login_ms, now_ms + HOUR_MS)
         .sign(&tables.token_key().await.map_err(Error::unavailable)?);
-    let issued = "urn:ietf:params:oauth:token-type:access_token";
-    let body = json!({"access_token": token, "token_type": "bearer", "expires_in": HOUR_MS / 1000, "issued_token_type": issued});
+    let body = json!({
+        "access_token": token,
+        "token_type": "bearer",
+        "expires_in": HOUR_MS / 1000,
+        "issued_token_type": "urn:ietf:params:oauth:token-type:access_token",
+    });
     Ok(([("cache-control", "no-store")], Json(body)).into_response())
 }
 

@@ -13,11 +13,16 @@ pub(super) fn describe(skip: &JournalSkip, is_dry_run: bool) -> String {
 
     let effects = effects(skip);
     if effects.is_empty() {
-        lines.push("No record is lost: the damage is in bytes that are not needed, or their checksum has restored them.".to_owned());
+        lines.push(
+            "No record is lost: the damage is in bytes that are not needed, or their checksum \
+             has restored them."
+                .to_owned(),
+        );
     } else {
         lines.extend(effects);
         lines.push(
-            "If the only copy of a transaction marker is lost, aborted records can become visible. See docs/operations.md#a-damaged-journal."
+            "If the only copy of a transaction marker is lost, aborted records can become \
+             visible. See docs/operations.md#a-damaged-journal."
                 .to_owned(),
         );
     }
@@ -40,22 +45,37 @@ fn effects(skip: &JournalSkip) -> Vec<String> {
         ));
     }
     for name in skip.stray_logs() {
-        lines.push(format!("{name}: the node no longer knows this log. Its records stay in a directory that gets the suffix -stray. If the partition still exists and has no other replica, it starts again at offset 0: reset the offsets of its groups."));
+        lines.push(format!(
+            "{name}: the node no longer knows this log. Its records stay in a directory that \
+             gets the suffix -stray. If the partition still exists and has no other replica, it \
+             starts again at offset 0: reset the offsets of its groups."
+        ));
     }
 
     let unmapped: usize = skip.journals().map(|journal| journal.unmapped_logs).sum();
     if unmapped > 0 {
-        lines.push(format!("Logs whose partition no intact entry names, and whose records in the journal are lost: {unmapped}."));
+        lines.push(format!(
+            "Logs whose partition no intact entry names, and whose records in the journal are \
+             lost: {unmapped}."
+        ));
     }
     if skip.journals().any(|journal| journal.has_unknown_entries) {
-        lines.push("Some entries cannot be read at all. If they had the last records of a log, those are lost too, and are not named here.".to_owned());
+        lines.push(
+            "Some entries cannot be read at all. If they had the last records of a log, those \
+             are lost too, and are not named here."
+                .to_owned(),
+        );
     }
     if skip.replaces_metadata() {
-        lines.push("Retention and compaction pause until you have checked topics, settings and rights; `chronik cluster health` says how to resume them.".to_owned());
+        lines.push(
+            "Retention and compaction pause until you have checked topics, settings and rights; \
+             `chronik cluster health` says how to resume them."
+                .to_owned(),
+        );
     }
-    lines.extend(
-        skip.metadata_error().map(|error| format!("The metadata cannot be read: {error}.")),
-    );
+    if let Some(error) = skip.metadata_error() {
+        lines.push(format!("The metadata cannot be read: {error}."));
+    }
     lines
 }
 
@@ -66,7 +86,8 @@ fn describe_loss(skip: &JournalSkip, loss: &LogLoss) -> String {
         let rest = if loss.partition == TopicPartition::METADATA {
             "The changes of the metadata that do not depend on these remain."
         } else if skip.other_copies(loss.partition) == OtherCopies::Uncertain {
-            "The other records keep their offsets. A replica that has the lost ones keeps them, and serves them while it leads."
+            "The other records keep their offsets. A replica that has the lost ones keeps them, \
+             and serves them while it leads."
         } else {
             "The other records keep their offsets."
         };
@@ -78,7 +99,8 @@ fn describe_loss(skip: &JournalSkip, loss: &LogLoss) -> String {
     let source = match skip.other_copies(loss.partition) {
         OtherCopies::Complete => "The node copies them from another replica.",
         OtherCopies::Uncertain => {
-            "No other replica was in sync, so those that the others lack are lost. That needs --drop-later-records; with --keep-later-records, only the damaged ones are lost."
+            "No other replica was in sync, so those that the others lack are lost. That needs \
+             --drop-later-records; with --keep-later-records, only the damaged ones are lost."
         }
         OtherCopies::None => "They are lost.",
     };

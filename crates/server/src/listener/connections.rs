@@ -67,6 +67,7 @@ impl Connections {
             state.remove(&displaced);
             displaced.displaced.notify_one();
         }
+
         state.last_id += 1;
         let peer = Arc::new(Peer {
             address,
@@ -94,7 +95,8 @@ impl State {
 
     fn insert(&mut self, peer: &Arc<Peer>) {
         let of_address = self.of(peer).entry(client_network(peer.address.ip())).or_default();
-        of_address.insert(peer.id, Arc::clone(peer));
+        let replaced = of_address.insert(peer.id, Arc::clone(peer));
+        debug_assert!(replaced.is_none(), "a connection is counted only once");
         self.count += 1;
     }
 

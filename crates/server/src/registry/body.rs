@@ -48,6 +48,7 @@ impl BodyMemory {
             }
             Ok::<_, axum::Error>(())
         };
+
         let error = match timeout(TIMEOUT, receive).await {
             Ok(Ok(())) => return result,
             Ok(Err(error)) => Error::new(code::BAD_REQUEST, format!("Incomplete body: {error}")),
@@ -67,6 +68,7 @@ impl BodyMemory {
                 format!("The request is larger than {limit} MiB; split the schema with references");
             return Err(Error::new(code::TOO_LARGE, text));
         }
+
         if length > UNRESERVED_BYTES {
             let count = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
             let busy = |_| Error::new(UNAVAILABLE, "Too many large requests at a time; try again");
