@@ -46,16 +46,18 @@ pub(crate) async fn list(view: &View) -> Result<Arc<Listing>> {
             }
             Err(error) => return Err(error.into()),
         };
-        let exists = |name: &String| listing.mirrors.iter().any(|one| one.mirror == *name);
+
+        let exists = |name: &String| listing.mirrors.iter().any(|listed| listed.mirror == *name);
         view.mirrors.obstacles.lock().retain(|name, _| exists(name));
         Ok(Arc::new(listing))
     };
+
     let lifetime = |time: Duration| (time * SHARE).clamp(LIFETIME_MIN, LIFETIME_MAX);
     reuse(view, &view.mirrors.listing, lifetime, read).await
 }
 
 pub(crate) async fn find(view: &View, name: &str) -> Result<Arc<Mirror>> {
-    if let Some(mirror) = list(view).await?.mirrors.iter().find(|one| one.mirror == name) {
+    if let Some(mirror) = list(view).await?.mirrors.iter().find(|listed| listed.mirror == name) {
         return Ok(Arc::clone(mirror));
     }
     // It can be newer than the list.
@@ -86,6 +88,7 @@ async fn reuse<T: Clone>(
     if let Some((_, response)) = recent.as_ref().filter(|(end, _)| begin < *end) {
         return response.clone();
     }
+
     let response = read.await;
     let now = view.env().clock.monotonic();
     *recent = Some((now.after(lifetime(now.since(begin))), response.clone()));

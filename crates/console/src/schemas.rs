@@ -47,6 +47,7 @@ impl Schemas {
             }
             None => options.registry.clone()?,
         };
+
         let decoder = Decoder::new(registry.clone(), Arc::clone(&env.clock));
         Some(Self { registry, decoder, clock: Arc::clone(&env.clock), names: Mutex::default() })
     }
@@ -61,6 +62,7 @@ impl Schemas {
         {
             return Ok(Arc::clone(&known.all));
         }
+
         let all: Arc<[String]> = self.registry.subjects(with_deleted).await?.into_iter().collect();
         let end = self.clock.monotonic().after(NAMES_LIFETIME);
         *names = Some(Names { end, with_deleted, all: Arc::clone(&all) });

@@ -33,6 +33,7 @@ impl SummaryReader {
         if clock.monotonic() < self.next_read {
             return false;
         }
+
         let before = self.next;
         // Without summaries, the series contain what this console has measured.
         let pause = match self.read(client, history).await {
@@ -54,20 +55,23 @@ impl SummaryReader {
             _ => Position::Start,
         };
         let Some(range) = events::find(client, from).await? else { return Ok(()) };
+
         let end = range.end.unwrap_or(range.from);
         // With a lower end, the topic was deleted and created again.
         let next = if end < self.next { 0 } else { self.next };
         let range = Range { from: range.from.max(next).max(end - RECORDS_MAX), ..range };
+
         let mut reader =
             Reader::with_connections_of(client.clone(), vec![range], ReadOptions::default());
         while let Some(fetched) = reader.next().await? {
             let Fetched::Records { records, .. } = fetched else { continue };
-            let values = records.iter().filter_map(|one| one.record.value.as_deref());
+            let values = records.iter().filter_map(|consumed| consumed.record.value.as_deref());
             let summaries: Vec<Summary> =
                 values.filter_map(|value| serde_json::from_slice(value).ok()).collect();
             let stored = &mut history.lock().stored;
             summaries.iter().for_each(|summary| stored.add(summary, now));
         }
+
         history.lock().stored.complete(now);
         self.next = end;
         Ok(())

@@ -69,19 +69,33 @@ impl Points {
     }
 }
 
-/// See the module.
+/// The last summary of a node.
+#[derive(Default)]
+struct LastSummary {
+    time_ms: i64,
+    step: i64,
+}
+
+/// The last report of a coordinator about a group.
+struct LagReport {
+    coordinator: i32,
+    lag: f32,
+}
+
+/// The series of the last day, and what is needed to tell an unknown value from 0.
 #[derive(Default)]
 pub(crate) struct Stored {
     series: HashMap<Key, Points>,
-    /// The summaries that can lack topics, and those without any numbers of records.
+    /// The summaries that can lack topics.
     truncated: Points,
+    /// The summaries of older nodes, which have no numbers of records.
     without_records: Points,
-    /// The time and the step of the last summary of each node.
-    nodes: HashMap<i32, (i64, i64)>,
-    /// The node that has last reported a group, with the lag.
-    coordinators: HashMap<Arc<str>, (i32, f32)>,
-    /// The first step of the first summary, and the last step that all summaries cover.
+    nodes: HashMap<i32, LastSummary>,
+    /// By group ID.
+    coordinators: HashMap<Arc<str>, LagReport>,
+    /// The first step of the first summary.
     first: Option<i64>,
+    /// The last step for which all nodes have written their summaries.
     complete: i64,
 }
 
@@ -89,23 +103,25 @@ impl Stored {
     /// Adds a summary that was read at `now`.
     pub fn add(&mut self, summary: &Summary, now: Timestamp) {
         let Summary { time_ms, node, .. } = *summary;
-        let (last, last_step) = self.nodes.entry(node).or_default();
+        let last = self.nodes.entry(node).or_default();
         // A node writes a record again if it receives no response.
-        if time_ms <= *last || !(now.0 - DAY_MS..now.0 + DELAY_MS).contains(&time_ms) {
+        if time_ms <= last.time_ms || !(now.0 - DAY_MS..now.0 + DELAY_MS).contains(&time_ms) {
             return;
         }
+
         // A summary that is a little late follows the previous one without a gap.
         let step = time_ms.div_euclid(STEP_MS);
-        let next = *last_step + WIDTH;
+        let next = last.step + WIDTH;
         let step = if step.abs_diff(next) <= 1 { next } else { step };
-        *last = time_ms;
-        *last_step = step;
+        *last = LastSummary { time_ms, step };
         self.first = Some(self.first.unwrap_or(i64::MAX).min(step + 1 - WIDTH));
+
         match &summary.topics {
             None => self.without_records.add(step, 0.0),
             Some(topics) if topics.len() >= OBJECTS_MAX => self.truncated.add(step, 0.0),
             Some(_) => {}
         }
+
         let totals = [
             (Key::BytesIn, Some(summary.produced_bytes)),
             (Key::BytesOut, Some(summary.consumed_bytes)),
@@ -120,13 +136,14 @@ impl Stored {
                 self.series.entry(key).or_default().add(step, total / 60.0);
             }
         }
+
         self.add_groups(summary, step);
     }
 
     fn add_groups(&mut self, Summary { node, groups, .. }: &Summary, step: i64) {
         let is_full = groups.values().filter(|group| group.lag > 0.0).count() >= OBJECTS_MAX;
         // Groups that were deleted, have moved or are no longer among the most lagging ones.
-        let unknown = self.coordinators.extract_if(|id, (coordinator, lag)| {
+        let unknown = self.coordinators.extract_if(|id, LagReport { coordinator, lag }| {
             coordinator == node && (is_full || *lag > 0.0) && !groups.contains_key(&**id)
         });
         for (id, _) in unknown {
@@ -135,7 +152,7 @@ impl Stored {
         for (id, group) in groups {
             let id: Arc<str> = id.as_str().into();
             self.series.entry(Key::Lag(Arc::clone(&id))).or_default().add(step, group.lag);
-            self.coordinators.insert(id, (*node, group.lag));
+            self.coordinators.insert(id, LagReport { coordinator: *node, lag: group.lag });
         }
     }
 
@@ -174,6 +191,7 @@ impl Stored {
             let is_known = step <= self.complete || step < i64::from(*time) + WIDTH;
             return Some(*lag).filter(|lag| is_known && !lag.is_nan());
         }
+
         let is_in = |points: &Points| !points.covering(step).is_empty();
         let is_unknown = match key {
             Key::BytesIn | Key::BytesOut => false,
