@@ -63,9 +63,11 @@ kinds! {
     ProducerIdConflict: "producer_id_conflict",
         "Both clusters assign the same producer IDs. Copy the topic into a new cluster.";
     LocalPartition: "local_partition", "Resolve the problems that `chronik cluster health` shows.";
-    SourcePartition: "source_partition", "Check this partition in the source.";
+    SourcePartition: "source_partition",
+        "Run `chronik why partition` for it with -b and the address of the source, and follow that remedy.";
     GroupOffsets: "group_offsets",
-        "Check the group coordinators of the source. Until they respond, a failover lets groups read records again.";
+        "Start the brokers of the source that are down. Until its group coordinators respond, \
+         a failover lets groups read records again.";
     Skipped: "skipped", "The copy continues. To keep up, increase the retention in the source, or --max-rate.";
     SourceWritten: "source_written",
         "These records are not in this cluster. Stop their producers, and copy the records by hand. \

@@ -1,4 +1,4 @@
-//! Changes of `log.dirs` and `journal.dir`: the section "Data directories" of `docs/operations.md`.
+//! Changes of `log.dirs` and `journal.dir`: the section "Data directories" of `docs/disks.md`.
 
 use std::{
     fs,

@@ -1,4 +1,4 @@
-//! The procedures of `docs/operations.md` for full disks, replaced disks and a lost quorum.
+//! The procedures of `docs/disks.md` and `docs/quorum.md` for full disks, replaced disks and a lost quorum.
 
 use std::{
     fs,

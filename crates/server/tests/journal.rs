@@ -1,4 +1,4 @@
-//! The procedure for a damaged journal in `docs/operations.md`.
+//! The procedure for a damaged journal in `docs/damage.md`.
 
 use std::{fs, os::unix::fs::FileExt as _, path::Path};
 

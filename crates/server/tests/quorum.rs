@@ -1,4 +1,4 @@
-//! Voters that have lost entries, changed addresses, and damaged metadata: the procedures of `docs/operations.md`.
+//! Voters that have lost entries, changed addresses, and damaged metadata: the procedures of `docs/quorum.md`.
 
 mod abstention;
 mod addresses;

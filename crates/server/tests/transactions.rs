@@ -1,4 +1,4 @@
-//! Open and hanging transactions, with the commands of `docs/operations.md` and in the console. `BROKER=kafka` runs the
+//! Open and hanging transactions, with the commands of `docs/transactions.md` and in the console. `BROKER=kafka` runs the
 //! commands against Apache Kafka.
 
 use std::{
