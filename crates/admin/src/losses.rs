@@ -12,8 +12,9 @@ use std::{
 
 use chronik_client::{Client, GroupType, Isolation, PartitionName, Rejection, Topic, Topics};
 use chronik_types::ErrorCode;
+use futures_util::future::join_all;
 
-pub use self::settings::of_settings;
+pub use self::settings::{extends_retention, of_settings};
 use crate::{
     Result,
     extent::{self, Extent},
@@ -25,6 +26,8 @@ use crate::{
     units::{bytes, plural},
 };
 
+/// The number of topics that are looked up together, so that a distant cluster does not cost a round trip for each.
+pub const LOOKUPS_AT_ONCE: usize = 32;
 /// The time limit of each lookup.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -36,10 +39,15 @@ pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
     let tables = catalog.map(|catalog| catalog.tables).unwrap_or_default();
     let positions = readers(client).await;
 
+    let mut records = Vec::new();
+    for part in topics.chunks(LOOKUPS_AT_ONCE) {
+        records.extend(join_all(part.iter().map(|topic| records_of(client, topic))).await);
+    }
+
     let mut lines = Vec::new();
-    for topic in topics {
+    for (topic, records) in topics.iter().zip(records) {
         let name = &*topic.name;
-        let mut line = format!("Topic {name} contains {}", records_of(client, topic).await);
+        let mut line = format!("Topic {name} contains {records}");
 
         let local: Option<i64> =
             extent::partitions(topic).iter().map(|partition| sizes.get(partition)).sum();

@@ -1,23 +1,33 @@
 //! Warnings for settings that delete existing records or end a backup.
 
+use std::collections::BTreeMap;
+
 use chronik_client::{Client, Isolation, Topics};
 
 use super::in_time;
 use crate::{
+    acls::broker_settings,
     extent,
-    settings::{self, Target},
+    settings::{self, Setting, Target, value},
     tier,
     units::{bytes, duration},
 };
 
-/// The keys of topics that delete records. The defaults of brokers have `log.` before them.
-const DELETING_KEYS: [&str; 4] =
-    ["retention.ms", "retention.bytes", "cleanup.policy", "table.retention.ms"];
+const POLICY: &str = "cleanup.policy";
+const AGE: &str = "retention.ms";
+const SIZE: &str = "retention.bytes";
+const TABLE_AGE: &str = "table.retention.ms";
+const TIERING: &str = "remote.storage.enable";
+/// The keys of topics that decide which records stay. The defaults of brokers have `log.` before them.
+const KEYS: [&str; 5] = [POLICY, AGE, SIZE, TABLE_AGE, TIERING];
 const ENDING_BACKUP: [(&str, &str); 3] = [
-    ("remote.storage.enable", "false"),
+    (TIERING, "false"),
     ("remote.log.copy.disable", "true"),
     ("remote.log.backup.enable", "false"),
 ];
+
+/// The values of [`KEYS`], in lower case. An unknown value is empty.
+type Rules = BTreeMap<&'static str, String>;
 
 /// The warnings for new values of a topic, a broker or the cluster; `None` resets a key.
 pub async fn of_settings(
@@ -25,12 +35,17 @@ pub async fn of_settings(
     target: &Target,
     changes: &[(String, Option<String>)],
 ) -> Vec<String> {
-    let mut warnings = Vec::new();
+    let mut warnings = Vec::from_iter(deleted_records(client, target, changes).await);
     for (key, new) in changes {
         warnings.extend(ending_backup(client, key, new.as_deref()).await);
-        warnings.extend(deleted_records(client, target, key, new.as_deref()).await);
     }
     warnings
+}
+
+/// Whether the key is a limit of the retention, and its new value keeps all that the old one keeps.
+#[must_use]
+pub fn extends_retention(key: &str, old: &str, new: &str) -> bool {
+    [AGE, SIZE, TABLE_AGE].contains(&key) && limit(new) >= limit(old)
 }
 
 async fn ending_backup(client: &Client, key: &str, new: Option<&str>) -> Option<String> {
@@ -43,61 +58,112 @@ async fn ending_backup(client: &Client, key: &str, new: Option<&str>) -> Option<
 async fn deleted_records(
     client: &Client,
     target: &Target,
-    key: &str,
-    new: Option<&str>,
+    changes: &[(String, Option<String>)],
 ) -> Option<String> {
-    let topic_key = key.strip_prefix("log.").unwrap_or(key);
-    if !DELETING_KEYS.contains(&topic_key) {
+    let mut changed = BTreeMap::new();
+    for (key, new) in changes {
+        if let Some(key) = KEYS.into_iter().find(|known| *known == key.trim_start_matches("log.")) {
+            changed.insert(key, new.as_ref().map(|new| new.trim().to_lowercase()));
+        }
+    }
+    if changed.is_empty() {
         return None;
     }
 
-    let current = settings::describe_one(client, target).await.unwrap_or_default();
-    let loss = match new {
-        Some(new) => loss(topic_key, settings::value(&current, key), new)?,
-        // Clusters do not say which value a key would inherit.
-        None if current
-            .iter()
-            .any(|one| one.key == key && (one.is_own() || *target == Target::Cluster)) =>
-        {
-            "the records that the default does not keep".to_owned()
+    let of_broker = broker_settings(client).await.unwrap_or_default();
+    let (old, after_reset) = match target {
+        Target::Topic(_) => {
+            let own = settings::describe_one(client, target).await.unwrap_or_default();
+            let inherited =
+                if of_broker.is_empty() { rules(&built_in(&own)) } else { rules(&of_broker) };
+            (rules(&own), inherited)
         }
-        None => return None,
+        _ => (rules(&of_broker), rules(&built_in(&of_broker))),
     };
+    let mut new = old.clone();
+    for (key, value) in changed {
+        new.insert(key, value.unwrap_or_else(|| rule(&after_reset, key).to_owned()));
+    }
 
+    let lost = losses(&old, &new);
+    if lost.is_empty() {
+        return None;
+    }
     let place = match target {
-        Target::Topic(name) if is_empty(client, name).await == Some(true) => return None,
+        Target::Topic(name) if is_unused(client, name).await == Some(true) => return None,
         Target::Topic(_) => target.to_string(),
         _ => "each topic without its own value".to_owned(),
     };
-    Some(format!("with the new {key}, {place} can lose {loss}. This cannot be undone."))
+    Some(format!("{place} can lose {}. This cannot be undone.", lost.join(", and ")))
 }
 
-/// What the new value deletes and the old one has kept. An unknown old value counts as keeping everything.
-fn loss(key: &str, old: Option<&str>, new: &str) -> Option<String> {
-    if key == "cleanup.policy" {
-        let adds = |policy| new.contains(policy) && !old.is_some_and(|old| old.contains(policy));
-        if adds("delete") {
-            return Some("all records beyond its retention, also the last one of a key".to_owned());
+/// The rules in the settings of a topic or broker.
+fn rules(settings: &[Setting]) -> Rules {
+    let mut rules = Rules::new();
+    for key in KEYS {
+        if let Some(text) = value(settings, key).or_else(|| value(settings, &format!("log.{key}")))
+        {
+            rules.insert(key, text.to_lowercase());
         }
-        return adds("compact").then(|| "all records of a key but the last".to_owned());
     }
 
-    let limit = |text: &str| text.trim().parse::<i64>().ok().filter(|limit| *limit >= 0);
-    let new = limit(new)?;
-    if new >= old.and_then(limit).unwrap_or(i64::MAX) {
-        return None;
-    }
-    Some(match key {
-        "retention.bytes" => format!("all but the newest {} of each partition", bytes(new)),
-        "table.retention.ms" => {
-            format!("the rows of its table that are older than {}", duration(new))
+    for (key, unit_ms) in [("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)] {
+        if let Some(count) = value(settings, key) {
+            rules.entry(AGE).or_insert_with(|| limit(count).saturating_mul(unit_ms).to_string());
         }
-        _ => format!("the records that are older than {}", duration(new)),
-    })
+    }
+    rules
+}
+
+/// The settings without the values that were set in the running cluster.
+fn built_in(settings: &[Setting]) -> Vec<Setting> {
+    let mut settings = settings.to_vec();
+    for setting in settings.iter_mut().filter(|one| one.is_own() || one.source == "cluster") {
+        setting.value.clone_from(&setting.default);
+    }
+    settings
+}
+
+/// What the new rules delete and the old ones keep.
+fn losses(old: &Rules, new: &Rules) -> Vec<String> {
+    // A topic that is only compacted ignores its retention.
+    let effective = |rules: &Rules, key| match rule(rules, POLICY) == "compact" && key != TABLE_AGE
+    {
+        true => i64::MAX,
+        false => limit(rule(rules, key)),
+    };
+    let lowered = |key| Some(effective(new, key)).filter(|limit| *limit < effective(old, key));
+
+    let mut lost = Vec::new();
+    if let Some(age) = lowered(AGE) {
+        lost.push(format!("the records that are older than {}", duration(age)));
+    }
+    if let Some(size) = lowered(SIZE) {
+        lost.push(format!("all but the newest {} of each partition", bytes(size)));
+    }
+    if let Some(age) = lowered(TABLE_AGE) {
+        lost.push(format!("the rows of its table that are older than {}", duration(age)));
+    }
+    if rule(new, POLICY).contains("compact") && !rule(old, POLICY).contains("compact") {
+        lost.push("all records of a key but the last".to_owned());
+    }
+    if rule(old, TIERING) == "true" && rule(new, TIERING) != "true" {
+        lost.push("the records that are only in the object store".to_owned());
+    }
+    lost
+}
+
+fn rule<'r>(rules: &'r Rules, key: &str) -> &'r str {
+    rules.get(key).map_or("", String::as_str)
+}
+
+/// -1 and an unknown value are no limit.
+fn limit(text: &str) -> i64 {
+    text.trim().parse().ok().filter(|limit| *limit >= 0).unwrap_or(i64::MAX)
 }
 
 /// Whether the topic has never had a record. One whose records are gone can still have a table.
-async fn is_empty(client: &Client, topic: &str) -> Option<bool> {
+async fn is_unused(client: &Client, topic: &str) -> Option<bool> {
     let metadata = client.metadata(Topics::Named(&[topic])).await.ok()?;
     let partitions = extent::partitions(metadata.topic(topic)?);
     // A shorter retention is the remedy for a full disk, so it does not wait long for leaders.
@@ -109,17 +175,23 @@ async fn is_empty(client: &Client, topic: &str) -> Option<bool> {
 mod tests {
     use super::*;
 
+    fn count(old: [&str; 3], new: [&str; 3]) -> usize {
+        let rules = |values: [&str; 3]| {
+            Rules::from_iter([POLICY, AGE, TIERING].into_iter().zip(values.map(str::to_owned)))
+        };
+        losses(&rules(old), &rules(new)).len()
+    }
+
     #[test]
-    fn only_a_value_that_keeps_less_is_a_loss() {
-        for (key, more, less) in [
-            ("retention.ms", "-1", "5"),
-            ("retention.bytes", "6", "5"),
-            ("cleanup.policy", "compact", "compact,delete"),
-            ("cleanup.policy", "delete", "delete, compact"),
+    fn only_rules_that_keep_less_are_a_loss() {
+        for (more, less) in [
+            (["delete", "-1", ""], ["delete", "5", ""]),
+            (["compact", "5", ""], ["compact,delete", "5", ""]),
+            (["delete", "-1", ""], ["compact", "5", ""]),
+            (["delete", "5", "true"], ["delete", "5", "false"]),
         ] {
-            assert!(loss(key, Some(more), less).is_some(), "{key}");
-            assert_eq!(loss(key, Some(less), more), None);
-            assert_eq!(loss(key, Some(less), less), None);
+            assert_eq!([count(more, less), count(less, more), count(less, less)], [1, 0, 0]);
         }
+        assert_eq!(count(["compact", "9", ""], ["compact", "5", ""]), 0);
     }
 }
