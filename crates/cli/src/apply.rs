@@ -8,6 +8,7 @@
 
 mod access;
 mod change;
+mod command;
 mod file;
 mod limits;
 mod schemas;
@@ -19,13 +20,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use chronik_admin::{losses, schemas::Registry};
+use chronik_admin::schemas::Registry;
 use chronik_client::{Client, ConnectionOptions, Topic};
 use chronik_env::Env;
 use chronik_security::acl::Acl;
 use clap::Args;
 use serde::Serialize;
 
+pub(crate) use self::command::{run, run_for_topics};
 use self::{
     change::{Action, Keys, Kind},
     file::WantedFile,
@@ -36,7 +38,6 @@ use crate::{
     failure::{Failure, Result},
     output::warn,
     settings::Target,
-    units::plural,
 };
 
 pub(crate) const HELP: &str = "\
@@ -346,100 +347,32 @@ impl Setup {
         let total = changes.len();
         let wanted = self.file.topics.as_deref().unwrap_or_default();
         let mut failures = Vec::new();
-        let mut may_delete = true;
+        let mut may_remove = true;
         let mut may_widen = true;
+
         for change in changes {
             let is_removal = change.is_removal();
             let widens = change.widens_rights();
+            let is_skipped = (is_removal && !may_remove) || (widens == Some(true) && !may_widen);
             let result = match change {
-                _ if (is_removal && !may_delete) || (widens == Some(true) && !may_widen) => Err(
-                    Failure::other(format!("{change}: skipped, because another change has failed")),
-                ),
+                _ if is_skipped => Err(Failure::other(format!(
+                    "{change}: skipped, because another change has failed"
+                ))),
                 Change::Topic(change) => topics::apply(context, client, wanted, change).await,
                 Change::Other(change) => change.apply(client).await,
             };
-            may_widen &= widens != Some(false) || result.is_ok();
-            may_delete &= is_removal || result.is_ok();
-            failures.extend(result.err());
+
+            let Err(failure) = result else { continue };
+            failures.push(failure);
+            // An entry that allows can rely on a denial that is missing now.
+            if widens == Some(false) {
+                may_widen = false;
+            }
+            // What is to be removed can lack its replacement.
+            if !is_removal {
+                may_remove = false;
+            }
         }
         Failure::summary(failures, total)
     }
-}
-
-/// `topic apply`.
-pub(crate) async fn run_for_topics(context: &Context, args: &ApplyArgs) -> Result<()> {
-    let setup = Setup::read(&context.env, &args.file)?;
-    if !setup.file.has_only_topics() {
-        let message = format!("{} has more than topics", args.file.display());
-        return Err(Failure::new(Exit::Configuration, message).help("Use `chronik apply`."));
-    }
-    // Scripts rely on it that this command resets settings without a confirmation.
-    run_with(context, args, &setup, Change::is_deletion).await
-}
-
-pub(crate) async fn run(context: &Context, args: &ApplyArgs) -> Result<()> {
-    run_with(context, args, &Setup::read(&context.env, &args.file)?, Change::is_removal).await
-}
-
-async fn run_with(
-    context: &Context,
-    args: &ApplyArgs,
-    setup: &Setup,
-    is_loss: fn(&Change) -> bool,
-) -> Result<()> {
-    let client = context.client().await?;
-    let output = &context.output;
-    let registry = setup.file.schemas.as_ref().map(|_| context.registry()).transpose()?;
-    let mode = if args.prune { Mode::Prune } else { Mode::Add };
-    let plan = setup.plan(&client, context.connection_options(), registry.as_ref(), mode).await?;
-    let has_changes = !plan.changes.is_empty();
-    if !has_changes {
-        output.note("No differences.");
-    }
-    output.object(&plan.changes, || {
-        plan.changes.iter().map(|change| format!("{change}\n")).collect()
-    })?;
-    if !plan.passwords.is_empty() {
-        let count = plural(plan.passwords.len(), "password");
-        output.note(&format!(
-            "{count} cannot be compared without a login with SCRAM, and will be set again."
-        ));
-    }
-    warn(&plan.warnings);
-    if !plan.deleted_topics.is_empty() {
-        output.note(&losses::of_topics(&client, &plan.deleted_topics).await);
-    }
-
-    let mut risks = Vec::new();
-    for (target, keys) in plan.changes.iter().filter_map(Change::settings) {
-        risks.extend(losses::of_settings(&client, &target, &keys).await);
-    }
-    if args.dry_run {
-        warn(&risks);
-        return setup.validate(context, &client, plan).await;
-    }
-    if !has_changes && plan.passwords.is_empty() {
-        return Ok(());
-    }
-    let losses = plan.changes.iter().filter(|change| is_loss(change)).count();
-    let deleted = plan.changes.iter().filter(|change| change.is_deletion()).count();
-    let mut effects = Vec::from_iter((deleted > 0).then(|| match setup.file.has_only_topics() {
-        true => format!("{deleted} topics will be deleted with all records."),
-        false => format!("{} will be deleted, topics with all records.", plural(deleted, "object")),
-    }));
-    if losses > deleted {
-        effects.push(format!("{} will be reset.", plural(losses - deleted, "setting")));
-    }
-    match losses {
-        0 => context.confirm_risks("Apply these changes.", &risks, args.yes)?,
-        _ => {
-            warn(&risks);
-            context.confirm_loss(&effects.join(" "), &losses.to_string(), args.yes)?;
-        }
-    }
-    setup.execute(Some(context), &client, plan).await?;
-    if has_changes {
-        output.note("Applied.");
-    }
-    Ok(())
 }

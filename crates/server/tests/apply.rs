@@ -119,7 +119,10 @@ fn a_dry_run_finds_what_the_cluster_refuses_and_prune_resets_last() {
     apply("topics: [{name: keep, config: {retentio: 1}}]", "--dry-run", 1, "retentio");
     apply("topics: [{name: a/b}]", "--dry-run", 1, "a/b");
     apply("topics: [{name: keep}]", "--prune", 2, "1 setting will be reset.");
-    apply("topics: [{name: keep}, {name: bad, replicas: 3}]", "--prune -y", 1, "skipped");
+    apply("topics: [{name: bad, replicas: 3}]", "--prune -y", 1, "skipped");
+    let with_slip = "topics: [{name: keep, partitions: 9}, {name: bad, replicas: 3}]";
+    apply(with_slip, "--prune -y", 1, "topic bad");
+    apply(with_slip, "--dry-run", 1, "partitions 1 -> 9");
     apply("topics: [{name: keep, config: {retention.ms: 1, segmen: 1}}]", "", 1, "segmen");
     apply("topics: [{name: keep}]", "--prune --dry-run", 0, "retention.ms -1 -> default");
     for (min, max) in [(8, 9), (1, 2)] {

@@ -33,9 +33,10 @@ topics:
     file.extend((0..120).map(|number| format!("- {{name: t{number}, config: *shared}}\n")));
     fs::write(directory.0.join("setup.yaml"), file + "---\n").unwrap();
 
-    run("chronik topic create existing", "");
+    run("chronik topic create existing -c cleanup.policy=compact", "");
+    assert!(!run("chronik config set cluster log.retention.ms=7d", "").contains("Warning"));
     run("chronik apply setup.yaml", "~ existing retention.ms default -> 604800000");
-    run("chronik config set cluster log.retention.ms=1000", "");
+    run("chronik config set cluster log.retention.ms=1000", "older than 1 s");
     run("chronik topic create app-sums-changelog app-by-key-repartition connect-offsets", "");
     run("chronik apply setup.yaml --prune", "No differences.");
 }
@@ -84,13 +85,14 @@ fn a_dry_run_names_slips_and_what_the_run_would_refuse() {
 }
 
 #[test]
-fn a_start_stores_an_equal_default_and_a_failed_setup_is_a_problem_until_its_remedy() {
+fn a_start_stores_what_only_protects_and_a_failed_setup_is_a_problem_until_its_remedy() {
     let directory = Directory::new("setup-failed");
     let data = directory.0.join("data");
     expect(&Node::start(&data), &directory, "chronik topic create old", 0, "");
 
     let path = directory.0.join("setup.yaml");
-    let file = "topics: [{name: old, config: {retention.ms: 7d}}, {name: new, replicas: 3}]";
+    let file = "topics: [{name: old, config: {retention.ms: 9d, retention.bytes: -1}},
+                {name: new, replicas: 3}]";
     fs::write(&path, file).unwrap();
     let setting = format!("setup.file={}", path.display());
     let node = Node::start_with(
@@ -108,7 +110,7 @@ fn a_start_stores_an_equal_default_and_a_failed_setup_is_a_problem_until_its_rem
     run(&format!("timeout 240 bash -c '{await_problem}'"), "run `chronik apply`");
 
     fs::write(&path, file.replace("replicas: 3", "replicas: 1")).unwrap();
-    assert!(!run("chronik apply setup.yaml", "+ new").contains("retention.ms"));
+    assert!(!run("chronik apply setup.yaml", "+ new").contains("retention"));
     run("chronik cluster health --wait 60s", "Healthy");
 }
 
@@ -137,7 +139,7 @@ fn automatic_creation_waits_for_the_setup_and_a_move_is_no_difference() {
     let path = cluster.directory.0.join("setup.yaml");
     let file = "topics:
 - {name: prices, replicas: 4, config: {cleanup.policy: compact}}
-- {name: moving, replicas: 1, config: {retention.ms: 30d}}";
+- {name: moving, replicas: 1, config: {retention.ms: 1d}}";
     fs::write(&path, file).unwrap();
 
     // The setup cannot end before a fourth broker has joined.

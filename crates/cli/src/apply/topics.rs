@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use chronik_admin::reassignments;
 use chronik_admin::topics::{NewTopic, add_partitions, create_topic, create_topics, delete_topics};
+use chronik_admin::{losses::extends_retention, mirrors, reassignments};
 use chronik_client::{Client, Error, Metadata, PartitionName, Topic, Topics};
 use chronik_types::{ErrorCode, internal_topics::SCHEMAS};
 use serde::Serialize;
@@ -104,32 +104,46 @@ impl Planner<'_> {
                 }
             }
             for change in compare(want, topic, settings, self.mode) {
-                // Storing the value that already applies reverts nothing, so a start does it too.
-                let stores_default = match &change {
-                    Change::Set { key, old: None, .. } => {
-                        settings.iter().any(|one| one.key == *key)
-                    }
-                    _ => false,
-                };
-                match stores_default {
-                    true => self.add(change),
-                    false => self.overwrite(change),
+                if let Some(warning) = refused_reset(&change) {
+                    self.plan.warnings.push(warning);
+                } else if only_protects(&change, settings) {
+                    self.add(change);
+                } else {
+                    self.overwrite(change);
                 }
             }
         }
 
         if self.mode == Mode::Prune {
-            let unnamed =
-                metadata.topics.into_iter().filter(|topic| !settings.contains_key(&*topic.name));
-            self.prune_topics(unnamed);
+            let mut unnamed = metadata.topics;
+            unnamed.retain(|topic| !settings.contains_key(&*topic.name));
+            self.prune_topics(unnamed).await?;
         }
         Ok(())
     }
 
-    fn prune_topics(&mut self, unnamed: impl Iterator<Item = Topic>) {
+    async fn prune_topics(&mut self, mut unnamed: Vec<Topic>) -> Result<()> {
+        unnamed.retain(|topic| !topic.is_internal && *topic.name != *SCHEMAS);
+        // During an outage of its source, a mirror has the only copy.
+        let mirrors = match mirrors::list(self.client).await {
+            // Kafka has no mirrors.
+            Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Vec::new(),
+            Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
+                if !unnamed.is_empty() {
+                    self.plan
+                        .warnings
+                        .push("it is unknown which topics a mirror copies.".to_owned());
+                }
+                Vec::new()
+            }
+            mirrors => mirrors?,
+        };
+
         let mut kept = Vec::new();
-        for topic in unnamed.filter(|topic| !topic.is_internal && *topic.name != *SCHEMAS) {
-            if is_application_state(&topic.name) {
+        for topic in unnamed {
+            if is_application_state(&topic.name)
+                || mirrors.iter().any(|mirror| mirror.writes(&topic.name))
+            {
                 kept.push(topic.name.to_string());
             } else {
                 self.add(Change::Delete { topic: topic.name.to_string() });
@@ -139,12 +153,29 @@ impl Planner<'_> {
 
         if !kept.is_empty() {
             self.plan.warnings.push(format!(
-                "these topics stay, because applications keep their state in such topics: {}. \
+                "these topics stay, because they belong to a mirror or hold an application's state: {}. \
                  `chronik topic delete` removes them.",
                 kept.join(", ")
             ));
         }
+        Ok(())
     }
+}
+
+/// The warning for a reset that would let the default retention delete the state in a topic which the file only lists.
+fn refused_reset(change: &Change) -> Option<String> {
+    let Change::Set { topic, key, old: Some(old), new: None } = change else { return None };
+    let ends_compaction = key == "cleanup.policy" && old.contains("compact");
+    (ends_compaction || is_application_state(topic))
+        .then(|| format!("topic {topic} keeps {key}={old}; only a value in the file changes it."))
+}
+
+/// Whether a change stores the present default, or a longer retention in place of the default. That reverts no choice of an
+/// operator and deletes no record, so a start makes such a change too.
+fn only_protects(change: &Change, settings: &[Setting]) -> bool {
+    let Change::Set { key, old, new: Some(new), .. } = change else { return false };
+    let is_inherited = settings.iter().any(|setting| setting.key == *key && !setting.is_own());
+    is_inherited && old.as_ref().is_none_or(|old| extends_retention(key, old, new))
 }
 
 /// Whether a topic has a name that Kafka Streams, Connect, MirrorMaker, Debezium or a similar tool uses for its own state. No
@@ -162,11 +193,12 @@ pub(super) fn is_application_state(topic: &str) -> bool {
     let words: Vec<&str> = name.split(['-', '_', '.']).collect();
     let has_any = |wanted: &[&str]| wanted.iter().any(|word| words.contains(word));
 
-    let is_of_connect = has_any(&["connect", "debezium", "mirrormaker2"])
+    let is_of_connect = has_any(&["connect", "kafkaconnect", "debezium", "mirrormaker2"])
         && has_any(&["offset", "offsets", "config", "configs", "status", "statuses"]);
     let is_schema_history = has_any(&["dbhistory", "schemahistory"])
         || has_any(&["schema"]) && has_any(&["history", "changes"]);
     name.starts_with('_')
+        || name.starts_with("kafkasql-")
         || ENDINGS.iter().any(|ending| name.ends_with(ending))
         || name.contains("-ktable-fk-join-")
         || is_of_connect

@@ -114,7 +114,13 @@ pub(super) async fn resync(context: &Context, args: &ResyncArgs) -> Result<()> {
     let Target { name, yes } = &args.target;
     let action = Action::Resync(&args.topics);
     let client = context.client().await?;
-    require_topics(&mirrors::describe(&client, name).await?, &args.topics)?;
+    let mirror = mirrors::describe(&client, name).await?;
+    require_topics(&mirror, &args.topics)?;
+    if mirror.causes.iter().any(|cause| cause.kind == "source_unreachable") {
+        let message = "the source does not respond, so these topics can be the only copy";
+        let help = "Repeat the command when it is back. If it is lost, use `mirror failover`.";
+        return Err(Failure::new(Exit::ConditionNotMet, message).help(help));
+    }
     mirrors::validate(&client.any().await?, name, action).await?;
 
     let topics = listed(&args.topics);

@@ -176,12 +176,15 @@ pub(super) async fn failover(
         args.show_notices(&mirror, &[]);
         let topics = plural(args.open(&mirror).count(), "topic");
         let lag = last_lag(Totals::of(args.open(&mirror).flat_map(|topic| &topic.partitions)));
-        let effect = format!(
+        let mut effect = format!(
             "End the copy of {topics} without the source, and abort open transactions. This \
              cannot be undone.\n\
              Records that are not copied are lost; {lag}. If the source runs, `mirror promote` \
              loses nothing."
         );
+        if mirror.state == State::Paused || !mirror.causes.is_empty() {
+            effect += "\nThe copy is paused or impaired, so the real lag can be higher.";
+        }
         if is_dry_run {
             return context.show_dry_run(&effect);
         }

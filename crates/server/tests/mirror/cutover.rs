@@ -82,7 +82,10 @@ fn a_failover_aborts_the_open_transaction_and_lowers_offsets() {
     local.wait_for("group describe billing -f json", "\"committed\": 6");
     drop(source);
 
-    local.expect("mirror failover old --yes --dry-run", 0, "Nothing was changed.");
+    // The copy is the only one now.
+    local.wait_for("mirror resync old orders --dry-run", "the source does not respond");
+    local.expect("apply <(echo 'topics: []') --prune --yes", 0, "belong to a mirror");
+    local.expect("mirror failover old --yes --dry-run", 0, "higher.\nNothing was changed.");
     local.expect("mirror failover old", 2, "Records that are not copied are lost");
     let report = local.expect("mirror failover old --yes", 0, "Failed over 2 topics");
     let row: Vec<_> = report
