@@ -154,7 +154,7 @@ fn a_slip_that_would_cost_data_is_refused_and_other_unknown_fields_are_named() {
     let expected = json!({"dry_run": true, "effect": effect, "warnings": warnings});
     assert_eq!(browser.change("POST", "/topics/t/trim", &trim), expected);
 
-    let shorter = json!({"set": {"retention.ms": "7"}, "dry_run": true, "laundry_id": 1});
+    let shorter = json!({"set": {"retention.ms": "7"}, "dry_run": true, "validate_only": false});
     let response = browser.change("PATCH", "/topics/t/settings", &shorter);
     assert!(response["warnings"][0].to_string().contains("older than 7 ms"), "{response}");
 

@@ -89,7 +89,7 @@ async fn add(
     Change(mut intent, new): Change<Addition>,
 ) -> Result<Json<Done>> {
     intent.refuse_unknown(
-        &["deny", "denied", "allow", "allowed", "permission", "effect", "host"],
+        &["deny", "denied", "allow", "allowed", "permission", "effect", "host", "ip", "pattern"],
         "the entry could allow too much",
     )?;
     let operations = new.operations.iter().map(|name| parse_operation(name));

@@ -17,7 +17,7 @@ use crate::failure::{ApiError, Result};
 /// The name of the field and of the parameter in the query.
 pub(super) const DRY_RUN: &str = "dry_run";
 /// The words in the names that other programs have for a dry run.
-const DRY_RUN_WORDS: [&str; 5] = ["dry", "dryrun", "validate", "preview", "simulate"];
+const DRY_RUN_WORDS: [&str; 6] = ["dry", "check", "dryrun", "validate", "preview", "simulate"];
 /// Limit of the unknown fields that a response names.
 const WARNINGS_MAX: usize = 20;
 
@@ -62,6 +62,9 @@ impl Intent {
         let is_slip = |name: &&String| {
             let mut found = words_of(name);
             match self.body.get(*name) {
+                // An empty field asks for nothing.
+                Some(Value::Null) => return false,
+                Some(Value::Object(fields)) if fields.is_empty() => return false,
                 // Free text, such as a reason, can have any word.
                 Some(Value::String(text)) => found.push(text.to_lowercase()),
                 Some(content) => found.extend(words_of(&content.to_string())),
@@ -148,9 +151,15 @@ impl<Fields: DeserializeOwned, State: Send + Sync> FromRequest<State> for Change
             }
         }
 
+        let asks_for_dry_run = |name: &&String| {
+            let is_set = all.get(*name).is_none_or(|value| *value != false && !value.is_null());
+            is_set && words_of(name).iter().any(|word| DRY_RUN_WORDS.contains(&word.as_str()))
+        };
+        if let Some(name) = unknown.iter().find(asks_for_dry_run) {
+            return Err(refusal(name, "the change would be carried out instead of a `dry_run`"));
+        }
+
         let intent = Intent { is_dry_run, warnings: Vec::new(), body: all, unknown };
-        intent
-            .refuse_unknown(&DRY_RUN_WORDS, "the change would be carried out; write `dry_run`")?;
         Ok(Self(intent, fields))
     }
 }

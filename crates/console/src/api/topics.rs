@@ -437,6 +437,8 @@ async fn delete_records(
     Path(topic): Path<String>,
     Change(intent, request): Change<Trim>,
 ) -> Result<Json<Done>> {
+    intent
+        .refuse_unknown(&["from", "after", "start"], "all earlier records would be deleted too")?;
     // In Kafka's protocol, -1 deletes all records.
     if request.before.values().any(|offset| *offset < 0) {
         return Err(ApiError::invalid("an offset must not be negative"));
