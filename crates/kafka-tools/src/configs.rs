@@ -124,6 +124,7 @@ pub(crate) async fn run(args: Args) -> Result {
     };
 
     let resource = Resource::new(entity_type, name.clone())?;
+    resource.require_broker(&client).await?;
     if args.alter {
         resource.alter(&client, &changes).await
     } else if !args.all && resource.is_unlisted(&client).await {

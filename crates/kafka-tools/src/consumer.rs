@@ -1,6 +1,7 @@
 //! `kafka-console-consumer`.
 
 mod formatter;
+mod offsets;
 mod options;
 
 use std::{
@@ -10,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use chronik_admin::extent;
 use chronik_cli::Failure;
 use chronik_client::{
     Client, Committed, ConsumedRecord, Error, Fetched, GroupOffsets, Member, PartitionName,
@@ -27,6 +29,8 @@ use crate::{
 };
 
 const OUTAGE_PAUSE: Duration = Duration::from_secs(2);
+/// The pause between requests for the offset of a partition without a leader.
+const SEEK_PAUSE: Duration = Duration::from_millis(500);
 
 struct Consumer<'a> {
     client: &'a Client,
@@ -35,6 +39,8 @@ struct Consumer<'a> {
     assigned: Partitions,
     /// The offset after the last printed record of each partition.
     next: BTreeMap<PartitionName, i64>,
+    /// The positions whose offsets no leader has reported yet.
+    pending: BTreeMap<PartitionName, Position>,
     /// The position in a new partition without a committed offset.
     first_position: Option<Position>,
     /// Whether a partition has no valid offset, and `auto.offset.reset=none` provides none.
@@ -63,6 +69,7 @@ pub(crate) async fn run(args: Args) -> Result {
         membership: None,
         assigned: Partitions::new(),
         next: BTreeMap::new(),
+        pending: BTreeMap::new(),
         first_position: options.reset,
         lacks_offset: false,
         count: 0,
@@ -76,7 +83,7 @@ pub(crate) async fn run(args: Args) -> Result {
     };
     let result = tokio::select! {
         result = consumer.run() => result,
-        () = idle => Ok(()),
+        () = idle => consumer.check_complete().await,
         () = chronik_cli::interrupted() => Ok(()),
     };
 
@@ -111,7 +118,8 @@ impl Consumer<'_> {
                 await_topic(self.client, topic, None).await?;
             }
             Subscription::Partition(name) => {
-                if !await_topic(self.client, &name.topic, None).await?.contains(name) {
+                let topic = await_topic(self.client, &name.topic, None).await?;
+                if !extent::partitions(&topic).contains(name) {
                     return Err(Failure::other(format!("the partition {name} does not exist")));
                 }
                 match self.options.start {
@@ -138,8 +146,7 @@ impl Consumer<'_> {
             None => self.assigned.clone_from(&subscribed),
         }
 
-        let added = self.assigned.iter().filter(|name| !self.next.contains_key(name));
-        self.seek(added.cloned().collect(), self.first_position).await?;
+        self.seek(self.without_offset().cloned().collect(), self.first_position).await?;
 
         // Without a group, a later partition is new, and so are all its records.
         if self.options.group.is_none() {
@@ -177,39 +184,6 @@ impl Consumer<'_> {
         Ok(())
     }
 
-    async fn seek(
-        &mut self,
-        partitions: Vec<PartitionName>,
-        position: Option<Position>,
-    ) -> Result<(), Error> {
-        let Some(first) = partitions.first() else { return Ok(()) };
-        let Some(position) = position else {
-            note(&format!(
-                "{first} has no valid offset; set auto.offset.reset to earliest or latest."
-            ));
-            self.lacks_offset = true;
-            return Ok(());
-        };
-
-        // The end applies where no record is as late as a time. It is read first, so that no new record is skipped.
-        let fallback = matches!(position, Position::Time(_)).then_some(Position::End);
-        let mut offsets = BTreeMap::from_iter(partitions.iter().map(|name| (name.clone(), 0)));
-        for position in fallback.into_iter().chain([position]) {
-            let request = partitions.iter().map(|name| (name.clone(), position)).collect();
-            for (name, found) in self.client.list_offsets(request, self.options.isolation).await? {
-                let found = found.map_err(|rejection| rejection.about(name.to_string()))?;
-                offsets.extend(found.map(|found| (name, found.offset)));
-            }
-        }
-
-        self.next.extend(offsets);
-        Ok(())
-    }
-
-    fn assigned_offsets(&self) -> impl Iterator<Item = (PartitionName, i64)> {
-        self.assigned.iter().filter_map(|name| Some((name.clone(), *self.next.get(name)?)))
-    }
-
     fn reader(&self) -> Reader {
         let ranges =
             self.assigned_offsets().map(|(partition, from)| Range { partition, from, end: None });
@@ -221,7 +195,9 @@ impl Consumer<'_> {
     async fn read(&mut self, subscribed: &Partitions) -> Result {
         let mut reader = self.reader();
         let mut changed = pin!(self.options.subscription.changed(self.client, subscribed));
+        let mut seek_pause = pin!(tokio::time::sleep(SEEK_PAUSE));
         while !self.is_done() {
+            let can_read = self.assigned_offsets().next().is_some();
             let rebalance = async {
                 match &mut self.membership {
                     Some(membership) => membership.member.rebalance().await,
@@ -229,7 +205,12 @@ impl Consumer<'_> {
                 }
             };
             let fetched = tokio::select! {
-                fetched = reader.next(), if !self.assigned.is_empty() => fetched,
+                fetched = reader.next(), if can_read => fetched,
+                () = &mut seek_pause, if !self.pending.is_empty() => {
+                    self.add_recovered(&mut reader).await?;
+                    seek_pause.set(tokio::time::sleep(SEEK_PAUSE));
+                    continue;
+                }
                 () = rebalance => return Ok(()),
                 () = &mut changed => return Ok(()),
             };
@@ -250,6 +231,20 @@ impl Consumer<'_> {
             };
             if let Err(error) = handled {
                 await_cluster(error).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Starts to read the partitions that have a leader again.
+    async fn add_recovered(&mut self, reader: &mut Reader) -> Result {
+        if let Err(error) = self.resolve_pending().await {
+            return await_cluster(error).await;
+        }
+
+        for (partition, from) in self.assigned_offsets() {
+            if !reader.is_reading(&partition) {
+                reader.add(Range { partition, from, end: None });
             }
         }
         Ok(())

@@ -18,7 +18,7 @@ use self::{description::View, reset::ResetArgs, selection::TopicSelection};
 use crate::{
     Result,
     connection::{API_TIMEOUT, ClusterArgs, REQUEST_TIMEOUT},
-    output::{join, note, print},
+    output::{fail_if_any, join, note, print},
 };
 
 const STATES: &[&str] = &[
@@ -29,6 +29,7 @@ const STATES: &[&str] = &[
     "Empty",
     "Assigning",
     "Reconciling",
+    "Unknown",
 ];
 const TYPES: &[&str] = &["Classic", "Consumer"];
 
@@ -96,6 +97,23 @@ pub(crate) struct Args {
     reset: ResetArgs,
 }
 
+/// The consumer groups that the brokers have listed.
+struct Listing {
+    groups: Vec<GroupListing>,
+    is_complete: bool,
+}
+
+impl Listing {
+    fn check_complete(&self) -> Result {
+        if self.is_complete {
+            return Ok(());
+        }
+        Err(Failure::other(
+            "groups can be missing, because a coordinator is down; see `chronik cluster health`",
+        ))
+    }
+}
+
 impl Args {
     async fn connect(&self) -> Result<Client> {
         let cluster = ClusterArgs {
@@ -135,18 +153,25 @@ pub(crate) async fn run(args: Args) -> Result {
         return list(&client, &args).await;
     }
 
-    let names = match args.all_groups {
-        true => consumer_groups(&client).await?.into_iter().map(|group| group.id).collect(),
-        false => args.group.clone(),
-    };
+    if !args.all_groups {
+        return run_action(&client, &args, &args.group).await;
+    }
+
+    let listing = consumer_groups(&client).await?;
+    let names = Vec::from_iter(listing.groups.iter().map(|group| group.id.clone()));
+    let result = run_action(&client, &args, &names).await;
+    fail_if_any([result, listing.check_complete()].into_iter().filter_map(Result::err))
+}
+
+async fn run_action(client: &Client, args: &Args, names: &[String]) -> Result {
     if args.delete {
-        deletion::delete_groups(&client, &names).await
+        deletion::delete_groups(client, names).await
     } else if args.delete_offsets {
-        deletion::delete_offsets(&client, &names, &args.topic).await
+        deletion::delete_offsets(client, names, &args.topic).await
     } else if args.reset_offsets {
-        reset::run(&client, &args, &names).await
+        reset::run(client, args, names).await
     } else {
-        description::print_all(&client, &names, args.view(), args.verbose).await
+        description::print_all(client, names, args.view(), args.verbose).await
     }
 }
 
@@ -162,7 +187,7 @@ fn validate_regex(text: &str) -> Result {
     }
 }
 
-async fn consumer_groups(client: &Client) -> Result<Vec<GroupListing>> {
+async fn consumer_groups(client: &Client) -> Result<Listing> {
     let mut groups = client.list_groups().await?;
     groups.retain(|group| {
         matches!(group.kind, GroupType::Classic | GroupType::Consumer)
@@ -171,18 +196,18 @@ async fn consumer_groups(client: &Client) -> Result<Vec<GroupListing>> {
 
     // No broker lists the groups of a partition without a leader.
     let topics = client.metadata(Topics::Named(&[CONSUMER_OFFSETS])).await?.topics;
-    if topics.iter().flat_map(|topic| &topic.partitions).any(|one| one.leader.is_none()) {
-        note("Groups can be missing, because a coordinator is down; see `chronik cluster health`.");
-    }
-    Ok(groups)
+    let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
+    let is_complete = partitions.all(|partition| partition.leader.is_some());
+    Ok(Listing { groups, is_complete })
 }
 
 async fn list(client: &Client, args: &Args) -> Result {
     let states = parse_filter("--state", args.state.as_deref(), STATES)?;
     let types = parse_filter("--type", args.types.as_deref(), TYPES)?;
-    let groups = consumer_groups(client).await?;
+    let listing = consumer_groups(client).await?;
     if args.state.is_none() && args.types.is_none() {
-        return groups.iter().try_for_each(|group| print(&group.id));
+        listing.groups.iter().try_for_each(|group| print(&group.id))?;
+        return listing.check_complete();
     }
 
     let print_line = |id: &str, kind: &str, state: &str| {
@@ -193,14 +218,14 @@ async fn list(client: &Client, args: &Args) -> Result {
     let selects = |filter: &[&str], value: &str| filter.is_empty() || filter.contains(&value);
 
     print_line("GROUP", "TYPE", "STATE")?;
-    for group in &groups {
+    for group in &listing.groups {
         let kind = format!("{:?}", group.kind);
         let state = group.state.as_deref().unwrap_or("Unknown");
         if selects(&types, &kind) && selects(&states, state) {
             print_line(&group.id, &kind, state)?;
         }
     }
-    Ok(())
+    listing.check_complete()
 }
 
 /// A misspelt name fails, because an empty list would say that there are no such groups.

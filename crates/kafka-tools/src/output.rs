@@ -29,8 +29,8 @@ pub(crate) fn fail<T>(line: &str) -> Result<T> {
 }
 
 /// Fails if there are errors, and reports them all: the other parts of the change have taken effect.
-pub(crate) fn fail_if_any(errors: impl IntoIterator<Item = chronik_client::Error>) -> Result {
-    let mut failures = Vec::from_iter(errors.into_iter().map(Failure::from));
+pub(crate) fn fail_if_any(errors: impl IntoIterator<Item = impl Into<Failure>>) -> Result {
+    let mut failures: Vec<Failure> = errors.into_iter().map(Into::into).collect();
     let last = failures.pop();
     for failure in failures {
         chronik_cli::print_error(&failure);

@@ -1,18 +1,17 @@
 //! `kafka-console-producer`.
 
 mod line_format;
+mod routing;
 
 use std::{path::PathBuf, time::Duration};
 
 use chronik_cli::{Failure, Global, Output};
-use chronik_client::{
-    Acknowledgement, Client, PartitionName, Partitioner, Producer, ProducerOptions, Record,
-};
+use chronik_client::{Acknowledgement, Client, PartitionName, Producer, ProducerOptions, Record};
 use chronik_protocol::compression::CompressionType;
 use chronik_types::Acks;
 use clap::Parser;
 
-use self::line_format::LineFormat;
+use self::{line_format::LineFormat, routing::Router};
 use crate::{
     Result,
     connection::{self, ClientSettings, ClusterArgs, REQUEST_TIMEOUT},
@@ -88,7 +87,7 @@ struct Writer<'a> {
     client: &'a Client,
     producer: Producer<()>,
     format: LineFormat,
-    partitioner: Partitioner,
+    router: Router,
     metadata_age_max: Duration,
     line_number: u64,
 }
@@ -106,7 +105,7 @@ pub(crate) async fn run(args: Args) -> Result {
     others.ignore_others();
 
     let client = connection::connect(options, timeout).await?;
-    let partitioner = partitioner(&client, &args.topic, timeout).await?;
+    let router = router(&client, &args.topic, timeout).await?;
     let output = Output::new(&Global::default());
     let producer = chronik_cli::producer(&client, producer_options, &output).await?;
     let mut writer = Writer {
@@ -114,7 +113,7 @@ pub(crate) async fn run(args: Args) -> Result {
         client: &client,
         producer,
         format,
-        partitioner,
+        router,
         metadata_age_max,
         line_number: 0,
     };
@@ -162,10 +161,9 @@ impl Writer<'_> {
 
             // After partitions were added, a key must go where other producers send it. An outage only delays that.
             if clock.monotonic() >= refresh_at
-                && let Ok(current) =
-                    partitioner(self.client, &self.args.topic, Duration::ZERO).await
+                && let Ok(current) = router(self.client, &self.args.topic, Duration::ZERO).await
             {
-                self.partitioner = current;
+                self.router = current;
                 refresh_at = clock.monotonic().after(self.metadata_age_max);
             }
 
@@ -181,7 +179,7 @@ impl Writer<'_> {
         let record = self.format.parse(&String::from_utf8_lossy(line)).map_err(invalid)?;
         let record = Record { timestamp: self.client.env().clock.wall(), ..record };
 
-        let index = self.partitioner.choose(record.key.as_ref(), record.value.as_ref());
+        let index = self.router.choose(&record);
         let partition = PartitionName::new(self.args.topic.as_str(), index);
         self.producer
             .append(&partition, &record, ())
@@ -208,9 +206,9 @@ fn check(Acknowledgement { partition, result, .. }: Acknowledgement<()>) -> Resu
     result.map(drop).map_err(|rejection| rejection.about(partition.to_string()).into())
 }
 
-async fn partitioner(client: &Client, topic: &str, timeout: Duration) -> Result<Partitioner> {
-    let partitions = await_topic(client, topic, Some(timeout)).await?;
-    Ok(Partitioner::new(partitions.len(), client.env().rng.u64()))
+async fn router(client: &Client, topic: &str, timeout: Duration) -> Result<Router> {
+    let topic = await_topic(client, topic, Some(timeout)).await?;
+    Ok(Router::new(&topic, client.env().rng.u64()))
 }
 
 fn producer_options(properties: &mut Properties) -> Result<ProducerOptions> {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use chronik_admin::extent;
-use chronik_client::{Client, Error, PartitionName, Rejection, Topics};
+use chronik_client::{Client, Error, PartitionName, Rejection, Topic, Topics};
 use chronik_types::ErrorCode;
 use regex::Regex;
 
@@ -59,17 +59,17 @@ pub(crate) fn whole_names(pattern: &str) -> Result<Regex, regex::Error> {
     Regex::new(&format!("^(?:{pattern})$"))
 }
 
-/// The partitions of a topic, which is created if the cluster allows it. Without a time limit, this waits for the topic.
+/// Describes a topic, which is created if the cluster allows it. Without a time limit, this waits for the topic.
 pub(crate) async fn await_topic(
     client: &Client,
     topic: &str,
     timeout: Option<Duration>,
-) -> Result<Vec<PartitionName>, Error> {
+) -> Result<Topic, Error> {
     let clock = &client.env().clock;
     let deadline = timeout.map(|timeout| clock.monotonic().after(timeout));
     loop {
         let code = match client.metadata(Topics::Created(topic)).await?.topic(topic) {
-            Some(found) if !found.partitions.is_empty() => return Ok(extent::partitions(found)),
+            Some(found) if !found.partitions.is_empty() => return Ok(found.clone()),
             Some(found) => found.error,
             None => ErrorCode::UnknownTopicOrPartition,
         };

@@ -76,6 +76,17 @@ def test_losses_and_requests_without_effect_are_on_standard_error(node):
         assert done.returncode == 0 and warning in done.stderr, done
 
 
+def test_an_export_without_an_active_group_fails_and_can_be_imported(start, node):
+    groups = f"kafka-consumer-groups {B}"
+    member = start("kafka-console-consumer", *f"{B} --topic orders --group live".split())
+    until(member.log, lambda: "live" in node.run(f"{groups} --list --state stable,Unknown"))
+    assert "'live' is inactive" in node.run(f"{groups} --reset-offsets --all-groups --all-topics --to-current --export >/tmp/offsets", 1)
+
+    node.run(f"{groups} --reset-offsets --group app --all-topics --to-latest --execute")
+    node.run(f"{groups} --reset-offsets --all-groups --from-file /tmp/offsets --execute")
+    assert offsets(node) == "orders,0,1\n"
+
+
 def test_a_rare_flag_does_not_make_a_short_name_ambiguous(node):
     node.run("kafka-topics --bootstrap :9092 --create --topic short --partition 2 --replica 1")
     assert "PartitionCount: 2" in node.run(f"kafka-topics {B} --desc --topic short")

@@ -68,6 +68,18 @@ impl Resource {
         })
     }
 
+    /// Fails for a broker that is not running. Its requests would go to another broker, which refuses them.
+    pub async fn require_broker(&self, client: &Client) -> Result {
+        if let Self::Settings(Target::Broker(broker)) | Self::Loggers { broker } = self
+            && client.metadata(Topics::None).await?.broker(*broker).is_none()
+        {
+            return Err(Failure::other(format!(
+                "broker {broker} is down or does not exist; see `chronik cluster health`"
+            )));
+        }
+        Ok(())
+    }
+
     pub async fn describe(&self, client: &Client, with_inherited: bool) -> Result {
         let entries = match self.entries(client).await {
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {

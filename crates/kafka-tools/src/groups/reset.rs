@@ -74,28 +74,38 @@ pub(super) async fn run(client: &Client, args: &Args, names: &[String]) -> Resul
 
     // All groups are planned first, so that a mistake in the last one changes none.
     let mut plans = Vec::new();
+    let mut refusals = Vec::new();
     for group in names {
         let state = groups::describe(client, group).await?.map(|found| found.state);
         if let Some(state) = state.filter(|state| state != "Empty") {
-            print(&format!(
-                "\nError: Assignments can only be reset if the group '{group}' is inactive, \
+            refusals.push(format!(
+                "Assignments can only be reset if the group '{group}' is inactive, \
                  but the current state is {state}."
-            ))?;
+            ));
             continue;
         }
 
         let of_file = file.as_ref().and_then(|file| file.get(group));
         if file.is_some() && of_file.is_none() {
-            print(&format!("\nError: No reset plan for group {group} found."))?;
+            refusals.push(format!("No reset plan for group {group} found."));
             continue;
         }
         plans.push(Plan { group, moves: plan(client, args, group, of_file).await? });
     }
 
     let mut errors = Vec::new();
+    for refusal in refusals {
+        // Kafka's line would make an exported file unreadable, and a file that lacks a group is no backup.
+        if reset.export {
+            errors.push(Failure::other(refusal));
+        } else {
+            print(&format!("\nError: {refusal}"))?;
+        }
+    }
+
     if reset.execute {
         for plan in &mut plans {
-            errors.extend(plan.commit(client).await);
+            errors.extend(plan.commit(client).await.into_iter().map(Failure::from));
         }
     }
 
