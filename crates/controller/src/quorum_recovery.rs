@@ -91,7 +91,8 @@ pub fn recover_image(
     RecoveredImage { image: update.into_parts().0, incomplete, without_replica, finishes_upgrade }
 }
 
-/// Leaves a partition to its surviving replicas. Returns whether one of them has all acknowledged records.
+/// Leaves a partition to its surviving replicas, of which it must have at least one. Returns whether one of them
+/// has all acknowledged records according to `image`, which can be stale.
 fn keep_survivors(
     image: &MetadataImage,
     partition: &mut record::Partition,
@@ -113,6 +114,7 @@ fn keep_survivors(
         partition.isr.clear();
         partition.elr.clear();
     } else if survivors == partition.replicas.len() {
+        // No replica is lost, so the recovery takes no record from this partition.
         return true;
     } else if !is_complete {
         // No survivor has a claim, so this election can lose records, which the caller reports. The last leader has

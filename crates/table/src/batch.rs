@@ -172,7 +172,7 @@ impl Batch {
     /// Adds a record.
     ///
     /// # Errors
-    /// No record causes one.
+    /// A file cannot be encoded. The content of a record never causes that.
     pub fn add(&mut self, record: &Record<'_>, schemas: &mut dyn Schemas) -> Result<()> {
         let mut backing = Backing::default();
         let decoded = self.decoder.decode(record, schemas, &mut backing);
@@ -314,7 +314,7 @@ impl Batch {
     /// Ends the files.
     ///
     /// # Errors
-    /// No record causes one.
+    /// A file cannot be encoded. The content of a record never causes that.
     ///
     /// # Panics
     /// If it has [`Self::widened_columns`].
@@ -327,6 +327,7 @@ impl Batch {
         }
 
         let mut keys = self.keys;
+        // A keyed table has no partitions, so the files have the rows in the order in which they were added.
         let mut outdated = keys.resolve();
         if keys.needs_scan() {
             // A truncation also removes the earlier rows of this batch.
@@ -340,6 +341,7 @@ impl Batch {
 
         let mut columns = self.decoder.columns;
         columns.key_shapes.clone_from(&keys.hasher.shapes);
+        // Deletions have no fields, so their columns never change, and they need only one file.
         let removal_file = self.deletions.into_files(None, namer)?.pop();
         Ok(Encoded {
             files,

@@ -88,10 +88,11 @@ impl State {
         });
     }
 
-    /// Becomes the state after a commit. Returns its pointer, and the files that must be stored before that is committed.
+    /// Applies `changes` to this state in memory. Returns the new pointer, and the files to store before committing it.
+    /// If this call or the commit fails, the caller must discard the state.
     ///
     /// # Errors
-    /// None for valid arguments.
+    /// The metadata cannot be encoded.
     pub fn commit(
         &mut self,
         changes: Changes,

@@ -99,6 +99,7 @@ pub(super) fn handle(
         TierChange::Catalog(new) if new.number == catalog::next_number(update.image()) => {
             update.push(Change::TierCatalog(new));
         }
+        // The number is outdated. The sender finds that its catalog is not in the image, and does not store it.
         TierChange::Catalog(_) => {}
         // The base exists and stays, so the image never loses its last catalog.
         TierChange::Forget(base) if update.image().catalog(base).is_some() => {

@@ -330,7 +330,11 @@ impl RemoteObjects {
 
     /// Replaces the first entry of `objects`, which is a list without a readable trailer, by what
     /// other objects tell about it, or else treats it as one object.
-    pub async fn recover(&self, pointer: &TierPointer, objects: &mut Objects) -> Result<(), Cause> {
+    pub async fn bypass_lost_list(
+        &self,
+        pointer: &TierPointer,
+        objects: &mut Objects,
+    ) -> Result<(), Cause> {
         let Some(list) = objects.first() else { return Ok(()) };
         if objects.recover(&self.survivors(pointer, list).await?) == Recovered::Nothing {
             objects.flatten();
@@ -343,7 +347,7 @@ impl RemoteObjects {
         let Some(list) = objects.first() else { return Ok(()) };
         match unless_damaged(self.trailer(pointer.tp(), list).await)? {
             Some(trailer) => objects.expand(&trailer),
-            None => self.recover(pointer, objects).await?,
+            None => self.bypass_lost_list(pointer, objects).await?,
         }
         Ok(())
     }

@@ -77,7 +77,8 @@ pub(crate) async fn objects(
                 Err(cause) if cause.kind == CauseKind::DamagedObject => {
                     faults.insert((object.generation, object.random), cause);
                     if object.is_list {
-                        remote.recover(pointer, &mut objects).await?
+                        // Continues with what other objects say about this list. The store does not change.
+                        remote.bypass_lost_list(pointer, &mut objects).await?
                     } else {
                         objects.skip()
                     }

@@ -44,7 +44,7 @@ impl Deletion {
     /// Encodes the delete file.
     ///
     /// # Errors
-    /// None for valid arguments.
+    /// The delete file cannot be encoded.
     pub fn encode(self, namer: &mut Namer, now_ms: i64) -> Result<DeletionOutcome> {
         let Self { data, uri, mut positions, earlier, earlier_positions } = self;
         positions.extend(&earlier_positions);
