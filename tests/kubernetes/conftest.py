@@ -49,6 +49,7 @@ def release(api, machine, folder):
         print(f"== {log.parent.name}", *log.read_text().splitlines()[-8:], sep="\n")
 
     machine.stops = True
+    machine.probes_pass = True
     release.kubectl("delete", "statefulsets,jobs,services,pods", "--all", "--force", "--wait=false")
     until("the end of all pods", lambda: not machine.pods)
     machine.fits = lambda _: True

@@ -2,11 +2,10 @@
 
 import itertools
 from contextlib import suppress
-from datetime import UTC, datetime
 from threading import Event
 
 from control_plane import ADDRESS, Api, run
-from pod import Pod
+from pod import Pod, now
 
 NAME = "machine"
 LABELS = {"topology.kubernetes.io/zone": "north"}
@@ -14,13 +13,17 @@ HOSTS_BYTES = 4000
 
 
 class Machine:
-    """`images` has the program of each image. A pod stays pending while `fits` is false for it, and outlives its deletion while `stops` is."""
+    """`images` has the program of each image. A pod stays pending while `fits` is false for it, and outlives its deletion while `stops` is.
+
+    No pod is ready while `probes_pass` is false.
+    """
 
     def __init__(self, folder, images):
         self.folder = folder
         self.images = images
         self.fits = lambda _: True
         self.stops = True
+        self.probes_pass = True
         self.stopped = Event()
         self.api = Api(folder)
         self.pods = {}
@@ -60,12 +63,17 @@ class Machine:
             self.report(self.pods[uid], manifest, path)
 
     def report(self, pod, manifest, path):
-        ready = pod.is_ready()
-        if pod.phase == manifest["status"]["phase"] and ready == is_ready(manifest):
+        ready = self.probes_pass and pod.is_ready()
+        status = manifest["status"]
+        containers = [{"name": "chronik", "state": pod.state}]
+        states = [container["state"] for container in status.get("containerStatuses", [])]
+        if pod.phase == status["phase"] and ready == is_ready(manifest) and states == [pod.state]:
             return
 
-        condition = {"type": "Ready", "status": str(ready), "lastTransitionTime": datetime.now(UTC).isoformat()}
-        status = {"phase": pod.phase, "podIP": pod.address, "podIPs": [{"ip": pod.address}], "conditions": [condition]}
+        if ready != is_ready(manifest):
+            pod.readiness_changed_at = now()
+        condition = {"type": "Ready", "status": str(ready), "lastTransitionTime": pod.readiness_changed_at}
+        status = {"phase": pod.phase, "podIP": pod.address, "podIPs": [{"ip": pod.address}], "conditions": [condition], "containerStatuses": containers}
         version = {"resourceVersion": manifest["metadata"]["resourceVersion"]}
         self.api.call("PATCH", f"{path}/status", {"metadata": version, "status": status})
 

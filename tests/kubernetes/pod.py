@@ -42,6 +42,8 @@ class Pod:
 
         self.remaining = [*self.spec.get("initContainers", []), *self.spec["containers"]]
         self.phase = "Pending"
+        self.state = {}
+        self.readiness_changed_at = now()
         self.process = None
         self.start_at = 0
         self.kill_at = None
@@ -61,9 +63,11 @@ class Pod:
                 self.phase = "Succeeded" if has_succeeded else "Failed"
             else:
                 self.start_at = time.monotonic() + RESTART_DELAY_S
+                self.state = {"waiting": {"reason": "CrashLoopBackOff"}}
 
         if not self.process and self.phase in ("Pending", "Running") and time.monotonic() >= self.start_at:
             self.start(self.remaining[0])
+            self.state = {"running": {"startedAt": now()}}
             self.phase = "Running" if len(self.remaining) == 1 else "Pending"
 
     def is_ready(self):
@@ -161,6 +165,10 @@ class Pod:
     def secret(self, name):
         data = self.api.get(f"{self.objects}/secrets/{name}").get("data", {})
         return {key: base64.b64decode(value).decode() for key, value in data.items()}
+
+
+def now():
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
 
 
 def expand(text, variables):

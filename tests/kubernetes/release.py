@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import tomllib
 from pathlib import Path
 
@@ -44,12 +45,16 @@ class Release:
         self.settle()
 
     def refusal(self, **values):
-        """The log of the job that has stopped an upgrade, which must have ended no pod."""
+        """Why the chart or its job has stopped an upgrade, which must have ended no pod."""
         before = self.ready()
-        with pytest.raises(ChildProcessError, match="pre-upgrade hooks failed"):
+        with pytest.raises(ChildProcessError, match="pre-upgrade hooks failed|execution error") as error:
             self.submit(**values)
         assert self.ready().items() >= before.items()
-        return self.log("drain")
+        return self.log("drain") if "hooks failed" in str(error.value) else str(error.value)
+
+    def follow(self, message, program):
+        """Runs the command of this program that a message recommends."""
+        run(*re.search(rf"{program} [^`\n]*", message)[0].split())
 
     def settle(self):
         def is_settled():

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from control_plane import run, until
 from load import in_use
-from release import PROGRAM
+from release import CHART, PROGRAM
 
 BALANCE = "auto.partition.rebalance.delay.ms=1000"
 LOGINS = "sasl.enabled.mechanisms=SCRAM-SHA-512\nbootstrap.scram.credentials=SCRAM-SHA-512=[name=admin,password=change-me]"
@@ -26,6 +26,12 @@ def test_one_node_grows_to_three_which_survive_a_restart_of_all(release):
     assert [len(nodes) for nodes in replicas(release, "orders")] == [3, 3]
     assert len(json.loads(release.chronik("cluster", "voters", "-f", "json"))) == 3
 
+    # The rollback would remove controllers. Its message has the command after which Helm upgrades again.
+    with pytest.raises(ChildProcessError):
+        release.helm("rollback", "kafka", "1")
+    release.follow(release.log("rollback"), "kubectl")
+    release.helm("upgrade", "kafka", CHART, "--reuse-values")
+
     release.restart(1, 2, 3)
     assert "kept" in release.chronik("consume", "first", "--all")
 
@@ -40,7 +46,7 @@ def test_a_fourth_node_gets_replicas_and_a_rollback_drains_it(release):
 
         release.helm("rollback", "kafka", "1")
         release.settle()
-        assert "orders" in release.log("drain")
+        assert "orders" in release.log("rollback")
     assert all(sorted(nodes) == [1, 2, 3] for nodes in replicas(release, "orders"))
 
 

@@ -23,9 +23,6 @@ def test_a_rotation_takes_two_complete_steps(release):
             release.upgrade(clusterSecret=secret)
             assert not before.items() & release.ready().items()
 
-        with pytest.raises(ChildProcessError):
-            release.helm("rollback", "kafka", "1")
-        assert "NEW,OLD" in release.log("drain")
         release.restart(1)
     assert release.secret() == NEW
 
@@ -39,8 +36,8 @@ def test_rendering_without_the_cluster_keeps_the_secret(release, mode, first):
     synchronize(f"replicaCount=1,clusterSecret={first}")
     secret = release.secret()
 
-    synchronize("replicaCount=1,podLabels.team=a")
-    until("the job has ended", lambda: "All pods" in release.log("repair"))
+    synchronize("replicaCount=1,podLabels.team=a,jobs.podLabels.team=a")
+    until("the job has ended", lambda: "already has" in release.log("secret"))
     assert release.secret() == secret
 
 
@@ -53,3 +50,24 @@ def test_an_existing_secret_must_match_the_running_nodes(release):
 
     with in_use(release):
         release.upgrade(existingSecret="own", existingSecretKey="same")
+
+
+def test_an_existing_secret_is_neither_swapped_nor_dropped(release):
+    old = "o" * 32
+    for name, secret in {"old": old, "both": f"{NEW},{old}", "new": NEW}.items():
+        release.kubectl("create", "secret", "generic", name, f"--from-literal=secret={secret}")
+    release.upgrade(replicaCount=1, existingSecret="old")
+
+    assert "NEW,OLD" in release.refusal(replicaCount=1, existingSecret="new")
+    assert "existingSecret" in release.refusal(replicaCount=1)
+
+    for name in ("both", "new"):
+        release.upgrade(replicaCount=1, existingSecret=name)
+
+
+def test_manifests_with_an_existing_secret_can_be_replaced(release):
+    release.kubectl("create", "secret", "generic", "own", f"--from-literal=secret={NEW}")
+    for verb in ("create", "replace"):
+        manifests = release.helm("template", "kafka", CHART, "--no-hooks", f"--set=replicaCount=1,existingSecret=own,podLabels.verb={verb}")
+        release.kubectl(verb, "--filename=-", input=manifests)
+        release.settle()

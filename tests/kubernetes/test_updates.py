@@ -26,6 +26,7 @@ def test_a_pending_pod_stops_an_upgrade_but_not_its_repair(release, machine):
         load.progresses()
 
         assert "repair=false" in release.submit(resources=smaller, repair=True)
+        release.kubectl("delete", "pod", "kafka-1", "--wait=false")
         until("pod 1 is ready", lambda: 1 in release.ready())
         assert release.ready().items() >= others.items()
 
@@ -42,7 +43,7 @@ def test_corrected_first_values_make_all_pods_ready(release, mistake):
 
 
 def test_a_rollback_ends_only_the_pod_that_a_mistake_has_stopped(release):
-    release.upgrade()
+    release.upgrade(jobs={"waitSeconds": 1})
 
     with in_use(release):
         release.submit(properties="num.partitions=many")
@@ -71,9 +72,10 @@ def test_an_earlier_chart_upgrades_and_does_not_lose_its_registry(release, machi
     machine.images[f"{REPOSITORY}:{commit}"] = earlier if earlier.exists() else PROGRAM
     release.upgrade(chart=tmp_path, image=f"{REPOSITORY}:{commit}", storage={"size": "1Gi"})
     secret = release.secret()
+    release.kubectl("create", "rolebinding", "editor", "--clusterrole=edit", "--user=editor")
 
     with in_use(release):
-        upgrade = ["upgrade", "kafka", CHART, reuse, "--set", f"image.tag={VERSION}"]
+        upgrade = ["upgrade", "kafka", CHART, reuse, "--kube-as-user=editor", "--set", f"image.tag={VERSION}"]
         with pytest.raises(ChildProcessError, match=f"image.repository={REPOSITORY}"):
             release.helm(*upgrade)
 
@@ -113,13 +115,32 @@ def test_a_larger_volume_needs_no_restart(release):
     assert release.ready() == pods
 
 
-def test_a_user_who_cannot_create_roles_can_do_without_jobs(release):
+def test_the_role_edit_and_the_pull_secret_of_the_default_account_are_enough(release, machine):
     release.kubectl("create", "rolebinding", "editor", "--clusterrole=edit", "--user=editor")
-    for count in (1, 2):
-        release.upgrade("--kube-as-user=editor", replicaCount=count, jobs={"enabled": False})
+    release.kubectl("patch", "serviceaccount", "default", '--patch={"imagePullSecrets": [{"name": "registry"}]}')
+    machine.fits = lambda pod: "imagePullSecrets" in pod["spec"]
+    editor = "--kube-as-user=editor"
 
-    with pytest.raises(ChildProcessError, match="jobs.enabled"):
-        release.submit(replicaCount=1, jobs={"enabled": False})
+    release.submit(editor, replicaCount=4, properties="num.partitions=many")
+    release.upgrade(editor, replicaCount=4)
+    with in_use(release):
+        release.upgrade(editor)
+    release.helm("uninstall", "kafka", editor)
+
+
+def test_first_values_that_no_upgrade_corrects_have_a_remedy(release, machine):
+    machine.fits = lambda pod: "job-name" in pod["metadata"]["labels"]
+    release.submit(persistence={"storageClass": "gp33"})
+    until("the pods exist", lambda: release.api.has(f"{release.objects}/pods/kafka-3"))
+
+    assert "helm uninstall" in release.refusal(replicaCount=1, persistence={"storageClass": "gp33"})
+    reason = release.refusal(persistence={"storageClass": "gp3"})
+    release.follow(reason, "helm uninstall")
+    release.follow(reason, "kubectl")
+
+    machine.fits = lambda _: True
+    release.upgrade(replicaCount=1, persistence={"storageClass": "gp3"})
+    assert release.kubectl("get", "pvc", "--output=jsonpath={..storageClassName}") == "gp3"
 
 
 def test_the_hooks_pass_before_an_installation_as_argo_cd_runs_them(release):

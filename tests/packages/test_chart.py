@@ -11,6 +11,7 @@ import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "packaging/helm/chronik"
+SECRET = "s" * 32
 DEFAULTS = yaml.safe_load((CHART / "values.yaml").read_text())
 
 
@@ -54,7 +55,7 @@ def test_a_value_has_its_effect(values, expected):
     ("setup: {topics: [{name: a, partitons: 1}]}", "partitons"),
     ("setup: {acls: [{user: a, operations: [read]}]}", "resource"),
     ("{clusterSecret: a, existingSecret: b}", "either"),
-    ("jobs: {enabled: false}", "existingSecret"),
+    (f"clusterSecret: short,{SECRET}", "32 characters"),
 ])
 def test_a_mistake_is_refused(values, reason):
     with pytest.raises(ValueError, match=reason):
@@ -75,12 +76,19 @@ def test_a_tag_does_not_drop_the_registry_of_a_file():
 def test_all_jobs_get_their_settings():
     manifests = render("jobs: {annotations: {a: b}, podAnnotations: {c: d}, podLabels: {e: f}, resources: {limits: {cpu: 2}}}")
     jobs = [manifest for manifest in manifests if manifest["kind"] == "Job"]
-    assert len(jobs) == 3
+    assert len(jobs) == 5
     for job in jobs:
         pod = job["spec"]["template"]
         assert job["metadata"]["annotations"]["a"] == "b"
         assert pod["metadata"] == {"annotations": {"c": "d"}, "labels": {"e": "f"}}
         assert pod["spec"]["containers"][0]["resources"]["limits"] == {"cpu": 2, "memory": "1Gi"}
+
+
+@pytest.mark.parametrize("values", ["existingSecret: own", f"clusterSecret: {SECRET}"])
+def test_with_a_secret_nothing_needs_rights_or_an_account(values):
+    manifests = render(values)
+    assert not {manifest["kind"] for manifest in manifests} & {"Role", "RoleBinding", "ServiceAccount"}
+    assert set(re.findall(r'"serviceAccountName": "(.*?)"', json.dumps(manifests))) == {"default"}
 
 
 def test_another_name_reaches_all_objects():

@@ -6,8 +6,8 @@ replicaCount: 3
 # Set it in a subchart. It cannot change after the installation.
 fullnameOverride: ""
 
-# An upgrade is refused if it would end a pod while another is down. With true, it replaces only the pods that are not
-# ready. Set it back to false when they are, so that the others get the values too.
+# An upgrade is refused if it would end a pod while another is down. With true, it ends no pod, and you delete those
+# that are not ready. Set it back to false when they are, so that the others get the values too.
 repair: false
 
 # The image of packaging/Dockerfile; also as one text, such as registry.example/chronik:0.12.0.
@@ -60,10 +60,8 @@ resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 2Gi }
 
-# The jobs that check an upgrade, drain and remove a node, and replace pods that a mistake has stopped.
+# The jobs that check an upgrade, drain and remove a node, and create the secret if the chart is rendered without the cluster.
 jobs:
-  # They need Roles in the namespace, and a connection to the API of Kubernetes.
-  enabled: true
   # How long an upgrade waits for a pod that is down before it is refused.
   waitSeconds: 120
   resources:

@@ -1,99 +1,91 @@
-# shellcheck shell=bash disable=SC2154
-# Runs before an upgrade or rollback: checks that it is safe, and drains the node that it ends. After a failure, Helm changes nothing.
+# shellcheck shell=bash
+# Runs before an upgrade or rollback: waits for the pods, and drains the node that leaves. After a failure, Helm changes nothing.
+
+# Between two pods of a rollout, all nodes are ready until the next probe. This is the time of two probes.
+QUIET_SECONDS=10
 
 # Kubernetes replaces the pods from the highest number down and waits for each, but ignores those with lower numbers.
-# So a pod that is down is a danger exactly if a ready one follows it. The others are replaced first, which undoes a bad upgrade.
-find_blocking_pods() {
+# So a pod that is down blocks an upgrade if a ready one follows it. The others are replaced first, which undoes a bad upgrade.
+look_at_pods() {
   local node
-  local down=
+  down=()
   blocking=
   for ((node = 1; node <= staying; node++)); do
-    if is_ready $node; then blocking=$down; else down+=" $NAME-$node"; fi
+    if is_ready $node; then blocking=${down[*]/#/$NAME-}; else down+=("$node"); fi
   done
 }
 
+# During a rollout, the last pod can become ready at any moment, and Kubernetes then ends the next one.
+# So the rollout must have ended, or have stood still for the whole wait.
 wait_for_pods() {
-  local deadline=$((SECONDS + WAIT_SECONDS))
-  while find_blocking_pods && [[ $blocking ]]; do
-    ((SECONDS < deadline)) || fail "Not ready:$blocking. The upgrade would end another pod, which can stop writes, so it was not applied." \
-      "Repeat it when all pods are ready. If the new values are the repair, add --set repair=true: that replaces only pods that are not ready."
-    sleep 2
-  done
-}
+  local lowest_down=$((staying + 1))
+  local progress_at=$SECONDS
+  local down_at=$SECONDS
+  while true; do
+    look_at_pods
+    [[ $blocking ]] || $MAY_BE_ROLLING || return 0
+    ((${#down[@]} < staying)) || return 0
 
-# As chronik.digests in templates/_secret.tpl.
-digests() { # SECRET,…
-  local secret secrets
-  IFS=, read -ra secrets <<<"$1"
-  for secret in "${secrets[@]}"; do
-    read -r secret <<<"$secret"
-    printf '%.16s\n' "$(printf %s "$secret" | sha256sum)"
-  done | paste -sd ' '
-}
-
-# A new pod can join only if it has a secret in common with each running one.
-check_secret() {
-  local wanted=$SECRET_DIGESTS
-  local node running digest
-  if [[ $EXISTING_SECRET_PLACE ]]; then
-    [[ ${EXISTING_SECRET-} ]] || fail "There is no $EXISTING_SECRET_PLACE. Create it, or correct existingSecret."
-    wanted=$(digests "$EXISTING_SECRET")
-  fi
-  [[ $wanted ]] || return 0
-
-  for ((node = 1; node <= staying; node++)); do
-    is_ready $node || continue
-    running=$(field checksum/cluster-secret)
-    if [[ -z $running && ${CHART_SECRET-} && $object == *"\"name\":\"$NAME-cluster\""* ]]; then
-      # Of NEW,OLD, a pod is sure to have only OLD: it can be older than the last change of the Secret.
-      running=$(digests "${CHART_SECRET##*,}")
+    if ((${#down[@]} == 0)); then
+      ((SECONDS - down_at < QUIET_SECONDS)) || return 0
+    else
+      down_at=$SECONDS
+      if ((down[0] < lowest_down)); then
+        lowest_down=${down[0]}
+        progress_at=$SECONDS
+      fi
+      ((SECONDS - progress_at < WAIT_SECONDS)) || return 0
     fi
-    [[ $running ]] || { echo "The secret of $NAME-$node is not known to the chart, and was not compared."; continue; }
-
-    for digest in $running; do
-      [[ $wanted != *"$digest"* ]] || continue 2
-    done
-    fail "$NAME-$node does not have the new secret and would lock the new pods out, so the upgrade was not applied." \
-      "Set the secret to NEW,OLD first, and to NEW when all pods have been replaced."
+    sleep 1
   done
+}
+
+check_pods() {
+  $ENDS_PODS || return 0
+  wait_for_pods
+
+  # A refused rollback would stay pending in Helm, and block all upgrades.
+  if [[ $blocking ]] && ! $IS_ROLLBACK; then
+    fail "Not ready: $blocking. The upgrade would end another pod, which can stop writes, so it was not applied." \
+      "Repeat it when all pods are ready. If the new values are the repair, add --set repair=true, and then run: kubectl delete pod -n $NAMESPACE $blocking"
+  fi
+}
+
+is_shrinking() {
+  if [[ $REPLICAS_BEFORE ]]; then
+    ((REPLICAS < REPLICAS_BEFORE))
+  else
+    has_name "$leaving" || is_known_member "$leaving"
+  fi
 }
 
 drain() {
-  local leaving=$((REPLICAS + 1))
   local node
   connect
   # Pods that never joined, as after a growth that found no machines, can go all at once.
-  for ((node = leaving + 1; node <= before; node++)); do
+  for ((node = leaving + 1; node <= ${REPLICAS_BEFORE:-leaving + 1}; node++)); do
     ! is_member $node || fail "Lower replicaCount by one node at a time: node $node is still in the cluster."
   done
-  is_member $leaving || return 0
+  is_member "$leaving" || return 0
 
-  chronik cluster drain $leaving --dry-run
-  chronik cluster drain $leaving --wait --yes
-
-  # The volume outlives the pod, so its mark tells remove.sh about the node, also in a later upgrade.
-  request PATCH "persistentvolumeclaims/data-$NAME-$leaving" '{"metadata":{"annotations":{"chronik/drained":"true"}}}' ||
-    fail "Node $leaving has no volume claim. Delete its pod, which creates one, and repeat the upgrade."
+  chronik cluster drain "$leaving" --dry-run
+  chronik cluster drain "$leaving" --wait --yes
 }
 
-# The number is read here, because a rollback repeats a job that was rendered long ago, and Argo CD renders without the cluster.
-if request GET "statefulsets/$NAME"; then
-  before=$(field replicas)
-else
-  # Argo CD runs this job before an installation too. Pods also outlive their StatefulSet while volumes are enlarged.
-  before=$((REPLICAS + 1))
-  while request GET "pods/$NAME-$((before + 1))"; do before=$((before + 1)); done
-  while ((before > 0)) && ! request GET "pods/$NAME-$before"; do before=$((before - 1)); done
-  ((before > 0)) || exit 0
-fi
+leaving=$((REPLICAS + 1))
+before=${REPLICAS_BEFORE:-$REPLICAS}
 staying=$((before < REPLICAS ? before : REPLICAS))
 
-((REPLICAS >= before || REPLICAS >= 3)) || fail "Nodes 1 to 3 are controllers, and cannot be removed."
-check_secret
-$REPAIR || wait_for_pods
+if is_shrinking; then
+  if $IS_ROLLBACK; then
+    echo "If this job fails, Helm refuses upgrades until you run: kubectl delete secret -n $NAMESPACE -l owner=helm,name=$RELEASE,status=pending-rollback"
+  fi
+  is_cluster_up || echo "No node is ready. $START_OVER"
+  ((REPLICAS >= 3)) || fail "Nodes 1 to 3 are controllers, and cannot be removed."
 
-if ((REPLICAS < before)); then
+  check_pods
   drain
-  # A drain can take hours.
-  $REPAIR || wait_for_pods
 fi
+
+# Also after a drain, which can take hours.
+check_pods

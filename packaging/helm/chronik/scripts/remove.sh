@@ -6,14 +6,23 @@ give_up() {
     "Upgrade with replicaCount=$leaving, and lower the number again when all pods are ready."
 }
 
+# A failed rollback would stay pending in Helm, and block all upgrades. The cluster itself reports a node that is left over.
+if $IS_ROLLBACK; then trap 'exit 0' EXIT; fi
+
 leaving=$((REPLICAS + 1))
-claim=persistentvolumeclaims/data-$NAME-$leaving
-if ! request GET "$claim" || [[ -z $(field chronik/drained) ]]; then exit 0; fi
+((REPLICAS >= 3)) || exit 0
+((${REPLICAS_BEFORE:-0} > REPLICAS)) || is_known_member $leaving || exit 0
+connect
+
+if [[ $REPLICAS_BEFORE ]] && ((REPLICAS_BEFORE <= REPLICAS)); then
+  # An interrupted upgrade has left the node behind. This upgrade did not drain it, and does not depend on it.
+  chronik cluster remove $leaving --yes || true
+  exit 0
+fi
 
 echo "Waiting for the end of $NAME-$leaving."
-while request GET "pods/$NAME-$leaving"; do sleep 2; done
+while has_name $leaving; do sleep 2; done
 
-connect
 attempts=0
 # A topic from after the drain can have replicas on the node. Their move is refused while an update has stopped the node that must take them.
 while is_member $leaving; do
@@ -22,5 +31,4 @@ while is_member $leaving; do
   sleep 5
 done
 
-request PATCH "$claim" '{"metadata":{"annotations":{"chronik/drained":null}}}' || true
 echo "The volume data-$NAME-$leaving remains."

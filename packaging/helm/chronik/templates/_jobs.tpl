@@ -1,6 +1,6 @@
 {{- /* The value `jobs`. Its defaults are here too, because `--reuse-values` takes those of the earlier chart. */}}
 {{- define "chronik.jobs" -}}
-{{- $jobs := dict "enabled" true "waitSeconds" 120 "annotations" dict "podAnnotations" dict "podLabels" dict }}
+{{- $jobs := dict "waitSeconds" 120 "annotations" dict "podAnnotations" dict "podLabels" dict }}
 {{- $_ := set $jobs "resources" (dict "requests" (dict "cpu" "50m" "memory" "64Mi") "limits" (dict "cpu" "500m" "memory" "1Gi")) }}
 {{- range $key, $value := .Values.jobs }}
 {{- if not (kindIs "invalid" $value) }}{{ $_ := set $jobs $key $value }}{{ end }}
@@ -12,17 +12,17 @@
 {{- define "chronik.jobPod" -}}
 {{- $script := .script }}
 {{- $account := .account }}
+{{- $variables := .variables }}
 {{- with .root }}
 {{- $jobs := include "chronik.jobs" . | fromJson }}
 {{- $name := include "chronik.name" . }}
-{{- $secret := include "chronik.secretReference" . | fromJson }}
-{{- $files := and (eq $account "hooks") .Values.filesSecret -}}
+{{- $files := and (not $account) .Values.filesSecret -}}
 metadata:
   labels: {{ toJson $jobs.podLabels }}
   annotations: {{ toJson $jobs.podAnnotations }}
 spec:
   {{- include "chronik.pod" . | nindent 2 }}
-  serviceAccountName: {{ $name }}-{{ $account }}
+  serviceAccountName: {{ $account | default "default" }}
   restartPolicy: Never
   # The shell is the first process, and so ignores SIGTERM. The job of an earlier revision must not act during the next one.
   terminationGracePeriodSeconds: 1
@@ -38,15 +38,9 @@ spec:
         - { name: DOMAIN, value: {{ include "chronik.domain" . }} }
         - { name: REPLICAS, value: "{{ .Values.replicaCount }}" }
         - { name: ADMIN_PROPERTIES, value: {{ .Values.adminProperties | default "" | quote }} }
-        - { name: EXISTING_SECRET_PLACE, value: "{{ if .Values.existingSecret }}Secret {{ $secret.name }} with the key {{ $secret.key }}{{ end }}" }
-        {{- if eq $script "drain" }}
-        - { name: REPAIR, value: "{{ .Values.repair | default false }}" }
-        - { name: WAIT_SECONDS, value: "{{ int $jobs.waitSeconds }}" }
-        - { name: SECRET_DIGESTS, value: "{{ include "chronik.digests" (include "chronik.secret" .) }}" }
-        - { name: CHART_SECRET, valueFrom: { secretKeyRef: { name: {{ $name }}-cluster, key: secret, optional: true } } }
-        {{- if .Values.existingSecret }}
-        - { name: EXISTING_SECRET, valueFrom: { secretKeyRef: {{ set $secret "optional" true | toJson }} } }
-        {{- end }}
+        - { name: RELEASE, value: {{ quote .Release.Name }} }
+        {{- range $key, $value := $variables }}
+        - { name: {{ $key }}, value: {{ quote $value }} }
         {{- end }}
       command:
         - bash
@@ -56,13 +50,17 @@ spec:
           {{- .Files.Get (printf "scripts/%s.sh" $script) | trim | nindent 10 }}
       volumeMounts:
         - { name: work, mountPath: /work }
+        {{- if $account }}
         - { name: access, mountPath: /access }
+        {{- end }}
         {{- if $files }}
         - { name: files, mountPath: /etc/chronik/files }
         {{- end }}
   volumes:
     - { name: work, emptyDir: {} }
+    {{- if $account }}
     - {{- include "chronik.accessVolume" . | nindent 6 }}
+    {{- end }}
     {{- with $files }}
     # Optional, because a parent chart or Argo CD can create this Secret after the hook.
     - { name: files, secret: { secretName: {{ . }}, optional: true } }

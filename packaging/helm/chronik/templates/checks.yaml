@@ -1,6 +1,7 @@
 {{- /* Refuses values that the schema cannot judge. It renders no object. */}}
 {{- $name := include "chronik.name" . }}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $state := include "chronik.running" . | fromJson }}
+{{- $running := $state.nodes }}
 
 {{- if not (and .Values.replicaCount .Values.protocol) }}
 {{- fail "replicaCount or protocol is empty; to keep the values of an earlier chart, use --reset-then-reuse-values" }}
@@ -10,13 +11,50 @@
 {{- fail "set either clusterSecret or existingSecret" }}
 {{- end }}
 
-{{- if not (include "chronik.jobs" . | fromJson).enabled }}
-{{- if not (or .Values.existingSecret (include "chronik.secret" .)) }}
-{{- fail "with jobs.enabled=false, nothing can create the secret of the nodes here; set existingSecret or clusterSecret" }}
+{{- range .Values.clusterSecret | default "" | splitList "," }}
+{{- if and (trim .) (lt (trim . | len) 32) }}
+{{- fail "each secret in clusterSecret needs at least 32 characters; make one with `openssl rand -hex 32`" }}
 {{- end }}
-{{- if gt (dig "spec" "replicas" 0 $running | int) (int .Values.replicaCount) }}
-{{- fail "a lower replicaCount needs jobs.enabled=true, because a job drains the node" }}
 {{- end }}
+
+{{- /* A new pod can join only if it has a secret in common with each running one. */}}
+{{- $reference := include "chronik.secretReference" . | fromJson }}
+{{- $secret := .Values.clusterSecret | default (include "chronik.storedSecret" (dict "namespace" .Release.Namespace "reference" $reference)) }}
+{{- range $pod := $state.readyPods }}
+  {{- if not $secret }}
+    {{- fail (printf "there is no Secret %s with the key %s, and the running nodes would reject a new secret; set existingSecret or clusterSecret to the one that they use" $reference.name $reference.key) }}
+  {{- end }}
+
+  {{- $digests := dig "metadata" "annotations" "checksum/cluster-secret" "" $pod }}
+  {{- range $pod.spec.containers }}
+    {{- range .env }}
+      {{- if and (not $digests) (eq .name "KAFKA_CLUSTER_SECRET") (.valueFrom).secretKeyRef }}
+        {{- $stored := include "chronik.storedSecret" (dict "namespace" $.Release.Namespace "reference" .valueFrom.secretKeyRef) }}
+        {{- /* If the chart's Secret has NEW,OLD, a pod without a checksum is older than NEW. */}}
+        {{- if eq .valueFrom.secretKeyRef.name (print $name "-cluster") }}{{ $stored = splitList "," $stored | last }}{{ end }}
+        {{- $digests = include "chronik.digests" $stored }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+
+  {{- if and $digests (not (regexMatch (replace " " "|" $digests) (include "chronik.digests" $secret))) }}
+    {{- fail (printf "%s does not have the new secret and would lock the new pods out; set the secret to NEW,OLD first, and to NEW when all pods have been replaced" $pod.metadata.name) }}
+  {{- end }}
+{{- end }}
+
+{{- /* Claims keep their class and size, also when restart.yaml replaces the StatefulSet. In other upgrades, Kubernetes refuses the change. */}}
+{{- $claim := (first (include (print .Template.BasePath "/nodes.yaml") . | fromYaml).spec.volumeClaimTemplates).spec }}
+{{- if and $running (not $state.hasServed) }}
+  {{- $before := (first $running.spec.volumeClaimTemplates).spec }}
+  {{- if ne (toJson $claim.storageClassName) (toJson $before.storageClassName) }}
+    {{- fail (printf "the storage class cannot change from %s. %s" ($before.storageClassName | default "the default") (include "chronik.startOver" .)) }}
+  {{- end }}
+
+  {{- /* Kubernetes stores other sizes in another spelling, such as 1024Gi as 1Ti. */}}
+  {{- $size := toString $claim.resources.requests.storage }}
+  {{- if and (regexMatch "^[1-9][0-9]{0,2}[MGT]i$" $size) (ne $size $before.resources.requests.storage) }}
+    {{- fail (printf "an upgrade cannot change the size of the volumes from %s; see \"Larger volumes\" in docs/kubernetes.md. %s" $before.resources.requests.storage (include "chronik.startOver" .)) }}
+  {{- end }}
 {{- end }}
 
 {{- /* `--set image.tag=…` replaces an image that is one text, and its repository with it. */}}
