@@ -16,6 +16,7 @@ SIZE = "12G"
 THROTTLE = Path("/sys/fs/cgroup/blkio")
 SECTOR_BYTES = 512
 PROBES = 500
+LINUX_READ_AHEAD_KB = 128
 
 
 @dataclass(frozen=True)
@@ -92,6 +93,8 @@ def mounted() -> Iterator[Mounted]:
         volume.behave_like(Disk())
         # A cloud volume has no volatile cache, so a sync sends no flush to it.
         override(stack, volume.device / "queue/write_cache", "write through")
+        # A loop device can read megabytes ahead. Each index file that Kafka maps would then put that many zeros into its limited page cache.
+        override(stack, volume.device / "queue/read_ahead_kb", LINUX_READ_AHEAD_KB)
 
         command(["mkfs.xfs", "-q", "-K", device])
         mount(stack, volume.directory, str(device))
