@@ -39,10 +39,10 @@ class MeasuredCluster(Cluster):
         """The ID of the only active controller."""
         return self.nodes.index(self.active_controller()) + 1
 
-    def await_in_sync(self, every_s=0.1):
+    def await_in_sync(self, every_s=0.1, timeout_s=SETTLE_DEADLINE_S):
         """Waits until all replicas are in sync."""
-        deadline = time.monotonic() + SETTLE_DEADLINE_S
+        deadline = time.monotonic() + timeout_s
         while self.metric("chronik_under_replicated_partitions "):
             if time.monotonic() > deadline:
-                sys.exit(f"replicas are not in sync after {SETTLE_DEADLINE_S} s; see {self.dir}")
+                sys.exit(f"replicas are not in sync after {timeout_s} s; see {self.dir}")
             time.sleep(every_s)

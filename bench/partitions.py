@@ -23,6 +23,7 @@ from cluster import MeasuredCluster
 PARTITIONS_PER_REQUEST = 5_000
 # The failover is complete when these topics have accepted records; half of them had none.
 SAMPLED_TOPICS = 10
+IN_SYNC_TIMEOUT_S = 300
 
 
 def create(cluster: MeasuredCluster, partitions: int, per_topic: int) -> list[str]:
@@ -65,7 +66,7 @@ def fail_over(table: rig.Table, cluster: MeasuredCluster, sample: list[str], is_
     table.add(f"failover, {what}", "s", time.monotonic() - begin)
     begin = time.monotonic()
     node.start()
-    cluster.await_in_sync(every_s=1)
+    cluster.await_in_sync(every_s=1, timeout_s=IN_SYNC_TIMEOUT_S)
     table.add("restart until all replicas are in sync", "s", time.monotonic() - begin)
 
 
@@ -95,7 +96,7 @@ def measure(table: rig.Table, cluster: MeasuredCluster, options: argparse.Namesp
     cluster.kill()
     begin = time.monotonic()
     cluster.start()
-    cluster.await_in_sync(every_s=1)
+    cluster.await_in_sync(every_s=1, timeout_s=IN_SYNC_TIMEOUT_S)
     table.add("all nodes killed: restart until in sync", "s", time.monotonic() - begin)
     if write(cluster.nodes[0], written) < 1:
         sys.exit("a partition has lost its acknowledged record")
