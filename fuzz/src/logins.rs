@@ -53,6 +53,7 @@ static USERS: LazyLock<Users> = LazyLock::new(|| {
             issuer: None,
             audiences: Some(BTreeSet::new()),
             subject_claim: "sub".to_owned(),
+            groups_claim: Some("realm_access.roles".to_owned()),
             clock_skew: Duration::ZERO,
         },
     }
@@ -83,8 +84,8 @@ fn http_login(header: &[u8]) {
     let user = match HttpCredentials::parse(header) {
         Ok(HttpCredentials::Password(given)) => given.is_of(&USERS.plain).then_some(given.user),
         Ok(HttpCredentials::Token(token)) => {
-            let principal = USERS.tokens().and_then(|verifier| verifier.user_of(&token).ok());
-            principal.map(|principal| principal.name().to_owned())
+            let login = USERS.tokens().and_then(|verifier| verifier.log_in(&token).ok());
+            login.map(|login| login.principal.name().to_owned())
         }
         Err(_) => None,
     };

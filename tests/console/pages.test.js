@@ -616,6 +616,7 @@ test("users log in, manage access, and log out", async () => {
     await login.click();
     await page.getByRole("heading", { name: "Topics" }).waitFor({ timeout: WAIT_MS });
     await manageRights(page);
+    await manageRoles(page);
     await manageUsers(page);
     await manageQuotas(page);
     await page.getByRole("button", { name: USER.name, exact: true }).click();
@@ -661,6 +662,27 @@ async function manageRights(page) {
   await complete(page, { fields: {}, command: /^chronik acl revoke 'User:<b>eve/, action: "Remove" });
   await page.getByText("Removed an entry").waitFor({ timeout: WAIT_MS });
   await page.getByText("2 entries").waitFor({ timeout: WAIT_MS });
+}
+
+/** @param {import("playwright-core").Page} page */
+async function manageRoles(page) {
+  await page.getByRole("link", { name: "Roles" }).click();
+  await page.getByRole("button", { name: "Create role" }).click();
+  const fields = { Name: "payments", Members: `ann\nGroup:${HOSTILE}` };
+  await complete(page, { fields, command: /^chronik role create payments ann 'Group:<b>eve<\/b>'/, action: "Create" });
+  await page.getByTitle(`Group:${HOSTILE}, User:ann`).waitFor({ timeout: WAIT_MS });
+  await checkForms(page, "roles");
+
+  const role = page.getByRole("button", { name: "Change payments" });
+  await role.click();
+  const command = /^chronik role add payments bob.* && chronik role remove payments 'Group:/;
+  await complete(page, { fields: { Members: "User:ann\nbob" }, command, action: "Save" });
+  await page.getByTitle("User:ann, User:bob").waitFor({ timeout: WAIT_MS });
+
+  await role.click();
+  await page.getByRole("button", { name: "Delete this role" }).click();
+  await complete(page, { fields: { "Type the name": "payments" }, command: /^chronik role delete payments/, action: "Delete role" });
+  await page.getByText("No role exists").waitFor({ timeout: WAIT_MS });
 }
 
 /** @param {import("playwright-core").Page} page */

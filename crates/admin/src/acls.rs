@@ -2,22 +2,31 @@
 
 mod decision;
 mod names;
+pub mod review;
 pub mod warnings;
 
 pub use decision::{Decision, Question, explain};
 pub(crate) use decision::{broker_settings, explain_with, is_open};
-pub use names::{Resource, operation_name, parse_host, parse_operation, parse_principal};
+pub use names::{
+    Resource, operation_name, parse_host, parse_operation, parse_principal, parse_stored_principal,
+};
 
 use chronik_client::{Client, Rejection, Results};
 use chronik_protocol::messages::{
     AclCreation, CreateAclsRequest, DeleteAclsFilter, DeleteAclsRequest, DescribeAclsRequest,
 };
-use chronik_security::acl::{Acl, Host, Operation, PatternType, Permission, ResourceType};
+use chronik_security::acl::{
+    Acl, Host, Operation, PatternType, Permission, ResourceType, is_group_or_role,
+};
 use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Result, versions};
+use crate::{
+    Result,
+    roles::{self, Support},
+    versions,
+};
 
 /// Kafka's number for every value of a type.
 const ANY: i8 = 1;
@@ -27,7 +36,7 @@ const ANY: i8 = 1;
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "AclEntry"))]
 #[schema(as = AclEntry)]
 pub struct Entry {
-    /// The user, such as `User:ann`; `User:*` is every user.
+    /// The user, group or role, such as `User:ann`; `User:*` is every user.
     pub principal: String,
     /// `allow` or `deny`.
     pub permission: String,
@@ -68,7 +77,7 @@ impl Entry {
 /// Entries that differ only in their operation.
 #[derive(Clone, Debug)]
 pub struct Grant {
-    /// The user, as [`parse_principal`] returns it.
+    /// The user, group or role, as [`parse_principal`] returns it.
     pub principal: String,
     /// The operations.
     pub operations: Vec<Operation>,
@@ -136,11 +145,30 @@ pub async fn read(client: &Client) -> Result<Vec<Acl>> {
     Ok(acls)
 }
 
+/// Checks that the cluster is not known to ignore the principals of these entries.
+///
+/// # Errors
+/// An entry is for a group or role, and the cluster needs an upgrade for that.
+pub async fn check_principals(client: &Client, acls: &[Acl]) -> Result<()> {
+    if !acls.iter().any(|acl| is_group_or_role(&acl.principal)) {
+        return Ok(());
+    }
+
+    // A node of an earlier release would store a denial, and deny nothing.
+    let broker = client.any().await?;
+    match Support::of(&broker).await? {
+        Support::AfterUpgrade => Err(roles::unsupported()),
+        Support::Enabled | Support::Foreign => Ok(()),
+    }
+}
+
 /// Adds entries.
 ///
 /// # Errors
 /// See [`chronik_client::Error`]. The results can contain further errors.
 pub async fn add(client: &Client, mut acls: Vec<Acl>) -> Result<Results<Acl, ()>> {
+    check_principals(client, &acls).await?;
+
     let broker = client.any().await?;
     let is_chronik = versions::is_chronik(&broker).await?;
     for acl in &mut acls {

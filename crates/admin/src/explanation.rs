@@ -146,6 +146,17 @@ fn rejected(about: &str, rejection: &Rejection) -> Explanation {
         ErrorCode::ResourceNotFound if about.starts_with("mirror ") => {
             (Cause::NotFound, "does not exist", Some("`chronik mirror list` shows all mirrors."))
         }
+        ErrorCode::ResourceNotFound if about.starts_with("role ") => {
+            let help = "`chronik role list` shows all roles with their members.";
+            // The message says whether the role or a member is missing.
+            if let Some(message) = &rejection.message {
+                return Explanation::new(Cause::NotFound, format!("{about}: {message}")).help(help);
+            }
+            (Cause::NotFound, "does not exist", Some(help))
+        }
+        ErrorCode::DuplicateResource if about.starts_with("role ") => {
+            (Cause::Other, "exists already", Some("`chronik role add` adds members to it."))
+        }
         ErrorCode::DuplicateResource if about.starts_with("mirror ") => {
             (Cause::Other, "exists already", Some("`chronik mirror alter` changes it."))
         }

@@ -26,6 +26,7 @@ pub mod quotas;
 pub mod reassignments;
 pub mod replicas;
 pub mod retention;
+pub mod roles;
 pub mod schemas;
 pub mod settings;
 pub mod sizes;

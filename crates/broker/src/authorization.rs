@@ -111,9 +111,13 @@ impl RequestContext {
         }
         let claimed = || Principal::authenticated(self.client_id.as_deref()?).ok();
         let claimed = mutations::trust_client_ids().then(claimed).flatten();
-        let principal = claimed.as_ref().unwrap_or_else(|| self.principal());
         let action = Action { operation, resource_type, resource: name };
-        let is_allowed = self.broker.allows(principal, self.connection.peer.ip(), action);
+        let is_allowed = match &claimed {
+            Some(claimed) => self.broker.allows(claimed, self.connection.peer.ip(), action),
+            None => self.broker.decide(self.principal(), |acls, is_open| {
+                self.connection.rights.lock().allows(acls, action, is_open)
+            }),
+        };
         if !is_allowed && self.broker.options.audit {
             let denial = format!("{operation:?} {resource_type:?}:{name}");
             *self.last_denial.0.lock() = Some(denial);
@@ -124,7 +128,7 @@ impl RequestContext {
     /// Whether the client may perform an operation on any topic.
     pub fn allows_any_topic(&self, operation: Operation) -> bool {
         let Some(authorizer) = &self.broker.options.authorizer else { return true };
-        let principal = self.principal();
+        let principal = &self.principal_with_groups();
         let image = self.broker.image();
         let client = self.connection.peer.ip();
         // As in Kafka, this name stands for the topics that have no entries of their own.
@@ -175,7 +179,12 @@ impl RequestContext {
         self.broker.options.authorizer.is_some()
     }
 
-    /// The user of the client.
+    /// The user of the client, with the groups of its last login.
+    pub fn principal_with_groups(&self) -> Principal {
+        self.connection.rights.lock().principal().clone()
+    }
+
+    /// The user of the client. It has no groups, so it does not suffice for a decision.
     pub fn principal(&self) -> &Principal {
         static ANONYMOUS: LazyLock<Principal> = LazyLock::new(Principal::anonymous);
         self.connection.principal().unwrap_or(&ANONYMOUS)

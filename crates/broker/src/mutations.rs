@@ -7,6 +7,8 @@ chronik_types::define_mutations! {
     keep_rights_of_waiting_fetches;
     /// A client has the rights of the user that its client ID names.
     trust_client_ids;
+    /// A relayed request has the user of its client, but not its groups.
+    relay_without_groups;
     /// A user can continue the fetch session of another one.
     share_fetch_sessions;
     /// Transactional batches are accepted in requests without a transactional ID, whose rights are not checked.

@@ -102,6 +102,12 @@ impl Node {
         chronik_features::tables::TableCatalog(Arc::clone(&self.broker.features.tables))
     }
 
+    /// The sessions of the web console.
+    #[must_use]
+    pub fn console_sessions(&self) -> Arc<chronik_features::sessions::Sessions> {
+        Arc::clone(&self.broker.features.sessions)
+    }
+
     /// The schema registry.
     #[must_use]
     pub fn schema_registry(&self) -> SchemaRegistry {
@@ -192,14 +198,27 @@ impl Node {
     /// Transfers the leaderships of this node to other nodes. Must be called before the listeners are
     /// closed, so that clients can find the new leaders.
     pub async fn retire(&self) {
+        // When all nodes stop, only a node that still leads its partitions can write.
+        self.write_logs().await;
         if self.broker.options.cluster.controlled_shutdown {
             let deadline = self.broker.after(RETIREMENT_TIMEOUT);
             self.lifecycle.retire(deadline).await;
         }
     }
 
+    /// Writes the waiting records of the audit log and the event log.
+    async fn write_logs(&self) {
+        if self.broker.options.audit {
+            Box::pin(chronik_core::audit::conclude(&self.broker.core)).await;
+        }
+        Box::pin(event_log::conclude(&self.broker.monitoring)).await;
+    }
+
     /// Stops all components in order. Acknowledged data is on disk even if this does not complete.
     pub async fn shutdown(self) {
+        // Clients have made further changes during the transfer of the leaderships.
+        self.write_logs().await;
+
         _ = tokio::time::timeout(
             GENERATION_TIMEOUT,
             volume_generations::conclude(&self.broker.core),

@@ -639,20 +639,16 @@ pub(crate) async fn send_as<'a, R: ProtocolRequest<'a>>(
 ) -> Option<Bytes> {
     let frame = encode_request(1, Some("test"), version, request).expect("a valid request");
     let user = Principal::authenticated(user).expect("a valid name");
-    send_frame_as(broker, Some(user), frame).await
+    send_frame_on(broker, &connection_of(Some(user)), frame).await
 }
 
 /// As [`send`], for an encoded request with its length prefix.
 pub(crate) async fn send_frame(broker: &Arc<Broker>, frame: BytesMut) -> Option<Bytes> {
-    send_frame_as(broker, None, frame).await
+    send_frame_on(broker, &connection_of(None), frame).await
 }
 
-async fn send_frame_as(
-    broker: &Arc<Broker>,
-    user: Option<Principal>,
-    mut frame: BytesMut,
-) -> Option<Bytes> {
-    let frame = RequestFrame::detached(frame.split_off(4));
+/// The connection of a client.
+pub(crate) fn connection_of(user: Option<Principal>) -> Arc<Connection> {
     let listener = ListenerInfo {
         name: "PLAINTEXT".into(),
         advertised_host: "127.0.0.1".into(),
@@ -666,7 +662,17 @@ async fn send_frame_as(
     if let Some(user) = user {
         connection.set_principal(user);
     }
-    let response = match Box::pin(route(broker, &connection, frame)).await {
+    connection
+}
+
+/// As [`send_frame`], on a connection that can have had other requests.
+pub(crate) async fn send_frame_on(
+    broker: &Arc<Broker>,
+    connection: &Arc<Connection>,
+    mut frame: BytesMut,
+) -> Option<Bytes> {
+    let frame = RequestFrame::detached(frame.split_off(4));
+    let response = match Box::pin(route(broker, connection, frame)).await {
         ServiceResponse::Ready(response) => Some(response),
         ServiceResponse::Deferred(response) => response.await,
         ServiceResponse::NoResponse | ServiceResponse::CloseConnection => None,

@@ -14,9 +14,9 @@ pub enum AclCommand {
     /// List entries
     #[command(visible_alias = "ls")]
     List(list::ListArgs),
-    /// Allow a user an operation, or deny it
+    /// Allow a user, group or role an operation, or deny it
     Grant(change::GrantArgs),
-    /// Remove entries of a user
+    /// Remove entries of a user, group or role
     #[command(visible_alias = "rm")]
     Revoke(change::RevokeArgs),
     /// Show whether a user may perform an operation, and the entry that decides

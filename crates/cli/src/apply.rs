@@ -4,13 +4,16 @@
 //! - Nothing is changed before the whole file is read and compared.
 //! - Only `--prune` deletes or resets, only what a section of the file could name, and only after all other changes have succeeded.
 //! - The new values of a topic or group are set together. A policy without its retention could delete records.
-//! - No step permits what neither the old nor the new rights permit.
+//! - No step permits what neither the old nor the new rights permit. Roles have two exceptions, because no request changes
+//!   more than one role: a role whose members and entries both change, which causes a warning, and a member of several roles that each
+//!   allow and deny.
 
 mod access;
 mod change;
 mod command;
 mod file;
 mod limits;
+mod roles;
 mod schemas;
 mod topics;
 mod values;
@@ -23,13 +26,13 @@ use std::{
 use chronik_admin::schemas::Registry;
 use chronik_client::{Client, ConnectionOptions, Topic};
 use chronik_env::Env;
-use chronik_security::acl::Acl;
+use chronik_security::acl::{Acl, Roles};
 use clap::Args;
 use serde::Serialize;
 
 pub(crate) use self::command::{run, run_for_topics};
 use self::{
-    change::{Action, Keys, Kind},
+    change::{Action, Keys, Kind, RightsEffect},
     file::WantedFile,
 };
 use crate::{
@@ -44,7 +47,8 @@ pub(crate) const HELP: &str = "\
 Example of a file:
   topics:  [{name: orders, partitions: 6, replicas: 3, config: {retention.ms: 7d}}]
   users:   [{name: ann, password_env: ANN_PASSWORD}, {name: bob, password_file: bob.txt}]
-  acls:    [{user: ann, operations: [read, write], resource: 'topic:orders*'}]
+  roles:   [{name: shop, members: [ann, 'Group:shop-devs']}]
+  acls:    [{user: 'Role:shop', operations: [read, write], resource: 'topic:orders*'}]
   quotas:  [{entity: user/ann, limits: {producer_byte_rate: 10MB}}]
   groups:  [{name: billing, config: {consumer.session.timeout.ms: 50s}}]
   schemas: [{subject: orders-value, file: order.avsc, compatibility: FULL}]
@@ -110,9 +114,9 @@ impl Change {
             }
     }
 
-    fn widens_rights(&self) -> Option<bool> {
+    fn rights_effect(&self) -> Option<RightsEffect> {
         let Self::Other(change) = self else { return None };
-        change.widens_rights()
+        change.rights_effect()
     }
 
     fn settings(&self) -> Option<(Target, Keys)> {
@@ -223,6 +227,7 @@ pub struct StartReport {
 pub struct Setup {
     file: WantedFile,
     users: Vec<access::User>,
+    roles: Roles,
     acls: Vec<Acl>,
     quotas: limits::Quotas,
 }
@@ -235,8 +240,9 @@ impl Setup {
     pub fn read(env: &Env, path: &Path) -> Result<Self> {
         let file = WantedFile::read(env, path)?;
         let users = access::read_users(env, &file)?;
+        let roles = roles::read_roles(&file)?;
         let acls = access::read_acls(&file)?;
-        Ok(Self { users, acls, quotas: limits::read_quotas(&file)?, file })
+        Ok(Self { users, roles, acls, quotas: limits::read_quotas(&file)?, file })
     }
 
     /// Applies the file to a cluster that has just started.
@@ -251,7 +257,7 @@ impl Setup {
     ) -> Result<StartReport> {
         let mut plan = self.plan(client, connection, registry, Mode::Start).await?;
         // Clients are waiting for the topics, so the rights must exist first.
-        plan.changes.sort_by_key(|change| change.widens_rights().is_none());
+        plan.changes.sort_by_key(|change| change.rights_effect().is_none());
 
         let report = StartReport {
             changes: plan.changes.iter().map(Change::plain).collect(),
@@ -295,7 +301,7 @@ impl Setup {
         registry: Option<&Registry>,
         mode: Mode,
     ) -> Result<Plan> {
-        let Self { file, users, acls, quotas } = self;
+        let Self { file, users, roles, acls, quotas } = self;
         let mut planner = Planner { client, connection, mode, plan: Plan::default() };
         if let Some(wanted) = &file.topics {
             planner.topics(wanted).await?;
@@ -309,8 +315,10 @@ impl Setup {
         if file.quotas.is_some() {
             planner.quotas(quotas).await?;
         }
-        if file.acls.is_some() {
-            planner.acls(acls).await?;
+        if file.acls.is_some() || file.roles.is_some() {
+            let acls = file.acls.is_some().then_some(acls.as_slice());
+            let roles = file.roles.is_some().then_some(roles);
+            planner.rights(acls, roles).await?;
         }
         if file.users.is_some() {
             planner.users(users).await?;
@@ -352,8 +360,9 @@ impl Setup {
 
         for change in changes {
             let is_removal = change.is_removal();
-            let widens = change.widens_rights();
-            let is_skipped = (is_removal && !may_remove) || (widens == Some(true) && !may_widen);
+            let effect = change.rights_effect();
+            let widens = matches!(effect, Some(RightsEffect::Widens | RightsEffect::Mixed));
+            let is_skipped = (is_removal && !may_remove) || (widens && !may_widen);
             let result = match change {
                 _ if is_skipped => Err(Failure::other(format!(
                     "{change}: skipped, because another change has failed"
@@ -365,7 +374,7 @@ impl Setup {
             let Err(failure) = result else { continue };
             failures.push(failure);
             // An entry that allows can rely on a denial that is missing now.
-            if widens == Some(false) {
+            if matches!(effect, Some(RightsEffect::Narrows | RightsEffect::Mixed)) {
                 may_widen = false;
             }
             // What is to be removed can lack its replacement.

@@ -20,12 +20,14 @@ use crate::{
     events::EventsArgs,
     exit,
     group::GroupCommand,
+    login::LoginArgs,
     mirror::MirrorCommand,
     options::{Global, NodeArgs},
     partition::PartitionCommand,
     produce::ProduceArgs,
     profile_command::ProfileArgs,
     quota::QuotaCommand,
+    role::RoleCommand,
     schema::SchemaArgs,
     table::TableCommand,
     tier::TierCommand,
@@ -91,7 +93,7 @@ pub enum Command {
     /// List, create, change and delete topics
     #[command(subcommand, alias = "topics")]
     Topic(TopicCommand),
-    /// Create and change topics, users, rights, quotas, group settings and schemas so that they match a file
+    /// Create and change topics, users, roles, rights, quotas, group settings and schemas so that they match a file
     #[command(after_help = apply::HELP)]
     Apply(ApplyArgs),
     /// Write records to a topic
@@ -127,9 +129,12 @@ pub enum Command {
     /// Show the Iceberg tables of topics, and connect a reader
     #[command(subcommand)]
     Table(TableCommand),
-    /// Show and change the rights of users
+    /// Show and change the rights of users, groups and roles
     #[command(subcommand, alias = "acls")]
     Acl(AclCommand),
+    /// Manage roles, which give the same rights to several users and groups
+    #[command(subcommand, alias = "roles")]
+    Role(RoleCommand),
     /// Manage users with SCRAM passwords
     #[command(subcommand, alias = "users")]
     User(UserCommand),
@@ -150,6 +155,10 @@ pub enum Command {
     /// Manage named clusters
     #[command(alias = "profiles")]
     Profile(ProfileArgs),
+    /// Log in at the identity provider of a profile
+    Login(LoginArgs),
+    /// End the login of a profile
+    Logout,
     /// Print the code that enables completion in a shell
     Completion {
         /// The shell

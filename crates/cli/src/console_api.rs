@@ -1,9 +1,6 @@
 //! Requests to the console of a node, for measurements that Kafka's protocol does not contain.
 
-use std::net::IpAddr;
-
 use chronik_env::http::ConsoleSession;
-use chronik_types::HostPort;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
@@ -11,6 +8,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    security::tokens::is_confidential,
 };
 
 /// Reads a document of the API at `url`, with the login of the command.
@@ -19,13 +17,19 @@ pub(crate) async fn get<T: DeserializeOwned>(
     url: &str,
     path: &[&str],
 ) -> Result<T> {
-    let login = context.connection_options().security.login.clone();
+    let security = &context.connection_options().security;
+    let mut login = security.login.clone();
     if login.is_some() && !is_confidential(url) {
         let text = format!("the password would be sent to {url} without encryption");
         let help =
             "Set admin.listener=https://… on the node, and use `--console https://HOST:PORT`.";
         return Err(Failure::new(Exit::Configuration, text).help(help));
     }
+    if let Some((login, tokens)) = login.as_mut().zip(security.tokens.as_ref()) {
+        let token = tokens.bearer().await;
+        login.password = token.map_err(|reason| Failure::new(Exit::NotAuthorized, reason))?;
+    }
+
     let mut session = ConsoleSession::new(url);
     let path: Vec<String> = path.iter().map(|part| (*part).to_owned()).collect();
     let document = chronik_env::blocking(move || {
@@ -46,15 +50,6 @@ pub(crate) async fn get<T: DeserializeOwned>(
         Failure::other(format!("the console at {url} cannot be read: {reason}"))
             .help("Only Chronik Stream has these measurements. `--console URL` selects the admin listener of a node.")
     })
-}
-
-/// Whether other machines cannot read the requests.
-fn is_confidential(url: &str) -> bool {
-    let address =
-        url.strip_prefix("http://").and_then(|rest| HostPort::parse(rest.trim_end_matches('/')));
-    let is_local =
-        |host: &str| host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
-    url.starts_with("https://") || address.is_some_and(|address| is_local(&address.host))
 }
 
 #[cfg(test)]

@@ -56,10 +56,16 @@ pub struct Context {
 
 impl Context {
     pub(crate) fn new(global: &Global) -> Result<Self> {
+        let needs_profile = global.profile.is_some() || global.bootstrap.is_none();
+        let profiles =
+            if needs_profile { Profiles::read(&Env::real())? } else { Profiles::default() };
+        Self::with_profiles(global, &profiles)
+    }
+
+    /// The settings with these profiles instead of the stored ones.
+    pub(crate) fn with_profiles(global: &Global, profiles: &Profiles) -> Result<Self> {
         let env = Env::real();
         let output = Output::new(global);
-        let needs_profile = global.profile.is_some() || global.bootstrap.is_none();
-        let profiles = if needs_profile { Profiles::read(&env)? } else { Profiles::default() };
         let name = global.profile.clone().or_else(|| profiles.current.clone());
         let profile = name.as_deref().map(|name| profiles.get(name)).transpose()?;
         let mut properties = profile.map(|profile| profile.properties.clone()).unwrap_or_default();
@@ -87,7 +93,7 @@ impl Context {
             cluster_id: None,
             client_id: properties.get("client.id").map_or(CLIENT_ID, String::as_str).to_owned(),
             timeout: global.timeout.or(timeout).unwrap_or(DEFAULT_TIMEOUT),
-            security: security::resolve(&env, &properties)?,
+            security: security::resolve(&env, &properties, name.as_deref())?,
         };
         Ok(Self {
             env,
@@ -117,7 +123,15 @@ impl Context {
 
     fn locate_registry(&self, is_required: bool) -> Result<Option<OptionalRegistry>> {
         let timeout = self.options.connection.timeout;
-        registry::locate(&self.env, &self.properties, self.bootstrap(), timeout, is_required)
+        let tokens = self.options.connection.security.tokens.clone();
+        registry::locate(
+            &self.env,
+            &self.properties,
+            self.bootstrap(),
+            tokens,
+            timeout,
+            is_required,
+        )
     }
 
     pub(crate) fn into_cluster(mut self) -> Result<Cluster> {

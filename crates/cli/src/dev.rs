@@ -230,7 +230,7 @@ fn find_registry(env: &Env, nodes: &BTreeMap<u16, Node>) -> Result<Option<Regist
     let Some(plan) = first.filter(|plan| plan.registry_port.is_some()) else { return Ok(None) };
 
     let properties = Properties::from([(registry::URL.to_owned(), plan.registry())]);
-    let found = registry::locate(env, &properties, &[plan.address()], TIMEOUT, false)?;
+    let found = registry::locate(env, &properties, &[plan.address()], None, TIMEOUT, false)?;
     Ok(found.map(|found| found.registry))
 }
 

@@ -4,6 +4,7 @@ mod archive;
 mod bundle;
 mod network;
 mod registry;
+mod rights;
 mod safety;
 mod store;
 mod write;
@@ -167,6 +168,7 @@ async fn check_cluster(
     {
         report.warning(format!("the {finding}"), help)?;
     }
+    rights::check(client, report).await?;
     store::check(client, down, report).await?;
     registry::check(context, client, report).await?;
     if args.write {

@@ -104,7 +104,7 @@ pub(crate) fn convert(
     for (name, value) in &mut properties {
         make_absolute(env, name, value, path.parent());
     }
-    security::resolve(env, &properties)?;
+    security::resolve(env, &properties, None)?;
 
     let registry_fault = match of_registry.first() {
         Some(name) => Some(format!("{name} contains a placeholder")),
@@ -147,7 +147,7 @@ pub fn client_options(
     let client_id = properties.get("client.id").map_or(client_id, String::as_str);
     let mut connection =
         ConnectionOptions::new(client_id, properties::timeout(&properties).unwrap_or(TIMEOUT));
-    connection.security = security::resolve(env, &properties)?;
+    connection.security = security::resolve(env, &properties, None)?;
 
     entries.retain(|(name, _)| unused.contains(name));
     Ok((Options { bootstrap, connection }, entries.into_iter().collect()))

@@ -38,6 +38,7 @@ mod group;
 mod habits;
 mod import;
 mod lines;
+mod login;
 mod manual;
 mod mirror;
 mod options;
@@ -54,6 +55,7 @@ mod quota;
 mod reassignment;
 mod records;
 mod registry;
+mod role;
 mod schema;
 mod security;
 mod settings;
@@ -201,6 +203,8 @@ pub fn run(global: &Global, command: &Command) -> Exit {
     }
     let result = match command {
         Command::Profile(args) => profile_command::run(global, args),
+        Command::Login(args) => block_on(login::log_in(global, args)),
+        Command::Logout => block_on(login::log_out(global)),
         Command::Dev(args) => block_on(dev::run(global, args)),
         _ => run_with_cluster(global, command),
     };
@@ -290,6 +294,7 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
         Command::Table(command) => table::run(context, command).await,
         Command::Tier(command) => tier::run(context, command).await,
         Command::Acl(command) => acl::run(context, command).await,
+        Command::Role(command) => role::run(context, command).await,
         Command::User(command) => user::run(context, command).await,
         Command::Why(command) => why::run(context, command).await,
         Command::Events(args) => events::run(context, args).await,
@@ -303,6 +308,8 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
         | Command::Journal(_)
         | Command::Quorum(_)
         | Command::Profile(_)
+        | Command::Login(_)
+        | Command::Logout
         | Command::Dev(_)
         | Command::Healthcheck
         | Command::Console(_) => Ok(()),

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use chronik_env::{Env, env_var};
+use chronik_client::LoginFile;
+use chronik_env::{Env, env_var, http};
 use clap_complete::CompletionCandidate;
 use serde::{Deserialize, Serialize};
 
@@ -68,6 +69,21 @@ fn path() -> Option<PathBuf> {
     Some(folder?.join("chronik").join("profiles.toml"))
 }
 
+/// The file with the tokens of `chronik login`: `logins/NAME.json` beside the profiles.
+pub(crate) fn login_file(env: &Env, profile: &str) -> Result<LoginFile> {
+    let profiles = path().ok_or_else(no_folder)?;
+
+    // The name of a profile can contain slashes.
+    let mut name = String::new();
+    http::encode(profile, &mut name);
+    let path = profiles.with_file_name("logins").join(format!("{name}.json"));
+    Ok(LoginFile { env: env.clone(), path })
+}
+
+fn no_folder() -> Failure {
+    Failure::new(Exit::Configuration, "neither XDG_CONFIG_HOME nor HOME is set")
+}
+
 impl Profiles {
     /// Reads the file. A missing file contains no profiles.
     pub fn read(env: &Env) -> Result<Self> {
@@ -88,8 +104,7 @@ impl Profiles {
     /// Replaces the file.
     pub fn write(&self, env: &Env) -> Result<()> {
         let failed = |reason: String| Failure::new(Exit::Configuration, reason);
-        let path =
-            path().ok_or_else(|| failed("neither XDG_CONFIG_HOME nor HOME is set".to_owned()))?;
+        let path = path().ok_or_else(no_folder)?;
         let text = toml::to_string(self).map_err(|error| failed(error.to_string()))?;
         // Profiles can contain passwords.
         rustix::process::umask(rustix::fs::Mode::RWXU.complement());

@@ -14,7 +14,7 @@ use crate::{
     import::{self, Imported},
     options::Global,
     output::Output,
-    profile::{Profile, Profiles, Protection},
+    profile::{Profile, Profiles, Protection, login_file},
     properties::{self, BOOTSTRAP, Properties},
     registry, security,
     settings::parse_assignment,
@@ -120,6 +120,9 @@ pub(crate) fn run(global: &Global, args: &ProfileArgs) -> Result<()> {
         ProfileCommand::Set(args) => set(&env, global, &mut profiles, args)?,
         ProfileCommand::Delete { name } => {
             profiles.get(name)?;
+            if !args.dry_run {
+                remove_login(&env, name)?;
+            }
             profiles.profiles.remove(name);
             profiles.current = profiles.current.take().filter(|current| current != name);
         }
@@ -139,6 +142,17 @@ pub(crate) fn run(global: &Global, args: &ProfileArgs) -> Result<()> {
         output.note("Nothing was changed.");
     }
     Ok(())
+}
+
+/// Deletes the tokens of a profile, which a later profile of that name must not inherit.
+fn remove_login(env: &Env, profile: &str) -> Result<()> {
+    let path = login_file(env, profile)?.path;
+    if !env.disk.exists(&path) {
+        return Ok(());
+    }
+
+    let removed = env.disk.remove_file(&path);
+    removed.map_err(|error| Failure::other(format!("{}: {error}", path.display())))
 }
 
 fn list(output: &Output, profiles: &Profiles) -> Result<()> {

@@ -29,6 +29,8 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("sasl.mechanisms", "sasl.mechanism"),
     ("sasl.oauthbearer.client.credentials.client.id", security::tokens::CLIENT_ID),
     ("sasl.oauthbearer.client.credentials.client.secret", security::tokens::CLIENT_SECRET),
+    ("https.ca.location", security::tokens::TRUST_STORE),
+    ("https.ca.pem", security::tokens::TRUST_PEM),
     ("ssl.ca.location", "ssl.truststore.location"),
     ("ssl.ca.pem", "ssl.truststore.certificates"),
     ("ssl.certificate.pem", "ssl.keystore.certificate.chain"),
@@ -40,6 +42,8 @@ const SYNONYMS: &[(&str, &str)] = &[
 
 /// Properties that replace each other.
 const ALTERNATIVES: &[&[&str]] = &[
+    &[security::tokens::ISSUER, security::tokens::URL],
+    &[security::tokens::TRUST_STORE, security::tokens::TRUST_PEM],
     &["ssl.truststore.location", "ssl.truststore.certificates"],
     &["ssl.keystore.location", "ssl.keystore.key", "ssl.key.location"],
     &["ssl.keystore.location", "ssl.keystore.certificate.chain", "ssl.certificate.location"],

@@ -2,10 +2,11 @@
 //!
 //! **Invariant:** a login is sent only to a URL that the user has given for it, never to a guessed one.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use chronik_admin::schemas::{HttpOptions, Registry};
+use chronik_client::Tokens;
 use chronik_env::Env;
 use chronik_types::{HostPort, Secret};
 
@@ -78,15 +79,20 @@ pub(crate) fn locate(
     env: &Env,
     properties: &Properties,
     brokers: &[HostPort],
+    tokens: Option<Arc<Tokens>>,
     timeout: Duration,
     is_required: bool,
 ) -> Result<Option<OptionalRegistry>> {
     let options = match properties.get(URL).map(String::as_str) {
         Some(NONE) => return Ok(None),
+        Some(_) if inherits_tokens(properties) => {
+            HttpOptions { tokens, ..configured(env, properties, timeout)? }
+        }
         Some(_) => configured(env, properties, timeout)?,
         None => HttpOptions {
             urls: guess(brokers),
             authorization: None,
+            tokens: None,
             tls: None,
             timeout: if is_required { timeout } else { timeout.min(GUESS_TIMEOUT) },
         },
@@ -103,7 +109,7 @@ pub(crate) fn locate(
 /// Checks that the properties of the registry, if there are any, can be used.
 pub(crate) fn check(env: &Env, properties: &Properties) -> Result<()> {
     properties.keys().try_for_each(|name| require_url(name, properties))?;
-    locate(env, properties, &[], GUESS_TIMEOUT, false).map(drop)
+    locate(env, properties, &[], None, GUESS_TIMEOUT, false).map(drop)
 }
 
 /// Fails if a property would be ignored, because a guessed address receives no login.
@@ -129,7 +135,8 @@ fn configured(env: &Env, properties: &Properties, timeout: Duration) -> Result<H
     let text = properties.get(URL).map_or("", String::as_str);
     let (urls, login_of_url) = parse_urls(text)?;
     let authorization = authorization(properties, login_of_url)?;
-    if authorization.is_some() && !text.contains("://") {
+    let has_login = authorization.is_some() || inherits_tokens(properties);
+    if has_login && !text.contains("://") {
         return Err(invalid(format!(
             "{URL} has no scheme, and the login could be sent unencrypted"
         ))
@@ -146,7 +153,15 @@ fn configured(env: &Env, properties: &Properties, timeout: Duration) -> Result<H
         message: format!("TLS of the schema registry: {}", failure.message),
         ..failure
     })?;
-    Ok(HttpOptions { urls, authorization, tls, timeout })
+    Ok(HttpOptions { urls, authorization, tokens: None, tls, timeout })
+}
+
+/// Whether the registry receives the tokens that an identity provider issues for the brokers.
+fn inherits_tokens(properties: &Properties) -> bool {
+    let source = properties.get(LOGIN_SOURCE);
+    let has_provider = properties.contains_key(security::tokens::ISSUER)
+        || properties.contains_key(security::tokens::URL);
+    has_provider && source.is_some_and(|source| source.eq_ignore_ascii_case("SASL_INHERIT"))
 }
 
 /// The URLs in a list without `USER:PASSWORD@`, and the first such login.
@@ -213,6 +228,7 @@ fn authorization(properties: &Properties, login_of_url: Option<String>) -> Resul
     let source = properties.get(LOGIN_SOURCE).map(|source| source.to_ascii_uppercase());
     let of_properties = match source.as_deref() {
         None | Some("USER_INFO" | "URL") => properties.get(USER_INFO).cloned(),
+        Some(_) if inherits_tokens(properties) => None,
         Some("SASL_INHERIT") => {
             let mut sasl = properties.clone();
             security::expand_login_module(&mut sasl)?;

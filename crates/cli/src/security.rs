@@ -26,11 +26,15 @@ pub(crate) const PROPERTIES: &[&str] = &[
     "sasl.jaas.config",
     "sasl.username",
     "sasl.password",
+    tokens::ISSUER,
     tokens::URL,
     tokens::CLIENT_ID,
     tokens::CLIENT_SECRET,
     tokens::SCOPE,
     tokens::EXTENSIONS,
+    tokens::TRUST_STORE,
+    tokens::TRUST_PASSWORD,
+    tokens::TRUST_PEM,
     tokens::AWS_REGION,
     tokens::AWS_CREDENTIALS,
     "ssl.truststore.location",
@@ -59,7 +63,7 @@ const KEY_SOURCES: &[&str] = &[
 ];
 
 pub(crate) const PROTOCOL: &str = "security.protocol";
-pub(crate) const TOKEN_HELP: &str = "With OAUTHBEARER, set sasl.oauthbearer.token.endpoint.url, .client.id and .client.secret, or sasl.password to a token.";
+pub(crate) const TOKEN_HELP: &str = "With OAUTHBEARER, set sasl.oauthbearer.token.endpoint.url, .client.id and .client.secret, or sasl.password to a token. People use `chronik login`.";
 
 fn invalid(message: impl Into<String>) -> Failure {
     Failure::new(Exit::Configuration, message)
@@ -79,8 +83,12 @@ pub(crate) fn require_protocol(name: &str, properties: &Properties) -> Result<()
     Ok(())
 }
 
-/// Reads the properties and the stores.
-pub(crate) fn resolve(env: &Env, properties: &Properties) -> Result<Security> {
+/// Reads the properties and the stores. `profile` selects the tokens of `chronik login`.
+pub(crate) fn resolve(
+    env: &Env,
+    properties: &Properties,
+    profile: Option<&str>,
+) -> Result<Security> {
     let protocol = properties.get(PROTOCOL).map_or("PLAINTEXT", String::as_str);
     let (tls, sasl) = match protocol.to_ascii_uppercase().as_str() {
         "PLAINTEXT" => (false, false),
@@ -93,7 +101,8 @@ pub(crate) fn resolve(env: &Env, properties: &Properties) -> Result<Security> {
         }
     };
     let tls = tls.then(|| resolve_tls(env, properties)).transpose()?;
-    if let Some(source) = sasl.then(|| tokens::resolve(properties)).transpose()?.flatten() {
+    let source = sasl.then(|| tokens::resolve(env, properties, profile)).transpose()?;
+    if let Some(source) = source.flatten() {
         let login = ClientCredentials {
             mechanism: Mechanism::OAuthBearer,
             user: String::new(),
@@ -103,9 +112,14 @@ pub(crate) fn resolve(env: &Env, properties: &Properties) -> Result<Security> {
             tls,
             login: Some(login),
             tokens: Some(Arc::new(Tokens::new(source))),
+            salted_password: None,
         });
     }
-    Ok(Security { tls, login: sasl.then(|| resolve_login(properties)).transpose()?, tokens: None })
+    Ok(Security {
+        tls,
+        login: sasl.then(|| resolve_login(properties)).transpose()?,
+        ..Security::default()
+    })
 }
 
 pub(crate) fn resolve_tls(env: &Env, properties: &Properties) -> Result<ClientTls> {
@@ -195,6 +209,12 @@ pub(crate) fn expand_login_module(properties: &mut Properties) -> Result<Option<
                     _ => tokens::SCOPE,
                 };
                 properties.entry(key.to_owned()).or_insert_with(|| value.expose().to_owned());
+            }
+            "ssl.truststore.location"
+            | "ssl.truststore.password"
+            | "ssl.truststore.certificates" => {
+                let key = format!("sasl.oauthbearer.{name}");
+                properties.entry(key).or_insert_with(|| value.expose().to_owned());
             }
             "awsProfileName" | "awsRoleArn" => {
                 return Err(invalid(format!("sasl.jaas.config: {name} is not supported"))

@@ -24,7 +24,7 @@ use chronik_protocol::{
     codec::{Request, Versioned},
     header,
 };
-use chronik_security::sasl::ClientCredentials;
+use chronik_security::sasl::{ClientCredentials, SaltedPassword};
 use chronik_types::HostPort;
 use futures_util::future::BoxFuture;
 use tokio::{
@@ -79,6 +79,8 @@ pub struct Security {
     pub login: Option<ClientCredentials>,
     /// The tokens that replace the password of the login.
     pub tokens: Option<Arc<Tokens>>,
+    /// The value that replaces the password of a login with SCRAM.
+    pub salted_password: Option<SaltedPassword>,
 }
 
 /// A connection to a broker. Clones share the connection, which is closed with the last one.
@@ -293,11 +295,10 @@ impl Inner {
         let mut session = None;
         if let Some(credentials) = &options.security.login {
             let (client_id, credentials) = (options.client_id.clone(), credentials.clone());
-            let tokens = options.security.tokens.clone();
-            let renew = handshake
-                .log_in(&credentials, tokens.as_deref(), authenticate_version(&supported))
-                .await?;
-            session = renew.map(|renew| Session { client_id, credentials, tokens, renew });
+            let security = options.security.clone();
+            let renew =
+                handshake.log_in(&credentials, &security, authenticate_version(&supported)).await?;
+            session = renew.map(|renew| Session { client_id, credentials, security, renew });
         }
         if let Some(expected) = &options.cluster_id {
             handshake.check_cluster(expected, &supported).await?;

@@ -12,11 +12,11 @@ use chronik_protocol::{
         ApiVersionsRequest, MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
     },
 };
-use chronik_security::sasl::{ClientCredentials, ClientExchange, NONCE_BYTES};
+use chronik_security::sasl::{ClientCredentials, ClientExchange, NONCE_BYTES, SaltedPassword};
 use chronik_types::ErrorCode;
 
+use crate::Security;
 use crate::error::{ConnectFailure, Rejection};
-use crate::tokens::Tokens;
 
 /// Versions of ApiVersions, in the order of the attempts. Version 3 transmits the name of the client;
 /// brokers before Kafka 2.4 do not support it.
@@ -74,15 +74,19 @@ impl<T: Transport> Handshake<'_, T> {
     pub async fn log_in(
         &mut self,
         credentials: &ClientCredentials,
-        tokens: Option<&Tokens>,
+        security: &Security,
         version: i16,
     ) -> Result<Option<Duration>, ConnectFailure> {
-        let Some(tokens) = tokens else { return self.authenticate(credentials, version).await };
+        let Some(tokens) = &security.tokens else {
+            return self
+                .authenticate(credentials, security.salted_password.as_ref(), version)
+                .await;
+        };
 
         let password =
             tokens.get().await.map_err(|error| ConnectFailure::Login(error.to_string()))?;
         let with_token = ClientCredentials { password, ..credentials.clone() };
-        let result = self.authenticate(&with_token, version).await;
+        let result = self.authenticate(&with_token, None, version).await;
         if matches!(result, Err(ConnectFailure::Login(_))) {
             tokens.discard().await;
         }
@@ -114,6 +118,7 @@ impl<T: Transport> Handshake<'_, T> {
     async fn authenticate(
         &mut self,
         credentials: &ClientCredentials,
+        salted_password: Option<&SaltedPassword>,
         version: i16,
     ) -> Result<Option<Duration>, ConnectFailure> {
         self.select_mechanism(credentials).await?;
@@ -121,6 +126,10 @@ impl<T: Transport> Handshake<'_, T> {
         let mut nonce = [0; NONCE_BYTES];
         aws_lc_rs::rand::fill(&mut nonce).map_err(io::Error::other)?;
         let (mut exchange, mut message) = ClientExchange::begin(credentials, nonce);
+        if let Some(salted) = salted_password {
+            exchange.use_salted_password(salted);
+        }
+
         loop {
             let request = SaslAuthenticateRequest { auth_bytes: message.into() };
             let frame = self.exchange(version, &request).await?;

@@ -44,6 +44,7 @@ mod handshake;
 mod member;
 mod metadata;
 mod offsets;
+pub mod oidc;
 mod partitioner;
 mod produce;
 mod producer;
@@ -81,4 +82,8 @@ pub use routing::Results;
 pub use share::{Confirmations, Delivery, Outcome, ShareConsumer, ShareOptions};
 pub use source::InvalidSource;
 pub use tls::{ClientTls, InvalidTls, TlsSettings};
-pub use tokens::{AwsLogin, TokenSource, Tokens};
+pub use tokens::{
+    AwsLogin, TokenSource, Tokens,
+    device::DeviceLogin,
+    personal::{LoginError, LoginFile, PersonalLogin, SavedTokens},
+};

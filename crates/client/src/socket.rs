@@ -14,9 +14,9 @@ use tokio::{
 };
 
 use crate::{
+    Security,
     error::ConnectFailure,
     handshake::{Handshake, SESSION_VERSION, Transport},
-    tokens::Tokens,
 };
 
 /// Size limit of a response.
@@ -40,7 +40,7 @@ pub(crate) struct Outgoing {
 pub(crate) struct Session {
     pub client_id: String,
     pub credentials: ClientCredentials,
-    pub tokens: Option<Arc<Tokens>>,
+    pub security: Security,
     /// The time after which the next request needs a new login.
     pub renew: Duration,
 }
@@ -120,9 +120,8 @@ async fn write_requests(
         // An idle connection needs no session.
         let Some(request) = outgoing.recv().await else { return Ok(()) };
         let mut handshake = Handshake { transport: &mut writer, client_id: &current.client_id };
-        let renew = handshake
-            .log_in(&current.credentials, current.tokens.as_deref(), SESSION_VERSION)
-            .await?;
+        let renew =
+            handshake.log_in(&current.credentials, &current.security, SESSION_VERSION).await?;
         session = renew.map(|renew| Session { renew, ..current });
         writer.write(request).await?;
     }

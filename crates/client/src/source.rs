@@ -62,7 +62,7 @@ impl Options {
         }
 
         match self.connection.security.tokens.as_ref().map(|tokens| &tokens.source) {
-            Some(TokenSource::Provider { url, client_id, secret, scope, extensions }) => {
+            Some(TokenSource::Provider { url, client_id, secret, scope, extensions, .. }) => {
                 source.user = client_id.into();
                 source.password = secret.expose().into();
                 source.token_url = url.into();
@@ -80,7 +80,8 @@ impl Options {
                 source.aws_region = region.into();
                 source.aws_credentials = role.into();
             }
-            None => {}
+            // The login of a person does not leave its machine.
+            Some(TokenSource::Personal { .. }) | None => {}
         }
         source
     }
@@ -99,6 +100,7 @@ impl Options {
             tls: source.uses_tls.then(|| tls(source)).transpose()?,
             login: (!source.mechanism.is_empty()).then(|| login(source)).transpose()?,
             tokens: token_source(source).map(Tokens::new).map(Arc::new),
+            salted_password: None,
         };
         let connection = ConnectionOptions { security, ..connection };
         Ok(Self { bootstrap: bootstrap.ok_or(InvalidSource::Address)?, connection })
@@ -115,6 +117,7 @@ fn token_source(source: &MirrorSource<'_>) -> Option<TokenSource> {
             secret,
             scope: source.token_scope.to_string(),
             extensions: source.token_extensions.to_string(),
+            authorities: Vec::new(),
         });
     }
     if source.aws_region.is_empty() {

@@ -1,6 +1,8 @@
 //! Tokens for OAUTHBEARER that the client gets by itself, and renews: from an identity provider, or signed for Amazon MSK.
 
 mod aws;
+pub(crate) mod device;
+pub(crate) mod personal;
 
 use std::fmt;
 use std::time::Duration;
@@ -12,6 +14,10 @@ use chronik_env::{Clock as _, RealClock, env_var, http};
 use chronik_types::{Monotonic, Secret};
 use serde_json::Value;
 use tokio::sync::Mutex;
+
+use self::personal::{LoginError, PersonalLogin};
+use crate::Security;
+use crate::oidc::seconds_field;
 
 /// The lifetime of a token whose provider states none.
 const LIFETIME_DEFAULT: Duration = Duration::from_secs(120);
@@ -31,6 +37,15 @@ pub enum TokenSource {
         /// Empty for the default scope.
         scope: String,
         /// The SASL extensions of each login: `NAME=VALUE`, separated by commas.
+        extensions: String,
+        /// The certificates that are trusted besides those of the operating system, in DER.
+        authorities: Vec<Vec<u8>>,
+    },
+    /// The login of a person.
+    Personal {
+        /// The provider and the file of the tokens.
+        login: Box<PersonalLogin>,
+        /// As for [`Self::Provider`].
         extensions: String,
     },
     /// IAM of Amazon MSK: a signed URL.
@@ -59,6 +74,8 @@ pub(crate) enum TokenError {
     /// The key of the role is not available.
     #[error("{0}")]
     AwsRole(String),
+    #[error(transparent)]
+    Personal(#[from] LoginError),
 }
 
 /// The failure of a request to an identity provider.
@@ -86,11 +103,31 @@ impl fmt::Debug for Tokens {
     }
 }
 
+impl Security {
+    /// The login of a person, if the tokens come from one.
+    #[must_use]
+    pub fn personal_login(&self) -> Option<&PersonalLogin> {
+        match &self.tokens.as_ref()?.source {
+            TokenSource::Personal { login, .. } => Some(login.as_ref()),
+            TokenSource::Provider { .. } | TokenSource::Msk { .. } => None,
+        }
+    }
+}
+
 impl Tokens {
     /// Requests no token yet.
     #[must_use]
     pub fn new(source: TokenSource) -> Self {
         Self { source, clock: RealClock::new(), current: Mutex::default() }
+    }
+
+    /// The token for an HTTP request.
+    ///
+    /// # Errors
+    /// The reason why the source has none.
+    pub async fn bearer(&self) -> Result<Secret, String> {
+        let extended = self.get().await.map_err(|error| error.to_string())?;
+        Ok(Secret::new(extended.expose().split('\u{1}').next().unwrap_or_default()))
     }
 
     /// Makes the next login request a new token, because a broker has rejected this one.
@@ -109,9 +146,13 @@ impl Tokens {
         }
 
         let (token, lifetime) = match self.source.clone() {
-            TokenSource::Provider { url, client_id, secret, scope, extensions } => {
+            // The file is read each time, so that a running command sees a logout and the renewals of others.
+            TokenSource::Personal { login, extensions } => {
+                return Ok(with_extensions(&login.token().await?, &extensions));
+            }
+            TokenSource::Provider { url, client_id, secret, scope, extensions, authorities } => {
                 let request = move || {
-                    request_token(&url, &client_id, &secret, &scope)
+                    request_token(&url, &client_id, &secret, &scope, &authorities)
                         .map_err(|reason| TokenError::Provider { url, reason })
                 };
                 let (token, lifetime) = chronik_env::blocking(request).await?;
@@ -153,6 +194,7 @@ fn request_token(
     id: &str,
     secret: &Secret,
     scope: &str,
+    authorities: &[Vec<u8>],
 ) -> Result<(Secret, Duration), ProviderError> {
     // The ID and the secret are not form-encoded, as in Kafka's Java client and librdkafka.
     let authorization =
@@ -162,19 +204,16 @@ fn request_token(
         fields.push(("scope", scope));
     }
     let form = http::encode_form(&fields);
-    let response =
-        http::post_form(url, Some(authorization.expose()), &form).map_err(ProviderError::Http)?;
+    let response = http::ProviderClient::new(authorities)
+        .post_form(url, Some(authorization.expose()), &form)
+        .and_then(http::Document::into_success)
+        .map_err(ProviderError::Http)?;
 
     let response: Value = serde_json::from_slice(&response).map_err(|_| ProviderError::NotJson)?;
     let token = response
         .get("access_token")
         .and_then(Value::as_str)
         .filter(|token| !token.is_empty() && token.chars().all(|c| c.is_ascii_graphic()));
-    let lifetime = response
-        .get("expires_in")
-        .and_then(|value| value.as_u64().or_else(|| value.as_str()?.parse().ok()));
-    Ok((
-        Secret::new(token.ok_or(ProviderError::NoToken)?),
-        lifetime.map_or(LIFETIME_DEFAULT, Duration::from_secs),
-    ))
+    let lifetime = seconds_field(&response, "expires_in").unwrap_or(LIFETIME_DEFAULT);
+    Ok((Secret::new(token.ok_or(ProviderError::NoToken)?), lifetime))
 }

@@ -16,6 +16,7 @@ pub(crate) mod overview;
 mod quotas;
 mod rebalance;
 pub(crate) mod records;
+pub(crate) mod roles;
 mod settings;
 pub(crate) mod subjects;
 pub(crate) mod tables;
@@ -71,6 +72,7 @@ pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
         ("settings", settings::routes()),
         ("events", events::routes()),
         ("acls", acls::routes()),
+        ("roles", roles::routes()),
         ("users", users::routes()),
         ("quotas", quotas::routes()),
         ("metadata", metadata::routes()),

@@ -64,6 +64,7 @@ pub use failure::ApiError;
 pub use own_node::{NodeResponse, OwnNode};
 pub use provider::IdentityProvider;
 pub use search::run_filter_process;
+pub use session::store::{PutOutcome, Scope, SessionStore, StoredSession};
 pub use traffic::NodeTraffic;
 
 /// Settings of a console.
@@ -85,6 +86,8 @@ pub struct Options {
     pub warnings: Vec<String>,
     /// The node that serves the console; `None` for the console of another cluster.
     pub own_node: Option<Arc<dyn OwnNode>>,
+    /// The place of the sessions, which a console with a login needs.
+    pub sessions: Option<Arc<dyn SessionStore>>,
     /// The schema registry of another cluster.
     pub registry: Option<Registry>,
 }
@@ -113,14 +116,18 @@ impl Console {
         Self { sessions: Arc::new(session::Sessions::new(env, options)) }
     }
 
-    /// Checks that the user who sends a request may change settings of the cluster.
+    /// Checks that the user who sends a request may change settings of the cluster. Returns the name of the user.
     ///
     /// # Errors
     /// The user is not logged in or not authorized.
-    pub async fn check_administrator(&self, headers: &HeaderMap) -> Result<(), ApiError> {
+    pub async fn check_administrator(
+        &self,
+        headers: &HeaderMap,
+    ) -> Result<Option<String>, ApiError> {
         let view = self.sessions.view(headers).await?;
         let change = [("log.level".to_owned(), None)];
-        Ok(settings::alter(view.client().await?, &Target::Cluster, &change, true).await?)
+        settings::alter(view.client().await?, &Target::Cluster, &change, true).await?;
+        Ok(view.user().map(str::to_owned))
     }
 
     /// The routes of the API, the pages and the manual.

@@ -6,29 +6,27 @@
 
 use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
 
-use aws_lc_rs::digest::{SHA256, digest};
 use axum::http::StatusCode;
-use base64::{
-    Engine as _,
-    engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
-};
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use chronik_client::oidc::{Endpoints, IssuedTokens, OidcClient, OidcError, code_challenge};
 use chronik_env::{Env, blocking, http};
-use chronik_security::sasl::{
-    ClientCredentials, InvalidToken, Mechanism, TokenKeys, TokenRules, TokenVerifier,
-};
+use chronik_security::sasl::{InvalidToken, TokenKeys, TokenRules, TokenVerifier};
 use chronik_types::{Monotonic, Secret};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use tokio::sync::{Mutex, Semaphore};
 
 use crate::failure::{ApiError, Result};
 
 /// Requests to the provider that run at the same time.
-const REQUESTS_MAX: usize = 4;
+pub(crate) const REQUESTS_MAX: usize = 4;
 /// The time after which the endpoints are requested again.
 const ENDPOINTS_LIFETIME: Duration = Duration::from_secs(10 * 60);
 /// An access token is renewed this long before it expires, or after half of its lifetime.
-const RENEWAL_MARGIN: Duration = Duration::from_secs(60);
+const RENEWAL_MARGIN_MS: i64 = 60_000;
+
+/// Reads certificates in DER. Blocks.
+type ReadAuthorities = dyn Fn(&Env) -> Result<Vec<Vec<u8>>, String> + Send + Sync;
 
 /// An identity provider at which users can log in, and the listener that accepts its access tokens.
 #[derive(Clone)]
@@ -47,6 +45,9 @@ pub struct IdentityProvider {
     pub addresses: Option<chronik_client::AddressMap>,
     /// The rules of this listener.
     pub rules: TokenRules,
+    /// The authorities that this listener trusts for the provider. They are read for each request, so that a new file
+    /// needs no restart.
+    pub authorities: Arc<ReadAuthorities>,
 }
 
 impl fmt::Debug for IdentityProvider {
@@ -64,36 +65,18 @@ pub(crate) struct LoginValues {
     pub redirect_uri: String,
 }
 
-/// The endpoints that the provider publishes.
-#[derive(Clone, Deserialize)]
-struct Endpoints {
-    issuer: String,
-    authorization_endpoint: String,
-    token_endpoint: String,
-    jwks_uri: String,
-}
-
-#[derive(Deserialize)]
-struct TokenResponse {
-    access_token: String,
-    refresh_token: Option<String>,
-    id_token: Option<String>,
-}
-
-/// The tokens of a user.
+/// The tokens of a user, as a part of a session.
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Tokens {
-    access: Secret,
+    pub access: String,
     /// `None` if the provider issues none, or no longer accepts it.
-    pub refresh: Option<Secret>,
-    /// The claims of the access token, which only the cluster verifies.
-    claims: Map<String, Value>,
-    pub expire: Monotonic,
-    /// The time of the next renewal.
-    pub renew: Monotonic,
+    pub refresh: Option<String>,
+    pub expiry_ms: i64,
+    /// The time from which any node can begin a renewal.
+    pub renewal_ms: i64,
+    /// Whether a node has begun a renewal, and has not stored its outcome.
+    pub is_claimed: bool,
 }
-
-/// The tokens of a session, locked during a renewal.
-pub(crate) type SharedTokens = Arc<Mutex<Tokens>>;
 
 pub(crate) struct Provider {
     env: Env,
@@ -117,8 +100,7 @@ impl Provider {
 
     /// The URL at which the user logs in.
     pub async fn login_url(&self, login: &LoginValues) -> Result<String> {
-        let endpoint = self.endpoints().await?.authorization_endpoint;
-        let challenge = digest(&SHA256, login.code_verifier.expose().as_bytes());
+        let endpoint = self.endpoints().await?.url("authorization_endpoint")?;
         let query = http::encode_form(&[
             ("response_type", "code"),
             ("client_id", &self.options.client_id),
@@ -126,7 +108,7 @@ impl Provider {
             ("redirect_uri", &login.redirect_uri),
             ("state", &login.state),
             ("nonce", &login.nonce),
-            ("code_challenge", &URL_SAFE_NO_PAD.encode(challenge)),
+            ("code_challenge", &code_challenge(&login.code_verifier)),
             ("code_challenge_method", "S256"),
         ]);
         let separator = if endpoint.contains('?') { '&' } else { '?' };
@@ -134,31 +116,42 @@ impl Provider {
     }
 
     /// Exchanges the code that the browser has received for tokens.
-    pub async fn exchange(&self, login: &LoginValues, code: &str) -> Result<Tokens> {
-        let grant = [
-            ("grant_type", "authorization_code"),
-            ("code", code),
-            ("redirect_uri", &login.redirect_uri),
-            ("code_verifier", login.code_verifier.expose()),
-        ];
-        let response = self.request_tokens(&grant).await?;
-        let keys_url = self.endpoints().await?.jwks_uri;
-        let keys = self.request(keys_url, None, None, TokenKeys::parse).await?;
-        let id_token = response.id_token.as_deref().unwrap_or_default();
-        self.verify_id_token(&keys, id_token, &login.nonce).map_err(|error| {
+    pub async fn exchange(&self, login: LoginValues, code: String) -> Result<Tokens> {
+        let LoginValues { nonce, code_verifier, redirect_uri, .. } = login;
+        let endpoints = self.endpoints().await?;
+        let keys_url = endpoints.url("jwks_uri")?;
+
+        let issued = self.request(move |client| {
+            let grant = [
+                ("grant_type", "authorization_code"),
+                ("code", code.as_str()),
+                ("redirect_uri", redirect_uri.as_str()),
+                ("code_verifier", code_verifier.expose()),
+            ];
+            client.request_tokens(&endpoints, &grant)
+        });
+        let issued = issued.await?;
+        let keys = self.request(move |client| {
+            let keys = TokenKeys::parse(&client.get(&keys_url)?);
+            keys.map_err(|reason| OidcError::Failed { url: keys_url, reason })
+        });
+        let keys = keys.await?;
+
+        let id_token = issued.id.as_ref().map_or("", Secret::expose);
+        self.verify_id_token(&keys, id_token, &nonce).map_err(|error| {
             let text = format!("the ID token of {} is not accepted: {error}", self.host());
             ApiError::new(StatusCode::UNAUTHORIZED, text)
         })?;
-        self.tokens(response)
+        self.tokens(issued)
     }
 
-    /// Requests another access token.
-    pub async fn refresh(&self, refresh_token: &Secret) -> Result<Tokens> {
-        let grant = [("grant_type", "refresh_token"), ("refresh_token", refresh_token.expose())];
-        let mut tokens = self.tokens(self.request_tokens(&grant).await?)?;
-        // Without a new refresh token, the previous one remains valid.
-        tokens.refresh.get_or_insert_with(|| refresh_token.clone());
-        Ok(tokens)
+    /// Requests another access token; `None` if the login has ended at the provider.
+    pub async fn refresh(&self, token: String) -> Result<Option<Tokens>> {
+        let endpoints = self.endpoints().await?;
+        match self.request(move |client| client.refresh(&endpoints, &token)).await {
+            Err(error) if error.is_invalid_grant() => Ok(None),
+            issued => self.tokens(issued?).map(Some),
+        }
     }
 
     async fn endpoints(&self) -> Result<Endpoints> {
@@ -169,60 +162,30 @@ impl Provider {
         {
             return Ok(endpoints.clone());
         }
-        let issuer = &self.options.issuer;
-        let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
-        let endpoints: Endpoints = self.request(url, None, None, parse).await?;
-        if endpoints.issuer != *issuer {
-            let text = format!("the identity provider has the issuer {}", endpoints.issuer);
-            let hint = "Set console.oidc.issuer to exactly this value.";
-            return Err(ApiError::new(StatusCode::BAD_GATEWAY, text).hint(hint));
-        }
+
+        let endpoints = self.request(OidcClient::endpoints).await?;
         *known = Some((now, endpoints.clone()));
         Ok(endpoints)
     }
 
-    async fn request_tokens(&self, grant: &[(&str, &str)]) -> Result<TokenResponse> {
-        let url = self.endpoints().await?.token_endpoint;
-        let id = self.options.client_id.as_str();
-        let (form, authorization) = match &self.options.client_secret {
-            Some(secret) => {
-                // Both parts are encoded as in a form, but separated by a colon.
-                let credentials = http::encode_form(&[(id, secret.expose())]).replacen('=', ":", 1);
-                let credentials = format!("Basic {}", STANDARD.encode(credentials));
-                (http::encode_form(grant), Some(Secret::new(credentials)))
-            }
-            None => (http::encode_form(&[grant, &[("client_id", id)]].concat()), None),
-        };
-        let response = self.request(url, Some(Secret::new(form)), authorization, parse).await;
-        response.map_err(|error| {
-            error.hint("Log in again. If it fails again, check console.oidc.client.id and console.oidc.client.secret.")
-        })
-    }
-
-    /// Requests a document, with POST if there is a form.
+    /// Runs a request on a thread that can block.
     async fn request<T: Send + 'static>(
         &self,
-        url: String,
-        form: Option<Secret>,
-        authorization: Option<Secret>,
-        parse: fn(&[u8]) -> Result<T, String>,
-    ) -> Result<T> {
+        send: impl FnOnce(&OidcClient) -> Result<T, OidcError> + Send + 'static,
+    ) -> Result<T, OidcError> {
         let _permit = self.requests.acquire().await;
-        let request = move || {
-            let body = match form {
-                Some(form) => {
-                    let authorization = authorization.as_ref().map(Secret::expose);
-                    http::post_form(&url, authorization, form.expose())
-                }
-                None => http::get(&url),
-            };
-            body.and_then(|body| parse(&body)).map_err(|reason| format!("{url}: {reason}"))
-        };
-        blocking(request).await.map_err(|reason| {
-            let text = format!("the request to the identity provider failed: {reason}");
-            ApiError::new(StatusCode::BAD_GATEWAY, text)
-                .hint("Check console.oidc.issuer, and that the node can reach this address.")
+        let env = self.env.clone();
+        let IdentityProvider { issuer, client_id, client_secret, authorities, .. } =
+            self.options.clone();
+
+        blocking(move || {
+            let authorities = authorities(&env).map_err(|error| OidcError::Failed {
+                url: issuer.clone(),
+                reason: format!("its trust store: {error}"),
+            })?;
+            send(&OidcClient { issuer, id: client_id, secret: client_secret, authorities })
         })
+        .await
     }
 
     fn verify_id_token(
@@ -235,47 +198,36 @@ impl Provider {
             issuer: Some(self.options.issuer.clone()),
             audiences: Some(BTreeSet::from([self.options.client_id.clone()])),
             subject_claim: "sub".to_owned(),
+            groups_claim: None,
             clock_skew: self.options.rules.clock_skew,
         };
         let verifier = TokenVerifier { keys, rules: &rules, now: self.env.clock.wall() };
         verifier.verify_id_token(token, nonce)
     }
 
-    fn tokens(&self, response: TokenResponse) -> Result<Tokens> {
-        let access = Secret::new(response.access_token);
-        let claims = claims(access.expose()).ok_or_else(|| {
+    fn tokens(&self, issued: IssuedTokens) -> Result<Tokens> {
+        let access = issued.access.expose().to_owned();
+        let expiry_ms = expiry_of(&access).ok_or_else(|| {
             let text = format!("the access token of {} is not a signed token (JWT)", self.host());
             let hint = "The cluster cannot verify it. Providers often issue signed tokens for another scope; see \
                         console.oidc.scope.";
             ApiError::new(StatusCode::BAD_GATEWAY, text).hint(hint)
         })?;
-        let expiry = claims.get("exp").and_then(Value::as_f64).unwrap_or_default();
-        let left = expiry - self.env.clock.wall().0 as f64 / 1000.0;
-        let left = Duration::try_from_secs_f64(left).unwrap_or_default();
-        let refresh = response.refresh_token.map(Secret::new);
-        let margin = if refresh.is_some() { RENEWAL_MARGIN.min(left / 2) } else { Duration::ZERO };
-        let now = self.env.clock.monotonic();
-        let (expire, renew) = (now.after(left), now.after(left.saturating_sub(margin)));
-        Ok(Tokens { access, refresh, claims, expire, renew })
+
+        let left_ms = expiry_ms.saturating_sub(self.env.clock.wall().0);
+        let renewal_ms = expiry_ms - (left_ms / 2).clamp(0, RENEWAL_MARGIN_MS);
+        let refresh = issued.refresh.map(|token| token.expose().to_owned());
+        Ok(Tokens { access, refresh, expiry_ms, renewal_ms, is_claimed: false })
     }
 }
 
 impl Tokens {
-    /// The login at the cluster. The name of the user is only shown: the cluster reads it from the token.
-    pub fn credentials(&self, rules: &TokenRules) -> ClientCredentials {
-        let user = self.claims.get(&rules.subject_claim).and_then(Value::as_str);
-        ClientCredentials {
-            mechanism: Mechanism::OAuthBearer,
-            user: user.unwrap_or_default().to_owned(),
-            password: self.access.clone(),
-        }
-    }
-
     /// The error if the cluster does not accept the access token.
-    pub fn rejected(&self) -> ApiError {
-        let claim = |name| self.claims.get(name).unwrap_or(&Value::Null);
+    pub fn rejected(&self, reason: &str) -> ApiError {
+        let claims = claims(&self.access).unwrap_or_default();
+        let claim = |name: &str| claims.get(name).cloned().unwrap_or_default();
         let text = format!(
-            "the cluster does not accept the access token, which has the issuer {} and the audience {}",
+            "the cluster does not accept the access token, which has the issuer {} and the audience {} ({reason})",
             claim("iss"),
             claim("aud")
         );
@@ -286,8 +238,32 @@ impl Tokens {
     }
 }
 
-fn parse<T: for<'de> Deserialize<'de>>(json: &[u8]) -> Result<T, String> {
-    serde_json::from_slice(json).map_err(|error| error.to_string())
+impl From<OidcError> for ApiError {
+    fn from(error: OidcError) -> Self {
+        if error.is_invalid_grant() {
+            let text = format!("this login is already over: {error}");
+            return Self::invalid(text).hint("Log in again.");
+        }
+
+        let hint = match error {
+            OidcError::OtherIssuer(_) => "Set console.oidc.issuer to exactly this value.",
+            OidcError::Refused { .. } => {
+                "Check console.oidc.client.id and console.oidc.client.secret."
+            }
+            OidcError::Failed { .. } | OidcError::Missing(_) => {
+                "Check console.oidc.issuer, and that the node can reach this address. The option \
+                 ssl.truststore.location of the login module names a private authority."
+            }
+        };
+        let text = format!("the request to the identity provider failed: {error}");
+        Self::new(StatusCode::BAD_GATEWAY, text).hint(hint)
+    }
+}
+
+/// The end of a token in milliseconds since the Unix epoch, without a verification.
+pub(crate) fn expiry_of(token: &str) -> Option<i64> {
+    let seconds = claims(token)?.get("exp")?.as_f64()?;
+    Some((seconds * 1_000.0) as i64)
 }
 
 /// The user of a token that the cluster has verified.

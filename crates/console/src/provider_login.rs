@@ -1,10 +1,11 @@
-//! Logins at an identity provider: from the login page to the provider, back with a code, and renewal of the access
-//! token.
+//! Logins at an identity provider: from the login page to the provider, and back with a code.
 //!
 //! **Invariants**
-//! - A response of the provider is accepted once, and only from the browser that started the login.
+//! - A response of the provider is accepted only from the browser that started the login. The provider accepts its
+//!   code once.
+//! - A pending login is only in the cookie. So any node completes it, and anonymous requests store nothing.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Json,
@@ -15,9 +16,8 @@ use axum::{
     },
     response::{IntoResponse, Response},
 };
-use chronik_env::Env;
-use chronik_types::{Monotonic, Secret};
-use parking_lot::Mutex;
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use chronik_types::{Secret, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -25,26 +25,18 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use crate::{
     failure::{ApiError, Result},
     prefix,
-    provider::{IdentityProvider, LoginValues, Provider, SharedTokens, Tokens},
-    session::{Session, Sessions, is_wrong_login, random_text},
-    view::View,
+    provider::{LoginValues, subject_of},
+    session::{
+        Session, Sessions,
+        proof::Proof,
+        state::{after, derive_text, random_text},
+    },
 };
 
 /// The time that a user has for the login at the provider.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10 * 60);
-/// Limit of the logins that have been started. The oldest one makes room.
-const LOGINS_MAX: usize = 1000;
-/// The time after a failed renewal until the next attempt.
-const RENEWAL_RETRY: Duration = Duration::from_secs(5);
 /// The page to which the provider sends the browser. It passes the parameters on to `/login/callback`.
 const CALLBACK_PAGE: &str = "/login";
-
-/// The provider, and the logins that have been started.
-pub(crate) struct ProviderLogins {
-    env: Env,
-    provider: Provider,
-    started: Mutex<HashMap<String, (Monotonic, LoginValues)>>,
-}
 
 /// The address at which the user continues the login.
 #[derive(Debug, Serialize, ToSchema)]
@@ -63,104 +55,33 @@ pub(crate) struct Callback {
     error_description: Option<String>,
 }
 
-impl ProviderLogins {
-    pub fn new(env: Env, options: IdentityProvider) -> Self {
-        let provider = Provider::new(env.clone(), options);
-        Self { env, provider, started: Mutex::default() }
-    }
-
-    pub fn options(&self) -> &IdentityProvider {
-        &self.provider.options
-    }
-
-    /// The host of the provider.
-    pub fn host(&self) -> &str {
-        self.provider.host()
-    }
-
-    /// Starts a login. Returns its state and the address at which the user continues.
-    async fn start(&self, console_url: &str) -> Result<(String, ProviderAddress)> {
-        let login = LoginValues {
-            state: random_text()?,
-            nonce: random_text()?,
-            code_verifier: Secret::new(random_text()?),
-            redirect_uri: format!("{console_url}{CALLBACK_PAGE}"),
-        };
-        let url = self.provider.login_url(&login).await?;
-        let (now, state) = (self.env.clock.monotonic(), login.state.clone());
-        let mut started = self.started.lock();
-        if started.len() >= LOGINS_MAX {
-            let oldest = started.iter().min_by_key(|(_, (begin, _))| *begin);
-            if let Some(oldest) = oldest.map(|(state, _)| state.clone()) {
-                started.remove(&oldest);
-            }
-        }
-        started.insert(state.clone(), (now, login));
-        Ok((state, ProviderAddress { url }))
-    }
-
-    /// Completes a login that was started in the browser with this state.
-    async fn complete(&self, callback: Callback, state: Option<String>) -> Result<Tokens> {
-        let now = self.env.clock.monotonic();
-        let is_own = state.is_some_and(|state| state == callback.state);
-        let login = if is_own { self.started.lock().remove(&callback.state) } else { None };
-        let login = login.filter(|(begin, _)| now.since(*begin) < LOGIN_TIMEOUT);
-        let (_, login) = login.ok_or_else(|| {
-            let text = "this login was not started in this browser, or is already over";
-            ApiError::invalid(text).hint("Log in again.")
-        })?;
-        match callback.code {
-            Some(code) if callback.error.is_none() => self.provider.exchange(&login, &code).await,
-            _ => {
-                let reason = [callback.error, callback.error_description];
-                let reason = reason.into_iter().flatten().collect::<Vec<_>>().join(": ");
-                let text = format!("{} rejected the login: {reason}", self.host());
-                Err(ApiError::new(StatusCode::UNAUTHORIZED, text))
-            }
-        }
-    }
-
-    /// Renews the access token of a view if it expires soon. Fails if it has expired.
-    async fn renew(&self, tokens: &SharedTokens, view: &View) -> Result<()> {
-        let mut tokens = tokens.lock().await;
-        let now = self.env.clock.monotonic();
-        if now < tokens.renew {
-            return Ok(());
-        }
-        let renewed = match &tokens.refresh {
-            Some(refresh) => self.provider.refresh(refresh).await,
-            None => Err(ApiError::invalid("the provider has issued no refresh token")),
-        };
-        match renewed {
-            Ok(renewed) => {
-                view.replace_login(&renewed.credentials(&self.options().rules));
-                *tokens = renewed;
-                Ok(())
-            }
-            Err(_) if now < tokens.expire => {
-                tokens.renew = now.after(RENEWAL_RETRY).min(tokens.expire);
-                Ok(())
-            }
-            Err(error) => {
-                tracing::debug!(reason = error.text(), "access token not renewed");
-                tokens.refresh = None;
-                let text = format!("your login at {} has expired", self.host());
-                Err(ApiError::new(StatusCode::UNAUTHORIZED, text).hint("Log in again."))
-            }
-        }
-    }
+/// The content of the cookie during a login: `END.RANDOM.REDIRECT_URI`.
+fn pending_login(console_url: &str, now: Timestamp) -> Result<String> {
+    let redirect_uri = URL_SAFE_NO_PAD.encode(format!("{console_url}{CALLBACK_PAGE}"));
+    Ok(format!("{}.{}.{redirect_uri}", after(now, LOGIN_TIMEOUT), random_text()?))
 }
 
-/// Keeps the access token of a session valid. Continues if the browser cancels its request, because providers accept
-/// a refresh token only once.
-pub(crate) async fn keep_valid(
-    logins: Arc<ProviderLogins>,
-    tokens: SharedTokens,
-    view: Arc<View>,
-) -> Result<()> {
-    let renewal = tokio::spawn(async move { logins.renew(&tokens, &view).await });
-    let failed = |_| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "the console is stopping");
-    renewal.await.map_err(failed)?
+/// The values of a pending login; `None` if the cookie has none, or its time is over.
+///
+/// Each value depends on the whole cookie, so a changed cookie does not fit the code of the provider.
+fn login_values(cookie: &str, now: Timestamp) -> Option<LoginValues> {
+    let (end_ms, rest) = cookie.split_once('.')?;
+    let (_random, redirect_uri) = rest.split_once('.')?;
+    if end_ms.parse::<i64>().ok()? <= now.0 {
+        return None;
+    }
+
+    Some(LoginValues {
+        state: derive_text(cookie, "state"),
+        nonce: derive_text(cookie, "nonce"),
+        code_verifier: Secret::new(derive_text(cookie, "code_verifier")),
+        redirect_uri: String::from_utf8(URL_SAFE_NO_PAD.decode(redirect_uri).ok()?).ok()?,
+    })
+}
+
+fn not_started() -> ApiError {
+    let text = "this login was not started in this browser, or is already over";
+    ApiError::invalid(text).hint("Log in again.")
 }
 
 pub(crate) fn routes() -> OpenApiRouter<Arc<Sessions>> {
@@ -179,11 +100,15 @@ pub(crate) fn routes() -> OpenApiRouter<Arc<Sessions>> {
 async fn start(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Result<Response> {
     let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
     let origin = origin.ok_or_else(|| ApiError::invalid("the header Origin is missing"))?;
-    let (state, address) =
-        sessions.provider()?.start(&format!("{origin}{}", prefix::of(&headers))).await?;
-    // The login replaces the state by the ID of the session.
-    let cookie = sessions.set_cookie(&state, &headers, LOGIN_TIMEOUT);
-    Ok(([(SET_COOKIE, cookie)], Json(address)).into_response())
+    let provider = sessions.provider()?;
+    let cookie = sessions.cookie_of(&headers).await?;
+
+    let now = sessions.env.clock.wall();
+    let pending = pending_login(&format!("{origin}{}", prefix::of(&headers)), now)?;
+    let login = login_values(&pending, now).ok_or_else(not_started)?;
+    let address = ProviderAddress { url: provider.login_url(&login).await? };
+    sessions.end_replaced(&cookie).await;
+    Ok(([(SET_COOKIE, cookie.set(&pending, LOGIN_TIMEOUT))], Json(address)).into_response())
 }
 
 /// Completes a login at the provider.
@@ -193,19 +118,38 @@ async fn complete(
     headers: HeaderMap,
     Json(callback): Json<Callback>,
 ) -> Result<Response> {
-    let state = sessions.id(&headers);
     let provider = sessions.provider()?;
-    let tokens = provider.complete(callback, state).await?;
-    let listener = provider.options().clone();
-    let credentials = tokens.credentials(&listener.rules);
-    let user = credentials.user.clone();
-    let mut options = sessions.options().clone();
-    (options.client, options.addresses) = (listener.client, listener.addresses);
-    options.client.connection.security.login = Some(credentials);
-    let client = options
-        .connect(&sessions.env)
-        .await
-        .map_err(|error| if is_wrong_login(&error) { tokens.rejected() } else { error.into() })?;
-    let (id, view) = sessions.begin(user, options, client, Some(tokens))?;
-    Ok(sessions.respond(&id, view, &headers).await)
+    let cookie = sessions.cookie_of(&headers).await?;
+    let login = login_values(&cookie.content, sessions.env.clock.wall());
+    let login = login.filter(|login| login.state == callback.state).ok_or_else(not_started)?;
+
+    let Callback { code, error, error_description, .. } = callback;
+    let Some(code) = code.filter(|_| error.is_none()) else {
+        let reason: Vec<String> = [error, error_description].into_iter().flatten().collect();
+        let text = format!("{} rejected the login: {}", provider.host(), reason.join(": "));
+        return Err(ApiError::new(StatusCode::UNAUTHORIZED, text));
+    };
+
+    let tokens = provider.exchange(login, code).await?;
+    let user = subject_of(&tokens.access, &provider.options.rules.subject_claim);
+    sessions.begin(user, Proof::Provider(tokens), &cookie).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::session::state::SessionKey;
+
+    #[test]
+    fn a_pending_login_ends_and_cannot_be_prolonged() {
+        let cookie = pending_login("https://a.example/kafka", Timestamp(0)).unwrap();
+        let login = login_values(&cookie, Timestamp(599_999)).unwrap();
+        assert_eq!(login.redirect_uri, "https://a.example/kafka/login");
+        assert!(login.state != login.nonce && login.state != login.code_verifier.expose());
+        assert!(SessionKey::parse(&cookie).is_none());
+
+        assert!(login_values(&cookie, Timestamp(600_000)).is_none());
+        let prolonged = login_values(&format!("1{cookie}"), Timestamp(600_000)).unwrap();
+        assert_ne!(prolonged.code_verifier.expose(), login.code_verifier.expose());
+    }
 }

@@ -6,9 +6,13 @@ use std::{
     time::Duration,
 };
 
-use chronik_admin::schemas::{Decoder, Registry, Request, Transport};
+use chronik_admin::{
+    roles,
+    schemas::{Decoder, Registry, Request, Transport},
+};
+use chronik_client::Client;
 use chronik_env::{Clock, Env};
-use chronik_security::Principal;
+use chronik_security::{Groups, Principal, sasl::Mechanism};
 use chronik_types::Monotonic;
 use futures_util::future::BoxFuture;
 use tokio::sync::Mutex;
@@ -33,8 +37,13 @@ struct Names {
 }
 
 impl Schemas {
-    /// `user` is the name that the cluster has authenticated. `None` if the console has no registry.
-    pub fn new(env: &Env, options: &Options, user: Option<&str>) -> Option<Self> {
+    /// `user` is the name that the cluster has authenticated for `client`. `None` if the console has no registry.
+    pub fn new(
+        env: &Env,
+        options: &Options,
+        user: Option<&str>,
+        client: Option<&Client>,
+    ) -> Option<Self> {
         let registry = match options.own_node.clone() {
             Some(node) => {
                 let principal = user.map_or(Ok(Principal::anonymous()), Principal::authenticated);
@@ -42,7 +51,12 @@ impl Schemas {
                 let address =
                     options.client.bootstrap.first().and_then(|own| own.host.parse().ok());
                 let address = address.unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST));
-                let transport = InProcess { node, principal: principal.ok()?, address };
+
+                let login = options.client.connection.security.login.as_ref();
+                let has_token =
+                    login.is_some_and(|login| login.mechanism == Mechanism::OAuthBearer);
+                let token_client = client.filter(|_| has_token).cloned();
+                let transport = InProcess { node, user: principal.ok()?, token_client, address };
                 Registry::new("the registry", Arc::new(transport))
             }
             None => options.registry.clone()?,
@@ -78,8 +92,24 @@ impl Schemas {
 /// The registry of the own node, which needs neither its listener nor another login.
 struct InProcess {
     node: Arc<dyn OwnNode>,
-    principal: Principal,
+    user: Principal,
+    /// The client of a user who has a token, and so can have groups.
+    token_client: Option<Client>,
     address: IpAddr,
+}
+
+impl InProcess {
+    /// The user with the groups that the cluster has read from the present token. Without them, the registry could
+    /// miss a denial, so a failure here fails the request.
+    async fn principal(&self) -> Result<Principal, String> {
+        let Some(client) = &self.token_client else { return Ok(self.user.clone()) };
+        let identity = roles::own(client).await.map_err(|error| error.to_string())?;
+
+        // Until an upgrade is finished, groups apply on no node.
+        let names = identity.map(|identity| identity.groups).unwrap_or_default();
+        let groups = Groups::new(&names).map_err(|error| error.to_string())?;
+        Ok(self.user.clone().with_groups(groups))
+    }
 }
 
 impl Transport for InProcess {
@@ -87,8 +117,8 @@ impl Transport for InProcess {
         Box::pin(async move {
             let response = match request.parse() {
                 Ok(parsed) => {
-                    let call =
-                        self.node.call_registry(self.principal.clone(), self.address, parsed);
+                    let principal = self.principal().await?;
+                    let call = self.node.call_registry(principal, self.address, parsed);
                     call.await.map_err(|error| error.text().to_owned())?
                 }
                 Err(error) => error.into(),

@@ -1,74 +1,63 @@
 //! Sessions: the users of the console, each with an own view of the cluster.
 //!
-//! A login is a real one at a listener of the cluster. The client that it creates stays in memory with the session,
-//! so that every request has the rights of its user.
+//! A login is a real one at a listener of the cluster. Its session is stored for all nodes. Each node that the browser
+//! reaches connects with the proof in the session, so that every request has the rights of its user.
+//!
+//! **Invariant:** each request looks up its session and checks the proof. The memory of the console is only a cache.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, atomic::AtomicUsize},
-    time::Duration,
-};
+mod cookie;
+pub(crate) mod proof;
+mod renewal;
+pub(crate) mod state;
+pub(crate) mod store;
+mod views;
+
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Json,
     extract::{Request, State},
-    http::{
-        HeaderMap, HeaderValue, StatusCode,
-        header::{COOKIE, ORIGIN, SET_COOKIE},
-    },
+    http::{HeaderMap, StatusCode, header::SET_COOKIE},
     middleware::Next,
     response::{IntoResponse, Response},
 };
-use chronik_client::{Client, Error};
+use chronik_client::Error;
 use chronik_env::Env;
 use chronik_security::sasl::{ClientCredentials, Mechanism};
-use chronik_types::{Monotonic, Secret};
-use parking_lot::Mutex;
+use chronik_types::Secret;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
+use self::{
+    cookie::{Cookie, NAME_PREFIX},
+    proof::Proof,
+    state::{LIFETIME, SessionKey, SessionState},
+    store::{PutOutcome, Scope, SessionStore},
+    views::Views,
+};
 use crate::{
     Options,
     api::Done,
     failure::{ApiError, Result},
-    prefix,
-    provider::{SharedTokens, Tokens, subject_of},
-    provider_login::{self, ProviderLogins},
+    provider::{Provider, REQUESTS_MAX, subject_of},
     view::View,
 };
 
-/// A session ends this long after its last request.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
-/// A session ends this long after the login.
-pub(crate) const LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
-/// Limit of the sessions. The one that was not used for the longest time makes room.
-const SESSIONS_MAX: usize = 100;
 /// Logins that are checked at the same time.
 const LOGINS_MAX: usize = 2;
-/// Random bytes of a session ID, or of another value that must not be guessed.
-const ID_BYTES: usize = 32;
 
 /// The sessions of a console.
 pub(crate) struct Sessions {
     pub env: Env,
     options: Options,
-    provider: Option<Arc<ProviderLogins>>,
+    provider: Option<Provider>,
     /// The view of all users, if the console needs no login.
     open: Option<Arc<View>>,
-    logged_in: Mutex<HashMap<String, LoggedIn>>,
+    views: Views,
     logins: Semaphore,
-    /// The number of series in all views.
-    series: Arc<AtomicUsize>,
-}
-
-struct LoggedIn {
-    view: Arc<View>,
-    /// The tokens of a login at the identity provider.
-    tokens: Option<SharedTokens>,
-    begin: Monotonic,
-    last_use: Monotonic,
+    renewals: Semaphore,
 }
 
 /// The first response of the console.
@@ -108,21 +97,21 @@ pub(crate) struct Login {
 
 impl Sessions {
     pub fn new(env: Env, options: Options) -> Self {
-        let series = Arc::new(AtomicUsize::new(0));
         let open = options
             .login
             .is_none()
-            .then(|| Arc::new(View::new(&env, options.clone(), None, &series)));
+            .then(|| Arc::new(View::new(&env, options.clone(), None, &Arc::default())));
         let provider = options.provider.clone();
-        let provider = provider.map(|provider| ProviderLogins::new(env.clone(), provider));
+        let provider = provider.map(|provider| Provider::new(env.clone(), provider));
+        let views = Views::new(env.clone());
         Self {
             env,
             options,
-            provider: provider.map(Arc::new),
+            provider,
             open,
-            logged_in: Mutex::default(),
+            views,
             logins: Semaphore::new(LOGINS_MAX),
-            series,
+            renewals: Semaphore::new(REQUESTS_MAX),
         }
     }
 
@@ -130,114 +119,162 @@ impl Sessions {
         &self.options
     }
 
-    pub fn provider(&self) -> Result<&Arc<ProviderLogins>> {
+    pub fn provider(&self) -> Result<&Provider> {
         self.provider.as_ref().ok_or_else(|| {
             ApiError::invalid("this console has no identity provider")
                 .hint("Set console.oidc.issuer in the configuration of the node.")
         })
     }
 
-    /// The name of the cookie. Browsers send the cookies of a host to all of its ports.
+    /// The name of a cookie that this node creates.
     pub fn cookie(&self) -> String {
         let address = self.options.client.bootstrap.first();
-        format!("chronik-{}", address.map_or(0, |address| address.port))
+        format!("{NAME_PREFIX}{}", address.map_or(0, |address| address.port))
     }
 
-    /// The value of the cookie.
-    pub fn id(&self, headers: &HeaderMap) -> Option<String> {
-        let name = self.cookie();
-        let cookies = headers.get_all(COOKIE).into_iter().filter_map(|value| value.to_str().ok());
-        let mut cookies = cookies.flat_map(|value| value.split(';'));
-        cookies.find_map(|cookie| {
-            let (found, id) = cookie.trim().split_once('=')?;
-            (found == name).then(|| id.to_owned())
-        })
+    pub async fn cookie_of(&self, headers: &HeaderMap) -> Result<Cookie> {
+        let cluster_id = self.store()?.cluster_id().await?;
+        Ok(Cookie::of_request(headers, &cluster_id, &self.cookie()))
     }
 
     /// The view of the user who sends a request.
-    pub async fn view(&self, headers: &HeaderMap) -> Result<Arc<View>> {
-        let view = self.view_if_logged_in(headers).await?;
-        view.ok_or_else(|| ApiError::new(StatusCode::UNAUTHORIZED, "log in first"))
+    pub async fn view(self: &Arc<Self>, headers: &HeaderMap) -> Result<Arc<View>> {
+        self.view_if_logged_in(headers).await?.ok_or_else(not_logged_in)
     }
 
-    /// The same, or `None` without a login. Fails if the login has expired.
-    async fn view_if_logged_in(&self, headers: &HeaderMap) -> Result<Option<Arc<View>>> {
+    /// Begins a session. Returns the response to its login.
+    pub async fn begin(&self, user: String, proof: Proof, cookie: &Cookie) -> Result<Response> {
+        let mut session = SessionState::new(user, proof, self.env.clock.wall())?;
+        let view = self.view_of(&session).await?;
+
+        if let Err(error) = self.put(&session).await {
+            tracing::info!(reason = error.text(), "a console session is valid only on this node");
+            // The first attempt can still be committed. With a new key, no browser can use that copy.
+            session.key = SessionKey::new(Scope::Node(self.store()?.node_id()))?;
+            self.put(&session).await?;
+        }
+
+        self.end_replaced(cookie).await;
+        let header = cookie.set(&session.key.to_cookie(), LIFETIME);
+        let described = self.describe(Ok(Some(view))).await;
+        Ok(([(SET_COOKIE, header)], Json(described)).into_response())
+    }
+
+    /// Ends the session of a cookie that is about to be replaced. Otherwise no logout could end it, and an open page
+    /// would keep extending it.
+    pub async fn end_replaced(&self, cookie: &Cookie) {
+        // The node repeats a failed attempt.
+        let _ = self.end(cookie).await;
+    }
+
+    /// `None` without a login. Fails if the login is no longer valid.
+    async fn view_if_logged_in(self: &Arc<Self>, headers: &HeaderMap) -> Result<Option<Arc<View>>> {
         if let Some(view) = &self.open {
             return Ok(Some(Arc::clone(view)));
         }
-        let Some((view, tokens)) = self.find(headers) else { return Ok(None) };
-        if let Some((provider, tokens)) = self.provider.clone().zip(tokens) {
-            provider_login::keep_valid(provider, tokens, Arc::clone(&view)).await?;
+        let cookie = self.cookie_of(headers).await?;
+        let Some(key) = self.key_of(&cookie)? else { return Ok(None) };
+        let Some(session) = self.find(&key).await? else { return Ok(None) };
+
+        let session = renewal::keep_valid(self, session).await?;
+        let view = self.view_of(&session).await?;
+
+        // A claim has just extended its session, so this does not interfere with a renewal.
+        let now = self.env.clock.wall();
+        if session.needs_extension(now) {
+            let extended = session.next_version(session.content.proof.clone(), now);
+            // After a failure, the next request tries again.
+            let _ = self.put(&extended).await;
         }
         Ok(Some(view))
     }
 
-    fn find(&self, headers: &HeaderMap) -> Option<(Arc<View>, Option<SharedTokens>)> {
-        let id = self.id(headers)?;
-        let now = self.env.clock.monotonic();
-        let mut sessions = self.logged_in.lock();
-        sessions.retain(|_, session| {
-            let is_used = now.since(session.last_use) < IDLE_TIMEOUT;
-            is_used && now.since(session.begin) < LIFETIME
-        });
-        let session = sessions.get_mut(&id)?;
-        session.last_use = now;
-        Some((Arc::clone(&session.view), session.tokens.clone()))
+    /// The key in a cookie. Fails if only another node has its session.
+    fn key_of(&self, cookie: &Cookie) -> Result<Option<SessionKey>> {
+        let Some(key) = SessionKey::parse(&cookie.content) else { return Ok(None) };
+        if let Scope::Node(node) = key.scope
+            && node != self.store()?.node_id()
+        {
+            let text = format!(
+                "your session exists only on node {node}, because it began without a metadata \
+                 quorum or during an upgrade"
+            );
+            let hint = "Open the console of that node, or log in again.";
+            return Err(ApiError::new(StatusCode::UNAUTHORIZED, text).hint(hint));
+        }
+        Ok(Some(key))
     }
 
-    async fn log_in(&self, login: Login) -> Result<(String, Arc<View>)> {
+    async fn view_of(&self, session: &SessionState) -> Result<Arc<View>> {
+        let proof = &session.content.proof;
+        let options = proof.options(&session.user, &self.options, self.store()?).await?;
+        let options = options.ok_or_else(user_changed)?;
+
+        self.views.of(session, options).await.map_err(|error| match (error, proof) {
+            (Error::Login(error), Proof::Provider(tokens)) => tokens.rejected(&error.to_string()),
+            (error, _) => error.into(),
+        })
+    }
+
+    fn store(&self) -> Result<&dyn SessionStore> {
+        match &self.options.sessions {
+            Some(store) => Ok(store.as_ref()),
+            None => Err(ApiError::invalid("this console has no logins")),
+        }
+    }
+
+    async fn find(&self, key: &SessionKey) -> Result<Option<SessionState>> {
+        let stored = self.store()?.find(key.scope, key.id()).await?;
+        Ok(stored.and_then(|stored| SessionState::open(key, stored, self.env.clock.wall())))
+    }
+
+    async fn put(&self, session: &SessionState) -> Result<PutOutcome> {
+        self.store()?.put(session.key.scope, session.seal()?).await
+    }
+
+    async fn end(&self, cookie: &Cookie) -> Result<()> {
+        let Some(key) = self.key_of(cookie)? else { return Ok(()) };
+        self.store()?.remove(key.scope, key.id()).await.map_err(|error| {
+            let text = format!("other nodes do not know of your logout yet: {}", error.text());
+            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text)
+                .hint("This browser is logged out. The node repeats the attempt while it runs.")
+        })
+    }
+
+    /// The credentials with the first mechanism for which the cluster accepts the password.
+    async fn check_password(&self, login: Login) -> Result<ClientCredentials> {
         let mechanisms = self.options.login.as_deref().unwrap_or_default();
         if mechanisms.is_empty() {
             return Err(ApiError::invalid("this console accepts no passwords").hint(
                 "Clients log in with certificates. Add a listener with SASL for the console.",
             ));
         }
+
         let _permit = self.logins.acquire().await;
         let password = Secret::new(login.password);
+        let claim = self.options.subject_claim.as_deref().unwrap_or_default();
         let mut options = self.options.clone();
-        for mechanism in mechanisms {
-            let user = login.user.clone();
-            options.client.connection.security.login =
-                Some(ClientCredentials { mechanism: *mechanism, user, password: password.clone() });
-            match options.connect(&self.env).await {
+        for &mechanism in mechanisms {
+            let user = match mechanism {
                 // The cluster ignores the name beside a token, so it must not decide about rights.
-                Ok(client) if *mechanism == Mechanism::OAuthBearer => {
-                    let claim = self.options.subject_claim.as_deref().unwrap_or_default();
-                    return self.begin(subject_of(password.expose(), claim), options, client, None);
+                Mechanism::OAuthBearer => subject_of(password.expose(), claim),
+                // The command line sends a token without a name, which must not count as a failed login.
+                _ if login.user.is_empty() => continue,
+                _ => login.user.clone(),
+            };
+
+            let credentials = ClientCredentials { mechanism, user, password: password.clone() };
+            options.client.connection.security.login = Some(credentials.clone());
+            match options.connect(&self.env).await {
+                Ok(_) => return Ok(credentials),
+                Err(Error::Login(cause)) if login.user.is_empty() => {
+                    return Err(ApiError::new(StatusCode::UNAUTHORIZED, cause.to_string()));
                 }
-                Ok(client) => return self.begin(login.user, options, client, None),
-                Err(error) if is_wrong_login(&error) => {}
+                Err(Error::Login(_)) => {}
                 Err(error) => return Err(error.into()),
             }
         }
         Err(ApiError::new(StatusCode::UNAUTHORIZED, "the user or the password is wrong"))
-    }
-
-    pub fn begin(
-        &self,
-        user: String,
-        options: Options,
-        client: Client,
-        tokens: Option<Tokens>,
-    ) -> Result<(String, Arc<View>)> {
-        let id = random_text()?;
-        let now = self.env.clock.monotonic();
-        let mut sessions = self.logged_in.lock();
-        // Browsers of one user share a view, so that the cluster is sampled once.
-        let shared = sessions.values().find(|session| session.view.has_login(&options));
-        let view = shared.map(|session| Arc::clone(&session.view)).unwrap_or_else(|| {
-            Arc::new(View::new(&self.env, options, Some((user, client)), &self.series))
-        });
-        if sessions.len() >= SESSIONS_MAX {
-            let oldest = sessions.iter().min_by_key(|(_, session)| session.last_use);
-            if let Some(oldest) = oldest.map(|(id, _)| id.clone()) {
-                sessions.remove(&oldest);
-            }
-        }
-        let tokens = tokens.map(|tokens| Arc::new(tokio::sync::Mutex::new(tokens)));
-        let session = LoggedIn { view: Arc::clone(&view), tokens, begin: now, last_use: now };
-        sessions.insert(id.clone(), session);
-        Ok((id, view))
     }
 
     async fn describe(&self, view: Result<Option<Arc<View>>>) -> Session {
@@ -264,38 +301,15 @@ impl Sessions {
             expired,
         }
     }
-
-    /// The response to a login.
-    pub async fn respond(&self, id: &str, view: Arc<View>, headers: &HeaderMap) -> Response {
-        let cookie = self.set_cookie(id, headers, LIFETIME);
-        ([(SET_COOKIE, cookie)], Json(self.describe(Ok(Some(view))).await)).into_response()
-    }
-
-    pub fn set_cookie(&self, id: &str, headers: &HeaderMap, max_age: Duration) -> HeaderValue {
-        let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
-        let secure = match origin.is_some_and(|origin| origin.starts_with("https://")) {
-            true => "; Secure",
-            false => "",
-        };
-        let (name, path, seconds) = (self.cookie(), prefix::of(headers), max_age.as_secs());
-        let cookie =
-            format!("{name}={id}; Path={path}/; HttpOnly; SameSite=Lax; Max-Age={seconds}{secure}");
-        HeaderValue::try_from(cookie).unwrap_or(HeaderValue::from_static(""))
-    }
 }
 
-/// Random text of 64 characters.
-pub(crate) fn random_text() -> Result<String> {
-    let mut bytes = [0; ID_BYTES];
-    aws_lc_rs::rand::fill(&mut bytes).map_err(|_| {
-        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "the system has no random numbers")
-    })?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+fn not_logged_in() -> ApiError {
+    ApiError::new(StatusCode::UNAUTHORIZED, "log in first")
 }
 
-/// Whether the cluster has rejected the user.
-pub(crate) fn is_wrong_login(error: &Error) -> bool {
-    matches!(error, Error::Login(_))
+fn user_changed() -> ApiError {
+    ApiError::new(StatusCode::UNAUTHORIZED, "your user was deleted, or has a new password")
+        .hint("Log in again.")
 }
 
 pub(crate) fn routes() -> OpenApiRouter<Arc<Sessions>> {
@@ -304,8 +318,17 @@ pub(crate) fn routes() -> OpenApiRouter<Arc<Sessions>> {
 
 /// Describes the console and the login of the user.
 #[utoipa::path(get, path = "/session", responses((status = OK, body = Session)))]
-async fn describe(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Json<Session> {
-    Json(sessions.describe(sessions.view_if_logged_in(&headers).await).await)
+async fn describe(
+    State(sessions): State<Arc<Sessions>>,
+    headers: HeaderMap,
+) -> Result<Json<Session>> {
+    // A node that starts or stops knows no sessions. Its status lets a proxy try the next node.
+    if sessions.open.is_none()
+        && let Ok(store) = sessions.store()
+    {
+        store.cluster_id().await?;
+    }
+    Ok(Json(sessions.describe(sessions.view_if_logged_in(&headers).await).await))
 }
 
 /// Logs in with a password and sets the session cookie.
@@ -315,22 +338,25 @@ async fn login(
     headers: HeaderMap,
     Json(login): Json<Login>,
 ) -> Result<Response> {
-    let (id, view) = sessions.log_in(login).await?;
-    Ok(sessions.respond(&id, view, &headers).await)
+    let credentials = sessions.check_password(login).await?;
+    let user = credentials.user.clone();
+    let proof = Proof::of(credentials, sessions.store()?).await?.ok_or_else(user_changed)?;
+
+    let cookie = sessions.cookie_of(&headers).await?;
+    sessions.begin(user, proof, &cookie).await
 }
 
-/// Ends the session.
+/// Ends the session on all nodes.
 #[utoipa::path(post, path = "/logout", responses((status = OK, body = Done)))]
-async fn logout(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Response {
-    end(&sessions, &headers);
-    let cookie = sessions.set_cookie("", &headers, Duration::ZERO);
-    ([(SET_COOKIE, cookie)], Json(Done::default())).into_response()
-}
-
-fn end(sessions: &Sessions, headers: &HeaderMap) {
-    if let Some(id) = sessions.id(headers) {
-        sessions.logged_in.lock().remove(&id);
+async fn logout(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Result<Response> {
+    if sessions.open.is_some() {
+        return Ok(Json(Done::default()).into_response());
     }
+
+    let cookie = sessions.cookie_of(&headers).await?;
+    let ended = sessions.end(&cookie).await.map(|()| Json(Done::default()));
+    // The browser drops its key also after a failure.
+    Ok(([(SET_COOKIE, cookie.set("", Duration::ZERO))], ended).into_response())
 }
 
 /// Adds the view of the user to a request, or rejects it.
@@ -343,12 +369,11 @@ pub(crate) async fn identify(
         Ok(view) => view,
         Err(error) => return error.into_response(),
     };
-    let headers = request.headers().clone();
-    request.extensions_mut().insert(view);
+    request.extensions_mut().insert(Arc::clone(&view));
     let response = next.run(request).await;
     if response.status() == StatusCode::UNAUTHORIZED {
-        // The cluster rejects the user, who was deleted or has a new password.
-        end(&sessions, &headers);
+        // The cluster rejects the login, so the lists of its view must not be served either.
+        sessions.views.forget(&view);
     }
     response
 }
@@ -377,26 +402,11 @@ pub(crate) mod tests {
             is_read_only: false,
             warnings: Vec::new(),
             own_node: None,
+            sessions: None,
             subject_claim: None,
             registry: None,
         };
         Sessions::new(Env::real(), options)
-    }
-
-    #[tokio::test]
-    async fn cookies_are_for_the_server_only() {
-        let sessions = sessions();
-        let mut headers = HeaderMap::new();
-        let cookie = |headers: &HeaderMap| {
-            sessions.set_cookie("a1", headers, Duration::from_secs(60)).to_str().unwrap().to_owned()
-        };
-        let expected = "chronik-9092=a1; Path=/; HttpOnly; SameSite=Lax; Max-Age=60";
-        assert_eq!(cookie(&headers), expected);
-        headers.insert(ORIGIN, HeaderValue::from_static("https://kafka.example"));
-        assert_eq!(cookie(&headers), format!("{expected}; Secure"));
-        headers.insert(COOKIE, HeaderValue::from_static("a=b; chronik-9092=a1; chronik-9093=a2"));
-        assert_eq!(sessions.id(&headers).as_deref(), Some("a1"));
-        assert!(sessions.view(&headers).await.is_err());
     }
 
     #[test]

@@ -104,6 +104,8 @@ fn declarations() -> String {
         api::mirrors::topics::TopicMirror,
         mirrors::Cause,
         api::nodes::NodeRow,
+        api::roles::Roles,
+        chronik_admin::roles::Role,
         api::acls::Acls,
         Entry,
         Decision,

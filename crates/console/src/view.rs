@@ -112,7 +112,7 @@ impl View {
         let (user, client) = login.unzip();
         Self {
             env: env.clone(),
-            schemas: Schemas::new(env, &options, user.as_deref()),
+            schemas: Schemas::new(env, &options, user.as_deref(), client.as_ref()),
             options,
             user,
             client: OnceCell::new_with(client),
@@ -143,15 +143,6 @@ impl View {
     /// The encryption and the first login of the user's client.
     pub fn security(&self) -> &Security {
         &self.options.client.connection.security
-    }
-
-    /// Whether the view has the same user and password.
-    pub fn has_login(&self, options: &Options) -> bool {
-        let login = |options: &Options| options.client.connection.security.login.clone();
-        let (own, other) = (login(&self.options), login(options));
-        own.zip(other).is_some_and(|(own, other)| {
-            own.user == other.user && own.password.expose() == other.password.expose()
-        })
     }
 
     /// Uses another login from now on.

@@ -1253,6 +1253,40 @@ size_bytes: number | null, disk_total_bytes: number | null, disk_free_bytes: num
 disk_full_in_ms: number | null, };
 
 /**
+ * The roles of the cluster.
+ */
+export type Roles = { 
+/**
+ * Whether the cluster checks rights, and its version has roles.
+ */
+enabled: boolean, 
+/**
+ * The number of rows without filters.
+ */
+total: number, 
+/**
+ * The number of rows that match the filters.
+ */
+matched: number, rows: Array<AccessRole>, 
+/**
+ * The reason why rows or values are missing.
+ */
+incomplete: string | null, };
+
+/**
+ * A role with its members, as in a setup file.
+ */
+export type AccessRole = { 
+/**
+ * The name, without `Role:`.
+ */
+name: string, 
+/**
+ * Users and groups, such as `User:ann` and `Group:devs`.
+ */
+members: Array<string>, };
+
+/**
  * The entries of the cluster.
  */
 export type Acls = { 
@@ -1278,7 +1312,7 @@ incomplete: string | null, };
  */
 export type AclEntry = { 
 /**
- * The user, such as `User:ann`; `User:*` is every user.
+ * The user, group or role, such as `User:ann`; `User:*` is every user.
  */
 principal: string, 
 /**
@@ -1313,7 +1347,11 @@ reason: string,
 /**
  * The entry that decides, if it is one.
  */
-entry: AclEntry | null, };
+entry: AclEntry | null, 
+/**
+ * The memberships that lead to that entry, such as `User:ann`, `Group:devs`, `Role:payments`.
+ */
+path: Array<string>, };
 
 /**
  * A user in the output.

@@ -60,9 +60,11 @@ pub(crate) fn required(acks: MetadataAcks, request: &Request) -> Durability {
         | Request::AlterScramCredentials(_)
         | Request::CreateAcls(_)
         | Request::DeleteAcls(_)
+        | Request::AlterRole(_)
         | Request::AlterMirror(_)
         | Request::AlterTier(_)
         | Request::AlterTable(_)
+        | Request::AlterConsoleSession(_)
         | Request::AlterClientQuotas(_) => false,
     };
     match acks {

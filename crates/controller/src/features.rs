@@ -8,10 +8,10 @@ use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
 
+pub use chronik_metadata::RECORD_VERSION;
+pub use chronik_security::acl::ROLES_LEVEL;
+
 pub(crate) const METADATA_VERSION: &str = "metadata.version";
-/// The version of the records in the metadata log and of the other stored formats. `metadata.version`
-/// cannot express it, because its levels are defined by Kafka.
-pub const RECORD_VERSION: &str = "chronik.metadata.version";
 /// The level of [`RECORD_VERSION`] from which batches have authors.
 pub(crate) const AUTHORS_LEVEL: i16 = 1;
 /// The level of [`RECORD_VERSION`] from which journal files have format version 2.

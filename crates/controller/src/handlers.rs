@@ -7,10 +7,12 @@
 pub(crate) mod allocate_producer_ids;
 mod alter_client_quotas;
 mod alter_configs;
+mod alter_console_session;
 pub(crate) mod alter_mirror;
 mod alter_offline_replicas;
 pub(crate) mod alter_partition;
 mod alter_partition_reassignments;
+mod alter_role;
 pub(crate) mod alter_scram_credentials;
 pub(crate) mod alter_table;
 pub(crate) mod alter_tier;
@@ -32,6 +34,7 @@ pub(crate) use alter_configs::record as config_record;
 pub use alter_configs::{
     AlterConfigs, AlterConfigsResult, ConfigChange, IncrementalAlterConfigs, ResourceName,
 };
+pub use alter_console_session::{AlterConsoleSession, CONSOLE_SESSIONS_LEVEL, SessionVersion};
 pub use alter_mirror::{
     AlterMirror, CopiedQuota, CopiedTopic, LEADER_EPOCH_STEP, MirrorChange, PartitionFact,
     PartitionReport, Refusals,
@@ -44,6 +47,7 @@ pub(crate) use alter_partition_reassignments::handle as reassign_all;
 pub use alter_partition_reassignments::{
     AlterPartitionReassignments, ReassignPartition, ReassignResult,
 };
+pub use alter_role::{AlterRole, RoleAction, check_roles_level};
 pub use alter_scram_credentials::{AlterScramCredentials, ScramChange};
 pub use alter_table::{AlterTable, TableChange};
 pub use alter_tier::{
@@ -168,11 +172,17 @@ impl Handlers<'_> {
                     alter_mirror::TopicCreation { options, topic_configs, quota: &mut quota, seed };
                 Response::AlterMirror(alter_mirror::handle(topics, update, request))
             }
+            Request::AlterConsoleSession(request) => {
+                Response::AlterConsoleSession(alter_console_session::handle(update, request))
+            }
             Request::AlterTable(request) => {
                 Response::AlterTable(alter_table::handle(update, request))
             }
             Request::AlterTier(request) => {
                 Response::AlterTier(alter_tier::handle(options, update, seed, request))
+            }
+            Request::AlterRole(request) => {
+                Response::AlterRole(alter_role::handle(update, &request))
             }
             Request::CreateAcls(request) => {
                 Response::CreateAcls(change_acls::create(update, &request))

@@ -6,7 +6,7 @@ use chronik_config_keys::{ConfigMap, SCHEMA_REGISTRY_MANAGED};
 use chronik_metadata::record::{Change, ClientQuota, Marked, MirrorMark, MirrorState};
 use chronik_metadata::{ConfigResource, MetadataImage, Mirror, Topic};
 use chronik_mirror::COPIED_KEYS;
-use chronik_security::acl::Acl;
+use chronik_security::acl::{Acl, RoleEntry};
 use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::ErrorCode;
 
@@ -101,6 +101,11 @@ pub(crate) fn remember_deletion(update: &mut MetadataUpdate, topic: &Topic) {
 /// Makes an entry local, because an administrator has created it.
 pub(crate) fn release_acl(update: &mut MetadataUpdate, acl: &Acl) {
     release(update, |mirror| mirror.acls.contains(acl).then(|| Marked::Acl(acl.into())));
+}
+
+/// Makes a role or a member local, because an administrator has created it.
+pub(crate) fn release_role(update: &mut MetadataUpdate, entry: &RoleEntry) {
+    release(update, |mirror| mirror.roles.contains(entry).then(|| Marked::Role(entry.into())));
 }
 
 /// Makes a quota local, because an administrator has changed it.

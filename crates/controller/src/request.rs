@@ -11,12 +11,13 @@ use chronik_types::{BrokerEpoch, BrokerId, Monotonic};
 
 use crate::error::ApiError;
 use crate::handlers::{
-    AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResult, AlterMirror,
-    AlterOfflineReplicas, AlterPartition, AlterPartitionReassignments, AlterPartitionResult,
-    AlterScramCredentials, AlterTable, AlterTier, Bootstrap, BrokerHeartbeat, BrokerHeartbeatReply,
-    CreateAcls, CreatePartitions, CreateTopicResult, CreateTopics, DeleteAcls, DeleteTopicResult,
-    DeleteTopics, ElectLeaderResult, ElectLeaders, IncrementalAlterConfigs, ReassignResult,
-    Refusals, RegisterBroker, TransferLeadership, UpdateFeatures,
+    AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResult, AlterConsoleSession,
+    AlterMirror, AlterOfflineReplicas, AlterPartition, AlterPartitionReassignments,
+    AlterPartitionResult, AlterRole, AlterScramCredentials, AlterTable, AlterTier, Bootstrap,
+    BrokerHeartbeat, BrokerHeartbeatReply, CreateAcls, CreatePartitions, CreateTopicResult,
+    CreateTopics, DeleteAcls, DeleteTopicResult, DeleteTopics, ElectLeaderResult, ElectLeaders,
+    IncrementalAlterConfigs, ReassignResult, Refusals, RegisterBroker, TransferLeadership,
+    UpdateFeatures,
 };
 
 /// The time and a random number, which the driver provides for each request.
@@ -56,6 +57,8 @@ pub enum Request {
     AlterMirror(AlterMirror),
     AlterTier(AlterTier),
     AlterTable(AlterTable),
+    AlterRole(AlterRole),
+    AlterConsoleSession(AlterConsoleSession),
 }
 
 /// The response to the request of the same name. An `Err` of the whole response means that the whole
@@ -86,6 +89,8 @@ pub enum Response {
     AlterMirror(Result<Refusals, ApiError>),
     AlterTier(Result<(), ApiError>),
     AlterTable(Result<(), ApiError>),
+    AlterRole(Result<(), ApiError>),
+    AlterConsoleSession(Result<(), ApiError>),
     /// A response to a client that has exceeded its mutation quota.
     Throttled {
         response: Box<Self>,
@@ -112,7 +117,8 @@ impl Request {
     }
 
     /// Whether the request is only validated.
-    pub(crate) fn is_validate_only(&self) -> bool {
+    #[must_use]
+    pub fn is_validate_only(&self) -> bool {
         match self {
             Self::CreateTopics(request) => request.validate_only,
             Self::CreatePartitions(request) => request.validate_only,
@@ -136,6 +142,7 @@ impl Request {
             | Self::AlterMirror(_)
             | Self::AlterTier(_)
             | Self::AlterTable(_)
+            | Self::AlterConsoleSession(_)
             | Self::AlterOfflineReplicas(_)
             // An entry exists once.
             | Self::CreateAcls(_)
@@ -153,6 +160,7 @@ impl Request {
             | Self::UpdateFeatures(_)
             | Self::AlterScramCredentials(_)
             | Self::DeleteAcls(_)
+            | Self::AlterRole(_)
             | Self::AlterClientQuotas(_) => false,
         }
     }

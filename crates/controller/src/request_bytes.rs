@@ -50,7 +50,11 @@ impl Request {
             Self::CreateAcls(request) => sum(&request.acls, |acl| {
                 RECORD_BYTES + acl.resource.len() + acl.principal.len() + acl.host.len()
             }),
+            Self::AlterRole(request) => sum(request.add.iter().chain(&request.remove), |member| {
+                RECORD_BYTES + request.name.len() + member.len()
+            }),
             Self::AlterClientQuotas(request) => sum(&request.entities, quotas),
+            Self::AlterConsoleSession(request) => RECORD_BYTES + request.bytes(),
             // The number of selected entries is not known here.
             Self::DeleteAcls(_)
             // Brokers split their changes, and limit definitions.
@@ -114,6 +118,8 @@ pub(crate) fn check(request: &Request) -> Option<Response> {
         Request::AlterClientQuotas(request) => {
             Some(Response::AlterClientQuotas(vec![Err(error); request.entities.len()]))
         }
+        Request::AlterConsoleSession(_) => Some(Response::AlterConsoleSession(Err(error))),
+        Request::AlterRole(_) => Some(Response::AlterRole(Err(error))),
         Request::CreateAcls(request) => {
             Some(Response::CreateAcls(vec![Err(error); request.acls.len()]))
         }

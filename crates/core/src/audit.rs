@@ -8,8 +8,11 @@
 //! **Invariants**
 //! - Clients never wait for the audit log.
 //! - The number of events in a minute is limited for each kind, so that denials cannot displace changes. Further
-//!   ones are only counted.
+//!   ones are only counted. A change that can have taken effect is exempt, so that many requests cannot hide it.
+//! - The routines of applications are counted for an hour, and have a queue of their own.
 //! - Writing the log causes no events.
+
+mod change;
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -22,17 +25,27 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::sync::Notify;
 
+use self::change::RoutineEvents;
+pub use self::change::{Change, Outcome};
 use crate::tasks::Backoff;
 use crate::{Core, internal_log};
 
 /// The time in which equal events are counted.
 const PERIOD: Duration = Duration::from_secs(60);
+/// The same for routines.
+const ROUTINE_PERIOD: Duration = Duration::from_secs(60 * 60);
 /// The time in which new events are collected before they are written together.
 const LINGER: Duration = Duration::from_millis(500);
 /// The maximum number of different events of one kind in a period.
 const EVENTS_MAX: usize = 500;
 /// The maximum number of lines that wait for a partition.
 const LINES_MAX: usize = 5_000;
+/// Changes have further room, which the logins and denials of an outage cannot fill.
+const LINES_WITH_CHANGES_MAX: usize = 20_000;
+/// The maximum number of lines in a batch.
+const BATCH_LINES_MAX: usize = 500;
+/// The maximum delay of a shutdown.
+const CONCLUSION_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum length of texts that clients choose.
 const TEXT_MAX: usize = 256;
 
@@ -59,6 +72,18 @@ struct Event {
     principal: String,
     address: Option<IpAddr>,
     action: String,
+    /// Only changes have one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    outcome: Option<Outcome>,
+    /// The description of a change whose action says less.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    detail: Option<String>,
+}
+
+impl Event {
+    fn can_have_effect(&self) -> bool {
+        self.outcome.is_some_and(|outcome| outcome != Outcome::Unchanged)
+    }
 }
 
 /// The value of a record.
@@ -75,6 +100,8 @@ struct Line {
 #[derive(Default)]
 pub struct AuditLog {
     state: Mutex<State>,
+    routines: Mutex<State>,
+    routine_events: Mutex<RoutineEvents>,
     added: Notify,
 }
 
@@ -90,7 +117,8 @@ struct State {
 
 impl State {
     fn push(&mut self, at: Timestamp, event: Event, count: u64) {
-        match self.lines.len() < LINES_MAX {
+        let limit = if event.can_have_effect() { LINES_WITH_CHANGES_MAX } else { LINES_MAX };
+        match self.lines.len() < limit {
             true => self.lines.push((at, event, count)),
             false => self.dropped += count,
         }
@@ -103,12 +131,25 @@ impl State {
         }
         let different = self.kinds.entry(event.event).or_default();
         if *different >= EVENTS_MAX {
-            self.dropped += 1;
+            match event.can_have_effect() {
+                true => self.push(at, event, 1),
+                false => self.dropped += 1,
+            }
             return;
         }
         *different += 1;
         self.repeated.insert(event.clone(), 0);
         self.push(at, event, 1);
+    }
+
+    /// A change that can have taken effect is never counted as a repetition, because the order of changes decides
+    /// what holds in the end.
+    fn add_change(&mut self, at: Timestamp, event: Event) {
+        if event.can_have_effect() && self.repeated.contains_key(&event) {
+            self.push(at, event, 1);
+        } else {
+            self.add(at, event);
+        }
     }
 
     /// Adds the repetitions of this period to the lines.
@@ -122,24 +163,36 @@ impl State {
         let count = std::mem::take(&mut self.dropped);
         if count > 0 {
             let (principal, action) = (String::new(), String::new());
-            let event = Event { event: Kind::Dropped, principal, address: None, action };
+            let event = Event {
+                event: Kind::Dropped,
+                principal,
+                address: None,
+                action,
+                outcome: None,
+                detail: None,
+            };
             self.lines.push((at, event, count));
         }
     }
 }
 
+fn shortened(text: &str, chars_max: usize) -> String {
+    text.chars().take(chars_max).collect()
+}
+
 impl Core {
-    /// Adds an event, if the audit log is enabled.
+    /// Adds a login or a denial, if the audit log is enabled. Changes use [`Core::audit_change`].
     pub fn audit(&self, kind: Kind, principal: &str, address: IpAddr, action: &str) {
         if !self.options.audit {
             return;
         }
-        let text = |text: &str| text.chars().take(TEXT_MAX).collect();
         let event = Event {
             event: kind,
-            principal: text(principal),
+            principal: shortened(principal, TEXT_MAX),
             address: Some(address.to_canonical()),
-            action: text(action),
+            action: shortened(action, TEXT_MAX),
+            outcome: None,
+            detail: None,
         };
         self.audit_log.state.lock().add(self.env.clock.wall(), event);
         self.audit_log.added.notify_one();
@@ -150,22 +203,49 @@ impl Core {
 pub async fn run(core: Arc<Core>) {
     let log = &core.audit_log;
     let mut period = tokio::time::interval(PERIOD);
+    let mut routine_period = tokio::time::interval(ROUTINE_PERIOD);
     let mut retry = core.retry("write the audit log", Backoff::new(LINGER, LINGER));
     loop {
         tokio::select! {
             _ = period.tick() => log.state.lock().end_period(core.env.clock.wall()),
+            _ = routine_period.tick() => log.routines.lock().end_period(core.env.clock.wall()),
             () = log.added.notified() => tokio::time::sleep(LINGER).await,
         }
-        let lines = std::mem::take(&mut log.state.lock().lines);
-        if lines.is_empty() {
-            continue;
-        }
-        if retry.record(write(&core, &lines).await).is_some() {
-            let mut state = log.state.lock();
-            let added = std::mem::replace(&mut state.lines, lines);
-            added.into_iter().for_each(|(at, event, count)| state.push(at, event, count));
+        if retry.record(write_waiting(&core).await).is_some() {
+            log.added.notify_one();
         }
     }
+}
+
+/// Writes the waiting events and the counts before a shutdown.
+pub async fn conclude(core: &Arc<Core>) {
+    for state in [&core.audit_log.state, &core.audit_log.routines] {
+        state.lock().end_period(core.env.clock.wall());
+    }
+    let written = tokio::time::timeout(CONCLUSION_TIMEOUT, write_waiting(core)).await;
+    if !matches!(written, Ok(Ok(()))) {
+        tracing::warn!("failed to write the audit log before the shutdown");
+    }
+}
+
+/// Writes the waiting lines. After an error, the rest of them wait again.
+async fn write_waiting(core: &Arc<Core>) -> Result<(), ErrorCode> {
+    for state in [&core.audit_log.state, &core.audit_log.routines] {
+        let mut lines = std::mem::take(&mut state.lock().lines);
+        while !lines.is_empty() {
+            let later = lines.split_off(lines.len().min(BATCH_LINES_MAX));
+            let written = write(core, &lines).await;
+            if written.is_err() {
+                lines.extend(later);
+                let mut state = state.lock();
+                let added = std::mem::replace(&mut state.lines, lines);
+                added.into_iter().for_each(|(at, event, count)| state.push(at, event, count));
+                return written;
+            }
+            lines = later;
+        }
+    }
+    Ok(())
 }
 
 async fn write(core: &Arc<Core>, lines: &[(Timestamp, Event, u64)]) -> Result<(), ErrorCode> {

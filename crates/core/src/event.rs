@@ -28,6 +28,12 @@ pub struct Event {
 /// Stores events without waiting.
 pub trait EventSink: Send + Sync {
     fn add(&self, at: Timestamp, event: Event);
+
+    /// Stores an event for which the topic of the events is not created.
+    fn add_minor(&self, at: Timestamp, event: Event);
+
+    /// Adds an event for which the topic of the event log is created, whatever it concerns.
+    fn add_major(&self, at: Timestamp, event: Event);
 }
 
 impl Core {

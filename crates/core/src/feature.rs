@@ -197,8 +197,8 @@ pub trait Caller: Sync {
     /// Whether the client has this right on a topic.
     fn may(&self, operation: chronik_security::acl::Operation, topic: &str) -> bool;
 
-    /// Adds a change that has not passed the controller to the audit log.
-    fn audit_change(&self, action: &str);
+    /// Adds a change that has not passed the controller to the audit log and the event log.
+    fn audit_change(&self, change: &crate::audit::Change, outcome: crate::audit::Outcome);
 
     /// Sends a change to the active controller in the name of the client, unless its rights have changed.
     fn change(

@@ -12,20 +12,24 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_log::AppendOrigin;
 use chronik_protocol::batch::BatchBuilder;
-use chronik_types::internal_topics::is_internal_log;
+use chronik_types::internal_topics::{AUDIT, is_internal_log};
 use chronik_types::{ErrorCode, Timestamp};
 use serde::Serialize;
 
 use crate::Core;
 use crate::control::kind;
 use crate::controller::auto_create;
-use crate::leader_append::{LeaderAppend, Target};
+use crate::leader_append::{Confirmation, LeaderAppend, Target};
 
 /// The content of the message is the topic.
 pub const APPEND: LeaderAppend<String> = LeaderAppend {
     kind: kind::APPEND,
     timeout: Duration::from_secs(5),
-    is_acknowledged: false,
+    // An audit record had better exist twice than not at all. Events must not wait for a failed follower.
+    confirmation: |topic| match topic == AUDIT {
+        true => Confirmation::ReplicatedIfPossible,
+        false => Confirmation::Appended,
+    },
     target: led_partition,
 };
 

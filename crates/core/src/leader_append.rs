@@ -21,13 +21,24 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The partition of an append, and the checks of its log.
 pub type Target = Result<(Arc<Partition>, AppendOrigin), ErrorCode>;
 
+/// The state of a batch at which its append succeeds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Confirmation {
+    /// It is in the log of the leader, so a change of the leader can lose it.
+    Appended,
+    /// It is replicated, or its leader is still waiting for missing replicas. Another attempt at that leader would
+    /// only add a duplicate.
+    ReplicatedIfPossible,
+    /// It is checked and replicated like that of a client with `acks=all`.
+    Replicated,
+}
+
 /// One kind of such appends. The content `C` of its message names the partition.
 pub struct LeaderAppend<C> {
     pub kind: u16,
     /// The wait of the leader for append capacity and for replication.
     pub timeout: Duration,
-    /// Whether the batch is checked and replicated like that of a client with `acks=all`.
-    pub is_acknowledged: bool,
+    pub confirmation: fn(&C) -> Confirmation,
     /// Runs on the leader, and refuses partitions that are not meant for these records.
     pub target: fn(&Core, &C) -> Target,
 }
@@ -69,9 +80,10 @@ impl<C: Content + Sync> LeaderAppend<C> {
         }
         let (partition, origin) = (self.target)(core, content)?;
         let settings = partition.settings();
+        let confirmation = (self.confirmation)(content);
 
         let batch = BytesMut::from(batch);
-        let valid = if !self.is_acknowledged {
+        let valid = if confirmation != Confirmation::Replicated {
             let header = BatchHeader::of(&batch).map_err(|_| ErrorCode::CorruptMessage)?;
             let max_timestamp = Timestamp(header.max_timestamp);
             ValidBatch { batch, header, max_timestamp, offset_of_max_timestamp_delta: 0 }
@@ -99,9 +111,15 @@ impl<C: Content + Sync> LeaderAppend<C> {
             core.metrics.traffic.produced(&partition, bytes as u64, records.into());
         }
 
-        if self.is_acknowledged {
-            core.until_replicated(&partition, appended.last_offset.next(), deadline).await?;
+        let replicated = core.until_replicated(&partition, appended.last_offset.next(), deadline);
+        match confirmation {
+            Confirmation::Appended => Ok(()),
+            Confirmation::ReplicatedIfPossible if partition.is_under_min_isr() => Ok(()),
+            Confirmation::ReplicatedIfPossible => match replicated.await {
+                Err(ErrorCode::RequestTimedOut) => Ok(()),
+                result => result,
+            },
+            Confirmation::Replicated => replicated.await,
         }
-        Ok(())
     }
 }

@@ -12,7 +12,7 @@ use chronik_log::{AdmitError, AppendPermit, Storage};
 use chronik_metadata::MetadataImage;
 use chronik_raft::{CommittedImage, MetadataNode};
 use chronik_security::Principal;
-use chronik_security::acl::Action;
+use chronik_security::acl::{AclIndex, Action};
 use chronik_types::{BrokerId, ErrorCode, Monotonic, Offset, Uuid};
 use tokio::sync::watch;
 
@@ -227,9 +227,14 @@ impl Core {
 
     /// Whether a user at an address may perform an action.
     pub fn allows(&self, principal: &Principal, client: IpAddr, action: Action<'_>) -> bool {
+        self.decide(principal, |acls, is_open| acls.allows(principal, client, action, is_open))
+    }
+
+    /// A decision about a user. If entries apply to it, `evaluate` gets the committed ones and the value of
+    /// `allow.everyone.if.no.acl.found`. It must be short, because no new image is published meanwhile.
+    pub fn decide(&self, user: &Principal, evaluate: impl FnOnce(&AclIndex, bool) -> bool) -> bool {
         let Some(authorizer) = &self.options.authorizer else { return true };
-        let open = authorizer.allow_without_acl;
-        authorizer.super_users.contains(principal.as_str())
-            || self.committed.borrow().image.acls().allows(principal, client, action, open)
+        authorizer.super_users.contains(user.as_str())
+            || evaluate(self.committed.borrow().image.acls(), authorizer.allow_without_acl)
     }
 }

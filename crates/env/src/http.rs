@@ -47,9 +47,68 @@ pub fn get_trusting(url: &str, roots: &[impl AsRef<[u8]>]) -> Result<Vec<u8>, St
 /// The server does not respond in time, or not with a document of at most 1 MiB. The error contains the start of the
 /// response, in which servers describe the reason.
 pub fn post_form(url: &str, authorization: Option<&str>, form: &str) -> Result<Vec<u8>, String> {
-    let mut headers = vec![("Content-Type", "application/x-www-form-urlencoded")];
-    headers.extend(authorization.map(|credentials| ("Authorization", credentials)));
-    read(Client::new().post(url, &headers, form)?)
+    ProviderClient::new(&[]).post_form(url, authorization, form)?.into_success()
+}
+
+/// A client for an identity provider, which can have a private authority.
+pub struct ProviderClient(Client);
+
+/// A response with any status except that of a redirect.
+pub struct Document {
+    /// The HTTP status.
+    pub status: u16,
+    /// The body, of at most 1 MiB.
+    pub body: Vec<u8>,
+}
+
+impl ProviderClient {
+    /// Trusts these certificates in DER, and those of the operating system.
+    #[must_use]
+    pub fn new(authorities: &[Vec<u8>]) -> Self {
+        let of_system = rustls_native_certs::load_native_certs().certs;
+        let mut roots = authorities.to_vec();
+        roots.extend(of_system.iter().map(|root| root.to_vec()));
+        Self(Client::trusting(&roots))
+    }
+
+    /// See [`get`].
+    ///
+    /// # Errors
+    /// As [`get`].
+    pub fn get(&self, url: &str) -> Result<Vec<u8>, String> {
+        self.0.get(url, None)
+    }
+
+    /// Like [`post_form`], but also returns a refusal, whose body has a meaning in OAuth.
+    ///
+    /// # Errors
+    /// As [`get`].
+    pub fn post_form(
+        &self,
+        url: &str,
+        authorization: Option<&str>,
+        form: &str,
+    ) -> Result<Document, String> {
+        let mut headers = vec![("Content-Type", "application/x-www-form-urlencoded")];
+        headers.extend(authorization.map(|credentials| ("Authorization", credentials)));
+        read_document(self.0.post(url, &headers, form)?)
+    }
+}
+
+impl Document {
+    /// The body of a successful response.
+    ///
+    /// # Errors
+    /// The status and the start of the body.
+    pub fn into_success(self) -> Result<Vec<u8>, String> {
+        if (200..300).contains(&self.status) {
+            return Ok(self.body);
+        }
+
+        let text = String::from_utf8_lossy(&self.body);
+        let reason: String = text.chars().take(REASON_CHARS_MAX).collect();
+        Err(format!("HTTP status {}: {}", self.status, reason.trim()))
+    }
 }
 
 /// A session of the web console.
@@ -223,17 +282,17 @@ fn resolve(base: &Uri, location: &str) -> String {
 }
 
 fn read(response: Response<Body>) -> Result<Vec<u8>, String> {
+    read_document(response)?.into_success()
+}
+
+fn read_document(response: Response<Body>) -> Result<Document, String> {
     let status = response.status();
     if let Some(location) = redirect(&response) {
         return Err(format!("HTTP status {}: the address is now {location}", status.as_u16()));
     }
     let body = response.into_body().into_with_config().limit(BODY_BYTES_MAX);
     let body = body.read_to_vec().map_err(|error| error.to_string())?;
-    if status.is_success() {
-        return Ok(body);
-    }
-    let reason: String = String::from_utf8_lossy(&body).chars().take(REASON_CHARS_MAX).collect();
-    Err(format!("HTTP status {}: {}", status.as_u16(), reason.trim()))
+    Ok(Document { status: status.as_u16(), body })
 }
 
 #[cfg(test)]

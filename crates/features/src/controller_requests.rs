@@ -8,9 +8,9 @@
 mod encoding;
 
 use chronik_controller::{
-    AlterMirror, AlterTable, AlterTier, CopiedQuota, CopiedTopic, MirrorChange, PartitionFact,
-    PartitionReport, PointerChange, PointerUpdate, Request, Response, RestoredPartitions,
-    TableChange, TierChange,
+    AlterConsoleSession, AlterMirror, AlterTable, AlterTier, CopiedQuota, CopiedTopic,
+    MirrorChange, PartitionFact, PartitionReport, PointerChange, PointerUpdate, Request, Response,
+    RestoredPartitions, SessionVersion, TableChange, TierChange,
 };
 use chronik_core::control::feature_requests::{self, Variant};
 use chronik_core::control::protobuf::Protobuf;
@@ -51,10 +51,14 @@ requests! {
     27 = AlterMirror,
     28 = AlterTier,
     30 = AlterTable,
+    32 = AlterConsoleSession,
 }
 
 chronik_core::messages! {
     impl Encoding;
+
+    enum AlterConsoleSession { 1 = Put(version), 2 = Remove(id) }
+    struct SessionVersion { 1 = session, 2 = now_ms }
 
     struct AlterMirror { 1 = name, 2 = id, 3 = change }
     enum MirrorChange {
@@ -67,6 +71,7 @@ chronik_core::messages! {
         7 = Report(reports),
         8 = Stop { topics, is_failover },
         9 = Settle { topics, shards },
+        10 = CopyRoles(entries),
     }
     struct CopiedTopic {
         1 = name, 2 = topic_id, 3 = source_id, 4 = partitions, 5 = replication_factor,

@@ -19,6 +19,7 @@ mod mutations;
 pub mod queues;
 pub mod registry;
 pub mod repair;
+pub mod sessions;
 pub mod store;
 pub mod tables;
 pub mod tier;
@@ -32,6 +33,7 @@ use crate::mirror::Mirrors;
 use crate::queues::Queues;
 use crate::registry::Registry;
 use crate::repair::Repairs;
+use crate::sessions::Sessions;
 use crate::store::{Store, StoreOptions};
 use crate::tables::{TableOptions, Tables};
 use crate::tier::{Tier, TierOptions};
@@ -53,6 +55,7 @@ pub struct Features {
     pub mirrors: Arc<Mirrors>,
     pub tier: Arc<Tier>,
     pub tables: Arc<Tables>,
+    pub sessions: Arc<Sessions>,
 }
 
 impl Features {
@@ -73,6 +76,7 @@ impl Features {
         let mirrors = Arc::new(Mirrors::new(coordinators, &registry));
         let tier = Arc::new(Tier::new(coordinators, &store, &registry, options.tier));
         let tables = Arc::new(Tables::new(core, &store, &registry, options.tables));
+        let sessions = Arc::new(Sessions::new(core));
 
         // The tier follows the mirrors, so that the write mode of a restore replaces that of a mirror.
         core.features.set(&[
@@ -82,7 +86,8 @@ impl Features {
             Arc::clone(&mirrors) as _,
             Arc::clone(&tier) as _,
             Arc::clone(&tables) as _,
+            Arc::clone(&sessions) as _,
         ]);
-        Self { store, repairs, registry, queues, mirrors, tier, tables }
+        Self { store, repairs, registry, queues, mirrors, tier, tables, sessions }
     }
 }

@@ -28,6 +28,7 @@ pub(crate) mod promotion;
 mod records;
 pub mod report;
 mod rights;
+mod roles;
 mod rounds;
 mod source;
 mod state;

@@ -12,7 +12,7 @@ use chronik_client::{Client, Results};
 use chronik_security::acl::{
     Acl, AclFilter, CLUSTER,
     Operation::{self, All, Create, Describe, IdempotentWrite, Read, Write},
-    PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
+    PatternFilter, PatternType, Permission, ResourceType, WILDCARD, is_group_or_role,
 };
 use clap::{ArgGroup, Parser};
 
@@ -128,7 +128,9 @@ fn parse_pattern(text: &str) -> Result<PatternFilter, &'static str> {
 }
 
 fn parse_principal(text: &str) -> Result<String, &'static str> {
-    text.contains(':').then(|| text.trim().to_owned()).ok_or("write User:NAME")
+    text.contains(':')
+        .then(|| text.trim().to_owned())
+        .ok_or("write User:NAME, Group:NAME or Role:NAME")
 }
 
 fn parse_operation(text: &str) -> Result<Operation, String> {
@@ -251,8 +253,10 @@ impl Args {
         }
 
         for principal in self.allow_principal.iter().chain(&self.deny_principal) {
-            if self.add && !principal.starts_with("User:") {
-                note(&format!("Warning: {principal} matches no user; write User:NAME."));
+            if self.add && !principal.starts_with("User:") && !is_group_or_role(principal) {
+                note(&format!(
+                    "Warning: {principal} matches no user; write User:NAME, Group:NAME or Role:NAME."
+                ));
             }
         }
 

@@ -30,9 +30,14 @@ pub mod snapshot;
 pub use batch::{DecodeBatchError, decode_batch, encode_batch};
 pub use delta::{MetadataDelta, TopicDelta};
 pub use image::{
-    BatchId, BrokerList, BrokerRegistration, ConfigMap, ConfigResource, FeatureRange, GroupFeature,
-    InternalEndpoint, Listener, MetadataImage, Mirror, Partition, PartitionExtra, Partitions,
-    ProducerIdBlock, ScramUser, StorageHealth, Table, Topic, TopicMirror,
+    BatchId, BrokerList, BrokerRegistration, ConfigMap, ConfigResource, ConsoleSessions,
+    FeatureRange, GroupFeature, InternalEndpoint, Listener, MetadataImage, Mirror, Partition,
+    PartitionExtra, Partitions, ProducerIdBlock, ScramUser, StorageHealth, Table, Topic,
+    TopicMirror,
 };
 pub use record::{MetadataBatch, MetadataRecord};
 pub use replay::{BatchOutcome, ReplayError};
+
+/// The version of the records in the metadata log and of the other stored formats. `metadata.version`
+/// cannot express it, because its levels are defined by Kafka.
+pub const RECORD_VERSION: &str = "chronik.metadata.version";

@@ -6,8 +6,10 @@
 //!
 //! Fields that can be -1 for "none" use zigzag encoding (`sint32`), so that -1 takes one byte.
 
+mod console_session;
 mod mirror;
 mod partition_changes;
+mod role;
 mod table;
 mod tier;
 
@@ -17,11 +19,13 @@ use chronik_security::acl::Acl;
 use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::{DirectoryId, TopicId, Uuid};
 
+pub use console_session::{ConsoleSession, RemoveConsoleSession};
 pub use mirror::{
     FinalOffset, Halt, Marked, Mirror, MirrorMark, MirrorState, MirroredPartition, MirroredTopic,
     RemoveMirror,
 };
 pub use partition_changes::{PartitionChanges, PartitionChangesBuilder};
+pub use role::RoleEntry;
 pub use table::{RemoveTable, TableCommit, TablePointer, TablePosition, TableTokenKey};
 pub use tier::{
     ClearTier, RestoreState, TakenOver, TierCatalog, TierKind, TierObject, TierPointer,
@@ -85,7 +89,7 @@ pub struct MetadataRecord {
     /// The change; `None` if this version does not know the record type.
     #[prost(
         oneof = "Change",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41"
     )]
     pub change: Option<Change>,
 }
@@ -210,6 +214,18 @@ pub enum Change {
     /// Sets the key for the tokens of the catalog of tables.
     #[prost(message, tag = "37")]
     TableTokenKey(TableTokenKey),
+    /// Creates a role, or adds a member.
+    #[prost(message, tag = "38")]
+    CreateRoleEntry(RoleEntry),
+    /// Removes a member, or deletes a role with its members.
+    #[prost(message, tag = "39")]
+    DeleteRoleEntry(RoleEntry),
+    /// Creates or replaces a session of the web console.
+    #[prost(message, tag = "40")]
+    ConsoleSession(ConsoleSession),
+    /// Ends a session of the web console.
+    #[prost(message, tag = "41")]
+    RemoveConsoleSession(RemoveConsoleSession),
 }
 
 /// A UUID.

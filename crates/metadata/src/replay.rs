@@ -5,7 +5,7 @@ mod tiers;
 
 use std::sync::Arc;
 
-use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use chronik_security::acl::{Acl, Operation, PatternType, Permission, ROLES_LEVEL, ResourceType};
 use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_security::sasl::{ScramCredential, ScramMechanism};
 use chronik_types::{BrokerEpoch, BrokerId, LeaderEpoch, TopicId, newer_content};
@@ -14,8 +14,8 @@ use crate::image::{
     BatchId, BrokerList, BrokerRegistration, ConfigResource, MetadataImage, Partition, Partitions,
     ScramUser, Topic, empty_configs, metric_name,
 };
-use crate::mutations;
 use crate::record::{self, Change, MetadataBatch, MetadataRecord};
+use crate::{RECORD_VERSION, mutations};
 
 /// The name of a record in errors.
 const NAME: &str = "the metadata record";
@@ -174,6 +174,16 @@ impl MetadataImage {
             Change::DeleteAcl(record) => {
                 Arc::make_mut(&mut self.acls).remove(&acl(record)?);
             }
+            Change::CreateRoleEntry(record) => {
+                Arc::make_mut(&mut self.acls).roles_mut().add(&record.role, &record.member);
+            }
+            Change::DeleteRoleEntry(record) => {
+                let roles = Arc::make_mut(&mut self.acls).roles_mut();
+                match &record.member {
+                    Some(member) => roles.remove_member(&record.role, member),
+                    None => roles.delete(&record.role),
+                }
+            }
             Change::ClientQuota(record) => self.replay_quota(record)?,
             Change::Mirror(record) => self.replay_mirror(record),
             Change::RemoveMirror(record) => self.replay_remove_mirror(&record.name)?,
@@ -194,6 +204,8 @@ impl MetadataImage {
             Change::TableTokenKey(record) => {
                 Arc::make_mut(&mut self.tables).token_key = record.clone()
             }
+            Change::ConsoleSession(record) => self.console_sessions.insert(record.clone()),
+            Change::RemoveConsoleSession(record) => self.console_sessions.remove(&record.id),
             Change::UnknownUserKey(record) => self.unknown_user_key = record.key.as_slice().into(),
         }
         Ok(())
@@ -207,6 +219,9 @@ impl MetadataImage {
 
     fn replay_feature(&mut self, record: &record::FeatureLevel) -> Result<(), ReplayError> {
         let level = i16::try_from(record.level).map_err(|_| ReplayError::NumberOutOfRange)?;
+        if record.name == RECORD_VERSION {
+            Arc::make_mut(&mut self.acls).set_roles_level(level >= ROLES_LEVEL);
+        }
         if level == 0 {
             self.features.remove(record.name.as_str());
         } else {

@@ -245,6 +245,7 @@ fn records(image: &MetadataImage) -> impl Iterator<Item = MetadataRecord> {
         .chain(key)
         .chain(scram)
         .chain(image.acls().iter().map(|acl| Change::CreateAcl((&acl).into())))
+        .chain(image.acls().roles().entries().map(|entry| Change::CreateRoleEntry((&entry).into())))
         .chain(image.quotas().iter().map(|(entity, quota, value)| {
             Change::ClientQuota(record::ClientQuota::new(&entity, quota, Some(value)))
         }))
@@ -252,6 +253,7 @@ fn records(image: &MetadataImage) -> impl Iterator<Item = MetadataRecord> {
         .chain(image.topics().flat_map(|topic| topic_changes(topic)))
         .chain(tier_changes(image))
         .chain(table_changes(image))
+        .chain(image.console_sessions().iter().cloned().map(Change::ConsoleSession))
         .map(MetadataRecord::from)
 }
 
@@ -289,14 +291,16 @@ fn mirror_changes(mirror: &crate::Mirror) -> impl Iterator<Item = Change> {
     let acls = mirror.acls.iter().map(|acl| Marked::Acl(acl.into()));
     let quota = |(entity, quota): &_| Marked::Quota(record::ClientQuota::new(entity, *quota, None));
     let topics = mirror.deleted_topics.iter().cloned().map(Marked::DeletedTopic);
-    let marks = acls.chain(mirror.quotas.iter().map(quota)).chain(topics).map(|marked| {
-        let mirror = mirror.definition.name.clone();
-        Change::MirrorMark(Box::new(record::MirrorMark {
-            mirror,
-            is_set: true,
-            marked: Some(marked),
-        }))
-    });
+    let roles = mirror.roles.iter().map(|entry| Marked::Role(entry.into()));
+    let marks =
+        acls.chain(roles).chain(mirror.quotas.iter().map(quota)).chain(topics).map(|marked| {
+            let mirror = mirror.definition.name.clone();
+            Change::MirrorMark(Box::new(record::MirrorMark {
+                mirror,
+                is_set: true,
+                marked: Some(marked),
+            }))
+        });
     std::iter::once(Change::Mirror(Box::new((*mirror.definition).clone()))).chain(marks)
 }
 

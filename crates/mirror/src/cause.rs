@@ -81,7 +81,7 @@ kinds! {
          consumers here, and run `chronik mirror follow MIRROR GROUP` before the cutover.";
     RightsKept: "rights_kept",
         "The rights of topics and users that have moved no longer follow the source. If the change applies here \
-         too, make it with `chronik acl revoke` or `chronik acl grant`.";
+         too, make it with `chronik acl revoke`, `chronik acl grant` or `chronik role`.";
     Paused: "paused", "Run `chronik mirror resume`.";
     NotCopied: "not_copied", "Wait; new topics and partitions follow within 10 s.";
     Lag: "lag", "Wait until the copy has caught up.";

@@ -9,7 +9,10 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use chronik_security::acl::ResourceType::{Group, Topic};
-use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use chronik_security::acl::{
+    Acl, Operation, PatternType, Permission, ROLE_TYPE, ResourceType, Roles, WILDCARD,
+    is_group_or_role,
+};
 
 const EVERY_USER: &str = "User:*";
 
@@ -45,10 +48,7 @@ impl Moved {
         acls: &[Acl],
         is_open: bool,
     ) -> Self {
-        let grants = acls.iter().filter(|acl| {
-            acl.permission == Permission::Allow
-                && matches!(acl.operation, Operation::Read | Operation::Write | Operation::All)
-        });
+        let grants = acls.iter().filter(|acl| gives_access(acl));
         // A right to all groups does not tell who uses one. If it counted, a single reader of a standby
         // cluster would make all users with that right moved, and their revocations would no longer be copied.
         let names_group = |acl: &Acl| &*acl.resource != WILDCARD && covers(acl, Group, groups);
@@ -67,6 +67,67 @@ impl Moved {
         let has_public_topic =
             !open_topics.is_empty() || to_all.any(|acl| covers(acl, Topic, &topics));
         Self { topics, users, has_public_topic, open_topics, open_groups }
+    }
+
+    /// Lets the members of the roles that have moved count as moved users.
+    #[must_use]
+    pub fn with_members(mut self, acls: &[Acl], roles: &Roles) -> Self {
+        for role in self.roles(acls) {
+            self.users.extend(roles.members(role).into_iter().map(Arc::from));
+        }
+        self
+    }
+
+    /// The roles that keep the members that the source removes: those that have moved, and those with a denial
+    /// that limits a grant that stays.
+    #[must_use]
+    pub fn kept_roles<'a>(
+        &self,
+        acls: &'a [Acl],
+        exceptions: &Exceptions<'_>,
+    ) -> BTreeSet<&'a str> {
+        let mut roles = self.roles(acls);
+        let of_roles =
+            acls.iter().filter(|acl| role_of(acl).is_some_and(|role| roles.contains(role)));
+        let staying: Vec<&Acl> = of_roles.chain(exceptions.kept.iter().copied()).collect();
+
+        for denial in acls.iter().filter(|acl| acl.permission == Permission::Deny) {
+            // A member loses the grants and the denials of one role together.
+            let mut of_others = staying.iter().filter(|grant| grant.principal != denial.principal);
+            if let Some(role) = role_of(denial)
+                && of_others.any(|grant| limits(denial, grant))
+            {
+                roles.insert(role);
+            }
+        }
+        roles
+    }
+
+    /// The roles that get no new members, because the source could not remove those again. A role with a denial is
+    /// not among them: a user that is left out would escape the denial.
+    #[must_use]
+    pub fn closed_roles<'a>(&self, acls: &'a [Acl]) -> BTreeSet<&'a str> {
+        let denials = acls.iter().filter(|acl| acl.permission == Permission::Deny);
+        let denying: BTreeSet<&str> = denials.filter_map(role_of).collect();
+        &self.roles(acls) - &denying
+    }
+
+    /// The roles that may read or write a topic that is cut over, except those of administrators.
+    ///
+    /// A group in use does not count here, or one rehearsal on a standby would end the removals for a whole team.
+    /// Neither does a right to all topics, which does not tell who uses one.
+    fn roles<'a>(&self, acls: &'a [Acl]) -> BTreeSet<&'a str> {
+        let names_topic =
+            |acl: &Acl| &*acl.resource != WILDCARD && covers(acl, Topic, &self.topics);
+        let grants = acls.iter().filter(|acl| gives_access(acl) && names_topic(acl));
+        let mut roles: BTreeSet<&str> = grants.filter_map(role_of).collect();
+
+        let of_administrators =
+            acls.iter().filter(|acl| acl.permission == Permission::Allow && is_administration(acl));
+        for role in of_administrators.filter_map(role_of) {
+            roles.remove(role);
+        }
+        roles
     }
 
     /// Decides about the entries that the source has `deleted` and `added`.
@@ -106,16 +167,7 @@ impl Moved {
                 covers(acl, Topic, &self.topics) || (self.covers_user(acl) && !only_writes)
             }
             // The rights of administrators follow the source.
-            ResourceType::Cluster => {
-                let is_administration = matches!(
-                    acl.operation,
-                    Operation::All
-                        | Operation::Alter
-                        | Operation::AlterConfigs
-                        | Operation::ClusterAction
-                );
-                may_have_moved && !is_administration
-            }
+            _ if is_administration(acl) => false,
             _ => may_have_moved,
         }
     }
@@ -146,12 +198,32 @@ impl Moved {
     }
 }
 
-/// Whether a denial and a grant share a user and a resource. Operations imply each other, and are not compared.
+fn role_of(acl: &Acl) -> Option<&str> {
+    acl.principal.strip_prefix(ROLE_TYPE)
+}
+
+fn gives_access(acl: &Acl) -> bool {
+    acl.permission == Permission::Allow
+        && matches!(acl.operation, Operation::Read | Operation::Write | Operation::All)
+}
+
+fn is_administration(acl: &Acl) -> bool {
+    acl.resource_type == ResourceType::Cluster
+        && matches!(
+            acl.operation,
+            Operation::All | Operation::Alter | Operation::AlterConfigs | Operation::ClusterAction
+        )
+}
+
+/// Whether a denial and a grant can share a user and a resource. Operations imply each other, and are not compared.
 fn limits(denial: &Acl, grant: &Acl) -> bool {
     let principals = [&*denial.principal, &*grant.principal];
+    // Only the identity provider knows the users of a group, and a role can contain groups.
+    let has_many_users =
+        principals.iter().any(|name| *name == EVERY_USER || is_group_or_role(name));
 
     grant.permission == Permission::Allow
-        && (denial.principal == grant.principal || principals.contains(&EVERY_USER))
+        && (denial.principal == grant.principal || has_many_users)
         && (includes(denial, grant) || includes(grant, denial))
 }
 
@@ -220,6 +292,49 @@ mod tests {
     fn moved(topics: &[&str]) -> Moved {
         let acls = [allow("ann", Read, Topic, "ord*"), allow("bob", Read, Topic, "prices")];
         Moved::new(topics.iter().map(ToString::to_string).collect(), &BTreeSet::new(), &acls, true)
+    }
+
+    #[test]
+    fn a_grant_that_stays_keeps_the_denials_and_members_of_roles() {
+        let of_role = |acl: Acl| Acl { principal: "Role:interns".into(), ..acl };
+        let grant = allow("ann", Read, Topic, "ord*");
+        let denial = of_role(deny(allow("", Read, Topic, "ordinals")));
+        let unrelated = of_role(deny(allow("", Read, Topic, "prices")));
+
+        let exceptions = moved(&["orders"]).exceptions(&[&grant, &denial, &unrelated], &[]);
+        assert_eq!(exceptions.kept, BTreeSet::from([&grant, &denial]));
+
+        let exceptions = moved(&["orders"]).exceptions(&[&grant], &[]);
+        assert_eq!(moved(&["orders"]).kept_roles(&[denial], &exceptions), ["interns"].into());
+        assert!(moved(&["orders"]).kept_roles(&[unrelated], &exceptions).is_empty());
+    }
+
+    #[test]
+    fn members_stay_after_a_promotion_but_not_after_a_rehearsal() {
+        let of = |role: &str, acl: Acl| Acl { principal: role.into(), ..acl };
+        let acls = [
+            of("Role:pay", allow("", Read, Topic, "ord*")),
+            of("Role:pay", allow("", Read, Group, "pay*")),
+            of("Role:pay", deny(allow("", Read, Topic, "ordinals"))),
+            of("Role:readers", allow("", Read, Topic, "*")),
+            of("Role:admins", allow("", All, Topic, "orders")),
+            of("Role:admins", allow("", Alter, Cluster, "kafka-cluster")),
+        ];
+        let mut roles = Roles::default();
+        roles.add("pay", ["User:billing"]);
+        let groups = ["pay.test".to_owned()].into();
+        let fence = deny(allow("billing", Write, Topic, "orders"));
+
+        let standby = Moved::new([].into(), &groups, &acls, false).with_members(&acls, &roles);
+        assert!(standby.kept_roles(&acls, &standby.exceptions(&[&acls[0]], &[])).is_empty());
+        assert!(!standby.withholds(&fence));
+
+        let promoted = Moved::new(["orders".to_owned()].into(), &groups, &acls, false)
+            .with_members(&acls, &roles);
+        assert_eq!(promoted.kept_roles(&acls, &promoted.exceptions(&[], &[])), ["pay"].into());
+        assert!(promoted.withholds(&fence));
+        assert_eq!(promoted.closed_roles(&acls[..2]), ["pay"].into());
+        assert!(promoted.closed_roles(&acls).is_empty());
     }
 
     #[test]

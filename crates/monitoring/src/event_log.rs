@@ -11,7 +11,7 @@
 //! - Only the active controller writes changes of the cluster, and only the node itself writes its own faults, so that
 //!   no event is written twice.
 //! - A cluster without problems, consumers and lasting traffic does not need the topic: minor events and minute
-//!   summaries wait in memory until it exists.
+//!   summaries wait in memory until it exists. A cluster with an audit log writes all events, so that none of a change is lost.
 //! - The topic itself causes no events and no summaries.
 
 pub mod authors;
@@ -29,7 +29,7 @@ use chronik_core::internal_log;
 use chronik_core::tasks::Backoff;
 use chronik_log::RecoveryReport;
 use chronik_metadata::MetadataImage;
-use chronik_types::internal_topics::HISTORY;
+use chronik_types::internal_topics::{AUDIT, HISTORY};
 use chronik_types::{BrokerId, ErrorCode, Offset, Timestamp};
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -43,8 +43,8 @@ use crate::event_log::summary::{Summarizer, Summary};
 
 /// The time in which new events are collected before they are written together. Changes in this time are summed.
 const LINGER: Duration = Duration::from_millis(500);
-/// The maximum delay of the end of a failed node.
-const FAILURE_TIMEOUT: Duration = Duration::from_millis(200);
+/// The maximum delay of the end of a node that fails or stops.
+const LAST_WRITE_TIMEOUT: Duration = Duration::from_millis(200);
 /// The maximum number of events and summaries that wait for the topic.
 const EVENTS_MAX: usize = 2_000;
 /// The number of waiting summaries for which the topic is created.
@@ -60,13 +60,19 @@ fn creates_topic(event: &Event) -> bool {
 #[serde(untagged)]
 enum Entry {
     Event(Event),
+    /// An event that does not create the topic, whatever it concerns.
+    Minor(Event),
+    /// An event that always creates it.
+    Major(Event),
     Summary(Summary),
 }
 
 impl Entry {
     fn key(&self, node: BrokerId) -> Option<String> {
         match self {
-            Self::Event(event) => event.about.first().cloned(),
+            Self::Event(event) | Self::Minor(event) | Self::Major(event) => {
+                event.about.first().cloned()
+            }
             Self::Summary(_) => Some(format!("summary/{node}")),
         }
     }
@@ -122,6 +128,14 @@ impl EventSink for EventLog {
     fn add(&self, at: Timestamp, event: Event) {
         self.add_entry(at, Entry::Event(event));
     }
+
+    fn add_minor(&self, at: Timestamp, event: Event) {
+        self.add_entry(at, Entry::Minor(event));
+    }
+
+    fn add_major(&self, at: Timestamp, event: Event) {
+        self.add_entry(at, Entry::Major(event));
+    }
 }
 
 impl EventLog {
@@ -133,14 +147,16 @@ impl EventLog {
     }
 
     /// Whether there are events to write.
-    fn is_due(&self, has_topic: bool) -> bool {
+    fn is_due(&self, writes_all: bool) -> bool {
         let waiting = self.waiting.lock();
         let mut summaries = 0;
         waiting.events.iter().any(|(_, entry)| match entry {
-            Entry::Event(event) => has_topic || creates_topic(event),
+            Entry::Event(event) => writes_all || creates_topic(event),
+            Entry::Minor(_) => writes_all,
+            Entry::Major(_) => true,
             Entry::Summary(_) => {
                 summaries += 1;
-                has_topic || summaries >= SUMMARIES_FOR_TOPIC
+                writes_all || summaries >= SUMMARIES_FOR_TOPIC
             }
         })
     }
@@ -216,12 +232,20 @@ pub async fn write_failure(monitoring: &Arc<Monitoring>, reason: &str) {
     let text = format!("Node {node} stops because of a failure: {reason}.");
     monitoring.core.add_node_event(Severity::Bad, text);
     // If there is no response, the active controller writes that the node does not respond.
-    let _ = tokio::time::timeout(FAILURE_TIMEOUT, write(monitoring)).await;
+    let _ = tokio::time::timeout(LAST_WRITE_TIMEOUT, write(monitoring)).await;
+}
+
+/// Writes the events of the last requests before a shutdown, if the topic exists.
+pub async fn conclude(monitoring: &Arc<Monitoring>) {
+    if has_topic(monitoring) {
+        let _ = tokio::time::timeout(LAST_WRITE_TIMEOUT, write(monitoring)).await;
+    }
 }
 
 /// Writes the waiting events. After an error they wait again.
 pub async fn write(monitoring: &Arc<Monitoring>) -> Result<(), ErrorCode> {
-    if !monitoring.event_log.is_due(has_topic(monitoring)) {
+    let has_audit_log = monitoring.core.exists(AUDIT, 0);
+    if !monitoring.event_log.is_due(has_audit_log || has_topic(monitoring)) {
         return Ok(());
     }
     let node = monitoring.core.options.node_id;
@@ -322,6 +346,14 @@ mod tests {
             events[0]
         );
         assert_eq!(json!(events[1].1)["text"], "3");
+    }
+
+    #[test]
+    fn a_change_of_a_group_does_not_create_the_topic() {
+        let log = EventLog::default();
+        log.add_minor(Timestamp(1), event("group/a", Severity::Info, "deleted"));
+        assert!(!log.is_due(false));
+        assert!(log.is_due(true));
     }
 
     #[test]

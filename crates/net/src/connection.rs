@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use chronik_security::{Principal, sasl::Login};
+use chronik_security::{Groups, Principal, acl::ClientRights, sasl::Login};
 use chronik_types::Timestamp;
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
@@ -58,6 +58,8 @@ pub struct Connection {
     pub accepted_at: Timestamp,
     /// The login, on a listener that requires one.
     pub login: Mutex<Login>,
+    /// The user with the groups of its last login. Only [`Self::set_principal`] replaces the value.
+    pub rights: Mutex<ClientRights>,
     /// A value that the service keeps for as long as the connection exists.
     pub attachment: OnceLock<Box<dyn Any + Send + Sync>>,
     software: OnceLock<ClientSoftware>,
@@ -98,6 +100,7 @@ impl Connection {
             listener,
             accepted_at,
             login: Mutex::default(),
+            rights: Mutex::new(ClientRights::new(Principal::anonymous(), peer.ip())),
             attachment: OnceLock::new(),
             software: OnceLock::new(),
             principal: OnceLock::new(),
@@ -127,14 +130,18 @@ impl Connection {
         let _ = self.software.set(software);
     }
 
-    /// The authenticated user; `None` for an anonymous client.
+    /// The authenticated user without its groups, which are in [`Self::rights`]; `None` for an anonymous client.
     pub fn principal(&self) -> Option<&Principal> {
         self.principal.get()
     }
 
-    /// Sets the authenticated user. Only the first call has an effect.
+    /// Sets the authenticated user. Later calls can only replace the groups of the same user.
     pub fn set_principal(&self, principal: Principal) {
-        let _ = self.principal.set(principal);
+        let mut rights = self.rights.lock();
+        let user = self.principal.get_or_init(|| principal.clone().with_groups(Groups::default()));
+        if user.as_str() == principal.as_str() {
+            *rights = ClientRights::new(principal, self.peer.ip());
+        }
     }
 
     /// Stops reading requests for some time, because the client has exceeded a quota. The service calls it while it

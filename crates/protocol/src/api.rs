@@ -179,6 +179,8 @@ apis! {{
     DescribeTier = 0x434C: Api::new(0, 0, Some(0));
     AlterTable = 0x434D: Api::new(0, 0, Some(0));
     DescribeTables = 0x434E: Api::new(0, 0, Some(0));
+    AlterRole = 0x434F: Api::new(0, 0, Some(0));
+    DescribeRoles = 0x4350: Api::new(0, 0, Some(0));
 }}
 
 /// The API key in the first frame of a connection between nodes. Not used by Kafka and its extensions,

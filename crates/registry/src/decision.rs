@@ -80,6 +80,14 @@ pub struct Change {
     pub description: String,
 }
 
+impl Change {
+    /// Whether it concerns a context instead of a subject.
+    #[must_use]
+    pub fn is_of_context(&self) -> bool {
+        crate::subject::is_context(&self.subject)
+    }
+}
+
 /// Decides a request. The result depends only on the arguments, not on the content of the cache.
 #[must_use]
 pub fn decide(image: &SchemaImage, request: &Request, environment: &Environment<'_>) -> Decision {

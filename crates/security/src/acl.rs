@@ -1,18 +1,29 @@
 //! Access control lists: entries, filters, and the decision whether an operation is allowed.
 //!
 //! A matching DENY entry denies. Otherwise a matching ALLOW entry allows, and without one the operation is denied.
+//! An entry can name the user, one of its groups, or a role of either.
 //!
 //! **Not here:** super users and the rights that each request requires (`chronik-broker`).
 
+mod client_rights;
 mod explain;
 mod host;
 mod index;
+mod principals;
+mod roles;
 
 use std::sync::Arc;
 
-pub use explain::deciding_entry;
+pub use client_rights::ClientRights;
+pub use explain::{Explanation, explain};
 pub use host::{Host, InvalidHost};
 pub use index::AclIndex;
+pub use principals::{
+    GROUP_TYPE, InvalidPrincipal, ROLE_TYPE, USER_TYPE, check_group_or_role, check_member,
+    check_role_name, intended_principal, is_group_or_role,
+};
+pub(crate) use principals::{NAME_BYTES_MAX, is_valid_name};
+pub use roles::{ROLES_LEVEL, RoleEntry, Roles};
 
 macro_rules! codes {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $code:literal,)+ }) => {
@@ -128,7 +139,7 @@ pub struct Acl {
     pub pattern_type: PatternType,
     /// The name of its resources.
     pub resource: Arc<str>,
-    /// The principal with its type, such as `User:alice`, or `User:*`.
+    /// The principal with its type, such as `User:alice`, `User:*`, `Group:devs` or `Role:payments`.
     pub principal: Arc<str>,
     /// The text of a [`Host`]. Any other text matches no client.
     pub host: Arc<str>,

@@ -6,6 +6,7 @@ pub mod acl;
 pub mod certificate_name;
 mod der;
 pub mod envelope;
+mod groups;
 pub mod jaas;
 pub mod key_store;
 mod mapping_rules;
@@ -15,5 +16,6 @@ pub mod quota;
 pub mod sasl;
 pub mod tls;
 
+pub use groups::{GROUPS_MAX, Groups, InvalidGroups};
 pub use mapping_rules::{InvalidRules, PrincipalMapping};
 pub use principal::{InvalidName, Principal};

@@ -19,6 +19,18 @@ chronik_types::define_mutations! {
     reject_unknown_users_early;
     /// In mapping rules, `$1x` is the group with the name `1x`, which does not exist.
     read_group_names;
+    /// Entries of groups and roles can allow, but not deny.
+    ignore_denials_of_groups_and_roles;
+    /// A user with the name `Group:x` has the rights of that group.
+    take_user_names_as_groups;
+    /// Entries of groups apply while nodes of the previous release ignore them.
+    apply_groups_before_level;
+    /// A change of a role leaves the fingerprint of the rights as it is.
+    omit_roles_from_fingerprint;
+    /// A connection keeps a right that it has used once.
+    keep_answers_after_changes;
+    /// A token with a reference to its groups counts as one without groups.
+    ignore_group_overage;
 }
 
 #[cfg(test)]
@@ -29,7 +41,7 @@ mod tests {
 
     #[test]
     fn every_mutation_is_detected_by_a_test() {
-        let detected_by: [(&str, fn()); 9] = [
+        let detected_by: [(&str, fn()); 15] = [
             (
                 "allow_overrides_deny",
                 acl::tests::a_deny_entry_has_precedence_over_all_allow_entries,
@@ -57,6 +69,27 @@ mod tests {
                 sasl::tests::scram_accepts_only_the_password_of_the_user,
             ),
             ("read_group_names", mapping_rules::tests::names_are_those_of_kafka),
+            (
+                "ignore_denials_of_groups_and_roles",
+                acl::tests::teams::a_denial_by_any_path_wins_and_is_explained,
+            ),
+            (
+                "take_user_names_as_groups",
+                acl::tests::teams::a_name_with_another_type_gains_nothing,
+            ),
+            (
+                "apply_groups_before_level",
+                acl::tests::teams::entries_of_groups_apply_from_their_level_on,
+            ),
+            (
+                "omit_roles_from_fingerprint",
+                acl::tests::teams::no_answer_outlives_the_removal_of_a_member,
+            ),
+            (
+                "keep_answers_after_changes",
+                acl::tests::teams::no_answer_outlives_the_removal_of_a_member,
+            ),
+            ("ignore_group_overage", sasl::groups_claim::tests::incomplete_groups_are_refused),
         ];
         assert!(
             super::ALL.iter().all(|mutation| detected_by.iter().any(|(name, _)| name == mutation))

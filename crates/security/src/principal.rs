@@ -2,11 +2,17 @@
 
 use std::{fmt, sync::Arc};
 
-/// The user of a connection, in the form `User:name`.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Principal(Arc<str>);
+use crate::Groups;
+use crate::acl::USER_TYPE;
 
-const TYPE: &str = "User:";
+/// The user of a client, with the groups of its token. Two logins of one user have the same [`Self::as_str`], but are
+/// equal only if their groups are.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct Principal {
+    /// Always has the form `User:name`, so no name can be mistaken for a group or a role.
+    user: Arc<str>,
+    groups: Groups,
+}
 
 /// The name of a client that has not authenticated.
 const ANONYMOUS: &str = "ANONYMOUS";
@@ -20,7 +26,7 @@ impl Principal {
     /// The principal of clients that have not authenticated.
     #[must_use]
     pub fn anonymous() -> Self {
-        Self(format!("{TYPE}{ANONYMOUS}").into())
+        Self { user: format!("{USER_TYPE}{ANONYMOUS}").into(), groups: Groups::default() }
     }
 
     /// The principal of an authenticated client.
@@ -32,31 +38,48 @@ impl Principal {
         if reserved || name.contains(char::is_control) {
             return Err(InvalidName(name.to_owned()));
         }
-        Ok(Self(format!("{TYPE}{name}").into()))
+        Ok(Self { user: format!("{USER_TYPE}{name}").into(), groups: Groups::default() })
+    }
+
+    /// The same user with these groups.
+    #[must_use]
+    pub fn with_groups(self, groups: Groups) -> Self {
+        Self { user: self.user, groups }
+    }
+
+    /// The groups. Only a login with a token has any.
+    #[must_use]
+    pub fn groups(&self) -> &Groups {
+        &self.groups
+    }
+
+    /// The user and then its groups, each with its type.
+    pub(crate) fn user_and_groups(&self) -> impl Iterator<Item = &str> {
+        std::iter::once(self.as_str()).chain(self.groups.principals())
     }
 
     /// The name without the type `User`.
     #[must_use]
     pub fn name(&self) -> &str {
-        self.0.strip_prefix(TYPE).unwrap_or_default()
+        self.user.strip_prefix(USER_TYPE).unwrap_or_default()
     }
 
     /// The name with the type, as in ACLs.
     #[must_use]
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.user
     }
 
     /// [`Self::as_str`], to be shared.
     #[must_use]
     pub fn as_shared(&self) -> &Arc<str> {
-        &self.0
+        &self.user
     }
 }
 
 impl fmt::Display for Principal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.user)
     }
 }
 

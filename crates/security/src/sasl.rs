@@ -10,6 +10,7 @@
 //! - Unknown users take the same steps and time as wrong passwords.
 
 mod client;
+pub(crate) mod groups_claim;
 mod http;
 mod login;
 mod plain;
@@ -18,8 +19,8 @@ mod scram_message;
 mod token;
 mod token_keys;
 
-pub use client::{ClientCredentials, ClientExchange, InvalidServer};
-pub use http::{HttpCredentials, Password};
+pub use client::{ClientCredentials, ClientExchange, InvalidServer, SaltedPassword};
+pub use http::{HttpCredentials, HttpLogin, Password};
 pub use login::{FrameKind, Login, LoginResponse, RequestKind, Session};
 pub use plain::PlainUsers;
 pub use scram::{
@@ -136,6 +137,16 @@ pub enum LoginError {
     /// The name is reserved.
     #[error(transparent)]
     Name(#[from] crate::InvalidName),
+}
+
+impl LoginError {
+    /// The cause, if the client may see it. Groups are read only from a token that is valid in all other respects.
+    #[must_use]
+    pub fn public_cause(&self) -> Option<String> {
+        let is_public =
+            matches!(self, Self::DelegationToken | Self::Token(InvalidToken::Groups { .. }));
+        is_public.then(|| self.to_string())
+    }
 }
 
 /// The exchange of messages of one login.

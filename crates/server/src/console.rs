@@ -1,6 +1,7 @@
 //! Web console: of this node on the admin listener, and of any cluster with `chronik console`.
 
 mod node_data;
+mod session_store;
 
 use std::{net::Ipv4Addr, sync::Arc};
 
@@ -16,7 +17,7 @@ use chronik_security::sasl::Mechanism;
 use chronik_types::CONSOLE_CLIENT_ID;
 use tokio::sync::RwLock;
 
-use self::node_data::NodeData;
+use self::{node_data::NodeData, session_store::NodeSessions};
 use crate::{
     http,
     listener::{HttpListener, HttpListenerError},
@@ -54,23 +55,42 @@ pub(crate) fn of_node(
         )
     })?;
     let addresses = |bound: &ListenerInfo| own_client::addresses(config.node_id, bound, node);
+
+    // Two listeners can accept the same token. Without its groups, a denial would be missed.
+    let needs_groups = usable.clone().any(|(listener, _)| reads_groups(listener));
+    let mut login_mechanisms: Vec<Mechanism> = mechanisms(listener).collect();
+    if needs_groups && !reads_groups(listener) {
+        login_mechanisms.retain(|mechanism| *mechanism != Mechanism::OAuthBearer);
+    }
+
     let provider = config.oidc_client.as_ref().and_then(|client| {
         let accepts_tokens =
             |listener| mechanisms(listener).any(|one| one == Mechanism::OAuthBearer);
         let accepting = usable.filter(|(listener, _)| accepts_tokens(listener));
-        let (listener, bound) = accepting.min_by_key(|(listener, _)| listener.tls.is_some())?;
+        let (listener, bound) = accepting
+            .min_by_key(|(listener, _)| (!reads_groups(listener), listener.tls.is_some()))?;
         identity_provider(env, client, listener, bound, addresses(bound))
     });
+    let sessions = NodeSessions {
+        node: NodeData::new(node),
+        node_id: config.node_id,
+        plain_users: listener
+            .sasl
+            .as_ref()
+            .map(|sasl| sasl.plain_users.clone())
+            .unwrap_or_default(),
+    };
     let mut options = Options {
         client: own_client::options(env, CONSOLE_CLIENT_ID, listener, bound),
         addresses: Some(addresses(bound)),
-        login: needs_login.then(|| mechanisms(listener).collect()),
+        login: needs_login.then_some(login_mechanisms),
         subject_claim: (listener.sasl.as_ref())
             .and_then(|sasl| Some(sasl.identity_provider.as_ref()?.rules.subject_claim.clone())),
         provider,
         is_read_only: config.console == ConsoleMode::ReadOnly,
         warnings: warnings(config),
         own_node: Some(Arc::new(NodeData::new(node))),
+        sessions: Some(Arc::new(sessions)),
         registry: None,
     };
     let of_provider = options.provider.iter_mut().map(|provider| &mut provider.client);
@@ -85,6 +105,11 @@ fn mechanisms(listener: &Listener) -> impl Iterator<Item = Mechanism> {
     mechanisms.map(|(mechanism, _)| *mechanism)
 }
 
+fn reads_groups(listener: &Listener) -> bool {
+    let provider = listener.sasl.as_ref().and_then(|sasl| sasl.identity_provider.as_ref());
+    provider.is_some_and(|provider| provider.rules.groups_claim.is_some())
+}
+
 /// The provider at which users of the console log in, whose tokens this listener accepts.
 fn identity_provider(
     env: &Env,
@@ -93,6 +118,7 @@ fn identity_provider(
     bound: &ListenerInfo,
     addresses: AddressMap,
 ) -> Option<IdentityProvider> {
+    let of_listener = listener.sasl.as_ref()?.identity_provider.clone()?;
     Some(IdentityProvider {
         issuer: client.issuer.clone(),
         client_id: client.id.clone(),
@@ -100,7 +126,8 @@ fn identity_provider(
         scope: client.scope.clone(),
         client: own_client::options(env, CONSOLE_CLIENT_ID, listener, bound),
         addresses: Some(addresses),
-        rules: listener.sasl.as_ref()?.identity_provider.as_ref()?.rules.clone(),
+        rules: of_listener.rules.clone(),
+        authorities: Arc::new(move |env: &Env| of_listener.authorities(env)),
     })
 }
 
@@ -129,6 +156,7 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
         is_read_only: cluster.is_read_only || args.read_only,
         warnings: Vec::new(),
         own_node: None,
+        sessions: None,
         subject_claim: None,
         registry: cluster.registry,
     };

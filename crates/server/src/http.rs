@@ -30,6 +30,7 @@ use axum::{
 };
 use chronik_broker::{HttpLogins, Node};
 use chronik_config::AdminUsers;
+use chronik_security::Principal;
 use prometheus_client::encoding::text;
 use tokio::sync::RwLock;
 
@@ -87,18 +88,24 @@ pub(crate) fn routes(admin: Admin, users: AdminUsers, console: Option<Console>) 
 }
 
 /// Rejects requests of users who may not change the cluster. They log in to the console.
+/// The handler gets the user as an extension, only to record its name.
 async fn check_administrator(
     State(console): State<Option<Console>>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Response {
     let Some(console) = console else {
         return (StatusCode::FORBIDDEN, "the login requires the console\n").into_response();
     };
-    match console.check_administrator(request.headers()).await {
-        Ok(()) => next.run(request).await,
-        Err(error) => error.into_response(),
+    let name = match console.check_administrator(request.headers()).await {
+        Ok(name) => name,
+        Err(error) => return error.into_response(),
+    };
+
+    if let Some(user) = name.and_then(|name| Principal::authenticated(&name).ok()) {
+        request.extensions_mut().insert(user);
     }
+    next.run(request).await
 }
 
 async fn ready(State(admin): State<Admin>, RawQuery(query): RawQuery) -> Response {
@@ -122,7 +129,17 @@ async fn refuse_metrics(
 ) -> Option<Response> {
     let Some(logins) = logins else { return Some(not_now()) };
     let principal = match headers.get(AUTHORIZATION).filter(|_| logins.has_users()) {
-        Some(header) => logins.log_in(header.as_bytes(), peer.address).await,
+        Some(header) => match logins.log_in(header.as_bytes(), peer.address).await {
+            Ok(login) => Some(login.principal),
+            Err(error) => {
+                if let Some(cause) = error.public_cause() {
+                    let challenge = [(WWW_AUTHENTICATE, r#"Bearer error="invalid_token""#)];
+                    let refusal = (StatusCode::UNAUTHORIZED, challenge, format!("{cause}\n"));
+                    return Some(refusal.into_response());
+                }
+                None
+            }
+        },
         None => peer.certificate().cloned(),
     };
     let Some(principal) = principal else {
@@ -175,10 +192,19 @@ async fn log_level(State(admin): State<Admin>) -> String {
     format!("{}\n", admin.level.get())
 }
 
-async fn set_log_level(State(admin): State<Admin>, level: String) -> Response {
+async fn set_log_level(
+    State(admin): State<Admin>,
+    Extension(peer): Extension<Arc<Peer>>,
+    user: Option<Extension<Principal>>,
+    level: String,
+) -> Response {
     match admin.level.set(&level) {
         Ok(()) => {
             tracing::info!(level = admin.level.get(), "log level changed");
+            let user = user.map_or_else(Principal::anonymous, |Extension(user)| user);
+            if let Some(node) = &*admin.node.read().await {
+                node.audit_log_level(&user, peer.address.ip(), level.trim());
+            }
             log_level(State(admin)).await.into_response()
         }
         Err(error) => (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),

@@ -6,6 +6,7 @@
 
 mod files;
 mod login;
+mod token;
 
 use std::sync::{Arc, OnceLock};
 
@@ -22,6 +23,7 @@ use chronik_security::{Principal, acl::Operation};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
+use self::token::Reader;
 use crate::listener::Peer;
 
 /// The only namespace.
@@ -147,11 +149,11 @@ impl Call {
     }
 
     /// The user, and the names of the tables that it may describe.
-    async fn visible(&self) -> Result<(Principal, Vec<String>), Error> {
+    async fn visible(&self) -> Result<(Reader, Vec<String>), Error> {
         let user = self.user().await?;
         self.catalog.tables.catch_up().await;
         let mut names = self.catalog.tables.names();
-        names.retain(|name| self.allows(&user, Operation::Describe, name));
+        names.retain(|name| self.allows(&user.principal, Operation::Describe, name));
         Ok((user, names))
     }
 }
@@ -257,7 +259,7 @@ async fn load(
 ) -> Result<Response, Error> {
     let (user, names) = call.visible().await?;
     let name = &topic_of(&names, &namespace, &name)?;
-    call.require_read(&user, name)?;
+    call.require_read(&user.principal, name)?;
 
     let tables = &call.catalog.tables;
     let loaded = tables

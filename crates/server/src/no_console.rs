@@ -19,7 +19,7 @@ impl Console {
         match *self {}
     }
 
-    pub async fn check_administrator(&self, _: &HeaderMap) -> Result<(), String> {
+    pub async fn check_administrator(&self, _: &HeaderMap) -> Result<Option<String>, String> {
         match *self {}
     }
 }

@@ -188,11 +188,11 @@ impl Registry {
         let header = if logins.has_users() { headers.get(AUTHORIZATION) } else { None };
         match (header, peer.certificate()) {
             (Some(header), _) => {
-                logins.log_in(header.as_bytes(), peer.address).await.ok_or_else(|| {
-                    Error::new(
-                        code::UNAUTHENTICATED,
-                        "Unauthorized: invalid user name, password or token",
-                    )
+                let login = logins.log_in(header.as_bytes(), peer.address).await;
+                login.map(|login| login.principal).map_err(|error| {
+                    let cause = error.public_cause();
+                    let cause = cause.as_deref().unwrap_or("invalid user name, password or token");
+                    Error::new(code::UNAUTHENTICATED, format!("Unauthorized: {cause}"))
                 })
             }
             (None, Some(principal)) => {

@@ -353,7 +353,7 @@ fn topics_and_groups_are_listed_and_changed() {
     browser.wait("/topics", |page| page["total"] == json!(1));
     assert_eq!(browser.send("GET", "/groups/billing", &Value::Null).status, 404);
     let about = browser.wait("/events?about=topic/orders", |events| {
-        events.to_string().contains("The topic was deleted.")
+        events.to_string().contains("Topic orders was deleted.")
     });
     assert!(
         about.as_array().unwrap().iter().all(|event| event["about"] == json!(["topic/orders"])),
@@ -727,6 +727,39 @@ fn users_log_in_at_an_identity_provider() {
     assert_eq!(browser.send("DELETE", "/topics/t", &json!({})).status, 403);
     browser.cookie = of_alice;
     assert_eq!(browser.get("/session")["user"], "alice");
+}
+
+#[test]
+fn no_token_logs_in_through_a_listener_that_ignores_its_groups() {
+    let provider = IdentityProvider::start();
+    let listeners =
+        format!("listeners=SASL_PLAINTEXT://127.0.0.1:0,STAFF://127.0.0.1:{}", free_port());
+    let of_provider = provider.settings();
+    let mut settings: Vec<&str> = of_provider.iter().map(String::as_str).collect();
+    settings.retain(|setting| !setting.contains("groups.claim.name"));
+    settings.extend([
+        listeners.as_str(),
+        "listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,STAFF:SASL_PLAINTEXT",
+        "listener.name.staff.sasl.oauthbearer.groups.claim.name=groups",
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users=User:alice",
+    ]);
+    let mut browser = Browser::start("console-two-listeners", &settings);
+
+    assert_eq!(browser.log_in_at(&provider).status, 200);
+    for (user, deny) in [("ben", false), ("Group:blocked", true)] {
+        let entry =
+            json!({"user": user, "operations": ["describe"], "resource": "cluster", "deny": deny});
+        browser.change("POST", "/acls", &entry);
+    }
+
+    provider.change(|behavior| behavior.user = "ben");
+    for (group, status) in [("devs", 200), ("blocked", 403)] {
+        provider.change(|behavior| behavior.groups = vec![group.to_owned()]);
+        assert_eq!(browser.log_in_at(&provider).status, 200);
+        assert_eq!(browser.send("GET", "/acls", &Value::Null).status, status, "{group}");
+    }
+    assert_eq!(browser.log_in("", &provider.sign("kafka", "")).status, 400);
 }
 
 #[test]

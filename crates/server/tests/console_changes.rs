@@ -15,6 +15,7 @@ fn start(name: &str) -> Browser {
         ("/topics/t/records", json!({"key": "a", "value": "second", "partition": 1})),
         ("/groups/g/seek", json!({"topic": "t", "to": "start"})),
         ("/subjects/s/versions", json!({"format": "AVRO", "text": "\"int\""})),
+        ("/roles", json!({"name": "shop", "members": ["ann"]})),
         ("/users", json!({"user": "ann", "password": "secret"})),
         ("/acls", json!({"user": "ann", "operations": ["read"], "resource": "topic:t"})),
     ] {
@@ -30,6 +31,7 @@ fn state(browser: &Browser) -> Value {
         "/subjects/s",
         "/users",
         "/acls",
+        "/roles",
         "/quotas",
         "/settings",
         "/nodes/1/settings",
@@ -75,6 +77,9 @@ fn changes(entry: Value) -> Vec<(&'static str, Value, u16)> {
         ("PATCH /nodes/{node}/settings", set("log.retention.ms"), 200),
         ("POST /acls", grant, 200),
         ("DELETE /acls", entry, 200),
+        ("POST /roles", json!({"name": "new"}), 200),
+        ("PATCH /roles/{role}", json!({"add": ["bob"], "remove": ["ann"]}), 200),
+        ("DELETE /roles/{role}", json!({}), 200),
         ("POST /users", json!({"user": "bob", "password": "x"}), 200),
         ("PATCH /users/{user}", json!({"password": "x"}), 200),
         ("DELETE /users/{user}", json!({}), 200),
@@ -104,6 +109,7 @@ fn each_changing_route_honors_a_dry_run() {
             ("{group}", "g"),
             ("{node}", "1"),
             ("{user}", "ann"),
+            ("{role}", "shop"),
         ];
         let request =
             names.iter().fold(route.to_owned(), |text, (from, to)| text.replace(from, to));
@@ -134,6 +140,8 @@ fn a_slip_that_would_cost_data_is_refused_and_other_unknown_fields_are_named() {
         ("PATCH", "/topics/t/settings", json!({"retention.ms": "-1"}), "retention.ms"),
         ("POST", "/topics", json!({"topic": "new", "set": {"retention.ms": "-1"}}), "set"),
         ("POST", "/acls", denial, "type"),
+        ("PATCH", "/roles/shop", json!({"members": ["bob"]}), "members"),
+        ("DELETE", "/roles/shop", json!({"member": "ann"}), "whole role"),
         ("DELETE", "/moves", json!({"topic": "t"}), "topic"),
         ("DELETE", "/topics/t", json!({"dryRun": true}), "dryRun"),
         ("DELETE", "/topics/t", json!({"dry_run": "true"}), "true or false"),

@@ -1,5 +1,8 @@
 //! Logins, certificates and rights of the command line at a node.
 
+mod personal;
+mod sessions;
+
 use std::time::Duration;
 
 use chronik_client::{Connection, ConnectionOptions};

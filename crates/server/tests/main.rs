@@ -10,6 +10,7 @@
 )]
 
 mod apply;
+mod audit;
 mod best_copy;
 mod client;
 mod cluster;
@@ -53,8 +54,10 @@ mod schema_tools;
 mod setup_slips;
 mod startup;
 mod support;
+mod teams;
 mod terminal;
 mod tier;
+mod token_groups;
 mod transactions;
 mod transcripts;
 mod unknown_figures;

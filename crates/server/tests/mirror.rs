@@ -94,6 +94,25 @@ fn start_pair(name: &str) -> (Site, Site) {
 }
 
 #[test]
+fn roles_follow_the_source_and_local_members_stay() {
+    let (source, local) = start_pair("roles");
+    source.run("topic create orders");
+    source.run("role create pay && chronik role add pay Group:devs --yes");
+    source.run("acl grant Role:pay read topic:orders");
+    local.run("mirror create old --from source");
+    let of_group = "acl explain ann read topic:orders --group devs";
+    local.wait_for(of_group, "allow Role:pay");
+
+    local.run("role add pay User:bob --yes");
+    local.run("mirror pause old");
+    source.run("role remove pay Group:devs --yes");
+    local.wait_for("mirror verify old", "rights that the source has deleted");
+    local.run("mirror resume old");
+    local.wait_for(of_group, "may not");
+    local.expect("acl explain bob read topic:orders", 0, "allow Role:pay");
+}
+
+#[test]
 fn verify_finds_no_difference_in_a_copy_and_names_each_one_that_is_made() {
     let (source, local) = start_pair("verify");
     source.run("topic create orders -p 2 && chronik topic create prices -c cleanup.policy=compact");

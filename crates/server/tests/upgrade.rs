@@ -13,7 +13,7 @@ use chronik_protocol::messages::*;
 use chronik_types::{ErrorCode, HostPort};
 use serde_json::{Value, json};
 
-use crate::program::{Cluster, Directory, Node};
+use crate::program::{Cluster, Directory, Node, SETTINGS};
 use crate::support;
 
 const FEATURE: &str = "chronik.metadata.version";
@@ -23,7 +23,7 @@ fn versions(cluster: &Cluster) -> Value {
 }
 
 /// Gives the cluster the level that it has after an upgrade from the previous release.
-async fn lower_the_level(cluster: &Cluster) {
+pub(crate) async fn lower_the_level(cluster: &Cluster) {
     let bootstrap = vec![HostPort::parse(&format!("127.0.0.1:{}", cluster.ports[0].0)).unwrap()];
     let connection = ConnectionOptions::new("upgrade-test", std::time::Duration::from_secs(30));
     let client = Client::connect(&Env::real(), Options { bootstrap, connection }).await.unwrap();
@@ -58,6 +58,27 @@ async fn the_commands_show_and_finish_an_upgrade() {
     // The registration of the stopped node shows that it supports the level.
     cluster.run("cluster finish-upgrade --yes");
     cluster.wait_for_output("cluster versions", "All features have their highest level.");
+}
+
+#[tokio::test]
+async fn groups_and_roles_wait_for_the_end_of_an_upgrade() {
+    let cluster = Cluster::start_single("upgrade-roles", &SETTINGS);
+    lower_the_level(&cluster).await;
+    cluster.wait_for_output("doctor", "the upgrade is not finished");
+
+    let denial = "acl grant Group:devs read topic:t --deny";
+    for command in [denial, "role create shop", "role list"] {
+        let error = cluster.try_run(command).unwrap_err();
+        assert!(error.contains("chronik cluster finish-upgrade"), "{command}: {error}");
+    }
+
+    cluster.run("acl grant User:Group:devs read topic:t --deny");
+    let dry_run = cluster.command("cluster finish-upgrade --dry-run").output().unwrap();
+    let warnings = String::from_utf8_lossy(&dry_run.stderr);
+    assert!(warnings.contains(&format!("After the upgrade, run `chronik {denial}`")), "{warnings}");
+
+    cluster.run("cluster finish-upgrade --yes");
+    cluster.run_until(denial, "Added: deny Group:devs read topic:t");
 }
 
 /// Sets the features of consumer, share and streams groups, and waits until the node has them.

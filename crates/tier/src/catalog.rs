@@ -37,7 +37,7 @@ pub struct Catalog {
 
 impl Catalog {
     /// Encodes the catalog without the mirrors, which have the credentials of other clusters, and
-    /// without the key of tokens.
+    /// without the key of tokens and the sessions of the console.
     #[must_use]
     pub fn write(&self) -> Vec<Bytes> {
         let mut image = self.image.clone();
@@ -48,6 +48,9 @@ impl Catalog {
             let _ = image.replay(&removal.into());
         }
         let _ = image.replay(&Change::TableTokenKey(TableTokenKey::default()).into());
+        for removal in self.image.console_sessions().removals() {
+            let _ = image.replay(&removal.into());
+        }
 
         let header = Header { defaults: self.defaults.clone() }.encode_to_vec();
         let mut head = [&MAGIC[..], &[FORMAT]].concat();

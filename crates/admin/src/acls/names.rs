@@ -1,10 +1,13 @@
-//! Names in arguments and output: users, operations and resources.
+//! Names in arguments and output: principals, operations and resources.
 
 use std::{fmt, str::FromStr};
 
 use chronik_security::{
     Principal,
-    acl::{Acl, CLUSTER, Host, Operation, PatternType, ResourceType, WILDCARD},
+    acl::{
+        Acl, CLUSTER, Host, Operation, PatternType, ResourceType, WILDCARD, check_group_or_role,
+        is_group_or_role,
+    },
 };
 
 /// The types of resources, as in arguments.
@@ -15,11 +18,24 @@ const TYPES: [(&str, ResourceType); 4] = [
     ("cluster", ResourceType::Cluster),
 ];
 
-/// Parses `ann` or `User:ann`. `*` is every user.
+/// Parses `ann`, `User:ann`, `Group:devs` or `Role:payments`. `*` is every user.
 ///
 /// # Errors
 /// The name is invalid.
 pub fn parse_principal(text: &str) -> Result<String, String> {
+    check_group_or_role(text).map_err(|error| error.to_string())?;
+    parse_stored_principal(text)
+}
+
+/// The same for existing entries. These can name a group or role that matches no client, such as `Group:*`.
+///
+/// # Errors
+/// The name of a user is invalid.
+pub fn parse_stored_principal(text: &str) -> Result<String, String> {
+    if is_group_or_role(text) {
+        return Ok(text.to_owned());
+    }
+
     let name = text.strip_prefix("User:").unwrap_or(text);
     if name == WILDCARD {
         return Ok("User:*".to_owned());
@@ -168,5 +184,16 @@ mod tests {
         assert_eq!(parse_principal("User:CN=a,O=b").unwrap(), "User:CN=a,O=b");
         assert_eq!(parse_principal("*").unwrap(), "User:*");
         assert!(parse_principal("").is_err());
+    }
+
+    #[test]
+    fn groups_and_roles_are_no_users() {
+        for text in ["Group:devs", "Group:/eu/Data Team", "Role:payments", "User:Group:devs"] {
+            assert_eq!(parse_principal(text).unwrap(), text);
+        }
+        for text in ["Group:", "Group:*", "Role:a b"] {
+            assert!(parse_principal(text).is_err(), "{text}");
+            assert_eq!(parse_stored_principal(text).unwrap(), text);
+        }
     }
 }

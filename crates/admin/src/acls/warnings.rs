@@ -5,11 +5,21 @@
 use std::collections::BTreeSet;
 
 use chronik_client::Client;
-use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use chronik_security::acl::{
+    Acl, GROUP_TYPE, Operation, PatternType, Permission, ResourceType, Roles, WILDCARD,
+    is_group_or_role,
+};
 
-use super::{Entry, Resource, broker_settings, decision::OPEN_ACCESS, operation_name, read};
+use super::{
+    Entry, Resource, broker_settings,
+    decision::OPEN_ACCESS,
+    operation_name, read,
+    review::{self, Notice},
+};
 use crate::{
+    command_line::command,
     explanation::explain,
+    roles::{self, Memberships, Support},
     settings::{Setting, value},
 };
 
@@ -18,9 +28,15 @@ const FIRST_ENTRY: &str = "With allow.everyone.if.no.acl.found=true, the first e
 
 /// The warnings for the addition of entries.
 pub async fn of_grant(client: &Client, added: &[Acl]) -> Vec<String> {
+    of_grant_with(client, added, &Roles::default()).await
+}
+
+/// The same, if the `planned` roles are created together with the entries.
+pub async fn of_grant_with(client: &Client, added: &[Acl], planned: &Roles) -> Vec<String> {
     let settings = broker_settings(client).await.unwrap_or_default();
     let mut warnings = of_spelling(added);
     warnings.extend(denied_super_users(added, &settings));
+    warnings.extend(of_groups_and_roles(client, added, planned).await);
 
     match read(client).await {
         Ok(existing) if can_be_open(&settings) => {
@@ -42,6 +58,67 @@ pub async fn of_grant(client: &Client, added: &[Acl]) -> Vec<String> {
     warnings
 }
 
+async fn of_groups_and_roles(client: &Client, added: &[Acl], planned: &Roles) -> Vec<String> {
+    let Some(first) = added.iter().find(|acl| is_group_or_role(&acl.principal)) else {
+        return Vec::new();
+    };
+    let principal = &first.principal;
+
+    let mut memberships = match roles::read(client).await {
+        Ok(memberships) => memberships,
+        Err(error) => {
+            let cause = explain(error).message;
+            return vec![format!("could not check whether {principal} can match ({cause}).")];
+        }
+    };
+    if memberships.support == Support::Foreign {
+        return vec![format!(
+            "{principal} matches no user, unless the authorizer of this cluster has groups and roles."
+        )];
+    }
+
+    memberships.include(planned);
+    let mut notices = review::missing_roles(added, &memberships);
+    notices.extend(review::missing_claim(added.iter().map(|acl| &*acl.principal), &memberships));
+    notices.iter().map(Notice::text).collect()
+}
+
+/// The warnings for new members of roles.
+#[must_use]
+pub fn of_members(members: &[String], memberships: &Memberships) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for member in members {
+        warnings.extend(slip_in_principal(member).map(|slip| format!("`{member}` {slip}.")));
+    }
+
+    let notice = review::missing_claim(members.iter().map(String::as_str), memberships);
+    warnings.extend(notice.as_ref().map(Notice::text));
+    warnings
+}
+
+/// The warnings for the groups of a question.
+#[must_use]
+pub fn of_groups(names: &[String]) -> Vec<String> {
+    names
+        .iter()
+        .filter_map(|name| slip_in_group(name))
+        .map(|slip| format!("--group {slip}."))
+        .collect()
+}
+
+/// The warning that the entries of a user or group are not all of its rights.
+pub async fn of_other_paths(client: &Client, principal: &str) -> Option<String> {
+    let roles = roles::read(client).await.ok()?.roles;
+    let mut own = roles.names();
+    own.retain(|role| roles.members(role).contains(&principal));
+
+    let remove = command(&["role", "remove", own.first()?, principal]);
+    Some(format!(
+        "{principal} has the rights of its roles: {}. `{remove}` ends a membership.",
+        own.join(", ")
+    ))
+}
+
 /// The warning for a removal that opens resources to all users. `remaining` are the entries after the change.
 pub async fn of_removal(client: &Client, removed: &[Acl], remaining: &[Acl]) -> Option<String> {
     let settings = broker_settings(client).await.unwrap_or_default();
@@ -61,7 +138,8 @@ pub fn of_spelling(acls: &[Acl]) -> Vec<String> {
     let mut reported = BTreeSet::new();
     let mut warnings = Vec::new();
     for acl in acls {
-        let slips = [slip_in_user(acl), slip_in_resource(acl), slip_in_operation(acl)];
+        let slips =
+            [slip_in_principal(&acl.principal), slip_in_resource(acl), slip_in_operation(acl)];
         for slip in slips.into_iter().flatten() {
             if reported.insert(slip.clone()) {
                 warnings.push(format!("`{}` {slip}.", Entry::from(acl).text()));
@@ -71,15 +149,39 @@ pub fn of_spelling(acls: &[Acl]) -> Vec<String> {
     warnings
 }
 
-fn slip_in_user(acl: &Acl) -> Option<String> {
-    let name = acl.principal.strip_prefix("User:").filter(|name| *name != WILDCARD)?;
+fn slip_in_principal(principal: &str) -> Option<String> {
+    match principal.strip_prefix(GROUP_TYPE) {
+        Some(name) => slip_in_group(name),
+        None => slip_in_user(principal),
+    }
+}
+
+fn slip_in_group(name: &str) -> Option<String> {
+    // The name of a group in a directory has commas, as in `CN=devs,OU=a`.
+    let is_distinguished = name.contains('=');
+
+    let advice = if name != name.trim() {
+        "remove the spaces"
+    } else if name.contains(WILDCARD) {
+        "names of groups have no patterns"
+    } else if name.contains([',', ';']) && !is_distinguished {
+        "name each group separately"
+    } else {
+        return None;
+    };
+    Some(format!("matches only a group with the exact name `{name}`; {advice}"))
+}
+
+fn slip_in_user(principal: &str) -> Option<String> {
+    let name = principal.strip_prefix("User:").filter(|name| *name != WILDCARD)?;
     let typed = name.split_once(':').map(|(kind, rest)| (kind.trim().to_lowercase(), rest.trim()));
     // The name in a certificate can have an asterisk and commas.
     let is_certificate = name.contains('=');
 
     let advice = match typed {
         Some((kind, rest)) if kind == "user" => format!("write `{rest}` or `User:{rest}`"),
-        Some((kind, _)) if kind == "group" || kind == "role" => "name each user".to_owned(),
+        Some((kind, rest)) if kind == "group" => format!("write `Group:{rest}` for the group"),
+        Some((kind, rest)) if kind == "role" => format!("write `Role:{rest}` for the role"),
         _ if name == "anonymous" => "clients without a login are `ANONYMOUS`".to_owned(),
         _ if name != name.trim() => "remove the spaces".to_owned(),
         _ if name.contains(WILDCARD) && !is_certificate => {
@@ -226,6 +328,10 @@ mod tests {
             ("bob", "cluster", "no request needs `read`"),
             ("user:bob", "topic:a", "write `bob`"),
             ("User: bob", "topic:a", "remove the spaces"),
+            ("group:devs", "topic:a", "write `Group:devs`"),
+            ("User:Role:pay", "topic:a", "write `Role:pay`"),
+            ("Group:dev-*", "topic:a", "no patterns"),
+            ("Group:a,Group:b", "topic:a", "each group"),
             ("app-*", "topic:a", "no patterns"),
             ("ann,bob", "topic:a", "for each user"),
         ] {

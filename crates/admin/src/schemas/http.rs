@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use chronik_client::ClientTls;
+use chronik_client::{ClientTls, Tokens};
 use chronik_env::http::Service;
 use chronik_registry::api::CONTENT_TYPE;
 use chronik_types::Secret;
@@ -28,6 +28,8 @@ pub struct HttpOptions {
     pub urls: Vec<String>,
     /// The value of the header `Authorization`.
     pub authorization: Option<Secret>,
+    /// The source of that header, if it has no fixed value.
+    pub tokens: Option<Arc<Tokens>>,
     /// `None` trusts the authorities of the operating system.
     pub tls: Option<ClientTls>,
     /// Time limit of a request to one node.
@@ -47,6 +49,7 @@ impl Registry {
         let http = Http {
             services: options.urls.iter().map(service).collect::<Result<_, _>>()?,
             authorization: options.authorization.clone(),
+            tokens: options.tokens.clone(),
             current: AtomicUsize::new(0),
         };
         Ok(Self::new(&options.urls.join(","), Arc::new(http)))
@@ -56,6 +59,7 @@ impl Registry {
 struct Http {
     services: Vec<Arc<Service>>,
     authorization: Option<Secret>,
+    tokens: Option<Arc<Tokens>>,
     /// The node that has responded last.
     current: AtomicUsize,
 }
@@ -64,13 +68,21 @@ type Response = Result<(u16, Vec<u8>), String>;
 
 impl Http {
     async fn send_to_any(&self, request: &Request) -> Response {
+        let authorization = match (&self.authorization, &self.tokens) {
+            (None, Some(tokens)) => {
+                let token = tokens.bearer().await?;
+                Some(Secret::new(format!("Bearer {}", token.expose())))
+            }
+            (fixed, _) => fixed.clone(),
+        };
+
         let mut response = Err("there is no URL".to_owned());
         let nodes = self.services.iter().enumerate().cycle();
         let nodes = nodes.skip(self.current.load(Ordering::Relaxed)).take(self.services.len());
         for (index, service) in nodes {
             let service = Arc::clone(service);
             let request = request.clone();
-            let authorization = self.authorization.clone();
+            let authorization = authorization.clone();
             response = chronik_env::blocking(move || {
                 let mut headers = vec![("Accept", CONTENT_TYPE), ("Content-Type", CONTENT_TYPE)];
                 headers.extend(authorization.iter().map(|value| ("Authorization", value.expose())));

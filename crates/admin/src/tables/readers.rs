@@ -83,6 +83,7 @@ impl ReaderLogin {
     #[must_use]
     pub fn of_client(security: &Security) -> Self {
         match security.login.as_ref().map(|login| login.mechanism) {
+            Some(Mechanism::OAuthBearer) if security.personal_login().is_some() => Self::Token,
             Some(Mechanism::OAuthBearer) if security.tokens.is_some() => Self::Provider,
             Some(Mechanism::OAuthBearer) => Self::Token,
             Some(Mechanism::Plain | Mechanism::Scram(_)) | None => Self::Password,

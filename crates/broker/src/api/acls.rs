@@ -18,8 +18,8 @@ use chronik_types::ErrorCode;
 use crate::request::context::RequestContext;
 
 /// Time limit, because the requests have no timeout field: the default `request.timeout.ms` of Kafka's clients.
-const TIMEOUT: Duration = Duration::from_secs(30);
-const NO_AUTHORIZER: &str = "No Authorizer is configured.";
+pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const NO_AUTHORIZER: &str = "No Authorizer is configured.";
 /// Kafka's number for every value of a type.
 const ANY: i8 = 1;
 /// Kafka's number for the pattern filter `MATCH`.

@@ -1,6 +1,7 @@
 //! The APIs that features add to those of Kafka. Each requires a right on the cluster, or checks those on topics.
 
 use chronik_controller::{ApiError, Request, Response};
+use chronik_core::audit::{Change, Outcome};
 use chronik_core::controller::client::ControllerError;
 use chronik_core::feature::Caller;
 use chronik_features::{mirror, tables, tier};
@@ -33,6 +34,10 @@ macro_rules! feature_apis {
 
         pub(crate) async fn $handler(ctx: &RequestContext, request: $request<'_>) -> $response<'static> {
             let served = $serve(&ctx.broker.features.$feature, ctx, &request).await;
+            // Rights on topics are checked by the feature, so the router does not see their denials.
+            if served.as_ref().is_err_and(|error| error.code == ErrorCode::TopicAuthorizationFailed) {
+                ctx.audit_denial();
+            }
             served.unwrap_or_else(|ApiError { code, message }| $response {
                 error_code: code.code(),
                 error_message: message.map(Into::into),
@@ -56,8 +61,8 @@ impl Caller for RequestContext {
         self.allows_topic(operation, topic)
     }
 
-    fn audit_change(&self, action: &str) {
-        self.audit(chronik_core::audit::Kind::Change, action);
+    fn audit_change(&self, change: &Change, outcome: Outcome) {
+        self.record_change(change, outcome);
     }
 
     fn change(

@@ -18,7 +18,8 @@ use chronik_net::client_network;
 use chronik_security::Principal;
 use chronik_security::acl::{Action, CLUSTER, Operation, ResourceType};
 use chronik_security::sasl::{
-    HttpCredentials, InvalidToken, LoginError, Mechanism, Password, ScramCredential, ScramMechanism,
+    HttpCredentials, HttpLogin, InvalidToken, LoginError, Mechanism, Password, ScramCredential,
+    ScramMechanism,
 };
 use chronik_types::Secret;
 use parking_lot::Mutex;
@@ -49,6 +50,10 @@ impl Node {
     pub fn http_logins(&self, listeners: &[String], threads: usize) -> HttpLogins {
         let broker = &self.broker;
         let providers = listeners.iter().filter_map(|name| broker.token_keys.get(name).cloned());
+        // Two listeners can accept the same token. Without its groups, a denial would be missed.
+        let mut providers: Vec<_> = providers.collect();
+        providers.sort_by_key(|provider| provider.groups_claim().is_none());
+
         let listeners = listeners.iter().filter_map(|name| broker.options.sasl.get(name));
         let mechanisms = listeners.clone().flat_map(|sasl| &sasl.mechanisms);
         let scram_mechanisms = mechanisms.filter_map(|(mechanism, _)| match mechanism {
@@ -57,7 +62,7 @@ impl Node {
         });
         HttpLogins {
             broker: Arc::clone(broker),
-            providers: providers.collect(),
+            providers,
             scram_mechanisms: scram_mechanisms.collect(),
             listeners: listeners.cloned().collect(),
             matched: Mutex::default(),
@@ -74,20 +79,36 @@ impl HttpLogins {
         !self.listeners.is_empty()
     }
 
-    /// The user in the value of an `Authorization` header; `None` if the login fails.
-    pub async fn log_in(&self, header: &[u8], peer: SocketAddr) -> Option<Principal> {
+    /// The names of the claims from which the groups of tokens are read.
+    #[must_use]
+    pub fn groups_claims(&self) -> BTreeSet<String> {
+        self.providers
+            .iter()
+            .filter_map(|provider| provider.groups_claim())
+            .map(str::to_owned)
+            .collect()
+    }
+
+    /// The login in the value of an `Authorization` header.
+    ///
+    /// # Errors
+    /// The login has failed. The client may see only [`LoginError::public_cause`].
+    pub async fn log_in(&self, header: &[u8], peer: SocketAddr) -> Result<HttpLogin, LoginError> {
         let Core { env, options, client_log, .. } = &*self.broker.core;
         let received = env.clock.monotonic();
         let (action, result) = match HttpCredentials::parse(header) {
             Ok(HttpCredentials::Password(password)) => {
-                ("HTTP Basic", self.check_password(password, peer).await)
+                let user = self.check_password(password, peer).await;
+                ("HTTP Basic", user.map(|principal| HttpLogin { principal, token_expiry: None }))
             }
             Ok(HttpCredentials::Token(token)) => ("HTTP Bearer", self.check_token(&token).await),
             Err(error) => ("", Err(error)),
         };
 
         match &result {
-            Ok(principal) => self.broker.audit(Kind::Login, principal.as_str(), peer.ip(), action),
+            Ok(login) => {
+                self.broker.audit(Kind::Login, login.principal.as_str(), peer.ip(), action)
+            }
             Err(error) => {
                 self.broker.audit(Kind::FailedLogin, "", peer.ip(), &format!("HTTP: {error}"));
                 if client_log.allows(&*env.clock) {
@@ -97,7 +118,7 @@ impl HttpLogins {
                 tokio::time::sleep(end.since(env.clock.monotonic())).await;
             }
         }
-        result.ok()
+        result
     }
 
     /// Whether the user has the right to describe the cluster.
@@ -117,7 +138,7 @@ impl HttpLogins {
         self.broker.audit(Kind::Login, principal.as_str(), peer.ip(), "HTTP certificate");
     }
 
-    async fn check_token(&self, token: &Secret) -> Result<Principal, LoginError> {
+    async fn check_token(&self, token: &Secret) -> Result<HttpLogin, LoginError> {
         let mut result = Err(InvalidToken::NoProvider.into());
         // The current keys of all providers come first, so that a valid token causes no request to another provider.
         for may_refresh in [false, true] {
@@ -125,8 +146,9 @@ impl HttpLogins {
                 if may_refresh {
                     provider.prepare_for(token.expose().as_bytes()).await;
                 }
-                result = provider.verifier(&provider.current()).user_of(token);
-                if result.is_ok() {
+                result = provider.verifier(&provider.current()).log_in(token);
+                // A token whose groups are refused must not pass at a listener that ignores groups.
+                if matches!(result, Ok(_) | Err(LoginError::Token(InvalidToken::Groups { .. }))) {
                     return result;
                 }
             }

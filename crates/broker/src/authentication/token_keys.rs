@@ -8,11 +8,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_config::{IdentityProvider, Store};
+use chronik_config::IdentityProvider;
 use chronik_core::Core;
 use chronik_core::tasks::Backoff;
 use chronik_env::{Env, blocking, http};
-use chronik_security::key_store::{STORE_BYTES_MAX, StoreContents, parse_store};
 use chronik_security::sasl::{TokenKeys, TokenVerifier};
 use chronik_types::Monotonic;
 use parking_lot::RwLock;
@@ -41,6 +40,11 @@ impl ProviderKeys {
     /// The current keys.
     pub fn current(&self) -> Arc<TokenKeys> {
         Arc::clone(&self.keys.read())
+    }
+
+    /// The claim with the groups of a user.
+    pub fn groups_claim(&self) -> Option<&str> {
+        self.provider.rules.groups_claim.as_deref()
     }
 
     /// A verifier with these keys, at the current time.
@@ -93,25 +97,12 @@ fn read(env: &Env, provider: &IdentityProvider) -> Result<Vec<u8>, String> {
         let text = env.disk.read(Path::new(path), KEYS_BYTES_MAX);
         return text.map_err(|error| error.to_string());
     }
-    let trusted = match &provider.trust_store {
-        Some(store) if url.starts_with("https:") => read_store(env, store),
-        _ => return http::get(url),
-    };
-    let trusted = trusted.map_err(|error| format!("its trust store: {error}"))?;
-    http::get_trusting(url, &trusted.into_trusted().collect::<Vec<_>>())
-}
-
-fn read_store(env: &Env, store: &Store) -> Result<StoreContents, String> {
-    match store {
-        Store::File { path, password } => {
-            let at = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
-            let bytes = env.disk.read(path, STORE_BYTES_MAX).map_err(|error| at(&error))?;
-            parse_store(&bytes, password.as_ref(), None).map_err(|error| at(&error))
-        }
-        Store::Pem(text) => {
-            parse_store(text.expose().as_bytes(), None, None).map_err(|error| error.to_string())
-        }
+    if provider.trust_store.is_none() || !url.starts_with("https:") {
+        return http::get(url);
     }
+
+    let trusted = provider.authorities(env).map_err(|error| format!("its trust store: {error}"))?;
+    http::get_trusting(url, &trusted)
 }
 
 #[cfg(test)]
@@ -148,6 +139,7 @@ pub(crate) mod tests {
                 issuer: None,
                 audiences: None,
                 subject_claim: "sub".to_owned(),
+                groups_claim: None,
                 clock_skew: Duration::ZERO,
             },
         };

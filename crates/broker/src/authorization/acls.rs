@@ -1,4 +1,4 @@
-//! Rights for access control entries.
+//! Rights for access control entries and roles.
 
 use chronik_protocol::messages::*;
 use chronik_security::acl::Operation;
@@ -7,8 +7,14 @@ use super::{Authorize, CLUSTER_DENIED, unrestricted, whole_requests};
 use crate::request::context::RequestContext;
 
 unrestricted! { DescribeAclsResponse<'_>, CreateAclsResponse<'_>, DeleteAclsResponse<'_> }
+unrestricted! { DescribeRolesResponse<'_>, AlterRoleResponse<'_> }
 
 whole_requests! {
+    AlterRoleRequest<'a>, AlterRoleResponse:
+        |ctx, _request| ctx.allows_cluster(Operation::Alter), else ClusterAuthorizationFailed, error_message;
+    DescribeRolesRequest, DescribeRolesResponse:
+        |ctx, request| request.only_own || ctx.allows_cluster(Operation::Describe),
+        else ClusterAuthorizationFailed, error_message;
     DescribeAclsRequest<'a>, DescribeAclsResponse:
         |ctx, _request| ctx.allows_cluster(Operation::Describe), else ClusterAuthorizationFailed, error_message;
 }

@@ -1,6 +1,7 @@
 //! The rights of requests, through the router.
 
 mod streams_groups;
+pub(crate) mod teams;
 
 use chronik_config::Authorizer;
 use chronik_controller::{CreateAcls, DeleteAcls, FeatureUpdate, Request, UpdateFeatures};
@@ -29,7 +30,7 @@ pub(crate) fn acls(texts: &[&str]) -> Vec<Acl> {
             },
             pattern_type: PatternType::Literal,
             resource: resource.into(),
-            principal: format!("User:{user}").into(),
+            principal: if user.contains(':') { user.into() } else { format!("User:{user}").into() },
             host: "*".into(),
             operation: *Operation::ALL_VALUES.iter().find(known).unwrap(),
             permission: if operation == name { Permission::Allow } else { Permission::Deny },
@@ -370,6 +371,41 @@ async fn denied_transactions_and_automatic_creations_are_recorded() {
     assert_eq!(cluster.broker(1).audit_log.actions(Kind::Denied), ["Write TransactionalId:a"]);
     ask(&cluster, "admin", 12, &auto_creation_of(&["new"])).await;
     assert_eq!(cluster.broker(1).audit_log.actions(Kind::Change), ["create topic new"]);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn denied_and_failed_changes_of_tables_are_recorded() {
+    let cluster = cluster(&[]).await;
+    let request = AlterTableRequest {
+        action: AlterTableRequest::GIVE_UP,
+        name: "open".into(),
+        data_files: vec!["a.parquet".into()],
+        ..Default::default()
+    };
+    assert_eq!(ask(&cluster, "alice", 0, &request).await.error_code, TOPIC_DENIED);
+    assert_eq!(cluster.broker(1).audit_log.actions(Kind::Denied), ["Delete Topic:open"]);
+
+    assert_ne!(ask(&cluster, "admin", 0, &request).await.error_code, 0);
+    assert_eq!(cluster.broker(1).audit_log.actions(Kind::Change), ["give up the file a.parquet"]);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn released_audit_actions_keep_their_text() {
+    let cluster = cluster(&[]).await;
+    let election =
+        ElectLeadersRequest { topic_partitions: None, timeout_ms: 30_000, ..Default::default() };
+    ask(&cluster, "admin", 2, &election).await;
+
+    let topic_id = cluster.controller.image().topic_named("open").unwrap().id;
+    let topics = vec![DeleteTopicState { name: None, topic_id: topic_id.0 }];
+    let deletion = DeleteTopicsRequest { topics, timeout_ms: 30_000, ..Default::default() };
+    ask(&cluster, "admin", 6, &deletion).await;
+
+    let mut actions = cluster.broker(1).audit_log.actions(Kind::Change);
+    actions.sort();
+    assert_eq!(actions, [format!("delete topic {topic_id}"), "elect leaders".to_owned()]);
     cluster.stop().await;
 }
 

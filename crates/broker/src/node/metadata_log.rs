@@ -124,6 +124,14 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
         Change::UnknownUserKey(_) => "Set the key for logins of unknown users".to_owned(),
         Change::CreateAcl(one) => format!("Created {}", right(one)),
         Change::DeleteAcl(one) => format!("Deleted {}", right(one)),
+        Change::CreateRoleEntry(one) => match &one.member {
+            Some(member) => format!("Added {member} to role {}", one.role),
+            None => format!("Created role {}", one.role),
+        },
+        Change::DeleteRoleEntry(one) => match &one.member {
+            Some(member) => format!("Removed {member} from role {}", one.role),
+            None => format!("Deleted role {}", one.role),
+        },
         Change::ClientQuota(one) => format!("{} a quota {}", verb(one.value.is_some()), one.key),
         Change::Mirror(one) => format!("Set version {} of mirror {}", one.version, one.name),
         Change::RemoveMirror(one) => format!("Deleted mirror {}", one.name),
@@ -145,6 +153,8 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
             format!("Committed generation {} of table {}", one.pointer.generation, one.pointer.name)
         }
         Change::RemoveTable(one) => format!("Dropped table {}", one.name),
+        Change::ConsoleSession(one) => format!("Stored a console session of {}", one.user),
+        Change::RemoveConsoleSession(_) => "Ended a console session".to_owned(),
         Change::TableTokenKey(_) => "Set the key for the tokens of tables".to_owned(),
         Change::TierCatalog(one) => format!("Added catalog {}", one.number),
         Change::TierState(_) => "Changed the state of the cluster in the object store".to_owned(),

@@ -1,101 +1,295 @@
-//! The events of requests for the audit log.
+//! Requests in the audit log and the event log. Those that pass the controller are described here, and the others by
+//! their handlers. `crates/server/tests/audit/requests.txt` classifies all APIs and routes.
+//!
+//! **Invariant:** the text of a released action stays. [`Change::with_action`] puts a longer one beside it.
+
+use std::net::IpAddr;
 
 use chronik_controller::{
-    AlterMirror, AlterTable, AlterTier, MirrorChange, Request, TableChange, TierChange,
-    TopicReference,
+    AlterMirror, AlterRole, AlterTable, AlterTier, ApiError, ElectionType, MirrorChange, Request,
+    ResourceName, Response, RoleAction, ScramChange, TableChange, TierChange, TopicReference,
 };
-use chronik_core::audit::Kind;
+use chronik_core::audit::{Change, Kind, Outcome};
+use chronik_core::controller::ControllerError;
+use chronik_metadata::MetadataImage;
+use chronik_security::Principal;
 use chronik_security::acl::Acl;
+use chronik_types::{ErrorCode, TopicId, Uuid};
 
+use crate::Node;
 use crate::request::context::RequestContext;
 
 impl RequestContext {
-    /// Adds an event of this client.
+    /// Adds a denial of this client.
     pub fn audit(&self, kind: Kind, action: &str) {
         self.broker.audit(kind, self.principal().as_str(), self.connection.peer.ip(), action);
     }
+
+    /// Adds a change that this client has requested.
+    pub fn record_change(&self, change: &Change, outcome: Outcome) {
+        let address = self.connection.peer.ip();
+        self.broker.audit_change(self.principal().as_str(), address, change, outcome);
+    }
+
+    /// Adds a change that was sent to the controller.
+    pub(super) fn record_response(
+        &self,
+        change: Change,
+        response: &Result<Response, ControllerError>,
+    ) {
+        let outcome = response.as_ref().map_or(Outcome::Unknown, outcome_of);
+        let change = match response {
+            // The filters of the request do not show which rights have ended.
+            Ok(Response::DeleteAcls(deleted)) if outcome == Outcome::Done => {
+                let action = change.descriptions().into_iter().next().unwrap_or_default();
+                Change::new("delete acl", deleted.iter().flatten().map(entry)).with_action(&action)
+            }
+            _ => change,
+        };
+        self.record_change(&change, outcome);
+    }
 }
 
-/// What a change concerns, without values, which can be secret.
-pub(crate) fn describe(change: &Request) -> Option<String> {
-    fn names<T: ToString>(names: impl IntoIterator<Item = T>) -> String {
-        names.into_iter().map(|name| name.to_string()).collect::<Vec<_>>().join(",")
+impl Node {
+    /// Adds a change of the log level to the audit log and the event log.
+    pub fn audit_log_level(&self, user: &Principal, address: IpAddr, level: &str) {
+        let change =
+            Change::new("set log level", [level]).about("node", self.broker.options.node_id);
+        self.broker.audit_change(user.as_str(), address, &change, Outcome::Done);
     }
-    let reference = |topic: &TopicReference| match &topic.name {
-        Some(name) => name.clone(),
-        None => topic.topic_id.to_string(),
-    };
-    let entry = |acl: &Acl| {
-        format!(
-            "{:?} {} {:?} {:?}:{} ({:?}) from {}",
-            acl.permission,
-            acl.principal,
-            acl.operation,
-            acl.resource_type,
-            acl.resource,
-            acl.pattern_type,
-            acl.host
-        )
-    };
+}
 
-    Some(match change {
-        Request::CreateTopics(change) if !change.validate_only => {
-            format!("create topic {}", names(change.topics.iter().map(|topic| &topic.name)))
+/// The change that a request asks for; `None` if it only validates, or if no client sends it. The match has no
+/// wildcard, so that a new request does not compile without its text.
+///
+/// The active controller writes the events of topics, settings, nodes and mirrors, with their users.
+pub(super) fn describe(request: &Request, image: &MetadataImage) -> Option<Change> {
+    Some(match request {
+        _ if request.is_validate_only() => return None,
+        Request::CreateTopics(change) => {
+            Change::new("create topic", change.topics.iter().map(|topic| &topic.name))
+                .without_event()
         }
-        Request::CreatePartitions(change) if !change.validate_only => {
-            format!("add partitions {}", names(change.topics.iter().map(|topic| &topic.name)))
+        Request::CreatePartitions(change) => {
+            Change::new("add partitions", change.topics.iter().map(|topic| &topic.name))
+                .without_event()
         }
-        Request::DeleteTopics(change) => {
-            format!("delete topic {}", names(change.topics.iter().map(reference)))
+        Request::DeleteTopics(change) => describe_deletion(&change.topics, image).without_event(),
+        Request::AlterConfigs(change) => {
+            let names = change.resources.iter().map(|(resource, _)| &resource.name);
+            let resources = change.resources.iter().map(|(resource, _)| typed_name(resource));
+            let action = format!("alter config {}", list(names));
+            Change::new("replace config of", resources).with_action(&action).without_event()
         }
-        Request::AlterConfigs(change) if !change.validate_only => {
-            format!(
-                "alter config {}",
-                names(change.resources.iter().map(|(resource, _)| &resource.name))
-            )
-        }
-        Request::IncrementalAlterConfigs(change) if !change.validate_only => {
-            let keys = |changes: &[chronik_controller::ConfigChange]| {
-                names(changes.iter().map(|change| &change.name))
+        Request::IncrementalAlterConfigs(change) => {
+            let with_keys = |name: fn(&ResourceName) -> String| {
+                change.resources.iter().map(move |(resource, changes)| {
+                    format!(
+                        "{} {}",
+                        name(resource),
+                        list(changes.iter().map(|change| &change.name))
+                    )
+                })
             };
-            let resources = change.resources.iter();
-            let resources =
-                resources.map(|(resource, changes)| format!("{} {}", resource.name, keys(changes)));
-            format!("alter config {}", names(resources))
+            let action =
+                format!("alter config {}", list(with_keys(|resource| resource.name.clone())));
+            Change::new("alter config of", with_keys(typed_name))
+                .with_action(&action)
+                .without_event()
         }
-        Request::UnregisterBroker(broker) => format!("unregister broker {broker}"),
-        Request::ElectLeaders(_) => "elect leaders".to_owned(),
-        Request::AlterPartitionReassignments(_) => "move replicas".to_owned(),
-        Request::UpdateFeatures(change) if !change.validate_only => "update features".to_owned(),
-        Request::AlterScramCredentials(change) => {
-            format!("alter user {}", names(change.changes.iter().map(|change| &change.user)))
+        Request::UnregisterBroker(broker) => {
+            Change::new("unregister broker", [broker]).without_event()
         }
-        Request::CreateAcls(change) => format!("add acl {}", names(change.acls.iter().map(entry))),
+        Request::ElectLeaders(change) => {
+            let verb = match change.election {
+                ElectionType::Preferred => "elect leaders of",
+                ElectionType::Unclean => "elect leaders uncleanly of",
+            };
+            let election = match &change.partitions {
+                Some(topics) => Change::new(verb, topics.iter().map(|(name, _)| name)),
+                None => Change::new(verb, ["all topics"]),
+            };
+            election.with_action("elect leaders")
+        }
+        Request::AlterPartitionReassignments(change) => {
+            let moves = change.partitions.iter().map(|one| match &one.replicas {
+                Some(nodes) => format!("{}-{} to [{}]", one.topic, one.partition, list(nodes)),
+                None => format!("{}-{} back", one.topic, one.partition),
+            });
+            Change::new("move replicas", moves).with_action("move replicas")
+        }
+        Request::UpdateFeatures(change) => {
+            let levels = change.updates.iter().map(|one| format!("{}={}", one.name, one.level));
+            Change::new("update features", levels).with_action("update features")
+        }
+        Request::AlterScramCredentials(change) => describe_users(&change.changes),
+        Request::CreateAcls(change) => Change::new("add acl", change.acls.iter().map(entry)),
         Request::DeleteAcls(change) => {
-            format!(
-                "delete acl {}",
-                names(change.filters.iter().map(|filter| format!("{filter:?}")))
-            )
+            Change::new("delete acl", change.filters.iter().map(|filter| format!("{filter:?}")))
         }
-        Request::AlterMirror(AlterMirror { name, change, .. }) => match change {
-            MirrorChange::Define(new) if new.version == 0 => format!("create mirror {name}"),
-            MirrorChange::Delete => format!("delete mirror {name}"),
-            MirrorChange::DeleteTopics(topics) => {
-                format!("delete topic {} of mirror {name}", names(topics))
-            }
-            MirrorChange::Stop { is_failover: true, .. } => format!("fail over mirror {name}"),
-            MirrorChange::Stop { .. } => format!("promote mirror {name}"),
-            _ => format!("alter mirror {name}"),
-        },
+        Request::AlterClientQuotas(change) => {
+            let quotas = change.entities.iter().map(|one| {
+                let keys = list(one.quotas.iter().map(|(key, _)| key));
+                format!("{} {keys}", quota_entity(&one.entity))
+            });
+            Change::new("alter quota", quotas)
+        }
+        Request::AlterRole(change) => describe_role(change),
+        Request::AlterMirror(change) => describe_mirror(change, image).without_event(),
         Request::AlterTable(AlterTable { change: TableChange::Drop { name, .. }, .. }) => {
-            format!("drop table {name}")
+            Change::new("drop table", [name]).about("topic", name)
         }
         Request::AlterTier(AlterTier { change: TierChange::Claim(_), .. }) => {
-            "claim object store".to_owned()
+            Change::new("claim", ["object store"])
         }
         Request::AlterTier(AlterTier { change: TierChange::BeginRestore(restore), .. }) => {
-            format!("restore cluster {}", chronik_types::Uuid::from(restore.cluster_id))
+            Change::new("restore cluster", [Uuid::from(restore.cluster_id)])
         }
-        _ => return None,
+        Request::AllocateProducerIds(_)
+        | Request::AlterConsoleSession(_)
+        | Request::AlterOfflineReplicas(_)
+        | Request::AlterPartition(_)
+        | Request::AlterTable(_)
+        | Request::AlterTier(_)
+        | Request::Bootstrap(_)
+        | Request::BrokerHeartbeat(_)
+        | Request::RegisterBroker(_)
+        | Request::TransferLeadership(_) => return None,
     })
+}
+
+/// A topic, a node and a group can have the same name.
+fn typed_name(resource: &ResourceName) -> String {
+    // Kafka's numbers.
+    let kind = match resource.resource_type {
+        2 => "topic",
+        4 if resource.name.is_empty() => return "cluster".to_owned(),
+        4 => "node",
+        16 => "client-metrics",
+        32 => "group",
+        _ => "unknown",
+    };
+    format!("{kind}/{}", resource.name)
+}
+
+fn describe_deletion(topics: &[TopicReference], image: &MetadataImage) -> Change {
+    let names = topics
+        .iter()
+        .map(|one| one.name.clone().unwrap_or_else(|| topic_name(image, one.topic_id)));
+    let change = Change::new("delete topic", names);
+    if topics.iter().all(|one| one.name.is_some()) {
+        return change;
+    }
+
+    let requested =
+        topics.iter().map(|one| one.name.clone().unwrap_or_else(|| one.topic_id.to_string()));
+    change.with_action(&format!("delete topic {}", list(requested)))
+}
+
+fn describe_users(changes: &[ScramChange]) -> Change {
+    let users = changes.iter().map(|one| match one.credential {
+        Some(_) => one.user.clone(),
+        None => format!("{} (delete password)", one.user),
+    });
+    let change = Change::new("alter user", users);
+    if changes.iter().all(|one| one.credential.is_some()) {
+        return change;
+    }
+
+    change.with_action(&format!("alter user {}", list(changes.iter().map(|one| &one.user))))
+}
+
+fn describe_role(change: &AlterRole) -> Change {
+    let verb = match change.action {
+        RoleAction::Create => "create role",
+        RoleAction::Update => "alter role",
+        RoleAction::Delete => "delete role",
+    };
+    if change.add.is_empty() && change.remove.is_empty() {
+        return Change::new(verb, [&change.name]);
+    }
+
+    let added = change.add.iter().map(|member| format!("add {member}"));
+    let removed = change.remove.iter().map(|member| format!("remove {member}"));
+    Change::new(&format!("{verb} {}:", change.name), added.chain(removed))
+}
+
+fn describe_mirror(request: &AlterMirror, image: &MetadataImage) -> Change {
+    let name = &request.name;
+    let verb = match &request.change {
+        MirrorChange::Define(new) if new.version == 0 => "create mirror",
+        MirrorChange::Delete => "delete mirror",
+        MirrorChange::DeleteTopics(ids) => {
+            let topics =
+                ids.iter().map(|id| format!("{} of mirror {name}", topic_name(image, *id)));
+            let action = format!("delete topic {} of mirror {name}", list(ids));
+            return Change::new("delete topic", topics).with_action(&action);
+        }
+        MirrorChange::Stop { is_failover: true, .. } => "fail over mirror",
+        MirrorChange::Stop { .. } => "promote mirror",
+        _ => "alter mirror",
+    };
+    Change::new(verb, [name])
+}
+
+/// The name of a topic, because nothing resolves its ID after the deletion.
+fn topic_name(image: &MetadataImage, id: TopicId) -> String {
+    image.topic(id).map_or_else(|| id.to_string(), |topic| topic.name.to_string())
+}
+
+fn list<T: ToString>(names: impl IntoIterator<Item = T>) -> String {
+    names.into_iter().map(|name| name.to_string()).collect::<Vec<_>>().join(",")
+}
+
+fn entry(acl: &Acl) -> String {
+    let Acl { permission, principal, operation, resource_type, resource, pattern_type, host } = acl;
+    format!(
+        "{permission:?} {principal} {operation:?} {resource_type:?}:{resource} ({pattern_type:?}) from {host}"
+    )
+}
+
+fn quota_entity(parts: &[(String, Option<String>)]) -> String {
+    list(parts.iter().map(|(kind, name)| match name {
+        Some(name) => format!("{kind}/{name}"),
+        None => format!("default {kind}"),
+    }))
+}
+
+fn outcome_of(response: &Response) -> Outcome {
+    fn code<T>(result: &Result<T, ApiError>) -> i16 {
+        result.as_ref().map_or_else(|error| error.code, |_| ErrorCode::None).code()
+    }
+
+    match response {
+        Response::Throttled { response, .. } => outcome_of(response),
+        Response::CreateTopics(Ok(all)) => Outcome::of(all.iter().map(|one| code(&one.result))),
+        Response::DeleteTopics(Ok(all)) => Outcome::of(all.iter().map(|one| code(&one.result))),
+        Response::CreateTopics(Err(error)) | Response::DeleteTopics(Err(error)) => {
+            Outcome::of([error.code.code()])
+        }
+        Response::CreatePartitions(all) | Response::AlterScramCredentials(all) => {
+            Outcome::of(all.iter().map(|(_, result)| code(result)))
+        }
+        Response::AlterConfigs(all) | Response::IncrementalAlterConfigs(all) => {
+            Outcome::of(all.iter().map(|one| code(&one.result)))
+        }
+        Response::ElectLeaders(all) => Outcome::of(all.iter().map(|one| code(&one.result))),
+        Response::AlterPartitionReassignments(all) => {
+            Outcome::of(all.iter().map(|one| code(&one.result)))
+        }
+        Response::CreateAcls(all) | Response::AlterClientQuotas(all) => {
+            Outcome::of(all.iter().map(code))
+        }
+        Response::DeleteAcls(deleted) if deleted.iter().all(Vec::is_empty) => Outcome::Unchanged,
+        Response::DeleteAcls(_) => Outcome::Done,
+        Response::AlterMirror(Ok(refusals)) if !refusals.is_empty() => Outcome::Partial,
+        Response::AlterMirror(result) => Outcome::of([code(result)]),
+        Response::AlterRole(result)
+        | Response::AlterTable(result)
+        | Response::AlterTier(result)
+        | Response::UnregisterBroker(result)
+        | Response::UpdateFeatures(result) => Outcome::of([code(result)]),
+        // Only nodes send the other requests.
+        _ => Outcome::Unknown,
+    }
 }

@@ -14,13 +14,15 @@ use chronik_net::{Connection, ListenerInfo, RequestFrame, ServiceResponse};
 use chronik_peer::Message;
 use chronik_protocol::api::ApiKey;
 use chronik_protocol::header::RequestPrefix;
-use chronik_security::Principal;
+use chronik_security::{Groups, Principal};
 
-use crate::Broker;
 use crate::request::context::RequestContext;
 use crate::request::router;
+use crate::{Broker, mutations};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// The protocol version from which a relayed request has groups.
+const GROUPS_VERSION: u32 = 12;
 
 /// The connection of a relayed request, which is the payload.
 #[derive(Clone, Debug)]
@@ -30,6 +32,27 @@ pub(crate) struct ClientRequest {
     pub address: String,
     /// `None` for an anonymous client.
     pub user: Option<String>,
+    /// The groups of the user, without their type.
+    pub groups: Vec<String>,
+}
+
+impl ClientRequest {
+    /// The message that relays a frame of this connection, in a protocol version.
+    pub fn message(connection: &Connection, frame: Bytes, version: u32) -> Message {
+        // An earlier release would reject the field. While it is in the cluster, no entry of a group applies. The
+        // level in the image of this node cannot decide that, because the image is outdated.
+        let groups = match version >= GROUPS_VERSION && !mutations::relay_without_groups() {
+            true => connection.rights.lock().principal().groups().clone(),
+            false => Groups::default(),
+        };
+        let request = Self {
+            listener: connection.listener.name.clone(),
+            address: connection.peer.to_string(),
+            user: connection.principal().map(|principal| principal.name().to_owned()),
+            groups: groups.names().map(str::to_owned).collect(),
+        };
+        control::encode(kind::CLIENT_REQUEST, &request, version).with_payload(vec![frame])
+    }
 }
 
 fn is_relayed(api: ApiKey) -> bool {
@@ -58,21 +81,15 @@ pub(super) async fn relay(ctx: &RequestContext, frame: Bytes) -> Option<ServiceR
     }
 
     let source = broker.outdated_image.source()?;
-    let request = ClientRequest {
-        listener: connection.listener.name.clone(),
-        address: connection.peer.to_string(),
-        user: connection.principal().map(|principal| principal.name().to_owned()),
-    };
-
-    let deadline = ctx.received.after(TIMEOUT);
-    let reply = broker.call(source, (kind::CLIENT_REQUEST, &request), Some(frame), deadline);
+    let request = |version| ClientRequest::message(connection, frame.clone(), version);
+    let reply = broker.call_with(source, request, ctx.received.after(TIMEOUT));
     let reply = reply.await.ok().filter(|reply| reply.kind == kind::CLIENT_RESPONSE)?;
     (!reply.body().is_empty()).then(|| ServiceResponse::Ready(reply.payload.into()))
 }
 
 /// Handles [`kind::CLIENT_REQUEST`]; `None` if the message is malformed.
 pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Message> {
-    let ClientRequest { listener, address, user } =
+    let ClientRequest { listener, address, user, groups } =
         control::decode_request(kind::CLIENT_REQUEST, message).ok()?;
     let frame = message.body();
     let api = ApiKey::from_i16(RequestPrefix::parse(&frame).ok()?.api_key)?;
@@ -93,7 +110,8 @@ pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Me
     };
     let connection = Connection::detached(address, listener);
     if let Some(user) = user {
-        connection.set_principal(Principal::authenticated(&user).ok()?);
+        let groups = Groups::new(groups).ok()?;
+        connection.set_principal(Principal::authenticated(&user).ok()?.with_groups(groups));
     }
 
     let response = if broker.is_outdated() {
@@ -111,7 +129,7 @@ pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Me
 }
 
 chronik_core::messages! {
-    struct ClientRequest { 1 = listener, 2 = address, 3 = user }
+    struct ClientRequest { 1 = listener, 2 = address, 3 = user, 4 = groups }
 }
 
 chronik_core::later_versions!(ClientRequest);

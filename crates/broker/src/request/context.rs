@@ -4,7 +4,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use chronik_controller::{Request, Response};
-use chronik_core::audit;
 use chronik_core::controller::forwarding::AuthorizedRequest;
 use chronik_core::controller::{ControllerError, RETRY_BACKOFF};
 use chronik_net::Connection;
@@ -57,7 +56,7 @@ impl RequestContext {
         request: Request,
         deadline: Monotonic,
     ) -> Result<Response, ControllerError> {
-        let change = self.broker.options.audit.then(|| super::audit::describe(&request)).flatten();
+        let change = super::audit::describe(&request, &self.broker.image());
         let principal = Some(Arc::clone(self.principal().as_shared()));
         let request = AuthorizedRequest { request, acls: self.acls, principal };
         let response = self.broker.controller.send_authorized(request, deadline).await;
@@ -69,7 +68,7 @@ impl RequestContext {
             let _ = tokio::time::timeout(RETRY_BACKOFF, changed).await;
             let _ = self.rights_changed.set(());
         } else if let Some(change) = change {
-            self.audit(audit::Kind::Change, &change);
+            self.record_response(change, &response);
         }
         response
     }

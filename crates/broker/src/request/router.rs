@@ -130,6 +130,8 @@ handlers! {
     DescribeTier => features::describe_tier;
     AlterTable => features::alter_table;
     DescribeTables => features::describe_tables;
+    AlterRole => roles::alter;
+    DescribeRoles => roles::describe;
 }
 
 /// Processes one request.

@@ -160,6 +160,8 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
             request: Request::BrokerHeartbeat(cordoned),
         };
         all.push(sample(kind::FORWARD, "cordoned", &request, version));
+        all.extend(role_samples(version));
+        all.extend(console_session_samples(version));
     }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
@@ -322,7 +324,12 @@ fn recovery_samples(version: u32) -> [Sample; 15] {
         sample(kind::FORWARD, name, &request, version)
     };
     let text = str::to_owned;
-    let client = ClientRequest { listener: text("l"), address: text("a"), user: Some(text("u")) };
+    let client = ClientRequest {
+        listener: text("l"),
+        address: text("a"),
+        user: Some(text("u")),
+        groups: Vec::new(),
+    };
     let detour = detour::Detour { to: broker_id, kind: 1, head: vec![2], timeout_ms: 4 };
     let newer = NewerImage { end: Offset(8), serves_clients: true };
     let offline = chronik_controller::AlterOfflineReplicas {
@@ -554,6 +561,62 @@ proptest::proptest! {
             }
         }
     }
+}
+
+fn role_samples(version: u32) -> Vec<Sample> {
+    use chronik_controller::{AlterMirror, AlterRole, MirrorChange, RoleAction};
+    use chronik_security::acl::RoleEntry;
+
+    use crate::request::client_relay::ClientRequest;
+
+    let forward = |name: &str, request: Request| {
+        let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
+        sample(kind::FORWARD, name, &request, version)
+    };
+    let changes = [RoleAction::Create, RoleAction::Update, RoleAction::Delete].map(|action| {
+        let add = vec!["Group:a".to_owned()];
+        let remove = vec!["User:b".to_owned()];
+        let request = AlterRole { name: "r".to_owned(), action, add, remove };
+        forward(&format!("AlterRole {action:?}"), Request::AlterRole(request))
+    });
+
+    let member = RoleEntry { role: "r".into(), member: Some("Group:a".into()) };
+    let role = RoleEntry { role: "s".into(), member: None };
+    let change = MirrorChange::CopyRoles(vec![(member, true), (role, false)]);
+    let copy = AlterMirror { name: "m".to_owned(), id: chronik_types::Uuid([7; 16]), change };
+    let client = ClientRequest {
+        listener: "l".to_owned(),
+        address: "a".to_owned(),
+        user: Some("u".to_owned()),
+        groups: vec!["g".to_owned()],
+    };
+    let others = [
+        sample(kind::FORWARDED, "AlterRole", &completed(Response::AlterRole(Ok(()))), version),
+        forward("AlterMirror CopyRoles", Request::AlterMirror(copy)),
+        sample(kind::CLIENT_REQUEST, "with groups", &client, version),
+    ];
+    changes.into_iter().chain(others).collect()
+}
+
+fn console_session_samples(version: u32) -> [Sample; 3] {
+    use chronik_controller::{AlterConsoleSession, SessionVersion};
+    use chronik_metadata::record::ConsoleSession;
+
+    let forward = |name: &str, change: AlterConsoleSession| {
+        let request = Request::AlterConsoleSession(change);
+        let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
+        sample(kind::FORWARD, name, &request, version)
+    };
+    let session = ConsoleSession { id: "a".to_owned(), ..Default::default() };
+    let response = completed(Response::AlterConsoleSession(Ok(())));
+    [
+        forward(
+            "AlterConsoleSession Put",
+            AlterConsoleSession::Put(SessionVersion { session, now_ms: 1 }),
+        ),
+        forward("AlterConsoleSession Remove", AlterConsoleSession::Remove("a".to_owned())),
+        sample(kind::FORWARDED, "AlterConsoleSession", &response, version),
+    ]
 }
 
 fn table_samples(version: u32) -> Vec<Sample> {

@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use chronik_controller::{AlterPartition, AlterPartitionData, Request};
 use chronik_core::event::Severity;
+use chronik_core::internal_log;
 use chronik_metadata::MetadataImage;
 use chronik_monitoring::event_log::summary::Summarizer;
 use chronik_monitoring::event_log::{metadata_changes, write};
 use chronik_monitoring::metrics::phases::Phase;
 use chronik_monitoring::metrics::recent_requests::MeasuredRequest;
-use chronik_types::internal_topics::HISTORY;
+use chronik_types::internal_topics::{AUDIT, HISTORY};
 use chronik_types::{BrokerEpoch, BrokerId, CONSOLE_CLIENT_ID, Timestamp, TopicPartition};
+use futures_util::FutureExt;
 use serde_json::json;
 
 use crate::testing::{Cluster, content, eventually};
@@ -145,5 +147,22 @@ async fn only_minutes_with_traffic_of_applications_have_a_summary() {
         json!([{"api": "Fetch", "requests": 2, "phases": {"process": 2.5}}])
     );
     assert!(summarizer.take(&broker.monitoring).await.is_none());
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn an_audit_record_that_only_a_former_leader_has_is_not_confirmed() {
+    let mut cluster = Cluster::start(2, Duration::from_secs(60)).await;
+    cluster.create_topic(AUDIT, 1, &[1, 2]);
+    let leader = cluster.broker(1).clone();
+    eventually("node 1 leads", || leader.partitions.by_name(AUDIT, 0).is_ok()).await;
+    cluster.power_cut(2).await;
+
+    let batch = internal_log::batch([(leader.env.clock.wall(), None, "trim")]).unwrap();
+    let mut append = Box::pin(internal_log::append(&leader.core, AUDIT, batch));
+    assert!(append.as_mut().now_or_never().is_none());
+    cluster.fence(1);
+
+    assert_eq!(append.await, Err(chronik_types::ErrorCode::NotLeaderOrFollower));
     cluster.stop().await;
 }

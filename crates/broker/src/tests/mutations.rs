@@ -6,7 +6,11 @@ use crate::{api, authentication, authorization, request};
 
 #[test]
 fn mutations_of_access_control_are_detected() {
-    let detected_by: [(&str, fn()); 7] = [
+    let detected_by: [(&str, fn()); 8] = [
+        (
+            "relay_without_groups",
+            authorization::tests::teams::a_relayed_request_has_the_groups_of_its_client,
+        ),
         (
             "keep_rights_of_waiting_fetches",
             authorization::tests::a_waiting_fetch_ends_without_records_after_a_revocation,

@@ -1,10 +1,16 @@
 //! `chronik acl grant` and `chronik acl revoke`.
 
-use chronik_admin::acls::{
-    self, Entry, Grant, Resource, parse_host, parse_operation, parse_principal, warnings,
+use chronik_admin::{
+    acls::{
+        self, Entry, Grant, Resource, parse_host, parse_operation, parse_principal,
+        parse_stored_principal, warnings,
+    },
+    command_line::command,
 };
 use chronik_client::Results;
-use chronik_security::acl::{Acl, Host, Operation, Permission, WILDCARD};
+use chronik_security::acl::{
+    Acl, Host, Operation, Permission, USER_TYPE, WILDCARD, intended_principal, is_group_or_role,
+};
 use clap::Args;
 
 use crate::{
@@ -18,7 +24,7 @@ use crate::{
 /// Arguments of `acl grant`.
 #[derive(Args, Debug)]
 pub struct GrantArgs {
-    /// The user; * for every user
+    /// The user, Group:NAME or Role:NAME; * for every user
     #[arg(value_parser = parse_principal)]
     user: String,
     /// One or more operations, such as read or write,describe
@@ -40,8 +46,8 @@ pub struct GrantArgs {
 /// Arguments of `acl revoke`.
 #[derive(Args, Debug)]
 pub struct RevokeArgs {
-    /// The user, as in the entries
-    #[arg(value_parser = parse_principal)]
+    /// The user, Group:NAME or Role:NAME, as in the entries
+    #[arg(value_parser = parse_stored_principal)]
     user: String,
     /// Only entries for these operations
     #[arg(value_parser = parse_operation, value_delimiter = ',', num_args = 1)]
@@ -84,7 +90,10 @@ pub(super) async fn grant(context: &Context, args: &GrantArgs) -> Result<()> {
     let acls = grant.entries();
     // The grant itself reports a failed connection, and its dry run needs no cluster.
     let warnings = match context.client().await {
-        Ok(client) => warnings::of_grant(&client, &acls).await,
+        Ok(client) => {
+            acls::check_principals(&client, &acls).await?;
+            warnings::of_grant(&client, &acls).await
+        }
         Err(_) => warnings::of_spelling(&acls),
     };
     if args.options.dry_run {
@@ -100,16 +109,22 @@ pub(super) async fn grant(context: &Context, args: &GrantArgs) -> Result<()> {
 pub(super) async fn revoke(context: &Context, args: &RevokeArgs) -> Result<()> {
     let client = context.client().await?;
     let existing = acls::read(&client).await?;
+    let principal = stored_principal(&args.user, &existing);
     let (acls, remaining): (Vec<_>, Vec<_>) = existing.into_iter().partition(|acl| {
-        *acl.principal == *args.user
+        &*acl.principal == principal
             && acl.permission == permission(args.deny)
             && (args.operation.is_empty() || args.operation.contains(&acl.operation))
             && args.resource.as_ref().is_none_or(|resource| resource.is_of(acl))
             && args.host.as_ref().is_none_or(|host| is_same_host(host, &acl.host))
     });
+    warn(warnings::of_other_paths(&client, &args.user).await.as_slice());
     if acls.is_empty() {
+        // Earlier releases have stored a grant for `Group:devs` under `User:Group:devs`.
+        let mut stored = remaining.iter().map(|acl| &*acl.principal);
+        let as_user = stored.find(|stored| intended_principal(stored) == Some(args.user.as_str()));
+        let list = command(&["acl", "list", as_user.unwrap_or(&args.user)]);
         return Err(Failure::new(Exit::NotFound, "no entry matches; nothing was changed")
-            .help(format!("`chronik acl list {}` shows the entries.", args.user)));
+            .help(format!("`{list}` shows the entries.")));
     }
 
     let warnings = Vec::from_iter(warnings::of_removal(&client, &acls, &remaining).await);
@@ -119,6 +134,19 @@ pub(super) async fn revoke(context: &Context, args: &RevokeArgs) -> Result<()> {
     }
     context.confirm_risks(lines("Remove", &acls).trim_end(), &warnings, args.options.yes)?;
     report(context, "Removed", acls::remove(&client, acls).await?)
+}
+
+/// `group:devs` is parsed as a user, but Kafka's tools can have stored it as a principal of another type.
+fn stored_principal<'a>(parsed: &'a str, existing: &[Acl]) -> &'a str {
+    let is_stored = |name: &str| existing.iter().any(|acl| &*acl.principal == name);
+    match parsed.strip_prefix(USER_TYPE) {
+        Some(typed)
+            if !is_group_or_role(typed) && !typed.starts_with(USER_TYPE) && !is_stored(parsed) =>
+        {
+            typed
+        }
+        _ => parsed,
+    }
 }
 
 /// Prints the changed entries, and fails if others could not be changed.

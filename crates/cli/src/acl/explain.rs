@@ -17,7 +17,7 @@ use crate::{
 /// Arguments of `acl explain`.
 #[derive(Args, Debug)]
 pub struct ExplainArgs {
-    /// The user
+    /// The user; Group:NAME or Role:NAME for a member without other rights
     #[arg(value_parser = parse_principal)]
     user: String,
     /// The operation, such as read
@@ -28,11 +28,17 @@ pub struct ExplainArgs {
     /// The IP address of the client; without it, entries for certain addresses do not apply
     #[arg(long, value_name = "ADDRESS")]
     host: Option<IpAddr>,
+    /// A group in the token of the user; can be repeated
+    #[arg(long, value_name = "NAME")]
+    group: Vec<String>,
 }
 
 pub(super) async fn run(context: &Context, args: &ExplainArgs) -> Result<()> {
     let question = Question::new(&args.user, args.operation, args.resource.clone(), args.host);
     let question = question.map_err(Failure::usage)?;
+    let question = question.with_groups(&args.group).map_err(Failure::usage)?;
+    crate::output::warn(&acls::warnings::of_groups(&args.group));
+
     let found = acls::explain(&context.client().await?, &question).await?;
     context.output.object(&found, || {
         let (verb, style) =

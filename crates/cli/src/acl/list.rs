@@ -1,7 +1,7 @@
 //! `chronik acl list`.
 
-use chronik_admin::acls::{self, Entry, Resource, parse_principal};
-use chronik_security::acl::{AclFilter, Host, PatternFilter, PatternType};
+use chronik_admin::acls::{self, Entry, Resource, parse_stored_principal};
+use chronik_security::acl::{AclFilter, Host, PatternFilter, PatternType, intended_principal};
 use clap::Args;
 
 use crate::{
@@ -14,8 +14,8 @@ use crate::{
 /// Arguments of `acl list`.
 #[derive(Args, Debug)]
 pub struct ListArgs {
-    /// Only entries of this user
-    #[arg(value_parser = parse_principal)]
+    /// Only entries of this user, Group:NAME or Role:NAME
+    #[arg(value_parser = parse_stored_principal)]
     user: Option<String>,
     /// Only entries that apply to this resource, such as topic:orders
     #[arg(long, value_name = "RESOURCE")]
@@ -53,7 +53,18 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     if rows.is_empty() {
         context.output.note("No entry matches.");
     }
+    if let Some(user) = &args.user
+        && let Some(text) = acls::warnings::of_other_paths(&client, user).await
+    {
+        context.output.note(&text);
+    }
     for row in &rows {
+        if let Some(intended) = intended_principal(&row.principal) {
+            context.output.note(&format!(
+                "`{}` does not apply to {intended}; `chronik doctor` shows the correction.",
+                row.text()
+            ));
+        }
         if let Err(reason) = Host::parse(&row.host) {
             context.output.note(&format!("`{}` has no effect: {reason}.", row.text()));
         }

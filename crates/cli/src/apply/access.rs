@@ -9,7 +9,7 @@ use chronik_admin::{
 use chronik_client::{ConnectFailure, Connection};
 use chronik_env::{Env, env_var};
 use chronik_security::{
-    acl::{Acl, Host, Permission, WILDCARD},
+    acl::{Acl, Host, Permission, Roles, WILDCARD},
     sasl::{ClientCredentials, Mechanism, ScramMechanism},
 };
 use chronik_types::Secret;
@@ -168,7 +168,35 @@ impl Planner<'_> {
         is_current
     }
 
-    pub(super) async fn acls(&mut self, wanted: &[Acl]) -> Result<()> {
+    /// Compares the entries and the roles; `None` stands for a missing section. Their changes have one common order.
+    pub(super) async fn rights(
+        &mut self,
+        wanted_acls: Option<&[Acl]>,
+        wanted_roles: Option<&Roles>,
+    ) -> Result<()> {
+        let before = acls::read(self.client).await?;
+        let after = match wanted_acls {
+            Some(wanted) if self.mode == Mode::Prune => wanted.to_vec(),
+            wanted => [before.as_slice(), wanted.unwrap_or_default()].concat(),
+        };
+
+        let mut changes = Vec::new();
+        if let Some(wanted) = wanted_roles {
+            changes.extend(self.roles(wanted, &before, &after).await?);
+        }
+        if let Some(wanted) = wanted_acls {
+            let roles = wanted_roles.cloned().unwrap_or_default();
+            changes.extend(self.acls(wanted, &before, &roles).await?);
+        }
+
+        changes.sort_by_key(Change::rights_effect);
+        changes.into_iter().for_each(|change| self.add(change));
+        Ok(())
+    }
+
+    async fn acls(&mut self, wanted: &[Acl], before: &[Acl], roles: &Roles) -> Result<Vec<Change>> {
+        acls::check_principals(self.client, wanted).await?;
+
         // An address has several spellings.
         let by_meaning = |acls: &[Acl]| -> BTreeMap<Acl, Acl> {
             let host = |acl: &Acl| {
@@ -177,7 +205,7 @@ impl Planner<'_> {
             acls.iter().map(|acl| (Acl { host: host(acl), ..acl.clone() }, acl.clone())).collect()
         };
         let object = |acl: &Acl| format!("acl {}", Entry::from(acl).text());
-        let mut existing = by_meaning(&acls::read(self.client).await?);
+        let mut existing = by_meaning(before);
         let mut changes = Vec::new();
         for (meaning, acl) in by_meaning(wanted) {
             if existing.remove(&meaning).is_none() {
@@ -186,14 +214,12 @@ impl Planner<'_> {
         }
 
         let removed = Vec::from_iter(existing.into_values().filter(|_| self.mode == Mode::Prune));
-        self.plan.warnings.extend(warnings::of_grant(self.client, wanted).await);
+        self.plan.warnings.extend(warnings::of_grant_with(self.client, wanted, roles).await);
         self.plan.warnings.extend(warnings::of_removal(self.client, &removed, wanted).await);
 
         for acl in removed {
             changes.push(Change::new(Kind::Delete, object(&acl), Action::Revoke(acl)));
         }
-        changes.sort_by_key(Change::widens_rights);
-        changes.into_iter().for_each(|change| self.add(change));
-        Ok(())
+        Ok(changes)
     }
 }

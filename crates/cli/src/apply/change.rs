@@ -1,10 +1,11 @@
-//! Changes of users, rights, quotas, groups and schemas.
+//! Changes of users, roles, rights, quotas, groups and schemas.
 
 use std::{fmt, sync::Arc};
 
 use chronik_admin::{
     acls::{self, Entry},
     quotas::{self, Entity},
+    roles,
     schemas::Registry,
     settings::{self, Target},
     users,
@@ -48,6 +49,36 @@ pub(super) struct Change {
     action: Action,
 }
 
+/// The effect of a change on what clients may do, in the order in which such changes are safe.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum RightsEffect {
+    /// It permits nothing new.
+    Narrows,
+    /// A change of the members of a role that both allows and denies.
+    Mixed,
+    /// It forbids nothing new.
+    Widens,
+}
+
+impl RightsEffect {
+    /// The effect when an entry begins to apply.
+    pub fn of(permission: Permission) -> Self {
+        match permission {
+            Permission::Allow => Self::Widens,
+            Permission::Deny => Self::Narrows,
+        }
+    }
+
+    /// The effect of the opposite change.
+    pub fn reversed(self) -> Self {
+        match self {
+            Self::Narrows => Self::Widens,
+            Self::Mixed => Self::Mixed,
+            Self::Widens => Self::Narrows,
+        }
+    }
+}
+
 /// Settings with their new values.
 pub(super) type Keys = Vec<(String, Option<String>)>;
 
@@ -57,6 +88,7 @@ pub(super) enum Action {
     DeletePasswords(String, Vec<ScramMechanism>),
     Grant(Acl),
     Revoke(Acl),
+    AlterRole(roles::Change, RightsEffect),
     SetQuota(Entity, String, Option<f64>),
     SetKeys(Target, Keys),
     Register(Registry, Arc<SchemaFile>),
@@ -89,11 +121,12 @@ impl Change {
         Some((target.clone(), keys.clone()))
     }
 
-    /// Whether the change of an access control entry permits more than before. `None` for other changes.
-    pub fn widens_rights(&self) -> Option<bool> {
+    /// `None` unless it changes an access control entry or a role.
+    pub fn rights_effect(&self) -> Option<RightsEffect> {
         match &self.action {
-            Action::Grant(acl) => Some(acl.permission == Permission::Allow),
-            Action::Revoke(acl) => Some(acl.permission == Permission::Deny),
+            Action::Grant(acl) => Some(RightsEffect::of(acl.permission)),
+            Action::Revoke(acl) => Some(RightsEffect::of(acl.permission).reversed()),
+            Action::AlterRole(_, effect) => Some(*effect),
             _ => None,
         }
     }
@@ -130,6 +163,7 @@ impl Change {
             }
             Action::Grant(acl) => check(acls::add(client, vec![acl]).await?)?,
             Action::Revoke(acl) => check(acls::remove(client, vec![acl]).await?)?,
+            Action::AlterRole(change, _) => change.apply(client).await?,
             Action::SetQuota(entity, key, value) => {
                 quotas::alter(client, &entity, &[(&key, value)], false).await?;
             }

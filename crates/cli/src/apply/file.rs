@@ -24,6 +24,7 @@ const NODES_MAX: usize = 4_000_000;
 pub(super) struct WantedFile {
     pub topics: Option<Vec<WantedTopic>>,
     pub users: Option<Vec<WantedUser>>,
+    pub roles: Option<Vec<WantedRole>>,
     pub acls: Option<Vec<WantedAcl>>,
     pub quotas: Option<Vec<WantedQuota>>,
     pub groups: Option<Vec<WantedGroup>>,
@@ -59,7 +60,16 @@ pub(super) struct WantedUser {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
+pub(super) struct WantedRole {
+    pub name: String,
+    #[serde(default, deserialize_with = "or_empty")]
+    pub members: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(super) struct WantedAcl {
+    /// A user, `Group:NAME` or `Role:NAME`.
     pub user: String,
     pub operations: Vec<String>,
     pub resource: String,
@@ -133,11 +143,13 @@ impl WantedFile {
     fn check(&mut self) -> Result<(), String> {
         if let Some(name) = self.other_sections.keys().find(|name| !name.starts_with("x-")) {
             return Err(format!(
-                "unknown field `{name}`, expected one of topics, users, acls, quotas, groups, schemas"
+                "unknown field `{name}`, expected one of topics, users, roles, acls, quotas, groups, schemas"
             ));
         }
         if self.topics.is_none() && self.has_only_topics() {
-            return Err("it has no topics, users, acls, quotas, groups or schemas".to_owned());
+            return Err(
+                "it has no topics, users, roles, acls, quotas, groups or schemas".to_owned()
+            );
         }
 
         let mut names = BTreeSet::new();
@@ -170,8 +182,9 @@ impl WantedFile {
     }
 
     pub fn has_only_topics(&self) -> bool {
-        let Self { users, acls, quotas, groups, schemas, .. } = self;
+        let Self { users, roles, acls, quotas, groups, schemas, .. } = self;
         users.is_none()
+            && roles.is_none()
             && acls.is_none()
             && quotas.is_none()
             && groups.is_none()

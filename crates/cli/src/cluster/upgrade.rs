@@ -1,6 +1,10 @@
 //! `chronik cluster versions` and `chronik cluster finish-upgrade`.
 
-use chronik_admin::versions::{self, Feature, NodeVersion, Versions};
+use chronik_admin::{
+    acls::review::{self, Notice},
+    explanation::explain,
+    versions::{self, Feature, NodeVersion, Versions},
+};
 use chronik_client::{Client, Error};
 use chronik_types::ErrorCode;
 use clap::Args;
@@ -10,6 +14,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::warn,
 };
 
 const NODES: [Column<NodeVersion>; 2] = [
@@ -81,6 +86,7 @@ pub(super) async fn finish(context: &Context, args: &FinishArgs) -> Result<()> {
     let change = |one: &Feature| format!("{} from {} to {}", one.name, one.level, one.supported);
     let changes = versions.pending().map(change).collect::<Vec<_>>().join(", ");
     raise(&client, &versions, true).await?;
+    warn(&entries_to_review(&client).await);
     if args.dry_run {
         return context.output.message(&format!("Would raise {changes}.\n"));
     }
@@ -88,6 +94,17 @@ pub(super) async fn finish(context: &Context, args: &FinishArgs) -> Result<()> {
     context.confirm_loss(&effect, "finish", args.yes)?;
     raise(&client, &versions, false).await?;
     context.output.message(&format!("Raised {changes}. The upgrade is finished.\n"))
+}
+
+/// The end of an upgrade gives stored entries for groups and roles their effect.
+async fn entries_to_review(client: &Client) -> Vec<String> {
+    match review::read(client).await {
+        Ok(notices) => notices.iter().map(Notice::text).collect(),
+        Err(error) => {
+            let cause = explain(error).message;
+            vec![format!("could not check which access control entries begin to apply ({cause}).")]
+        }
+    }
 }
 
 async fn raise(client: &Client, versions: &Versions, validate_only: bool) -> Result<()> {

@@ -77,7 +77,8 @@ pub(super) async fn alter(context: &Context, args: &AlterArgs) -> Result<()> {
     let exclude = exclude.as_deref();
     source::selection(include.unwrap_or_default(), exclude.unwrap_or_default())?;
 
-    let options = args.from.as_ref().map(|from| source::options(context, from)).transpose()?;
+    let options =
+        args.from.as_ref().map(|from| source::options_for_brokers(context, from)).transpose()?;
     let action = Action::Alter(Definition {
         source: options.as_ref(),
         include,

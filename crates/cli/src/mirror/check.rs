@@ -28,7 +28,7 @@ pub struct CheckArgs {
 
 pub(super) async fn run(context: &Context, CheckArgs { copy }: &CheckArgs) -> Result<()> {
     let selection = copy.selection()?;
-    let options = source::options(context, &copy.from)?;
+    let options = source::options_for_brokers(context, &copy.from)?;
     let client = source::connect(context, &options).await?;
     let local = local(context, &client).await;
 

@@ -47,7 +47,7 @@ pub struct CreateArgs {
 pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
     let CreateArgs { name, copy, .. } = args;
     let selection = copy.selection()?;
-    let options = source::options(context, &copy.from)?;
+    let options = source::options_for_brokers(context, &copy.from)?;
 
     let client = context.client().await?;
     let existing = mirrors::list(&client).await?;

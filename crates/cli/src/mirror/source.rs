@@ -77,6 +77,16 @@ pub(super) fn options(context: &Context, from: &str) -> Result<Options> {
     Ok(Context::new(&global).map_err(of_source)?.options().clone())
 }
 
+/// The same for a login that the brokers of a mirror will use.
+pub(super) fn options_for_brokers(context: &Context, from: &str) -> Result<Options> {
+    let options = options(context, from)?;
+    if options.connection.security.personal_login().is_some() {
+        return Err(Failure::usage("a mirror cannot use the login of `chronik login`")
+            .help("Give `--from` a profile with a password, a certificate or a client secret."));
+    }
+    Ok(options)
+}
+
 /// Connects to the source. A listener that requires a login reveals this only at the first request.
 pub(super) async fn connect(context: &Context, options: &Options) -> Result<Client> {
     let connecting = async {

@@ -1,26 +1,39 @@
 //! The client properties for tokens that the client gets by itself.
 
-use chronik_client::{AwsLogin, TokenSource};
-use chronik_env::{env_var, store::AwsKey};
-use chronik_types::Secret;
+use std::{net::IpAddr, path::Path};
 
-use super::{expand_login_module, invalid};
-use crate::{failure::Result, properties::Properties};
+use chronik_client::{AwsLogin, PersonalLogin, TokenSource, oidc::OidcClient};
+use chronik_env::{Env, env_var, store::AwsKey};
+use chronik_security::key_store::parse_store;
+use chronik_types::{HostPort, Secret};
 
+use super::{expand_login_module, invalid, read_store};
+use crate::{failure::Result, profile::login_file, properties::Properties};
+
+pub(crate) const ISSUER: &str = "sasl.oauthbearer.issuer";
 pub(crate) const URL: &str = "sasl.oauthbearer.token.endpoint.url";
 pub(crate) const CLIENT_ID: &str = "sasl.oauthbearer.client.id";
 pub(crate) const CLIENT_SECRET: &str = "sasl.oauthbearer.client.secret";
 pub(crate) const SCOPE: &str = "sasl.oauthbearer.scope";
 pub(crate) const EXTENSIONS: &str = "sasl.oauthbearer.extensions";
+/// The options `ssl.truststore.*` of the login module are stored under these names.
+pub(crate) const TRUST_STORE: &str = "sasl.oauthbearer.ssl.truststore.location";
+pub(crate) const TRUST_PASSWORD: &str = "sasl.oauthbearer.ssl.truststore.password";
+pub(crate) const TRUST_PEM: &str = "sasl.oauthbearer.ssl.truststore.certificates";
 pub(crate) const AWS_REGION: &str = "sasl.aws.region";
 pub(crate) const AWS_CREDENTIALS: &str = "sasl.aws.credentials";
 
 /// `None` for a login with a password or a fixed token.
-pub(super) fn resolve(properties: &Properties) -> Result<Option<TokenSource>> {
+pub(super) fn resolve(
+    env: &Env,
+    properties: &Properties,
+    profile: Option<&str>,
+) -> Result<Option<TokenSource>> {
     let mut properties = properties.clone();
     let mechanism =
         properties.get("sasl.mechanism").map(|name| name.to_ascii_uppercase()).unwrap_or_default();
-    let is_used = mechanism == "AWS_MSK_IAM" || properties.contains_key(URL);
+    let provider_key = if properties.contains_key(ISSUER) { ISSUER } else { URL };
+    let is_used = mechanism == "AWS_MSK_IAM" || properties.contains_key(provider_key);
     if !is_used {
         return Ok(None);
     }
@@ -32,8 +45,14 @@ pub(super) fn resolve(properties: &Properties) -> Result<Option<TokenSource>> {
     }
 
     if mechanism != "OAUTHBEARER" {
-        return Err(invalid(format!("{URL} has no effect without sasl.mechanism=OAUTHBEARER")));
+        return Err(invalid(format!(
+            "{provider_key} has no effect without sasl.mechanism=OAUTHBEARER"
+        )));
     }
+    if provider_key == ISSUER {
+        return personal(env, &value, profile).map(Some);
+    }
+
     let url = value(URL).filter(|url| url.starts_with("https://") || url.starts_with("http://"));
     let url = url.ok_or_else(|| invalid(format!("{URL} must begin with https:// or http://")))?;
     let (Some(client_id), Some(secret)) = (value(CLIENT_ID), value(CLIENT_SECRET)) else {
@@ -47,7 +66,60 @@ pub(super) fn resolve(properties: &Properties) -> Result<Option<TokenSource>> {
         secret: Secret::new(secret),
         scope,
         extensions,
+        authorities: authorities(env, &value)?,
     }))
+}
+
+/// The tokens of `chronik login`.
+fn personal(
+    env: &Env,
+    value: &dyn Fn(&str) -> Option<String>,
+    profile: Option<&str>,
+) -> Result<TokenSource> {
+    let help = "Run `chronik -P NAME login --issuer URL --client-id ID`.";
+    let profile =
+        profile.ok_or_else(|| invalid(format!("{ISSUER} applies only in a profile")).help(help))?;
+    let id = value(CLIENT_ID)
+        .ok_or_else(|| invalid("the ID of the OAuth client is missing").help(help))?;
+    let issuer = value(ISSUER).filter(|url| is_confidential(url)).ok_or_else(|| {
+        invalid("the issuer must begin with https://, unless the provider is on this machine")
+    })?;
+
+    let secret = value(CLIENT_SECRET).map(Secret::new);
+    let login = PersonalLogin {
+        client: OidcClient { issuer, id, secret, authorities: authorities(env, value)? },
+        scope: value(SCOPE).unwrap_or_else(|| "openid".to_owned()),
+        file: login_file(env, profile)?,
+    };
+    let extensions = value(EXTENSIONS).unwrap_or_default();
+    Ok(TokenSource::Personal { login: Box::new(login), extensions })
+}
+
+/// The certificates in the trust store for the provider, in DER.
+fn authorities(env: &Env, value: &dyn Fn(&str) -> Option<String>) -> Result<Vec<Vec<u8>>> {
+    let unusable =
+        |reason: String| invalid(format!("the trust store for the identity provider: {reason}"));
+    // `probe` is librdkafka's word for the certificates of the operating system.
+    let bytes = match (value(TRUST_STORE).filter(|path| path != "probe"), value(TRUST_PEM)) {
+        (Some(path), _) => read_store(env, Path::new(&path))
+            .map_err(|error| unusable(format!("{path}: {error}")))?,
+        (None, Some(text)) => text.into_bytes(),
+        (None, None) => return Ok(Vec::new()),
+    };
+
+    let password = value(TRUST_PASSWORD).map(Secret::new);
+    let store = parse_store(&bytes, password.as_ref(), None);
+    let store = store.map_err(|error| unusable(error.to_string()))?;
+    Ok(store.into_trusted().map(|certificate| certificate.to_vec()).collect())
+}
+
+/// Whether other machines cannot read the requests to a URL.
+pub(crate) fn is_confidential(url: &str) -> bool {
+    let Some(rest) = url.strip_prefix("http://") else { return url.starts_with("https://") };
+    let authority = rest.split('/').next().unwrap_or_default();
+    let address = HostPort::parse(authority);
+    let host = address.as_ref().map_or(authority, |address| address.host.as_str());
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 fn msk(value: &dyn Fn(&str) -> Option<String>) -> Result<TokenSource> {

@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
+use chronik_admin::acls::warnings;
 use chronik_admin::users;
 use chronik_client::Client;
 use chronik_security::sasl::ScramMechanism;
 use clap::Args;
 
 use super::password;
-use crate::{config::ChangeArgs, context::Context, failure::Result};
+use crate::{config::ChangeArgs, context::Context, failure::Result, output::warn};
 
 /// Arguments of `user create` and `user password`.
 #[derive(Args, Debug)]
@@ -80,6 +81,10 @@ pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
     }
     context.confirm_loss(&effect, &args.name, args.options.yes)?;
     users::delete(&client, &args.name, &mechanisms).await?;
+
+    // Its tokens for tables, and a new user of that name, still have these rights.
+    let roles = warnings::of_other_paths(&client, &format!("User:{}", args.name)).await;
+    warn(roles.as_slice());
     context.output.message(&format!("Deleted user {}.\n", args.name))
 }
 

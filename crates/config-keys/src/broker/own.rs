@@ -26,6 +26,8 @@ broker_table! { OWN;
         "The users with all rights, as User:NAME, separated by semicolons.";
     "allow.everyone.if.no.acl.found": Bool = Some("false"), Any, ReadOnly,
         "Whether every client can use resources without access control entries.";
+    "sasl.oauthbearer.groups.claim.name": String = None, Any, ReadOnly,
+        "The claim of a token with the groups of its user, such as groups or realm_access.roles. Without it, tokens have no groups.";
     "bootstrap.scram.credentials": Password = None, Any, ReadOnly,
         "The first users of a new cluster, as SCRAM-SHA-512=[name=NAME,password=PASSWORD], separated by commas.";
     "setup.file": String = None, Any, ReadOnly,

@@ -4,6 +4,8 @@
 
 use std::time::Duration;
 
+use chronik_env::Env;
+use chronik_security::key_store::{STORE_BYTES_MAX, parse_store};
 use chronik_security::sasl::TokenRules;
 use chronik_types::Secret;
 
@@ -17,6 +19,7 @@ pub struct IdentityProvider {
     /// `sasl.oauthbearer.jwks.endpoint.url`: an http, https or file URL of its keys.
     pub keys_url: String,
     /// `ssl.truststore.*` of the login module: the authorities of that URL, instead of those of the system.
+    /// The console trusts them too.
     pub trust_store: Option<Store>,
     /// `sasl.oauthbearer.jwks.endpoint.refresh.ms`.
     pub refresh_interval: Duration,
@@ -26,6 +29,26 @@ pub struct IdentityProvider {
     pub retry_backoff_max: Duration,
     /// What a token must contain.
     pub rules: TokenRules,
+}
+
+impl IdentityProvider {
+    /// The certificates that the trust store has now, in DER; none without a store. Blocks.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub fn authorities(&self, env: &Env) -> Result<Vec<Vec<u8>>, String> {
+        let contents = match &self.trust_store {
+            None => return Ok(Vec::new()),
+            Some(Store::File { path, password }) => {
+                let at = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
+                let bytes = env.disk.read(path, STORE_BYTES_MAX).map_err(|error| at(&error))?;
+                parse_store(&bytes, password.as_ref(), None).map_err(|error| at(&error))?
+            }
+            Some(Store::Pem(text)) => parse_store(text.expose().as_bytes(), None, None)
+                .map_err(|error| error.to_string())?,
+        };
+        Ok(contents.into_trusted().map(|certificate| certificate.to_vec()).collect())
+    }
 }
 
 /// The settings of the listener `name`. `options` are those of its login module.
@@ -129,8 +152,21 @@ fn rules(values: &mut ListenerValues<'_, '_>, name: &str, clock_skew: Duration) 
         issuer,
         audiences: if is_any_audience { None } else { Some(audiences) },
         subject_claim: values.text("sasl.oauthbearer.sub.claim.name"),
+        groups_claim: groups_claim(values),
         clock_skew,
     }
+}
+
+/// Rejects the notations of other products, which would give no user a group, so that denials would be missed.
+fn groups_claim(values: &mut ListenerValues<'_, '_>) -> Option<String> {
+    const KEY: &str = "sasl.oauthbearer.groups.claim.name";
+    let name = values.set_text(KEY)?;
+    if name.starts_with('$') || name.contains(['"', '\'', ',', '[']) {
+        let reason =
+            "name one claim without quotes or JsonPath, such as groups or realm_access.roles";
+        values.reject(KEY, reason.to_owned());
+    }
+    Some(name)
 }
 
 /// Rejects the options of a login module that other validators than ours evaluate. Those for the login of the broker

@@ -57,6 +57,14 @@ pub(super) fn check_super_users(values: &mut Values<'_>) {
         let reason = format!("`{user}` has no type; write User:{user}");
         values.reject(SUPER_USERS, reason);
     }
+    for name in
+        super_users(values).iter().filter(|name| chronik_security::acl::is_group_or_role(name))
+    {
+        values.notices.push(format!(
+            "{name} in {SUPER_USERS} has no effect, because only users can be super users; \
+             give it rights with `chronik acl grant`"
+        ));
+    }
 }
 
 /// The security protocol of a listener.

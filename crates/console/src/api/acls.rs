@@ -2,7 +2,11 @@
 
 use std::net::IpAddr;
 
-use axum::{Extension, Json, extract::Query, http::StatusCode};
+use axum::{
+    Extension, Json,
+    extract::Query,
+    http::{StatusCode, Uri},
+};
 use chronik_admin::acls::{
     self, Decision, Entry, Grant, Question, Resource, parse_host, parse_operation, parse_principal,
     warnings,
@@ -71,6 +75,7 @@ async fn list(Extension(view): Caller, Query(query): Query<ListQuery<()>>) -> Re
 #[derive(Debug, Deserialize, ToSchema)]
 #[schema(as = NewAcls)]
 struct Addition {
+    /// A user, `Group:NAME` or `Role:NAME`.
     user: String,
     operations: Vec<String>,
     resource: String,
@@ -103,6 +108,7 @@ async fn add(
 
     let client = view.client().await?;
     let added = grant.entries();
+    acls::check_principals(client, &added).await?;
     intent.warnings = warnings::of_grant(client, &added).await;
     if intent.is_dry_run {
         return Ok(Json(intent.done()));
@@ -155,12 +161,32 @@ struct Access {
 }
 
 /// Explains whether a user has a right.
-#[utoipa::path(get, path = "/acls/decision", params(Access), responses((status = OK, body = Decision)))]
-async fn decide(Extension(view): Caller, Query(access): Query<Access>) -> Result<Json<Decision>> {
+#[utoipa::path(
+    get,
+    path = "/acls/decision",
+    params(
+        Access,
+        ("group" = Option<Vec<String>>, Query, description = "A group in the token of the user; can be repeated."),
+    ),
+    responses((status = OK, body = Decision))
+)]
+async fn decide(
+    Extension(view): Caller,
+    Query(access): Query<Access>,
+    uri: Uri,
+) -> Result<Json<Decision>> {
     let user = parse_principal(&access.user).map_err(ApiError::invalid)?;
     let operation = parse_operation(&access.operation).map_err(ApiError::invalid)?;
     let resource: Resource = access.resource.parse().map_err(ApiError::invalid)?;
     let question = Question::new(&user, operation, resource, access.host);
     let question = question.map_err(ApiError::invalid)?;
+    let question = question.with_groups(&groups_in(&uri)?).map_err(ApiError::invalid)?;
     Ok(Json(acls::explain(view.client().await?, &question).await?))
+}
+
+/// A struct cannot take a repeated parameter, and names of groups can contain any separator.
+fn groups_in(uri: &Uri) -> Result<Vec<String>> {
+    let Query(parameters) = Query::<Vec<(String, String)>>::try_from_uri(uri)
+        .map_err(|rejection| ApiError::invalid(rejection.body_text()))?;
+    Ok(parameters.into_iter().filter(|(name, _)| name == "group").map(|(_, group)| group).collect())
 }

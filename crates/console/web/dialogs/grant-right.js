@@ -1,4 +1,4 @@
-// Allows a user operations, or denies them.
+// Allows a user, group or role operations, or denies them.
 
 import { useState } from "preact/hooks";
 import { send } from "../lib/api.js";
@@ -41,7 +41,7 @@ export function GrantRight({ saved }) {
       el(
         "div",
         { class: "pair" },
-        use(Field, { label: "User", value: user, change: setUser, hint: "* for every user" }),
+        use(Field, { label: "User, group or role", value: user, change: setUser, hint: "ann, Group:devs, Role:payments, or * for every user" }),
         use(Field, {
           label: "Only from address",
           value: host,

@@ -18,7 +18,7 @@ export function RevokeRight({ entry, saved }) {
   };
   const effect = denies
     ? "Afterwards, other entries decide about this operation."
-    : "The user loses this right at once, unless another entry allows it.";
+    : "Clients lose this right at once, unless another entry allows it.";
   return use(Dialog, {
     title: "Remove entry",
     action: "Remove",

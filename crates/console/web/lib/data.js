@@ -25,6 +25,11 @@ export const lastContact = signal(/** @type {number | null} */ (null));
 const known = /** @type {Map<string, unknown>} */ (new Map());
 const KNOWN_MAX = 50;
 
+/** Keeps the pages of one user from the next one in this tab. */
+export function forgetValues() {
+  known.clear();
+}
+
 /** @param {string} path @param {unknown} value */
 function remember(path, value) {
   known.delete(path);

@@ -14,10 +14,10 @@
 /** @typedef {"overview" | "messages" | "partitions" | "table" | "settings"} TopicTab */
 
 /** @typedef {"overview" | "settings"} GroupTab */
-/** @typedef {"rights" | "users" | "quotas"} AccessTab */
+/** @typedef {"rights" | "roles" | "users" | "quotas"} AccessTab */
 
 /** @type {readonly AccessTab[]} */
-export const ACCESS_TABS = ["rights", "users", "quotas"];
+export const ACCESS_TABS = ["rights", "roles", "users", "quotas"];
 /** @type {readonly TopicTab[]} */
 export const TOPIC_TABS = ["overview", "messages", "partitions", "table", "settings"];
 /** @type {readonly GroupTab[]} */

@@ -3,6 +3,7 @@
 import { computed, signal } from "@preact/signals";
 import { get, send } from "./api.js";
 import { setBootstrap } from "./command.js";
+import { forgetValues } from "./data.js";
 import { navigate, place } from "./location.js";
 
 /** @typedef {import("../api").Session} Session */
@@ -10,7 +11,7 @@ import { navigate, place } from "./location.js";
 export const session = signal(/** @type {Session | null} */ (null));
 export const sessionFailure = signal(/** @type {import("./api.js").Failure | null} */ (null));
 
-/** The failure of the last login at the identity provider. */
+/** The failure of the last login at the identity provider, or of the last logout. */
 export const providerFailure = signal(/** @type {import("./api.js").Failure | null} */ (null));
 
 /** The page to which the identity provider sends the browser. */
@@ -23,6 +24,7 @@ export const writable = computed(() => session.value?.mode === "full");
 
 /** @param {Session} value */
 function accept(value) {
+  if (session.value && session.value.user !== value.user) forgetValues();
   setBootstrap(value.bootstrap);
   session.value = value;
   sessionFailure.value = null;
@@ -54,7 +56,7 @@ export async function completeLogin() {
 }
 
 export async function logout() {
-  await send("POST", "/logout");
   providerFailure.value = null;
+  await send("POST", "/logout").catch((failure) => (providerFailure.value = failure));
   await loadSession();
 }

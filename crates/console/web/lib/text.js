@@ -22,3 +22,9 @@ export function readable(text) {
   if (end < text.length) parts.push({ text: text.slice(end), escaped: false });
   return parts;
 }
+
+/** The different lines of a text that are not empty, without spaces around them. @param {string} text */
+export function distinctLines(text) {
+  const lines = text.split("\n").map((line) => line.trim());
+  return [...new Set(lines)].filter((line) => line !== "");
+}

@@ -13,7 +13,7 @@ pub(crate) mod tests;
 mod topics;
 
 use chronik_metadata::record::{self, Change, FinalOffset, Halt, RemoveMirror, RemoveTopic};
-use chronik_security::acl::Acl;
+use chronik_security::acl::{Acl, RoleEntry};
 use chronik_security::quota::EntityPart;
 use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicPartition, Uuid};
 
@@ -52,6 +52,8 @@ pub enum MirrorChange {
     DeleteTopics(Vec<TopicId>),
     /// Creates entries with a mark (`true`), or deletes marked ones.
     CopyAcls(Vec<(Acl, bool)>),
+    /// Creates roles and members with a mark (`true`), or deletes marked ones.
+    CopyRoles(Vec<(RoleEntry, bool)>),
     /// Sets quotas that are absent or marked, or removes marked ones.
     CopyQuotas(Vec<CopiedQuota>),
     /// Stores what partition leaders report.
@@ -159,6 +161,9 @@ pub(super) fn handle(
         MirrorChange::CopyAcls(acls) if copies_new && copies_acls => {
             return Ok(rights::copy_acls(update, &name, &acls));
         }
+        MirrorChange::CopyRoles(entries) if copies_new && copies_acls => {
+            return rights::copy_roles(update, &name, &entries);
+        }
         MirrorChange::CopyQuotas(quotas) if copies_new && copies_acls => {
             return Ok(rights::copy_quotas(update, &name, quotas));
         }
@@ -184,6 +189,7 @@ pub(super) fn handle(
         MirrorChange::Define(_)
         | MirrorChange::CopyTopics(_)
         | MirrorChange::CopyAcls(_)
+        | MirrorChange::CopyRoles(_)
         | MirrorChange::CopyQuotas(_) => {}
     }
     Ok(Refusals::new())

@@ -5,8 +5,9 @@ use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
 use crate::features::{
-    FEATURES, METADATA_VERSION, MIRRORS_LEVEL, RECORD_VERSION, TIER_LEVEL, set_level,
+    FEATURES, METADATA_VERSION, MIRRORS_LEVEL, RECORD_VERSION, ROLES_LEVEL, TIER_LEVEL, set_level,
 };
+use crate::handlers::CONSOLE_SESSIONS_LEVEL;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
@@ -50,6 +51,11 @@ pub(super) fn handle(
         check_change(update.image(), change, metadata_version)?;
     }
     for change in &request.updates {
+        // A lower level has no record for a logout.
+        if change.name == RECORD_VERSION && change.level < CONSOLE_SESSIONS_LEVEL {
+            let removals = update.image().console_sessions().removals();
+            update.push_all(removals);
+        }
         if update.image().feature(&change.name).unwrap_or(0) != change.level {
             set_level(options, update, &change.name, change.level);
         }
@@ -97,6 +103,14 @@ fn check_change(
     }
     if name == RECORD_VERSION && *level < MIRRORS_LEVEL && image.mirrors().next().is_some() {
         return reject("Mirrors require a higher level. Delete them first.".to_owned());
+    }
+    // The denials of groups and roles would silently end.
+    let ends_roles = name == RECORD_VERSION && *level < ROLES_LEVEL && current >= ROLES_LEVEL;
+    if ends_roles && image.acls().uses_groups_or_roles() {
+        return reject(
+            "Roles, and ACLs for groups or roles, require a higher level. Delete them first."
+                .to_owned(),
+        );
     }
     let uses_store = || {
         image.pointers().next().is_some()

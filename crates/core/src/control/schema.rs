@@ -14,7 +14,7 @@ use chronik_coordinator::share_state::{
 use chronik_metadata::record::TablePosition;
 use chronik_metadata::{FeatureRange, InternalEndpoint, Listener, ProducerIdBlock, StorageHealth};
 use chronik_security::acl::{
-    Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType,
+    Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType, RoleEntry,
 };
 use chronik_security::sasl::ScramCredential;
 use chronik_types::{
@@ -61,6 +61,7 @@ messages! {
         17 = DeleteAcls(request),
         18 = AlterClientQuotas(request),
         29 = AlterOfflineReplicas(request),
+        31 = AlterRole(request),
         _ => FEATURE_REQUESTS
     }
     enum Response {
@@ -84,6 +85,7 @@ messages! {
         17 = DeleteAcls(results),
         18 = AlterClientQuotas(results),
         29 = AlterOfflineReplicas(result),
+        31 = AlterRole(result),
         19 = Throttled { response, throttle_time_ms },
         _ => FEATURE_RESPONSES
     }
@@ -122,6 +124,9 @@ messages! {
     struct BrokerHeartbeatReply { 1 = is_caught_up, 2 = is_fenced, 3 = should_shut_down }
     struct CreateAcls { 1 = acls }
     struct DeleteAcls { 1 = filters }
+    struct AlterRole { 1 = name, 2 = action, 3 = add, 4 = remove }
+    enum RoleAction { 1 = Create, 2 = Update, 3 = Delete }
+    struct RoleEntry { 1 = role, 2 = member }
     struct CreatePartitions { 1 = topics, 2 = validate_only, 3 = client }
     struct CreatePartitionsTopic { 1 = name, 2 = count, 3 = assignments }
     struct CreateTopics { 1 = topics, 2 = validate_only, 3 = client }

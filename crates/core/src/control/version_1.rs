@@ -168,6 +168,7 @@ layouts! {
         17 = DeleteAcls(request),
         18 = AlterClientQuotas(request),
         29 = AlterOfflineReplicas(request),
+        31 = AlterRole(request),
         _ => FEATURE_REQUESTS
     }
     enum Response {
@@ -191,6 +192,7 @@ layouts! {
         17 = DeleteAcls(results),
         18 = AlterClientQuotas(results),
         29 = AlterOfflineReplicas(result),
+        31 = AlterRole(result),
         19 = Throttled { response, throttle_time_ms },
         _ => FEATURE_RESPONSES
     }
@@ -269,7 +271,7 @@ macro_rules! later_versions {
     )+};
 }
 
-later_versions!(StateRequest, StateOutcome, AlterOfflineReplicas);
+later_versions!(StateRequest, StateOutcome, AlterOfflineReplicas, AlterRole);
 later_versions!(chronik_types::TopicPartition, LogExtents, NewerImage, Detour);
 
 /// The number of fields of [`CreatedTopic`].

@@ -46,7 +46,7 @@ pub enum ForwardOutcome {
     RightsChanged,
 }
 
-/// A request to the controller, with the fingerprint of the access control entries that allowed it. It is `None` for
+/// A request to the controller, with the fingerprint of the entries and roles that allowed it. It is `None` for
 /// requests of nodes and super users.
 #[derive(Clone, Debug)]
 pub struct AuthorizedRequest {

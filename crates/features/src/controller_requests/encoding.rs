@@ -7,8 +7,8 @@ use chronik_core::control::DecodeError;
 use chronik_core::control::protobuf::{
     Protobuf, Value, delimited, field, fields, put_delimited, put_unless_zero,
 };
-use chronik_metadata::record::{Mirror, TableCommit, TierPointer, TierRestore};
-use chronik_security::acl::Acl;
+use chronik_metadata::record::{ConsoleSession, Mirror, TableCommit, TierPointer, TierRestore};
+use chronik_security::acl::{Acl, RoleEntry};
 use chronik_security::quota::EntityPart;
 use chronik_types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition, Uuid};
 
@@ -77,7 +77,7 @@ macro_rules! encoded_by_core {
 
 encoded_by_core!((), i16, i32, i64, u32, u64, Option<f64>, String, Vec<u8>);
 encoded_by_core!(BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition, Uuid);
-encoded_by_core!((String, String), (Acl, bool), EntityPart);
+encoded_by_core!((String, String), (Acl, bool), (RoleEntry, bool), EntityPart);
 
 /// Implements [`Encoding`] for records that are sent with the bytes that they have in the metadata log.
 macro_rules! metadata_records {
@@ -94,4 +94,5 @@ macro_rules! metadata_records {
     )+};
 }
 
+metadata_records!(ConsoleSession);
 metadata_records!(Box<Mirror>, Box<TableCommit>, Box<TierPointer>, Box<TierRestore>, TierPointer);

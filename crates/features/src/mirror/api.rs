@@ -5,6 +5,7 @@ use std::sync::Arc;
 use chronik_controller::{
     ApiError, MirrorChange, Response, check_mirror_name, check_mirrors_level,
 };
+use chronik_core::audit;
 use chronik_core::controller::client::split_by_weight;
 use chronik_core::controller::code_of;
 use chronik_core::feature::{Caller, ClusterRight};
@@ -281,7 +282,8 @@ impl Command<'_> {
         let AlterMirrorRequest { name, group, validate_only, .. } = self.request;
         let changes = detached::follow(self.mirrors, self.mirror, group, *validate_only).await?;
         if !validate_only && !changes.is_empty() {
-            self.caller.audit_change(&format!("let group {group} follow mirror {name}"));
+            let change = audit::Change::new(&format!("let group {group} follow mirror"), [name]);
+            self.caller.audit_change(&change.about("group", group), audit::Outcome::Done);
         }
         Ok(AlterMirrorResponse {
             warnings: changes.into_iter().map(Into::into).collect(),

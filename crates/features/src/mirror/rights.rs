@@ -1,32 +1,34 @@
-//! Copy of access control entries and quotas. Only a complete listing without errors removes any.
+//! Copy of access control entries, roles and quotas. Only a complete listing without errors removes any.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use chronik_client::{Client, Rejection};
-use chronik_controller::{CopiedQuota, MirrorChange, Refusals};
+use chronik_controller::{CopiedQuota, MirrorChange, Refusals, check_roles_level};
 use chronik_core::controller::client::split_by_weight;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::MirrorState;
 use chronik_mirror::{Cause, CauseKind, Moved, is_write_fence};
 use chronik_protocol::messages::{DescribeAclsRequest, DescribeClientQuotasRequest};
-use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use chronik_security::acl::{
+    Acl, Operation, PatternType, Permission, ResourceType, is_group_or_role,
+};
 use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::ErrorCode;
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
 
-use super::Context;
 use super::report::{Depth, Reports};
 use super::rounds::Rounds;
 use super::source::{cause, rejected};
 use super::state::Task;
 use super::topics::INTERVAL;
+use super::{Context, roles};
 use crate::mutations;
 
 /// The code of each filter that matches everything.
 const ANY: i8 = 1;
 /// The bytes of names that weigh as much as a small item of a request.
-const BYTES_PER_WEIGHT: usize = 128;
+pub(super) const BYTES_PER_WEIGHT: usize = 128;
 
 pub(super) async fn run(ctx: Arc<Context>) {
     let mut rounds = Rounds::new(&ctx, Task::Rights, "copy ACLs and quotas", INTERVAL);
@@ -100,6 +102,7 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
     let Some(mut listed) = listed else { return Ok(Refusals::new()) };
     let Some(mirror) = image.mirror(ctx.name()) else { return Ok(Refusals::new()) };
     listed.retain(|acl| !is_write_fence(acl));
+    let listed_roles = roles::list(client).await;
 
     let moved = moved(ctx, &image, &listed).await;
     // An entry is removed only if the mirror has copied it and a complete listing lacks it. So neither a
@@ -124,9 +127,37 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
             false => changes.push(AclChange { acl: acl.clone(), is_added: true }),
         }
     }
+
+    let mut role_changes = Vec::new();
+    if let Ok(Some(listed_roles)) = &listed_roles {
+        let local: Vec<Acl> = image.acls().iter().collect();
+        let kept = moved.kept_roles(&local, &exceptions);
+        let closed = moved.closed_roles(&local);
+        let difference =
+            roles::difference(listed_roles, image.acls().roles(), mirror, &kept, &closed);
+        role_changes = difference.changes;
+        notices.extend(difference.notices);
+    }
     ctx.state.set_causes(Task::KeptRights, notices);
 
-    send_acls(ctx, changes).await
+    // Restrictions go first, so that between two requests no client has a right that it has neither before nor
+    // after all of them. A member can gain or lose rights by its role, so roles are in the middle.
+    let (widening, restricting): (Vec<_>, Vec<_>) =
+        changes.into_iter().partition(AclChange::widens_access);
+    let mut refusals = send_acls(ctx, restricting).await?;
+
+    // No grant is copied while a denial that the source applies to a group or a role can be missing here.
+    let needs_level = listed_roles?.is_some_and(|roles| {
+        !roles.is_empty() || listed.iter().any(|acl| is_group_or_role(&acl.principal))
+    });
+    if needs_level && let Err(error) = check_roles_level(&image, "A source with groups or roles") {
+        refusals.push(("roles and new grants".to_owned(), error));
+        return Ok(refusals);
+    }
+
+    refusals.extend(roles::send(ctx, role_changes).await?);
+    refusals.extend(send_acls(ctx, widening).await?);
+    Ok(refusals)
 }
 
 /// The addition or removal of an entry.
@@ -142,10 +173,7 @@ impl AclChange {
     }
 }
 
-async fn send_acls(ctx: &Context, mut changes: Vec<AclChange>) -> Result<Refusals, Cause> {
-    // Restrictions go first, so that between two requests no client has a right that it has neither before nor
-    // after all of them.
-    changes.sort_by_key(AclChange::widens_access);
+async fn send_acls(ctx: &Context, changes: Vec<AclChange>) -> Result<Refusals, Cause> {
     let weighted = changes.into_iter().map(|AclChange { acl, is_added }| {
         let bytes = acl.resource.len() + acl.principal.len() + acl.host.len();
         ((acl, is_added), 1 + bytes / BYTES_PER_WEIGHT)
@@ -178,7 +206,7 @@ async fn moved(ctx: &Context, image: &MetadataImage, listed: &BTreeSet<Acl>) -> 
 
     let open_access = ctx.core.options.static_configs.get("allow.everyone.if.no.acl.found");
     let is_open = open_access.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
-    Moved::new(topics, &groups, &acls, is_open)
+    Moved::new(topics, &groups, &acls, is_open).with_members(&acls, image.acls().roles())
 }
 
 fn notice(what: &str, acl: &Acl) -> Cause {

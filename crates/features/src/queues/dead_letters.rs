@@ -21,7 +21,7 @@ use chronik_core::control::kind;
 use chronik_core::controller::auto_create;
 use chronik_core::error::read_error_code;
 use chronik_core::event::{Event, Severity};
-use chronik_core::leader_append::{LeaderAppend, Target};
+use chronik_core::leader_append::{Confirmation, LeaderAppend, Target};
 use chronik_core::reader::remote;
 use chronik_core::tasks::Backoff;
 use chronik_log::{AppendOrigin, ReadError, ReadLimit, Visibility};
@@ -48,7 +48,7 @@ const REFUSAL_MEMORY: Duration = Duration::from_secs(600);
 pub(super) const APPEND: LeaderAppend<(TopicId, i32)> = LeaderAppend {
     kind: kind::APPEND_DEAD_LETTERS,
     timeout: Duration::from_secs(5),
-    is_acknowledged: true,
+    confirmation: |_| Confirmation::Replicated,
     target: led_partition,
 };
 

@@ -8,7 +8,7 @@ use chronik_controller::{
     ConfigChange, IncrementalAlterConfigs, Request, ResourceName, Response as ControllerResponse,
     check_schemas_level, is_managed,
 };
-use chronik_core::audit::Kind;
+use chronik_core::audit::Outcome;
 use chronik_core::controller::forwarding::AuthorizedRequest;
 use chronik_registry::{Error, LOST_IDS, Operation, Response, Right, code};
 use chronik_types::Offset;
@@ -54,7 +54,7 @@ pub(super) async fn serve(client: &Client, is_dry_run: bool) -> Result<Response,
     let author = Arc::clone(client.principal.as_shared());
     let adoption = adopt(&client.registry, Some(author), is_dry_run).await?;
     if !is_dry_run {
-        client.audit(Kind::Change, &format!("adopted the topic {SCHEMAS}"));
+        client.audit_change(&format!("adopted the topic {SCHEMAS}"), Outcome::Done);
     }
     Ok(Response { status: STATUS_OK, body: serde_json::to_string(&adoption).unwrap_or_default() })
 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use chronik_core::Core;
 use chronik_core::control::kind;
 use chronik_core::error::read_error_code;
-use chronik_core::leader_append::{LeaderAppend, Target};
+use chronik_core::leader_append::{Confirmation, LeaderAppend, Target};
 use chronik_core::partition::Partition;
 use chronik_core::partition::latch::Latch;
 use chronik_core::reader::isolation::IsolationLevel::ReadCommitted;
@@ -114,8 +114,12 @@ async fn committed_batches(
 }
 
 /// Appends a batch directly after a prefix.
-pub(super) const APPEND: LeaderAppend<LogPrefix> =
-    LeaderAppend { kind: kind::APPEND_SCHEMAS, timeout: WAIT_MAX, is_acknowledged: true, target };
+pub(super) const APPEND: LeaderAppend<LogPrefix> = LeaderAppend {
+    kind: kind::APPEND_SCHEMAS,
+    timeout: WAIT_MAX,
+    confirmation: |_| Confirmation::Replicated,
+    target,
+};
 
 fn target(core: &Core, after: &LogPrefix) -> Target {
     let partition = led_partition(core, after.topic_id)?;

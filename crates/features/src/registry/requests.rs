@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use chronik_config_keys::{ConfigMap, TopicConfig};
 use chronik_controller::{check_schemas_level, is_managed};
-use chronik_core::audit::Kind;
+use chronik_core::audit::{self, Kind, Outcome};
 use chronik_core::event::{Event, Severity};
 use chronik_registry::{
     Change, Decision, Environment, Error, Limits, Operation, Request, Response, Right, code, decide,
@@ -107,28 +107,38 @@ impl Client {
     pub fn audit_denial(&self, right: &Right) {
         let Action { operation, resource_type, resource } =
             action(right.operation, right.topic.as_deref());
-        self.audit(Kind::Denied, &format!("{operation:?} {resource_type:?}:{resource}"));
+        let action = format!("schema registry: {operation:?} {resource_type:?}:{resource}");
+        self.registry.core.audit(Kind::Denied, self.principal.as_str(), self.address, &action);
     }
 
-    pub fn audit(&self, kind: Kind, action: &str) {
-        let action = format!("schema registry: {action}");
-        self.registry.core.audit(kind, self.principal.as_str(), self.address, &action);
+    /// Writes a change to the audit log only.
+    pub fn audit_change(&self, text: &str, outcome: Outcome) {
+        let change = audit::Change::new("schema registry:", [text]).without_event();
+        self.registry.core.audit_change(self.principal.as_str(), self.address, &change, outcome);
     }
 
     /// Writes a change that has taken effect to the audit log and the event log.
     pub fn report(&self, change: &Change) {
         let text = describe(change);
-        self.audit(Kind::Change, &text);
+        self.audit_change(&text, Outcome::Done);
 
-        // An import would displace all other events.
-        if change.right.topic.is_none() && !change.subject.is_empty() {
-            return;
-        }
+        let core = &self.registry.core;
         let topic = change.right.topic.as_deref();
-        let topic = topic.filter(|topic| self.registry.core.exists(topic, 0)).unwrap_or(SCHEMAS);
-        let text = format!("{} changed the schema registry: {text}.", self.principal.as_str());
-        let event = Event { about: vec![format!("topic/{topic}")], severity: Severity::Info, text };
-        self.registry.core.add_event(event);
+        let topic = topic.filter(|topic| core.exists(topic, 0)).unwrap_or(SCHEMAS);
+        let event = |text: &str| Event {
+            about: vec![format!("topic/{topic}")],
+            severity: Severity::Info,
+            text: format!("{} changed the schema registry: {text}.", self.principal.as_str()),
+        };
+
+        // Only an import needs a right on the cluster for a subject. An event for each of its steps would displace
+        // all others.
+        let is_import = change.right.topic.is_none() && !change.is_of_context();
+        if is_import {
+            core.add_routine_event(event("imported schemas"));
+        } else {
+            core.add_event(event(&text));
+        }
     }
 }
 

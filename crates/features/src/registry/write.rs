@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_controller::{CreateTopics, Request as ControllerRequest, Response};
-use chronik_core::audit::Kind;
+use chronik_core::audit::Outcome;
 use chronik_core::controller::RETRY_BACKOFF;
 use chronik_protocol::batch::{self, BatchBuilder, BatchHeader};
 use chronik_registry::{Decision, Error, Record, Request, code};
@@ -139,7 +139,7 @@ async fn commit(
         Ok(Err(error)) => Err(error),
         Err(_) => {
             if let Some(change) = &decision.change {
-                client.audit(Kind::Change, &format!("timed out: {}", describe(change)));
+                client.audit_change(&format!("timed out: {}", describe(change)), Outcome::Unknown);
             }
             Err(timed_out())
         }

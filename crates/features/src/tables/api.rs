@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use chronik_controller::{ApiError, TableChange, has_running_table};
+use chronik_core::audit;
 use chronik_core::feature::Caller;
 use chronik_metadata::MetadataImage;
 use chronik_protocol::messages::{
@@ -135,9 +136,17 @@ async fn give_up(
 
     let name = &*request.name;
     let files = request.data_files.iter().map(|file| &**file).collect();
-    let faults = damage::give_up(tables, name, files).await.map_err(storage_error)?;
+    let result = damage::give_up(tables, name, files).await;
+    if result.is_err() {
+        // The commit can have succeeded without its response.
+        let change = audit::Change::new("give up the file", &request.data_files);
+        caller.audit_change(&change.about("topic", name), audit::Outcome::Unknown);
+    }
+
+    let faults = result.map_err(storage_error)?;
     for fault in &faults {
-        caller.audit_change(&format!("give up the file {}", fault.data_file));
+        let change = audit::Change::new("give up the file", [&fault.data_file]);
+        caller.audit_change(&change.about("topic", name), audit::Outcome::Done);
     }
     let_writer_check(tables, name).await;
 

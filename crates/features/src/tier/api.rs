@@ -8,6 +8,7 @@ use chronik_config_keys::ConfigMap;
 use chronik_controller::{
     ApiError, TierChange, check_recovery_level, check_tier_level, is_internal,
 };
+use chronik_core::audit;
 use chronik_core::feature::{Caller, ClusterRight};
 use chronik_env::store::StoreErrorKind;
 use chronik_metadata::record::{RestoreState, TierCatalog, TierKind, TierRestore};
@@ -396,9 +397,12 @@ async fn give_up(
     let lost = if request.validate_only {
         repair::lost(tier, tp).await
     } else if (0..*to).contains(from) {
-        caller
-            .audit_change(&format!("give up offsets {from} to {} of {topic}-{partition}", to - 1));
-        repair::give_up(tier, tp, *from..*to).await
+        let lost = repair::give_up(tier, tp, *from..*to).await;
+        let offsets = format!("{from} to {} of {topic}-{partition}", to - 1);
+        let change = audit::Change::new("give up offsets", [offsets]).about("topic", topic);
+        let outcome = if lost.is_ok() { audit::Outcome::Done } else { audit::Outcome::Unknown };
+        caller.audit_change(&change, outcome);
+        lost
     } else {
         return Err(ApiError::new(ErrorCode::InvalidRequest, "The range has no offsets."));
     };

@@ -10,10 +10,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use chronik_config_keys::{ConfigMap, SCHEMA_FIRST_ID, TopicConfig};
 use chronik_controller::{
-    AlterClientQuotas, AlterScramCredentials, ApiError, ConfigChange, CreateAcls,
+    AlterClientQuotas, AlterRole, AlterScramCredentials, ApiError, ConfigChange, CreateAcls,
     IncrementalAlterConfigs, QuotaChanges, RECORD_VERSION, RECOVERY_LEVEL, Request, ResourceName,
-    Response, RestoredPartitions, ScramChange, TierChange, check_empty, check_recovery_level,
-    restored_shards,
+    Response, RestoredPartitions, RoleAction, ScramChange, TierChange, check_empty,
+    check_recovery_level, check_roles_level, restored_shards,
 };
 use chronik_coordinator::group::{EmptyGroups, LowerOffsets};
 use chronik_core::controller::ControllerError;
@@ -22,6 +22,7 @@ use chronik_core::feature::FeatureError;
 use chronik_metadata::record::{RestoreState, TakenOver, TierRestore};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_mirror::{SourceSetting, settings_to_copy};
+use chronik_security::acl::{Acl, Permission, Roles, check_group_or_role};
 use chronik_tier::catalog::{Catalog, to_restore};
 use chronik_tier::{Cause, CauseKind};
 use chronik_types::internal_topics::{
@@ -40,6 +41,8 @@ const REMOTE_STORAGE: &str = "remote.storage.enable";
 const SET: i8 = 0;
 /// Limit of the rights or settings in one request.
 const RIGHTS_PER_REQUEST: usize = 25;
+/// This many members with the longest names fit into one request.
+const MEMBERS_PER_REQUEST: usize = 500;
 
 /// The reason why a step of a restore has failed. The step is repeated after a tick.
 #[derive(Debug, thiserror::Error)]
@@ -50,6 +53,8 @@ enum RestoreError {
     Setting(ControllerError),
     #[error("An ACL is not stored: {0}")]
     Acl(ApiError),
+    #[error("A role is not stored: {0}")]
+    Role(ApiError),
     #[error("The backup cannot continue: {0}")]
     Backup(ApiError),
     /// Another feature has not restored its part of the catalog.
@@ -128,6 +133,9 @@ pub(crate) async fn select(
         check_recovery_level(&image, "This catalog")
             .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
     }
+    if content.image.acls().uses_groups_or_roles() {
+        check_roles_level(&image, "A catalog with rights of groups or roles")?;
+    }
 
     let restore = TierRestore { cluster_id: cluster.into(), catalog, ..TierRestore::default() };
     Ok(Selected { restore, content, bytes })
@@ -200,7 +208,7 @@ async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), RestoreError> 
     Ok(())
 }
 
-/// Fails if the controller has refused an ACL or the backup. Other refusals are only logged.
+/// Fails if the controller has refused an ACL, a role or the backup. Other refusals are only logged.
 fn check_refusals(response: Response) -> Result<(), RestoreError> {
     let refusals: Vec<ApiError> = match response {
         Response::IncrementalAlterConfigs(results) => {
@@ -216,6 +224,7 @@ fn check_refusals(response: Response) -> Result<(), RestoreError> {
         Response::CreateAcls(results) => {
             return results.into_iter().collect::<Result<(), _>>().map_err(RestoreError::Acl);
         }
+        Response::AlterRole(result) => return result.map_err(RestoreError::Role),
         _ => Vec::new(),
     };
 
@@ -275,10 +284,44 @@ fn settings(tier: &Tier, catalog: &Catalog) -> impl Iterator<Item = Request> + u
     })
 }
 
-/// The requests for the ACLs, quotas and users of `image`. The users of the `own` image keep their
+/// The requests that create the roles with their members.
+fn role_requests(roles: &Roles) -> Vec<Request> {
+    let mut requests = Vec::new();
+    for name in roles.names() {
+        let create = |members: &[&str]| {
+            Request::AlterRole(AlterRole {
+                name: name.to_owned(),
+                action: RoleAction::Create,
+                add: members.iter().map(ToString::to_string).collect(),
+                remove: Vec::new(),
+            })
+        };
+
+        let members = roles.members(name);
+        if members.is_empty() {
+            requests.push(create(&[]));
+        }
+        requests.extend(members.chunks(MEMBERS_PER_REQUEST).map(create));
+    }
+    requests
+}
+
+/// Earlier releases have stored principals such as `Group:*`, which match no client and are now refused.
+fn is_restorable(acl: &Acl) -> bool {
+    let checked = check_group_or_role(&acl.principal);
+    if let Err(error) = &checked {
+        tracing::warn!(%error, resource = %acl.resource, "the restore omits an ACL");
+    }
+    checked.is_ok()
+}
+
+/// The requests for the roles, ACLs, quotas and users of `image`. The users of the `own` image keep their
 /// passwords, so that the operator keeps the login.
 fn rights(tier: &Tier, image: &MetadataImage, own: &MetadataImage) -> Vec<Request> {
-    let acls: Vec<_> = image.acls().iter().collect();
+    // Roles and denials come first, so that no grant applies without the denials that limit it.
+    let roles = role_requests(image.acls().roles());
+    let mut acls: Vec<_> = image.acls().iter().filter(is_restorable).collect();
+    acls.sort_by_key(|acl| acl.permission == Permission::Allow);
     let acls = acls
         .chunks(RIGHTS_PER_REQUEST)
         .map(|part| Request::CreateAcls(CreateAcls { acls: part.to_vec() }));
@@ -308,7 +351,7 @@ fn rights(tier: &Tier, image: &MetadataImage, own: &MetadataImage) -> Vec<Reques
             })
         });
 
-    acls.chain(quotas).chain(users).collect()
+    roles.into_iter().chain(acls).chain(quotas).chain(users).collect()
 }
 
 /// The settings with which a topic of the catalog is created in the cluster with the `own` image.

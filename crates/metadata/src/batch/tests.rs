@@ -174,6 +174,14 @@ fn level_11_matches_its_golden_file() {
     let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
     let disk = BrokerDisk { broker, full: false, stalled: false, cordoned: true };
     check_batch(11, "record 23", Change::BrokerDisk(disk), vec![]);
+
+    let role = RoleEntry { role: "payments".to_owned(), member: None };
+    let member = RoleEntry { member: Some("Group:devs".to_owned()), ..role.clone() };
+    check_batch(11, "record 38", Change::CreateRoleEntry(member.clone()), vec![]);
+    check_batch(11, "record 39", Change::DeleteRoleEntry(role), vec![]);
+    let marked = Some(Marked::Role(member));
+    let mark = MirrorMark { mirror: "old".to_owned(), is_set: true, marked };
+    check_batch(11, "mark of a member", Change::MirrorMark(Box::new(mark)), vec![]);
 }
 
 #[test]
@@ -213,7 +221,7 @@ fn every_record_type_has_a_golden_sample() {
         let mut empty = Vec::new();
         prost::encoding::message::encode(tag, &NoOp {}, &mut empty);
         let is_known = MetadataRecord::decode(&*empty).map_or(true, |it| it.change.is_some());
-        assert_eq!(is_known, tag <= 37, "record {tag} needs a new level and its golden file");
+        assert_eq!(is_known, tag <= 41, "record {tag} needs a new level and its golden file");
     }
 }
 
@@ -463,4 +471,20 @@ fn the_records_of_tables_match_their_golden_file() {
     ] {
         check_batch(10, sample, change, vec![]);
     }
+}
+
+#[test]
+fn records_of_console_sessions_keep_their_bytes() {
+    use crate::record::{ConsoleSession, RemoveConsoleSession};
+
+    let session = ConsoleSession {
+        id: "a".into(),
+        user: "ann".into(),
+        version: 1,
+        expiry_ms: 2,
+        content: vec![3],
+    };
+    check_batch(11, "record 40", Change::ConsoleSession(session), vec![]);
+    let removal = RemoveConsoleSession { id: "a".into() };
+    check_batch(11, "record 41", Change::RemoveConsoleSession(removal), vec![]);
 }

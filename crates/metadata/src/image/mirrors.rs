@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use chronik_security::acl::Acl;
+use chronik_security::acl::{Acl, RoleEntry};
 use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::{PartitionId, TopicId};
 use imbl::{OrdMap, OrdSet};
@@ -19,6 +19,8 @@ pub struct Mirror {
     pub(crate) topics: OrdSet<TopicId>,
     /// The entries that it has created.
     pub acls: OrdSet<Acl>,
+    /// The roles and members that it has created.
+    pub roles: OrdSet<RoleEntry>,
     /// The quotas that it has set.
     pub quotas: OrdSet<(QuotaEntity, Quota)>,
     /// The topics that were deleted after their cutover.

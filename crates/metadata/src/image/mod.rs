@@ -8,6 +8,7 @@
 
 mod brokers;
 mod configs;
+mod console_sessions;
 mod group_features;
 mod mirrors;
 mod partition;
@@ -29,6 +30,7 @@ use crate::record::QuorumRecovery;
 pub use brokers::{BrokerRegistration, FeatureRange, InternalEndpoint, Listener, StorageHealth};
 pub(crate) use configs::empty_configs;
 pub use configs::{ConfigMap, ConfigResource};
+pub use console_sessions::ConsoleSessions;
 pub use group_features::GroupFeature;
 pub use mirrors::{Mirror, TopicMirror};
 pub use partition::{BrokerList, Partition, PartitionExtra};
@@ -78,6 +80,7 @@ pub struct MetadataImage {
     pub(crate) mirrors: OrdMap<String, Mirror>,
     pub(crate) tiers: Arc<tiers::Tiers>,
     pub(crate) tables: Arc<tables::Tables>,
+    pub(crate) console_sessions: ConsoleSessions,
     pub(crate) next_producer_id: i64,
     pub(crate) next_broker_epoch: i64,
     pub(crate) partition_count: usize,

@@ -169,7 +169,7 @@ pub struct MirrorMark {
     #[prost(bool, tag = "2")]
     pub is_set: bool,
     /// Its object.
-    #[prost(oneof = "Marked", tags = "3, 4, 5")]
+    #[prost(oneof = "Marked", tags = "3, 4, 5, 6")]
     pub marked: Option<Marked>,
 }
 
@@ -185,4 +185,7 @@ pub enum Marked {
     /// The name of a topic that was deleted after its cutover, and is not copied again.
     #[prost(string, tag = "5")]
     DeletedTopic(String),
+    /// A role or a member that the mirror has created, and may delete.
+    #[prost(message, tag = "6")]
+    Role(super::RoleEntry),
 }

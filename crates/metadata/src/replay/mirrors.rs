@@ -73,6 +73,7 @@ impl MetadataImage {
         let mirror = self.existing_mirror(&record.mirror)?;
         match record.marked.as_ref().ok_or(ReplayError::UnknownRecord)? {
             Marked::Acl(entry) => set(&mut mirror.acls, acl(entry)?, record.is_set),
+            Marked::Role(entry) => set(&mut mirror.roles, entry.into(), record.is_set),
             Marked::Quota(entry) => set(&mut mirror.quotas, quota(entry)?, record.is_set),
             Marked::DeletedTopic(name) => {
                 set(&mut mirror.deleted_topics, name.clone(), record.is_set)

@@ -71,6 +71,8 @@ impl Collector for ImageMetrics {
             ("offline_partitions", "Partitions without a leader", counts.offline),
             ("brokers_registered", "Registered brokers", of(registered)),
             ("brokers_active", "Brokers that are neither fenced nor shutting down", of(active)),
+            ("roles", "Roles in the cluster", of(image.acls().roles().len())),
+            ("role_members", "Members of all roles", of(image.acls().roles().member_count())),
         ];
         for (name, help, value) in gauges {
             let gauge = ConstGauge::new(value);

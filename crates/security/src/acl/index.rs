@@ -1,34 +1,46 @@
 //! Index of all entries by principal and resource.
 //!
-//! A decision reads the entries of its principal and of `User:*`, without allocations and without a cache, which
-//! could outlive a revocation. Clones share all unchanged parts.
+//! A decision reads the entries of its user and of `User:*`, and those of groups and roles for its resource. Clones
+//! share all unchanged parts.
 //!
 //! **Invariants**
 //! - No list of entries is empty.
 //! - `covered` contains the number of entries for each resource pattern.
-//! - Indexes with the same entries have the same fingerprint, whatever their history.
+//! - Indexes with the same entries and roles have the same fingerprint, whatever their history.
+//! - `shared` has exactly the entries of `by_principal` that name a group or a role.
 
-use std::{net::IpAddr, sync::Arc};
+mod shared;
+
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use foldhash::fast::FixedState;
 use imbl::{GenericHashMap, shared_ptr::DefaultSharedPtr};
 
-use super::{Acl, Action, Host, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use self::shared::SharedEntries;
+use super::{
+    Acl, Action, Host, Operation, PatternType, Permission, ResourceType, Roles, WILDCARD,
+    is_group_or_role,
+};
 use crate::{Principal, mutations};
 
 pub(super) const EVERY_USER: &str = "User:*";
 
 /// Values by name. The hash function has no random key, so that runs are repeatable. Only users who may change
 /// entries choose the keys.
-type ByName<V> = GenericHashMap<Arc<str>, V, FixedState, DefaultSharedPtr>;
+pub(super) type ByName<V> = GenericHashMap<Arc<str>, V, FixedState, DefaultSharedPtr>;
 
-/// All entries of a cluster. Cloning is O(1).
+/// All entries and roles of a cluster. Cloning is O(1).
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AclIndex {
     by_principal: ByName<Arc<Resources<Vec<Entry>>>>,
     /// The number of entries of all principals.
     covered: Resources<usize>,
+    shared: SharedEntries,
+    roles: Roles,
+    /// Whether the entries of groups and roles apply.
+    has_roles_level: bool,
+    /// Of the entries only.
     fingerprint: u64,
 }
 
@@ -153,7 +165,10 @@ impl<V: Clone> Resources<V> {
 fn fingerprint(acl: &Acl) -> u64 {
     let Acl { resource_type, pattern_type, resource, principal, host, operation, permission } = acl;
     let codes = [resource_type.code(), pattern_type.code(), operation.code(), permission.code()];
-    let text = format!("{codes:?}\0{resource}\0{principal}\0{host}");
+    hash(&format!("{codes:?}\0{resource}\0{principal}\0{host}"))
+}
+
+pub(super) fn hash(text: &str) -> u64 {
     let digest = digest(&SHA256, text.as_bytes());
     digest.as_ref().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
@@ -180,6 +195,9 @@ impl AclIndex {
         Arc::make_mut(resources).set(acl, Some(entries));
         let count = self.covered.get(acl).copied().unwrap_or(0);
         self.covered.set(acl, Some(count + 1));
+        if is_group_or_role(&acl.principal) {
+            self.shared.insert(acl);
+        }
         self.fingerprint = self.fingerprint.wrapping_add(fingerprint(acl));
         true
     }
@@ -200,14 +218,53 @@ impl AclIndex {
         }
         let count = self.covered.get(acl).copied().filter(|count| *count > 1);
         self.covered.set(acl, count.map(|count| count - 1));
+        if is_group_or_role(&acl.principal) {
+            self.shared.remove(acl);
+        }
         self.fingerprint = self.fingerprint.wrapping_sub(fingerprint(acl));
         true
     }
 
-    /// A number that changes with the entries: another node can check that it has the same ones.
+    /// The roles.
+    #[must_use]
+    pub fn roles(&self) -> &Roles {
+        &self.roles
+    }
+
+    /// The roles, to be changed.
+    pub fn roles_mut(&mut self) -> &mut Roles {
+        &mut self.roles
+    }
+
+    /// Whether the cluster has [`super::ROLES_LEVEL`]. Below it, no node evaluates the entries of groups and roles,
+    /// so that nodes of two releases decide alike.
+    #[must_use]
+    pub fn has_roles_level(&self) -> bool {
+        self.has_roles_level
+    }
+
+    /// See [`Self::has_roles_level`].
+    pub fn set_roles_level(&mut self, is_reached: bool) {
+        self.has_roles_level = is_reached;
+    }
+
+    /// Whether there is a role, or an entry that names a group or a role.
+    #[must_use]
+    pub fn uses_groups_or_roles(&self) -> bool {
+        !self.roles.is_empty() || !self.shared.is_empty()
+    }
+
+    /// Whether a decision can depend on groups and roles.
+    pub(super) fn evaluates_groups_and_roles(&self) -> bool {
+        (self.has_roles_level || mutations::apply_groups_before_level()) && !self.shared.is_empty()
+    }
+
+    /// A number that changes with everything here that can change a decision: another node can check that it has the
+    /// same rights. Below [`super::ROLES_LEVEL`], it is the number that earlier releases compute.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
-        self.fingerprint
+        let level = u64::from(self.evaluates_groups_and_roles());
+        self.fingerprint.wrapping_add(self.roles.fingerprint()).wrapping_add(level)
     }
 
     /// Whether a client is allowed to perform an action. `without_acl` is the decision for resources that no entry
@@ -246,6 +303,16 @@ impl AclIndex {
                 return false;
             }
         }
+
+        if self.evaluates_groups_and_roles() {
+            let has =
+                |permission| self.shared.has(permission, &self.roles, principal, client, action);
+            if has(Permission::Deny) && !mutations::ignore_denials_of_groups_and_roles() {
+                return false;
+            }
+            allowed = allowed || has(Permission::Allow);
+        }
+
         let is_covered = || {
             !mutations::ignore_entries_of_others()
                 && self.covered.any_matching(resource_type, resource, |_| true)
@@ -264,7 +331,12 @@ impl AclIndex {
         resource_type: ResourceType,
     ) -> bool {
         let canonical = client.to_canonical();
-        [principal.as_str(), EVERY_USER].into_iter().any(|name| {
+        let mut names = BTreeSet::from([principal.as_str(), EVERY_USER]);
+        if self.evaluates_groups_and_roles() {
+            names.extend(self.roles.groups_and_roles(principal));
+        }
+
+        names.into_iter().any(|name| {
             let patterns = self.by_principal.get(name).and_then(|r| r.patterns(resource_type));
             patterns.is_some_and(|patterns| {
                 let grants = |entries: &Vec<Entry>| {

@@ -1,5 +1,7 @@
 //! The index against a simple model, and the rules of Kafka.
 
+pub(crate) mod teams;
+
 use std::net::IpAddr;
 
 use proptest::prelude::*;
@@ -242,8 +244,8 @@ proptest! {
                 let host = host.parse().unwrap();
                 let expected = model(&list, &format!("User:{user}"), host, action, open);
                 prop_assert_eq!(index.allows(&principal, host, action, open), expected);
-                let deciding = deciding_entry(&list, &principal, host, action);
-                let allowed = deciding.map(|acl| acl.permission == Permission::Allow);
+                let deciding = explain(&list, &Roles::default(), &principal, host, action);
+                let allowed = deciding.map(|found| found.entry.permission == Permission::Allow);
                 let without = expected && !index.allows(&principal, host, action, false);
                 prop_assert_eq!(allowed.unwrap_or(without), expected);
             }

@@ -3,7 +3,7 @@
 use std::num::NonZeroU32;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use chronik_types::Secret;
+use chronik_types::{Secret, Timestamp};
 
 use super::{
     LoginError, PlainUsers, ScramCredential, ScramMechanism, TokenVerifier, equal, salt_password,
@@ -16,6 +16,15 @@ pub enum HttpCredentials {
     Password(Password),
     /// `Bearer` (RFC 6750), as the message of OAUTHBEARER.
     Token(Secret),
+}
+
+/// The result of accepted credentials.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HttpLogin {
+    /// The user with its groups.
+    pub principal: Principal,
+    /// The end of the token; `None` for other credentials.
+    pub token_expiry: Option<Timestamp>,
 }
 
 /// The name and password of a user.
@@ -79,13 +88,18 @@ impl Password {
 }
 
 impl TokenVerifier<'_> {
-    /// The user of [`HttpCredentials::Token`].
+    /// The login with [`HttpCredentials::Token`].
     ///
     /// # Errors
     /// The token is not accepted.
-    pub fn user_of(self, message: &Secret) -> Result<Principal, LoginError> {
+    pub fn log_in(self, message: &Secret) -> Result<HttpLogin, LoginError> {
         match super::token::login(message.expose().as_bytes(), Some(self))? {
-            super::Step::Complete { principal, .. } => Ok(principal),
+            super::Step::Complete { principal, lifetime, .. } => {
+                let left_ms =
+                    i64::try_from(lifetime.unwrap_or_default().as_millis()).unwrap_or(i64::MAX);
+                let token_expiry = Some(Timestamp(self.now.0.saturating_add(left_ms)));
+                Ok(HttpLogin { principal, token_expiry })
+            }
             super::Step::Continue(_) => Err(LoginError::Malformed),
         }
     }

@@ -7,7 +7,7 @@
 //!
 //! **Invariants**
 //! - Before the first login, a connection accepts no requests except ApiVersions and those of the login.
-//! - A client that authenticates again keeps its mechanism and its name.
+//! - A client that authenticates again keeps its mechanism and its name. Its groups can change.
 //! - After the end of a session, only a new login is accepted.
 
 use std::time::Duration;
@@ -146,7 +146,7 @@ impl Login {
         };
         let (principal, message, credential_lifetime) = step;
         let changed = self.session.as_ref().is_some_and(|session| {
-            session.mechanism != mechanism || session.principal != principal
+            session.mechanism != mechanism || session.principal.as_str() != principal.as_str()
         });
         if changed {
             self.fail();

@@ -12,8 +12,8 @@ use chronik_types::Timestamp;
 use jsonwebtoken::{Validation, decode, decode_header};
 use serde_json::{Map, Value};
 
-use super::{LoginError, Step, TokenKeys, plain::check_authorization_id};
-use crate::Principal;
+use super::{LoginError, Step, TokenKeys, groups_claim, plain::check_authorization_id};
+use crate::{Groups, InvalidGroups, Principal};
 
 /// What a token must contain.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +25,8 @@ pub struct TokenRules {
     pub audiences: Option<BTreeSet<String>>,
     /// The claim with the name of the user.
     pub subject_claim: String,
+    /// The claim with the groups of the user. Without it, tokens have no groups.
+    pub groups_claim: Option<String>,
     /// The maximum difference between the clocks.
     pub clock_skew: Duration,
 }
@@ -67,6 +69,22 @@ pub enum InvalidToken {
     /// The token has expired, or is not valid yet.
     #[error("the token is not valid at this time")]
     Time,
+    /// The groups of the user are not completely known.
+    #[error("the claim {claim} of the token is refused, because a denial could be missed: {cause}")]
+    Groups {
+        /// The name of the claim.
+        claim: String,
+        /// The fault.
+        cause: InvalidGroups,
+    },
+}
+
+/// The content of an accepted token.
+struct VerifiedToken {
+    user: String,
+    groups: Groups,
+    /// The remaining time.
+    lifetime: Duration,
 }
 
 impl TokenVerifier<'_> {
@@ -83,9 +101,15 @@ impl TokenVerifier<'_> {
         }
     }
 
-    /// Returns the name of the user, and the remaining time of the token.
-    fn verify(&self, token: &str) -> Result<(String, Duration), InvalidToken> {
-        self.check(&self.claims(token)?)
+    fn verify(&self, token: &str) -> Result<VerifiedToken, InvalidToken> {
+        let claims = self.claims(token)?;
+        let (user, lifetime) = self.check(&claims)?;
+        let groups = match &self.rules.groups_claim {
+            Some(claim) => groups_claim::read(&claims, claim)
+                .map_err(|cause| InvalidToken::Groups { claim: claim.clone(), cause })?,
+            None => Groups::default(),
+        };
+        Ok(VerifiedToken { user, groups, lifetime })
     }
 
     /// The claims of a token with a valid signature.
@@ -170,9 +194,10 @@ pub(super) fn login(
     verifier: Option<TokenVerifier<'_>>,
 ) -> Result<Step, LoginError> {
     let (authorization_id, token) = bearer(message).ok_or(LoginError::Malformed)?;
-    let (user, lifetime) = verifier.ok_or(InvalidToken::NoProvider)?.verify(token)?;
+    let VerifiedToken { user, groups, lifetime } =
+        verifier.ok_or(InvalidToken::NoProvider)?.verify(token)?;
     check_authorization_id(&user, authorization_id)?;
-    let principal = Principal::authenticated(&user)?;
+    let principal = Principal::authenticated(&user)?.with_groups(groups);
     Ok(Step::Complete { principal, response: Vec::new(), lifetime: Some(lifetime) })
 }
 

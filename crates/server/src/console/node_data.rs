@@ -23,7 +23,7 @@ impl NodeData {
         Self { node: Arc::clone(node), runtime: Handle::current() }
     }
 
-    async fn read<F>(&self, read: impl FnOnce(&Node) -> F) -> Result<F::Output, ApiError>
+    pub async fn read<F>(&self, read: impl FnOnce(&Node) -> F) -> Result<F::Output, ApiError>
     where
         F: Future<Output: Send> + Send + 'static,
     {
@@ -33,7 +33,7 @@ impl NodeData {
     }
 }
 
-fn unavailable(reason: &str) -> ApiError {
+pub(super) fn unavailable(reason: &str) -> ApiError {
     ApiError::new(StatusCode::SERVICE_UNAVAILABLE, reason)
 }
 

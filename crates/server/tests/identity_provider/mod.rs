@@ -4,7 +4,7 @@
 use std::{
     collections::HashMap,
     io::{BufRead, BufReader, Read, Write},
-    net::{TcpListener, TcpStream},
+    net::TcpListener,
     sync::{Arc, Mutex},
     thread,
     time::{Duration, SystemTime, UNIX_EPOCH},
@@ -18,11 +18,19 @@ use base64::{
     Engine as _,
     engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
 };
+use chronik_security::key_store::parse_store;
 use jsonwebtoken::{Algorithm, EncodingKey, Header, encode, jwk::Jwk};
+use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::{Value, json};
 
 pub const CLIENT_ID: &str = "console";
 pub const CLIENT_SECRET: &str = "s3cret: &=+";
+/// A client without a secret.
+pub const PUBLIC_CLIENT_ID: &str = "cli";
+/// The authority of a provider with TLS.
+pub const AUTHORITY: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../net/src/tls/tests/stores/ca.pem");
+const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
 /// What the next tokens contain.
 #[derive(Clone)]
@@ -33,6 +41,9 @@ pub struct Behavior {
     pub issues_refresh_tokens: bool,
     /// Another nonce than the requested one.
     pub nonce: Option<&'static str>,
+    pub groups: Vec<String>,
+    /// The response to the next request with a device code.
+    pub device_error: Option<&'static str>,
 }
 
 pub struct IdentityProvider {
@@ -43,30 +54,61 @@ pub struct IdentityProvider {
     grants: Mutex<HashMap<String, HashMap<String, String>>>,
     /// The number of tokens, which are also the names of codes.
     issued: Mutex<u32>,
+    /// The number of requests with a code or refresh token that was no longer valid.
+    replays: Mutex<u32>,
 }
 
 impl IdentityProvider {
     /// Runs until the test process ends.
     pub fn start() -> Arc<Self> {
+        Self::start_with(None)
+    }
+
+    /// A provider with a certificate of [`AUTHORITY`].
+    pub fn start_with_tls() -> Arc<Self> {
+        let pem = include_bytes!("../../../net/src/tls/tests/stores/server.pem");
+        let entry = parse_store(pem, None, None).unwrap().keys.remove(0);
+        let crypto = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let config = ServerConfig::builder_with_provider(crypto)
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_single_cert(entry.chain, entry.key);
+        Self::start_with(Some(Arc::new(config.unwrap())))
+    }
+
+    fn start_with(tls: Option<Arc<ServerConfig>>) -> Arc<Self> {
+        let scheme = if tls.is_some() { "https" } else { "http" };
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).unwrap();
         let provider = Arc::new(Self {
-            issuer: format!("http://{}/realm", listener.local_addr().unwrap()),
+            issuer: format!("{scheme}://{}/realm", listener.local_addr().unwrap()),
             behavior: Mutex::new(Behavior {
                 user: "alice",
                 audience: "kafka",
                 lifetime: Duration::from_secs(600),
                 issues_refresh_tokens: true,
                 nonce: None,
+                groups: Vec::new(),
+                device_error: None,
             }),
             key: EncodingKey::from_ec_der(pair.to_pkcs8v1().unwrap().as_ref()),
             grants: Mutex::default(),
             issued: Mutex::default(),
+            replays: Mutex::default(),
         });
         let serving = Arc::clone(&provider);
         thread::spawn(move || {
             for stream in listener.incoming() {
-                serving.serve(&stream.unwrap());
+                let stream = stream.unwrap();
+                // A client can distrust the certificate, or be killed.
+                let _ = match &tls {
+                    Some(config) => {
+                        let connection = ServerConnection::new(Arc::clone(config)).unwrap();
+                        serving.serve(StreamOwned::new(connection, stream))
+                    }
+                    None => serving.serve(stream),
+                };
             }
         });
         provider
@@ -91,12 +133,38 @@ impl IdentityProvider {
         *self.issued.lock().unwrap()
     }
 
+    pub fn replays(&self) -> u32 {
+        *self.replays.lock().unwrap()
+    }
+
+    /// Makes all codes and refresh tokens invalid, as the deletion of their user does. Returns their number.
+    pub fn end_logins(&self) -> usize {
+        self.grants.lock().unwrap().drain().count()
+    }
+
+    /// The settings of a node whose listener SASL_PLAINTEXT and console trust this provider.
+    pub fn settings(&self) -> Vec<String> {
+        let issuer = &self.issuer;
+        vec![
+            "sasl.enabled.mechanisms=OAUTHBEARER".to_owned(),
+            format!("sasl.oauthbearer.jwks.endpoint.url={issuer}/keys"),
+            format!("sasl.oauthbearer.expected.issuer={issuer}"),
+            "sasl.oauthbearer.expected.audience=kafka".to_owned(),
+            "sasl.oauthbearer.groups.claim.name=groups".to_owned(),
+            format!("listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config={}", login_module()),
+            format!("console.oidc.issuer={issuer}"),
+            format!("console.oidc.client.id={CLIENT_ID}"),
+            format!("console.oidc.client.secret={CLIENT_SECRET}"),
+        ]
+    }
+
     /// A token of the current user.
     pub fn sign(&self, audience: &str, nonce: &str) -> String {
         let behavior = self.behavior.lock().unwrap().clone();
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         let claims = json!({
             "iss": self.issuer, "aud": audience, "sub": behavior.user, "nonce": nonce,
+            "groups": behavior.groups,
             "iat": now.as_secs_f64(), "exp": (now + behavior.lifetime).as_secs_f64(),
         });
         let header = Header { kid: Some("1".to_owned()), ..Header::new(Algorithm::ES256) };
@@ -110,10 +178,11 @@ impl IdentityProvider {
         name
     }
 
-    fn serve(&self, mut stream: &TcpStream) {
-        let mut reader = BufReader::new(stream);
+    fn serve(&self, mut stream: impl Read + Write) -> Option<()> {
+        let mut reader = BufReader::new(&mut stream);
         let mut head = Vec::new();
-        for line in reader.by_ref().lines().map(Result::unwrap) {
+        for line in reader.by_ref().lines() {
+            let line = line.ok()?;
             if line.is_empty() {
                 break;
             }
@@ -126,13 +195,16 @@ impl IdentityProvider {
         };
         let length = header("content-length").map_or(0, |length| length.parse().unwrap());
         let mut body = vec![0; length];
-        reader.read_exact(&mut body).unwrap();
-        let path = head[0].split(' ').nth(1).unwrap();
+        reader.read_exact(&mut body).ok()?;
+        let form = fields(&String::from_utf8(body).unwrap());
+        let path = head.first()?.split(' ').nth(1).unwrap();
         let response = match path.strip_prefix("/realm").unwrap() {
             "/.well-known/openid-configuration" => Ok(json!({
                 "issuer": self.issuer,
                 "authorization_endpoint": format!("{}/login", self.issuer),
                 "token_endpoint": format!("{}/token", self.issuer),
+                "device_authorization_endpoint": format!("{}/device", self.issuer),
+                "revocation_endpoint": format!("{}/revoke", self.issuer),
                 "jwks_uri": format!("{}/keys", self.issuer),
             })),
             "/keys" => {
@@ -140,7 +212,19 @@ impl IdentityProvider {
                 key.common.key_id = Some("1".to_owned());
                 Ok(json!({ "keys": [key] }))
             }
-            _ => self.tokens(&fields(&String::from_utf8(body).unwrap()), header("authorization")),
+            "/device" if form["client_id"] != PUBLIC_CLIENT_ID => Err("invalid_client"),
+            "/device" => Ok(json!({
+                "device_code": self.grant(form),
+                "user_code": "ABCD-EFGH",
+                "verification_uri": format!("{}/confirm", self.issuer),
+                "expires_in": 60,
+                "interval": 1,
+            })),
+            "/revoke" => {
+                self.grants.lock().unwrap().remove(&form["token"]);
+                Ok(Value::Null)
+            }
+            _ => self.tokens(&form, header("authorization")),
         };
         let (status, body) = match response {
             Ok(body) => (200, body),
@@ -149,7 +233,8 @@ impl IdentityProvider {
         let body = body.to_string();
         let length = body.len();
         let head = format!("HTTP/1.1 {status} x\r\nContent-Length: {length}\r\nConnection: close");
-        write!(stream, "{head}\r\n\r\n{body}").unwrap();
+        write!(stream, "{head}\r\n\r\n{body}").ok()?;
+        stream.flush().ok()
     }
 
     fn tokens(
@@ -157,12 +242,8 @@ impl IdentityProvider {
         form: &HashMap<String, String>,
         authorization: Option<String>,
     ) -> Result<Value, &'static str> {
-        let credentials = authorization.ok_or("no authorization")?;
-        let credentials = STANDARD.decode(credentials.strip_prefix("Basic ").unwrap()).unwrap();
-        let credentials = String::from_utf8(credentials).unwrap();
-        let (id, secret) = credentials.split_once(':').unwrap();
-        if (id, decode(secret).as_str()) != (CLIENT_ID, CLIENT_SECRET) {
-            return Err("invalid_client");
+        if form.get("client_id").is_none_or(|id| id != PUBLIC_CLIENT_ID) {
+            check_secret(authorization)?;
         }
         if form["grant_type"] == "client_credentials" {
             *self.issued.lock().unwrap() += 1;
@@ -171,27 +252,58 @@ impl IdentityProvider {
                 json!({ "access_token": self.sign(&form["scope"], ""), "expires_in": lifetime.as_secs() }),
             );
         }
-        let is_first = form["grant_type"] == "authorization_code";
-        let grant = &form[if is_first { "code" } else { "refresh_token" }];
-        let login = self.grants.lock().unwrap().remove(grant).ok_or("invalid_grant")?;
-        if is_first {
+        let field = match form["grant_type"].as_str() {
+            "authorization_code" => "code",
+            DEVICE_GRANT => "device_code",
+            _ => "refresh_token",
+        };
+        if field == "device_code"
+            && let Some(error) = self.behavior.lock().unwrap().device_error.take()
+        {
+            return Err(error);
+        }
+        let Some(login) = self.grants.lock().unwrap().remove(&form[field]) else {
+            *self.replays.lock().unwrap() += 1;
+            return Err("invalid_grant");
+        };
+        if field != "refresh_token" {
             let challenge =
                 URL_SAFE_NO_PAD.encode(digest(&SHA256, form["code_verifier"].as_bytes()));
-            if challenge != login["code_challenge"] || form["redirect_uri"] != login["redirect_uri"]
+            if challenge != login["code_challenge"]
+                || form.get("redirect_uri") != login.get("redirect_uri")
             {
                 return Err("invalid_grant");
             }
         }
         *self.issued.lock().unwrap() += 1;
         let behavior = self.behavior.lock().unwrap().clone();
-        let sign = |audience| self.sign(audience, behavior.nonce.unwrap_or(&login["nonce"]));
+        let nonce = login.get("nonce").map_or("", String::as_str);
+        let sign = |audience| self.sign(audience, behavior.nonce.unwrap_or(nonce));
         let refresh = behavior.issues_refresh_tokens.then(|| self.grant(login.clone()));
         Ok(json!({
             "access_token": sign(behavior.audience),
             "id_token": sign(CLIENT_ID),
             "refresh_token": refresh,
+            "expires_in": behavior.lifetime.as_secs(),
         }))
     }
+}
+
+/// The value of `sasl.jaas.config` that names [`AUTHORITY`], for nodes and clients.
+pub fn login_module() -> String {
+    let class = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule";
+    format!("{class} required ssl.truststore.location=\"{AUTHORITY}\";")
+}
+
+fn check_secret(authorization: Option<String>) -> Result<(), &'static str> {
+    let credentials = authorization.ok_or("no authorization")?;
+    let credentials = STANDARD.decode(credentials.strip_prefix("Basic ").unwrap()).unwrap();
+    let credentials = String::from_utf8(credentials).unwrap();
+    let (id, secret) = credentials.split_once(':').unwrap();
+    if (id, decode(secret).as_str()) != (CLIENT_ID, CLIENT_SECRET) {
+        return Err("invalid_client");
+    }
+    Ok(())
 }
 
 /// The fields of a query or form.

@@ -46,13 +46,15 @@ const FILES: [(&str, &str); 8] = [
     ),
 ];
 
-const PREPARATION: [&str; 11] = [
+const PREPARATION: [&str; 13] = [
     "topic create orders -c retention.ms=86400000",
     "produce orders --json --file record.json",
     "consume orders -g reports -n 1 --from start",
     "consume orders --share workers -n 1 --from start --ack release",
     "user create ann --password-file password",
     "acl grant ann read topic:orders",
+    "role create shop ann",
+    "acl grant Role:shop write topic:orders",
     "quota set user/ann producer_byte_rate=1MB",
     "profile set other -b other.example",
     "schema register orders-value order.avsc",
@@ -89,6 +91,9 @@ const HEALTHY: &[Sample] = &[
     ("produce orders x", "first_offset"),
     ("profile list", "other"),
     ("quota list", "ann"),
+    ("role describe shop", "orders"),
+    ("role list", "ann"),
+    ("role mine", "principal"),
     ("schema adopt --dry-run", "managed"),
     ("schema check orders-value order.avsc", "line.avsc"),
     ("schema compatibility", "inherited"),
@@ -149,10 +154,11 @@ const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
 const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
-    dev, group delete, group forget, healthcheck, journal inspect, journal skip, manual, \
+    dev, group delete, group forget, healthcheck, journal inspect, journal skip, login, logout, manual, \
     mirror delete, mirror follow, mirror resume, mirror resync, partition elect, \
     partition drain-dir, partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
+    role add, role create, role delete, role remove, \
     quota set, quota unset, schema delete, schema import, start, table drop, table give-up, table rebuild, tier give-up, tier restore, top, topic alter, topic trim, user create, \
     transaction abort, transaction describe, user delete, user password, version";
 

@@ -31,6 +31,21 @@ fn wait_for_catalog(site: &Site) {
 }
 
 #[test]
+fn roles_and_their_rights_are_restored() {
+    let store = Store::new("roles");
+    let old = store.start("roles", &[BACKUP]);
+    old.run("produce orders a");
+    old.run("role create empty && chronik role create pay");
+    old.run("role add pay Group:devs --yes");
+    old.run("acl grant Role:pay read topic:orders");
+    wait_for_catalog(&old);
+
+    let new = restore(&store, old, "roles-new");
+    new.expect("role list", 0, "empty");
+    new.expect("acl explain ann read topic:orders --group devs", 0, "Role:pay");
+}
+
+#[test]
 fn after_a_claim_an_emptied_store_has_a_whole_backup_again() {
     let store = Store::new("emptied");
     let old = store.start("emptied", &[BACKUP]);

@@ -3,7 +3,7 @@
 use chronik_mirror::is_write_fence;
 use chronik_security::{
     Principal,
-    acl::{Acl, CLUSTER, Operation, PatternType, ResourceType},
+    acl::{Acl, CLUSTER, Operation, PatternType, ResourceType, Roles, is_group_or_role},
 };
 use chronik_types::ErrorCode;
 
@@ -11,7 +11,7 @@ use super::{Check, Connected, Level};
 use crate::{
     Result,
     acls::{self, Entry, Question, Resource},
-    quotas,
+    quotas, roles,
     settings::{Setting, value},
     units::plural,
     users,
@@ -19,7 +19,7 @@ use crate::{
 
 const SUPPORTED_MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 /// Keys of brokers that grant rights or name users outside ACLs, each with the values that do not.
-const OUTSIDE_ACLS: [(&str, &[&str]); 6] = [
+const OUTSIDE_ACLS: [(&str, &[&str]); 7] = [
     ("allow.everyone.if.no.acl.found", &["false"]),
     (
         "authorizer.class.name",
@@ -34,6 +34,7 @@ const OUTSIDE_ACLS: [(&str, &[&str]); 6] = [
         &["org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"],
     ),
     ("sasl.kerberos.principal.to.local.rules", &["DEFAULT"]),
+    ("sasl.oauthbearer.groups.claim.name", &[""]),
     ("ssl.principal.mapping.rules", &["DEFAULT"]),
     ("super.users", &[""]),
 ];
@@ -61,8 +62,34 @@ pub(super) async fn acls(check: &mut Check<'_>) -> Result<()> {
     let fences = fences.iter().map(|acl| Entry::from(acl).text());
     check.each(Level::Warning, "ACLs that deny all writes are not copied", fences, help);
 
+    let memberships = roles::read(check.source).await?;
+    if memberships.support != roles::Support::Enabled {
+        let shared = copied.iter().filter(|acl| is_group_or_role(&acl.principal));
+        check.each(
+            Level::Warning,
+            "ACLs for groups and roles apply in this cluster, even if the source ignores them",
+            shared.map(|acl| Entry::from(acl).text()),
+            "Remove those that must not apply from the source, or pass --no-acls.",
+        );
+    }
+
     let Some(local) = check.plan.local else { return Ok(()) };
-    match lockout(local, &copied).await {
+    // `lockout` reports a cluster whose rights cannot be read.
+    if let Ok(own) = roles::read(local.client).await {
+        let theirs = &memberships.roles;
+        let only_own = own.roles.entries().filter(|entry| !theirs.contains(entry));
+        let only_theirs = theirs.entries().filter(|entry| !own.roles.contains(entry));
+        let merged: Vec<String> = only_own
+            .chain(only_theirs)
+            .filter(|entry| own.roles.exists(&entry.role) && theirs.exists(&entry.role))
+            .filter_map(|entry| Some(format!("{} of {}", entry.member?, entry.role)))
+            .collect();
+        let help = "Only one cluster has these members, and they get the rights of both roles. Run \
+                    `chronik role remove` for outdated ones, or rename a role.";
+        check.each(Level::Warning, "roles of both clusters would be merged", merged, help);
+    }
+
+    match lockout(local, &copied, &memberships.roles).await {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => check.warning(
             "the source has ACLs, but this cluster has no authorizer and allows everything",
             "Set authorizer.class.name on all nodes, or pass --no-acls.",
@@ -78,7 +105,11 @@ pub(super) async fn acls(check: &mut Check<'_>) -> Result<()> {
 }
 
 /// The finding if the user of the local login cannot alter the cluster with the copied entries.
-async fn lockout(local: Connected<'_>, copied: &[Acl]) -> Result<Option<String>> {
+async fn lockout(
+    local: Connected<'_>,
+    copied: &[Acl],
+    copied_roles: &Roles,
+) -> Result<Option<String>> {
     acls::read(local.client).await?;
     let login = local.options.to_source();
     let user = match &*login.mechanism {
@@ -98,11 +129,12 @@ async fn lockout(local: Connected<'_>, copied: &[Acl]) -> Result<Option<String>>
         pattern: PatternType::Literal,
         name: CLUSTER.to_owned(),
     };
-    let Ok(question) = Question::new(&user, Operation::Alter, cluster, None) else {
+    let Ok(question) = Question::new(&format!("User:{user}"), Operation::Alter, cluster, None)
+    else {
         return Ok(None);
     };
 
-    let decision = acls::explain_with(local.client, &question, copied).await?;
+    let decision = acls::explain_with(local.client, &question, copied, copied_roles).await?;
     let finding = format!(
         "with the copied ACLs, User:{user} may not alter this cluster or the mirror: {}",
         decision.reason

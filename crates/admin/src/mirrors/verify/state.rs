@@ -1,4 +1,4 @@
-//! Comparison of the state that a mirror copies periodically: topics, settings, group offsets, ACLs and quotas.
+//! Comparison of the state that a mirror copies periodically: topics, settings, group offsets, ACLs, roles and quotas.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,7 +8,7 @@ use std::{
 
 use chronik_client::{Client, GroupType, PartitionName, Topics};
 use chronik_mirror::{COPIED_KEYS, Moved, is_valid_setting, is_write_fence};
-use chronik_security::acl::Acl;
+use chronik_security::acl::{Acl, RoleEntry, Roles};
 use chronik_security::quota::Quota;
 use chronik_types::ErrorCode;
 
@@ -17,7 +17,7 @@ use crate::{
     Error, Result,
     acls::{self, Entry},
     mirrors::{Mirror, Selection, State},
-    quotas,
+    quotas, roles,
     settings::{self, Target},
 };
 
@@ -42,6 +42,7 @@ enum Item {
     Setting { topic: String, key: String },
     Offset { group: String, partition: PartitionName },
     Acl(String),
+    Role(RoleEntry),
     Quota { entity: String, key: String },
 }
 
@@ -54,6 +55,10 @@ impl fmt::Display for Item {
                 write!(f, "the offset of group {group} in {partition}")
             }
             Self::Acl(text) => write!(f, "the ACL `{text}`"),
+            Self::Role(RoleEntry { role, member: None }) => write!(f, "the role {role}"),
+            Self::Role(RoleEntry { role, member: Some(member) }) => {
+                write!(f, "the member {member} of role {role}")
+            }
             Self::Quota { entity, key } => write!(f, "the quota {key} of {entity}"),
         }
     }
@@ -82,7 +87,8 @@ pub(super) async fn compare(
 
     let own_rights = own_rights(source, local, scope).await?;
     let mut extra = only_here(&different, &first_own);
-    let kept_acls = extra.iter().filter(|item| own_rights.contains(item)).count();
+    let kept = extra.iter().filter(|item| own_rights.contains(item));
+    let expected = RightCounts::of(different.keys().chain(kept));
     different.retain(|item, _| !own_rights.contains(item));
     different.retain(|item, theirs| first_own.get(item) != Some(theirs));
 
@@ -93,7 +99,7 @@ pub(super) async fn compare(
     let begin = clock.monotonic();
     let is_paused = scope.mirror.state == State::Paused;
     let unexplained = extra.iter().filter(|item| !own_rights.contains(item));
-    let mut stale = stale_right(unexplained, scope.mirror, result.acls + kept_acls, result.quotas);
+    let mut stale = stale_right(unexplained, scope.mirror, &expected);
     while (!different.is_empty() || stale.is_some())
         && !is_paused
         && clock.monotonic().since(begin) < COPY_TIME
@@ -140,25 +146,48 @@ fn remove_moved_offsets(different: &mut Values, own: &Values) -> Vec<String> {
     moved.into_iter().collect()
 }
 
-/// The first ACL or quota in `only_here`, if the mirror has more copies of that kind than expected.
+/// The number of rights of each kind.
+#[derive(Default)]
+struct RightCounts {
+    acls: usize,
+    quotas: usize,
+    role_entries: usize,
+}
+
+impl RightCounts {
+    fn of<'i>(items: impl Iterator<Item = &'i Item>) -> Self {
+        let mut counts = Self::default();
+        for item in items {
+            match item {
+                Item::Acl(_) => counts.acls += 1,
+                Item::Quota { .. } => counts.quotas += 1,
+                Item::Role(_) => counts.role_entries += 1,
+                Item::Partitions { .. } | Item::Setting { .. } | Item::Offset { .. } => {}
+            }
+        }
+        counts
+    }
+}
+
+/// The first right in `only_here`, if the mirror has more copies of that kind than expected.
 fn stale_right<'i>(
     mut only_here: impl Iterator<Item = &'i Item>,
     mirror: &Mirror,
-    expected_acls: usize,
-    expected_quotas: usize,
+    expected: &RightCounts,
 ) -> Option<Item> {
     let exceeds = |copied: i32, expected: usize| {
         usize::try_from(copied).is_ok_and(|copied| copied > expected)
     };
     let stale = only_here.find(|item| match item {
-        Item::Acl(_) => exceeds(mirror.copied_acls, expected_acls),
-        Item::Quota { .. } => exceeds(mirror.copied_quotas, expected_quotas),
+        Item::Acl(_) => exceeds(mirror.copied_acls, expected.acls),
+        Item::Quota { .. } => exceeds(mirror.copied_quotas, expected.quotas),
+        Item::Role(_) => exceeds(mirror.copied_role_entries, expected.role_entries),
         Item::Partitions { .. } | Item::Setting { .. } | Item::Offset { .. } => false,
     });
     stale.cloned()
 }
 
-/// The ACLs in which the clusters may differ, because their applications have moved.
+/// The ACLs and members in which the clusters may differ, because their applications have moved.
 async fn own_rights(
     source: Side<'_>,
     local: Side<'_>,
@@ -175,16 +204,26 @@ async fn own_rights(
     // Only the brokers know which groups have moved, so any can have.
     let groups = local.client.list_groups().await?.into_iter().map(|group| group.id).collect();
     let is_open = acls::is_open(&acls::broker_settings(local.client).await?);
-    let moved = Moved::new(cut_over, &groups, &own, is_open);
+    let roles = read_roles(local.client).await?;
+    let moved = Moved::new(cut_over, &groups, &own, is_open).with_members(&own, &roles);
     let exceptions = moved.exceptions(&Vec::from_iter(&own), &Vec::from_iter(&theirs));
+    let kept_roles = moved.kept_roles(&own, &exceptions);
+    let their_roles = read_roles(source.client).await?;
+    let kept_members = roles
+        .entries()
+        .filter(|entry| kept_roles.contains(&*entry.role) && !their_roles.contains(entry));
+    let closed_roles = moved.closed_roles(&own);
+    let new_members = their_roles.entries().filter(|entry| closed_roles.contains(&*entry.role));
+
     let differing = exceptions.kept.into_iter().chain(exceptions.withheld);
-    Ok(differing.map(|acl| Item::Acl(Entry::from(acl).text())).collect())
+    let differing = differing.map(|acl| Item::Acl(Entry::from(acl).text()));
+    Ok(differing.chain(kept_members.chain(new_members).map(Item::Role)).collect())
 }
 
 fn only_here(theirs: &Values, own: &Values) -> Vec<Item> {
-    let items = own
-        .keys()
-        .filter(|item| matches!(item, Item::Offset { .. } | Item::Acl(_) | Item::Quota { .. }));
+    let items = own.keys().filter(|item| {
+        matches!(item, Item::Offset { .. } | Item::Acl(_) | Item::Role(_) | Item::Quota { .. })
+    });
     items.filter(|item| !theirs.contains_key(item)).cloned().collect()
 }
 
@@ -293,10 +332,21 @@ async fn read_acls(client: &Client) -> Result<Vec<Acl>> {
     }
 }
 
+async fn read_roles(client: &Client) -> Result<Roles> {
+    match roles::read(client).await {
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Ok(Roles::default()),
+        other => Ok(other?.roles),
+    }
+}
+
 async fn add_rights(client: &Client, values: &mut Values) -> Result<()> {
     let acls = read_acls(client).await?;
     let copied = acls.iter().filter(|acl| !is_write_fence(acl));
     values.extend(copied.map(|acl| (Item::Acl(Entry::from(acl).text()), "present".to_owned())));
+
+    let roles = read_roles(client).await?;
+    values.extend(roles.entries().map(|entry| (Item::Role(entry), "present".to_owned())));
+
     let quotas = quotas::read(client).await.or_else(Error::empty_if_unsupported)?;
     let known = quotas.into_iter().filter(|quota| Quota::from_key(&quota.key).is_some());
     values.extend(known.map(|quota| {

@@ -3,6 +3,7 @@
 //! **Invariants**
 //! - Every failed login has the same response after the same time since its request, so that it reveals
 //!   neither users nor the part of a password that is correct. Then the connection is closed.
+//!   The exceptions are in [`LoginError::public_cause`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,9 +32,9 @@ pub(crate) async fn handle(
 ) -> Deferred<impl Future<Output = SaslAuthenticateResponse<'static>> + Send + 'static> {
     let (broker, connection) = (&ctx.broker, &ctx.connection);
     let result = authenticate(broker, connection, &request.auth_bytes, ctx.received).await;
-    let error = |code: ErrorCode, message: &'static str| SaslAuthenticateResponse {
+    let error = |code: ErrorCode, message: &str| SaslAuthenticateResponse {
         error_code: code.code(),
-        error_message: Some(message.into()),
+        error_message: Some(message.to_owned().into()),
         ..Default::default()
     };
     let (response, has_failed) = match result {
@@ -48,13 +49,10 @@ pub(crate) async fn handle(
             (response, false)
         }
         Some(Err(failure)) => {
-            let message = match failure {
-                LoginError::DelegationToken => {
-                    "Authentication failed: delegation tokens are not supported; use a SCRAM user instead"
-                }
-                _ => "Authentication failed: invalid user name or password",
-            };
-            (error(ErrorCode::SaslAuthenticationFailed, message), true)
+            let cause = failure.public_cause();
+            let cause = cause.as_deref().unwrap_or("invalid user name or password");
+            let message = format!("Authentication failed: {cause}");
+            (error(ErrorCode::SaslAuthenticationFailed, &message), true)
         }
         None => {
             let message =

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
-use chronik_core::audit::Kind;
+use chronik_core::audit::{Change, Outcome};
 use chronik_log::DirMoveError;
 use chronik_protocol::messages::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
@@ -65,13 +65,17 @@ async fn request_move(
         return Err(ErrorCode::UnsupportedVersion);
     }
 
-    ctx.audit(Kind::Change, &format!("move replica {name}-{partition} to {}", target.display()));
+    let replica = format!("{name}-{partition} to {}", target.display());
     let tp = TopicPartition { topic_id: topic.id, partition };
     let storage = broker.storage.clone();
     let topic = topic.name.clone();
     let target = target.to_owned();
     let requested = chronik_env::blocking(move || storage.request_dir_move(tp, &topic, &target));
-    requested.await.map_err(|error| match error {
+    let requested = requested.await;
+
+    let change = Change::new("move replica", [replica]).about("node", broker.options.node_id);
+    ctx.record_change(&change, if requested.is_ok() { Outcome::Done } else { Outcome::Unchanged });
+    requested.map_err(|error| match error {
         DirMoveError::UnknownDir(_) => ErrorCode::LogDirNotFound,
         DirMoveError::Cordoned(_) => ErrorCode::InvalidReplicaAssignment,
         DirMoveError::NoSpace(_) | DirMoveError::Disk(_) | DirMoveError::Stopped(_) => {

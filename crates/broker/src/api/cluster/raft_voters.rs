@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
-use chronik_core::audit::Kind;
+use chronik_core::audit::{self, Change};
 use chronik_core::controller::quorum_relay::QuorumResponse;
+use chronik_protocol::codec::{Decode, Reader};
 use chronik_protocol::messages::{
     AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse,
 };
@@ -27,7 +28,24 @@ pub(crate) async fn add(
     ctx: &RequestContext,
     request: AddRaftVoterRequest<'_>,
 ) -> QuorumResponse<AddRaftVoterResponse<'static>> {
-    ctx.audit(Kind::Change, &format!("add voter {}", request.voter_id));
+    let change = Change::new("add voter", [request.voter_id]).about("node", request.voter_id);
+    let response = add_at_leader(ctx, request).await;
+
+    let code = match &response {
+        QuorumResponse::Local(response) => response.error_code,
+        QuorumResponse::Relayed(body) => {
+            AddRaftVoterResponse::decode(&mut Reader::new(body), ctx.version)
+                .map_or(ErrorCode::UnknownServerError.code(), |response| response.error_code)
+        }
+    };
+    ctx.record_change(&change, audit::Outcome::of([code]));
+    response
+}
+
+async fn add_at_leader(
+    ctx: &RequestContext,
+    request: AddRaftVoterRequest<'_>,
+) -> QuorumResponse<AddRaftVoterResponse<'static>> {
     let broker = &ctx.broker;
     if broker.leads_quorum() {
         return QuorumResponse::Local(add_as_leader(broker, request).await);
@@ -52,7 +70,24 @@ pub(crate) async fn remove(
     ctx: &RequestContext,
     request: RemoveRaftVoterRequest<'_>,
 ) -> QuorumResponse<RemoveRaftVoterResponse<'static>> {
-    ctx.audit(Kind::Change, &format!("remove voter {}", request.voter_id));
+    let change = Change::new("remove voter", [request.voter_id]).about("node", request.voter_id);
+    let response = remove_at_leader(ctx, request).await;
+
+    let code = match &response {
+        QuorumResponse::Local(response) => response.error_code,
+        QuorumResponse::Relayed(body) => {
+            RemoveRaftVoterResponse::decode(&mut Reader::new(body), ctx.version)
+                .map_or(ErrorCode::UnknownServerError.code(), |response| response.error_code)
+        }
+    };
+    ctx.record_change(&change, audit::Outcome::of([code]));
+    response
+}
+
+async fn remove_at_leader(
+    ctx: &RequestContext,
+    request: RemoveRaftVoterRequest<'_>,
+) -> QuorumResponse<RemoveRaftVoterResponse<'static>> {
     let broker = &ctx.broker;
     if broker.leads_quorum() {
         return QuorumResponse::Local(remove_as_leader(broker, request).await);

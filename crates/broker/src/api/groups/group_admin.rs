@@ -7,6 +7,7 @@ use std::sync::Arc;
 use chronik_coordinator::group::GroupShard;
 use chronik_coordinator::{ClientInfo, Request};
 use chronik_coordinator_runtime::share_groups;
+use chronik_core::audit::{Change, Outcome};
 use chronik_protocol::messages::{
     DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest, DescribeGroupsResponse,
     ListGroupsRequest, ListGroupsResponse, ListedGroup, OffsetDeleteRequest, OffsetDeleteResponse,
@@ -91,6 +92,9 @@ pub(crate) async fn delete(
                 }
                 Err(code) => Request::<GroupShard>::error_response(&one, code, ctx.version),
             };
+
+        let change = Change::new("delete group", [&group]).about("group", &group).deleting_data();
+        ctx.record_change(&change, Outcome::of(deleted.results.iter().map(|one| one.error_code)));
         response.results.extend(deleted.results);
     }
     response
@@ -128,10 +132,28 @@ pub(crate) async fn delete_offsets(
         .groups
         .request(&broker.coordinators, ctx.into(), &request.group_id, &request)
         .await;
+
+    let topics = request.topics.iter().map(|topic| &topic.name);
+    let change = offsets_change("delete", &request.group_id, topics);
     if response.error_code == ErrorCode::None.code() {
+        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        ctx.record_change(&change, Outcome::of(partitions.map(|one| one.error_code)));
         merge(&mut response.topics, unknown);
+    } else {
+        ctx.record_change(&change, Outcome::of([response.error_code]));
     }
     response
+}
+
+/// A change of the offsets that a group has in these topics.
+pub(super) fn offsets_change<T: ToString>(
+    verb: &str,
+    group: &str,
+    topics: impl Iterator<Item = T>,
+) -> Change {
+    Change::new(&format!("{verb} offsets of group {group} in"), topics)
+        .about("group", group)
+        .deleting_data()
 }
 
 fn merge(

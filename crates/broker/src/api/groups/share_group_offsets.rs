@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use chronik_coordinator_runtime::share_groups;
+use chronik_core::audit::Outcome;
 use chronik_metadata::MetadataImage;
 use chronik_monitoring::lag;
 use chronik_protocol::messages::*;
 use chronik_types::{ErrorCode, Offset, TopicId, TopicPartition};
 
+use super::group_admin::offsets_change;
 use super::share_group::enabled_image;
 use crate::request::context::RequestContext;
 
@@ -166,6 +168,15 @@ pub(crate) async fn alter(
     request: AlterShareGroupOffsetsRequest<'_>,
 ) -> AlterShareGroupOffsetsResponse<'static> {
     let altered = alter_topics(ctx, &request).await;
+    let outcome = match &altered {
+        Ok(topics) => {
+            Outcome::of(topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
+        }
+        Err(error) => Outcome::of([error.code()]),
+    };
+    let topics = request.topics.iter().map(|topic| &topic.topic_name);
+    ctx.record_change(&offsets_change("move", &request.group_id, topics), outcome);
+
     let (error_code, error_message) =
         error_fields(altered.as_ref().map(drop).map_err(|code| *code));
     let responses = altered.unwrap_or_default();
@@ -217,6 +228,13 @@ pub(crate) async fn delete(
     request: DeleteShareGroupOffsetsRequest<'_>,
 ) -> DeleteShareGroupOffsetsResponse<'static> {
     let deleted = delete_topics(ctx, &request).await;
+    let outcome = match &deleted {
+        Ok(topics) => Outcome::of(topics.iter().map(|topic| topic.error_code)),
+        Err(error) => Outcome::of([error.code()]),
+    };
+    let topics = request.topics.iter().map(|topic| &topic.topic_name);
+    ctx.record_change(&offsets_change("delete", &request.group_id, topics), outcome);
+
     let (error_code, error_message) =
         error_fields(deleted.as_ref().map(drop).map_err(|code| *code));
     let responses = deleted.unwrap_or_default();

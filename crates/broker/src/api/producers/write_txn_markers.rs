@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use chronik_coordinator_runtime::transaction::markers;
 use chronik_coordinator_runtime::transaction::messages::TransactionMarker;
+use chronik_core::audit::{Change, Outcome};
 use chronik_protocol::messages::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult,
     WritableTxnMarkerTopicResult, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
@@ -35,11 +36,26 @@ pub(crate) async fn handle<'r>(
         }
         let mut topics = Vec::with_capacity(partitions.len());
         for (name, indexes) in partitions {
-            topics.push(write(ctx, &marker, name, indexes, deadline).await);
+            let written = write(ctx, &marker, name, indexes, deadline).await;
+            record_marker(ctx, &marker, &written);
+            topics.push(written);
         }
         results.push(WritableTxnMarkerResult { producer_id: marker.producer_id, topics });
     }
     WriteTxnMarkersResponse { markers: results }
+}
+
+/// Adds a marker to the audit log and the event log. An abort hides the records of its transaction for good.
+fn record_marker(
+    ctx: &RequestContext,
+    marker: &WritableTxnMarker<'_>,
+    written: &WritableTxnMarkerTopicResult<'_>,
+) {
+    let WritableTxnMarkerTopicResult { name, partitions } = written;
+    let end = if marker.transaction_result { "commit" } else { "abort" };
+    let verb = format!("{end} transaction of producer {} in", marker.producer_id);
+    let change = Change::new(&verb, [name]).about("topic", name);
+    ctx.record_change(&change, Outcome::of(partitions.iter().map(|one| one.error_code)));
 }
 
 /// Writes a marker to partitions of one topic.

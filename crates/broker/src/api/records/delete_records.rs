@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use chronik_core::audit::{Change, Outcome};
 use chronik_core::partition::Partition;
 use chronik_protocol::messages::{
     DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
@@ -14,6 +15,14 @@ use futures_util::future::join_all;
 
 use crate::Broker;
 use crate::request::context::RequestContext;
+
+/// The endings of the repartition topics of Kafka Streams, including those of joins by foreign keys. Each instance of
+/// an application deletes their processed records twice a minute.
+const REPARTITION_ENDINGS: [&str; 3] =
+    ["-repartition", "-subscription-registration-topic", "-subscription-response-topic"];
+
+/// A partition whose leader has accepted the deletion, and the offset from which its records remain.
+type Trim = Result<(Arc<Partition>, Offset), ErrorCode>;
 
 /// Handles DeleteRecords.
 pub(crate) async fn handle<'r>(
@@ -43,6 +52,12 @@ pub(crate) async fn handle<'r>(
         .map(|(partition, start)| broker.features.tier.delete_records(partition, *start))
         .collect();
     broker.until(deadline, async { drop(join_all(commits).await) }).await;
+
+    // The records are gone now, however long the followers take.
+    for (name, partitions) in &deleted {
+        record_trims(ctx, name, partitions);
+    }
+
     let mut topics = Vec::with_capacity(deleted.len());
     for (name, deleted) in deleted {
         let mut partitions = Vec::with_capacity(deleted.len());
@@ -69,14 +84,37 @@ pub(crate) async fn handle<'r>(
     DeleteRecordsResponse { topics, ..Default::default() }
 }
 
+/// Adds the accepted trims of a topic to the audit log and the event log.
+fn record_trims(ctx: &RequestContext, topic: &str, partitions: &[(i32, Trim)]) {
+    const VERB: &str = "delete records of";
+    let mut trims = Vec::new();
+    let mut is_confirmed = true;
+    for (index, trim) in partitions {
+        let Ok((partition, start)) = trim else { continue };
+        trims.push(format!("{topic}-{index} before offset {}", start.0));
+        is_confirmed &= !partition.has_ended() && partition.log_start() >= *start;
+    }
+
+    let outcome = match trims.len() {
+        0 => Outcome::Unchanged,
+        _ if !is_confirmed => Outcome::Unknown,
+        accepted if accepted < partitions.len() => Outcome::Partial,
+        _ => Outcome::Done,
+    };
+    let change = if REPARTITION_ENDINGS.iter().any(|ending| topic.ends_with(ending)) {
+        // Without their offsets, the trims are equal, and are counted.
+        Change::new(VERB, [topic]).routine()
+    } else if trims.is_empty() {
+        Change::new(VERB, [topic])
+    } else {
+        Change::new(VERB, trims).deleting_data()
+    };
+    ctx.record_change(&change.about("topic", topic), outcome);
+}
+
 /// Deletes the records before offset `before` (-1: the high watermark) on a leader without a tier.
 /// Returns the offset from which the records remain.
-fn delete(
-    broker: &Arc<Broker>,
-    topic: &str,
-    index: i32,
-    before: i64,
-) -> Result<(Arc<Partition>, Offset), ErrorCode> {
+fn delete(broker: &Arc<Broker>, topic: &str, index: i32, before: i64) -> Trim {
     let partition = broker.partitions.by_name(topic, index).map_err(|error| error.code)?;
     let settings = partition.settings();
     if settings.internal {

@@ -1,4 +1,4 @@
-// Access control entries: which user may do what.
+// Access control entries: which user, group or role may do what.
 
 import { useOnce } from "../../lib/data.js";
 import { el, use } from "../../lib/element.js";
@@ -83,7 +83,7 @@ function entries(rows, saved) {
     rows,
     id: (row) => Object.values(row).join(" "),
     columns: [
-      { title: "USER", cell: (entry) => principal(entry, saved) },
+      { title: "PRINCIPAL", cell: (entry) => principal(entry, saved) },
       { title: "RIGHT", width: "30%", cell: right },
       { title: "RESOURCE", cell: (entry) => use(Name, { name: entry.resource }) },
       { title: "FROM ADDRESS", width: 176, from: 720, cell: ({ host }) => (host === "*" ? el("span", { class: "quiet" }, "any") : host) },
@@ -93,7 +93,8 @@ function entries(rows, saved) {
 
 /** @param {AclEntry} entry @param {() => void} saved */
 function principal(entry, saved) {
-  const name = use(Name, { name: entry.principal.replace(/^User:/, "") });
+  // A user named Group:devs keeps its type, because it would look like the group.
+  const name = use(Name, { name: entry.principal.replace(/^User:(?!.*:)/, "") });
   if (!writable.value) return name;
   const open = () => openDialog(RevokeRight, { entry, saved });
   return el("button", { class: "link row-link", "aria-label": `Revoke a right of ${entry.principal}`, onClick: open }, name);

@@ -1,10 +1,13 @@
-//! Access control entries and quotas that follow the source. A mirror changes only those with its mark.
+//! Access control entries, roles and quotas that follow the source. A mirror changes only those with its mark.
 
 use chronik_metadata::record::{Change, ClientQuota, Marked};
-use chronik_security::acl::Acl;
+use chronik_security::acl::{Acl, RoleEntry};
 
 use super::{CopiedQuota, Refusals};
-use crate::handlers::{CreateAcls, QuotaChanges, alter_client_quotas};
+use crate::error::ApiError;
+use crate::handlers::{
+    CreateAcls, QuotaChanges, alter_client_quotas, alter_role, check_roles_level,
+};
 use crate::metadata_update::MetadataUpdate;
 use crate::mirrors::mark;
 
@@ -32,6 +35,39 @@ pub(super) fn copy_acls(
         update.push_all([change, mark(mirror, Marked::Acl(acl.into()), *exists_in_source)]);
     }
     refusals
+}
+
+pub(super) fn copy_roles(
+    update: &mut MetadataUpdate,
+    mirror: &str,
+    entries: &[(RoleEntry, bool)],
+) -> Result<Refusals, ApiError> {
+    check_roles_level(update.image(), "A role")?;
+
+    let mut refusals = Refusals::new();
+    for (entry, exists_in_source) in entries {
+        let image = update.image();
+        let roles = image.acls().roles();
+        let is_marked = image.mirror(mirror).is_some_and(|mirror| mirror.roles.contains(entry));
+        let change = match exists_in_source {
+            true if !roles.contains(entry) => {
+                if let Err(error) = alter_role::check_names(entry) {
+                    refusals.push(("a role or a member".to_owned(), error));
+                    continue;
+                }
+                Some(Change::CreateRoleEntry(entry.into()))
+            }
+            false if is_marked => {
+                // The copied members were removed before. A role with others becomes local.
+                let stays = entry.member.is_none() && !roles.members(&entry.role).is_empty();
+                (!stays).then(|| Change::DeleteRoleEntry(entry.into()))
+            }
+            _ => continue,
+        };
+        update.push_all(change);
+        update.push(mark(mirror, Marked::Role(entry.into()), *exists_in_source));
+    }
+    Ok(refusals)
 }
 
 pub(super) fn copy_quotas(

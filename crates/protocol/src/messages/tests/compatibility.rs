@@ -111,6 +111,8 @@ macro_rules! if_theirs {
     (DescribeTier $checks:block) => {};
     (AlterTable $checks:block) => {};
     (DescribeTables $checks:block) => {};
+    (AlterRole $checks:block) => {};
+    (DescribeRoles $checks:block) => {};
     (StreamsGroupHeartbeat $checks:block) => {};
     (StreamsGroupDescribe $checks:block) => {};
     (StreamsGroupTopologyDescriptionUpdate $checks:block) => {};

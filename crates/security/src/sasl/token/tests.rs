@@ -50,6 +50,7 @@ fn rules() -> TokenRules {
         issuer: Some("https://id.example".to_owned()),
         audiences: Some(BTreeSet::from(["kafka".to_owned(), "events".to_owned()])),
         subject_claim: "sub".to_owned(),
+        groups_claim: None,
         clock_skew: Duration::from_secs(30),
     }
 }
@@ -83,7 +84,20 @@ fn verify(
     rules: &TokenRules,
     token: &str,
 ) -> Result<(String, Duration), InvalidToken> {
-    TokenVerifier { keys, rules, now: Timestamp(NOW * 1_000) }.verify(token)
+    let verified = TokenVerifier { keys, rules, now: Timestamp(NOW * 1_000) }.verify(token)?;
+    Ok((verified.user, verified.lifetime))
+}
+
+#[test]
+fn a_token_has_groups_only_if_the_claim_is_configured() {
+    let provider = Provider::new(Algorithm::ES256, "1");
+    let keys = keys(&[&provider]);
+    let token = provider.sign("1", &with("groups", json!(["devs"])));
+    for (claim, expected) in [(None, 0), (Some("groups"), 1)] {
+        let rules = TokenRules { groups_claim: claim.map(str::to_owned), ..rules() };
+        let verifier = TokenVerifier { keys: &keys, rules: &rules, now: Timestamp(NOW * 1_000) };
+        assert_eq!(verifier.verify(&token).unwrap().groups.len(), expected);
+    }
 }
 
 #[test]
