@@ -17,7 +17,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 
 {{- /* The setup file. It is empty without a section, because the program refuses such a file. */}}
 {{- define "chronik.setup" -}}
-{{- $sections := pick (.Values.setup | default dict) "topics" "users" "acls" "quotas" "groups" "schemas" }}
+{{- $sections := pick (.Values.setup | default dict) "topics" "users" "roles" "acls" "quotas" "groups" "schemas" }}
 {{- if values $sections | compact }}{{ toJson $sections }}{{ end }}
 {{- end }}
 

@@ -9,6 +9,8 @@ spec:
   ports:
     - { name: kafka, port: 9092, targetPort: kafka }
     - { name: registry, port: 8081, targetPort: registry }
+    # Not named admin, because the ServiceMonitor would scrape each node twice.
+    - { name: console, port: 9644, targetPort: admin }
 ---
 # Gives each pod a name, also while it starts: the nodes need each other to become ready.
 apiVersion: v1
