@@ -1,0 +1,175 @@
+#!/usr/bin/env python3
+"""The cost of rights: produce and fetch as a user with 200 groups, beside a super user.
+
+The node has 100,000 entries and 1,000 roles. The user is in all roles, and 2,000 entries cover the measured topics.
+Requests are small and wait for no sync, so that the check of each request has a large share of the work.
+The two users alternate on one node, and each ratio compares two adjacent runs. Needs OpenSSL.
+"""
+
+import argparse
+import json
+import struct
+import subprocess
+import sys
+import tempfile
+from dataclasses import dataclass
+from pathlib import Path
+
+import rig
+
+sys.path.insert(0, str(rig.ROOT))
+from tests.chaos import wire
+
+ENTRIES = 100_000
+ROLES = 1_000
+GROUPS = [f"group-{number}" for number in range(200)]
+ENTRIES_PER_REQUEST = 1_000
+TIMEOUT_S = 60
+EXIT_NOT_AUTHORIZED = 7
+PROVIDER = rig.ROOT / "examples/two-teams/provider.py"
+
+# Kafka's numbers.
+CREATE_ACLS = 30
+TOPIC = 2
+LITERAL, PREFIXED = 3, 4
+ALL, DESCRIBE = 2, 8
+DENY, ALLOW = 2, 3
+
+LOADS = {
+    "produce": ["produce", "shared.written", "--size", "100", "--in-flight", "10"],
+    # The topic has one record, which the client requests again and again.
+    "fetch": ["consume", "shared.read"],
+}
+
+
+@dataclass
+class Login:
+    name: str
+    flags: list[str]
+
+
+def run(*command: str | Path) -> str:
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True, timeout=TIMEOUT_S).stdout
+
+
+def start(folder: Path, token_address: str) -> rig.Broker:
+    (folder / "keys.json").write_text(run(PROVIDER, folder / "key.pem", "create"))
+
+    node = rig.Broker(folder)
+    node.overrides += [
+        f"listeners=PLAINTEXT://{node.address},SASL_PLAINTEXT://{token_address}",
+        "schema.registry.listener=",
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users=User:ANONYMOUS;User:super user",
+        "sasl.enabled.mechanisms=OAUTHBEARER",
+        f"sasl.oauthbearer.jwks.endpoint.url=file:{folder}/keys.json",
+        "sasl.oauthbearer.expected.audience=kafka",
+        "sasl.oauthbearer.groups.claim.name=groups",
+    ]
+    node.start()
+    return node
+
+
+def log_in(folder: Path, address: str, user: str, groups: list[str]) -> Login:
+    token = run(PROVIDER, folder / "key.pem", "token", user, *groups).strip()
+    properties = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=OAUTHBEARER", f"sasl.password={token}"]
+    return Login(user, ["-b", address, "--registry", "none", *(f"--property={text}" for text in properties)])
+
+
+def create_topics_and_roles(node: rig.Broker, folder: Path) -> None:
+    topics = [{"name": name, "partitions": 1, "config": {"write.caching": "all"}} for name in ["shared.written", "shared.read"]]
+    roles = [{"name": f"role-{number}", "members": [f"Group:{GROUPS[number % len(GROUPS)]}"]} for number in range(ROLES)]
+    setup = folder / "setup.json"
+    setup.write_text(json.dumps({"topics": topics, "roles": roles}))
+
+    run(rig.SERVER, "-b", node.address, "--quiet", "apply", setup)
+    run(rig.SERVER, "-b", node.address, "--registry", "none", "--quiet", "produce", "shared.read", "v" * 100)
+
+
+def entry(permission: int, principal: str, operation: int, pattern: int, topic: str) -> bytes:
+    resource = bytes([TOPIC]) + wire.string(topic) + bytes([pattern])
+    return resource + wire.string(principal) + wire.string("*") + bytes([operation, permission])
+
+
+def create_entries(node: rig.Broker) -> None:
+    """Only the last role may read and write the measured topics. The denials are for groups of other users."""
+    entries = []
+    for number in range(ROLES):
+        operation = ALL if number == ROLES - 1 else DESCRIBE
+        entries.append(entry(ALLOW, f"Role:role-{number}", operation, PREFIXED, "shared."))
+        entries.append(entry(DENY, f"Group:other-{number}", ALL, PREFIXED, "shared."))
+    for number in range(ENTRIES - len(entries)):
+        pattern = PREFIXED if number % 2 else LITERAL
+        entries.append(entry(ALLOW, f"Role:role-{number % ROLES}", ALL, pattern, f"shared.topic-{number}"))
+
+    with wire.Connection(node.port, TIMEOUT_S) as connection:
+        for first in range(0, ENTRIES, ENTRIES_PER_REQUEST):
+            check_results(connection.ask(CREATE_ACLS, 1, wire.array(entries[first : first + ENTRIES_PER_REQUEST])))
+
+
+def check_results(response: bytes) -> None:
+    # The results follow the throttle time and their count.
+    at = 8
+    while at < len(response):
+        code, message_bytes = struct.unpack_from(">hh", response, at)
+        if code != wire.NO_ERROR:
+            sys.exit(f"cannot create an entry: error code {code}")
+        at += 4 + max(message_bytes, 0)
+
+
+def check_denial(login: Login) -> None:
+    """A node that checks nothing would have the best result."""
+    command = [str(rig.SERVER), *login.flags, "produce", "shared.written", "x"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=TIMEOUT_S)
+    if done.returncode != EXIT_NOT_AUTHORIZED:
+        sys.exit(f"expected a denial, but the exit code is {done.returncode}: {done.stderr}")
+
+
+def measure(login: Login, load: str) -> float:
+    options = ["--clients", "4", "--warm-up", "200ms", "--for", "1s", "--quiet", "-f", "json"]
+    result = json.loads(run(rig.SERVER, *login.flags, "bench", *LOADS[load], *options))
+    if result["failed"] or not result["records"]:
+        sys.exit(f"{load} as {login.name} has failed: {result}")
+    return float(result["records_per_second"])
+
+
+def compare(super_user: Login, member: Login, rounds: int) -> rig.Table:
+    table = rig.Table()
+    for load in LOADS:
+        for number in range(rounds):
+            # Each user is first in half of the rounds, so that a drift of the machine favors neither.
+            order = [super_user, member] if number % 2 else [member, super_user]
+            rates = {login.name: measure(login, load) for login in order}
+
+            for name, rate in rates.items():
+                table.add(f"{load}, {name}", "records/s", rate)
+            table.add(f"{load}, member relative to super user", "%", 100 * rates[member.name] / rates[super_user.name])
+    return table
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rounds", type=int, default=20, help="each has four runs of 1.2 s (default: 20)")
+    options = parser.parse_args()
+    if options.rounds < 1:
+        parser.error("--rounds must be at least 1")
+    rig.build(with_bench=False)
+
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
+        folder = Path(name)
+        address = f"127.0.0.1:{rig.free_port()}"
+        try:
+            node = start(folder, address)
+            create_topics_and_roles(node, folder)
+            create_entries(node)
+            check_denial(log_in(folder, address, "member", [*GROUPS, "other-0"]))
+
+            super_user = log_in(folder, address, "super user", [])
+            member = log_in(folder, address, "member", GROUPS)
+            compare(super_user, member, options.rounds).print()
+        finally:
+            rig.end_all()
+
+
+if __name__ == "__main__":
+    main()
