@@ -195,6 +195,7 @@ const SOAK: Lane = &[
     ),
     suite("helm", "tests/packages/run helm", &["helm"]),
     suite("kubernetes", "tests/packages/run kubernetes", &["programs", "clients", "kubernetes"]),
+    suite("keycloak", "tests/keycloak/run", &["programs", "clients", "console", "keycloak"]),
     Stage::new("macos", 30, "tests/macos"),
     Stage::new("tls", 60, "tests/tls/run"),
     Stage::new(
