@@ -21,6 +21,8 @@ use crate::{Clock as _, RealClock, env_var};
 /// Time limit of a request with its redirects. A client waits for it during its login.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const REDIRECTS_MAX: usize = 10;
+/// The default of ureq.
+const OUTPUT_BUFFER_BYTES: usize = 128 << 10;
 const BODY_BYTES_MAX: u64 = 1 << 20;
 /// Limit of the response text in an error.
 const REASON_CHARS_MAX: usize = 300;
@@ -240,10 +242,14 @@ impl Client {
             headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
         let request = request.body(body).map_err(|error| error.to_string())?;
         let (variable, proxy) = proxy::select(request.uri(), &self.variables)?.unzip();
+
+        // ureq needs room for a whole header, and a token with many groups exceeds its default.
+        let longest_header = headers.iter().map(|(_, value)| value.len()).max().unwrap_or(0);
         let config = Agent::config_builder()
             .proxy(proxy)
             .max_redirects(0)
             .timeout_global(Some(timeout))
+            .output_buffer_size(OUTPUT_BUFFER_BYTES + longest_header)
             .tls_config(self.tls.clone())
             .http_status_as_error(false);
         let response = config.build().new_agent().run(request);

@@ -151,3 +151,11 @@ fn separators_in_fields_are_encoded() {
     let encoded = encode_form(&[("a", "b&c=d+e f/é"), ("g", "")]);
     assert_eq!(encoded, "a=b%26c%3Dd%2Be%20f%2F%C3%A9&g=");
 }
+
+#[test]
+fn a_header_can_have_a_token_with_a_thousand_long_groups() {
+    let server = Mock::start();
+    let token = format!("session={}", "x".repeat(400_000));
+    client("no_proxy", "*").post(&server.url, &[("Authorization", &token)], "").unwrap();
+    assert!(server.received().iter().any(|line| line.ends_with(&token)));
+}
