@@ -71,10 +71,12 @@ pub enum OidcError {
 }
 
 impl OidcError {
-    /// Whether a code or a refresh token was used before, has expired, or was revoked.
+    /// Whether a code or a refresh token was used before, has expired or was revoked, or the provider
+    /// needs the person, as for a second factor (OpenID Connect Core, 3.1.2.6).
     #[must_use]
-    pub fn is_invalid_grant(&self) -> bool {
-        matches!(self, Self::Refused { code, .. } if code == "invalid_grant")
+    pub fn needs_new_login(&self) -> bool {
+        let codes = ["invalid_grant", "interaction_required", "login_required", "consent_required"];
+        matches!(self, Self::Refused { code, .. } if codes.contains(&code.as_str()))
     }
 }
 

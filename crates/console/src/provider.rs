@@ -149,7 +149,7 @@ impl Provider {
     pub async fn refresh(&self, token: String) -> Result<Option<Tokens>> {
         let endpoints = self.endpoints().await?;
         match self.request(move |client| client.refresh(&endpoints, &token)).await {
-            Err(error) if error.is_invalid_grant() => Ok(None),
+            Err(error) if error.needs_new_login() => Ok(None),
             issued => self.tokens(issued?).map(Some),
         }
     }
@@ -240,7 +240,7 @@ impl Tokens {
 
 impl From<OidcError> for ApiError {
     fn from(error: OidcError) -> Self {
-        if error.is_invalid_grant() {
+        if error.needs_new_login() {
             let text = format!("this login is already over: {error}");
             return Self::invalid(text).hint("Log in again.");
         }

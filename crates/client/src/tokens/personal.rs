@@ -137,7 +137,7 @@ impl PersonalLogin {
                 self.file.write(&renewed)?;
                 Ok(renewed.access)
             }
-            Err(error) if error.is_invalid_grant() => Err(LoginError::Expired),
+            Err(error) if error.needs_new_login() => Err(LoginError::Expired),
             Err(_) if self.now_ms() < saved.expiry_ms => {
                 // Otherwise each connection of each command would wait for the unavailable provider.
                 let renewal_ms = self.now_ms().midpoint(saved.expiry_ms);
