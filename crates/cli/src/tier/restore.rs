@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use chronik_admin::{
     Error,
+    acls::review,
     mirrors::check::listed,
     tier::{self, RestoreOptions, RestorePlan},
 };
@@ -19,6 +20,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::warn,
     position::Moment,
     progress::ProgressLine,
     units::{duration, plural},
@@ -91,6 +93,13 @@ pub(super) async fn run(context: &Context, client: &Client, args: &RestoreArgs) 
         () = crate::signals::interrupted() => Err(Failure::other("interrupted")),
     };
     result.map_err(|failure| Failure::new(Exit::Partial, failure.message).help(CONTINUES))?;
+
+    // The settings of nodes are in no backup, so this cluster can lack the claim for the restored groups.
+    // The restored entries can forbid this login the review, which is no failure of the restore.
+    for notice in review::read(client).await.unwrap_or_default() {
+        warn(&[notice.text()]);
+    }
+
     context.output.object(&plan, || {
         format!("Restored {}. Start the clients with the address of this cluster.\n", size(&plan))
     })

@@ -40,7 +40,12 @@ fn roles_and_their_rights_are_restored() {
     old.run("acl grant Role:pay read topic:orders");
     wait_for_catalog(&old);
 
-    let new = restore(&store, old, "roles-new");
+    wait_for_backup(&old);
+    let id = cluster_id(&old);
+    drop(old);
+
+    let new = store.start("roles-new", &[]);
+    new.expect(&format!("tier restore {id} --take-over --yes"), 0, "reads no groups from tokens");
     new.expect("role list", 0, "empty");
     new.expect("acl explain ann read topic:orders --group devs", 0, "Role:pay");
 }
