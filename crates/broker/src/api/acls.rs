@@ -12,6 +12,7 @@ use chronik_protocol::messages::{
 };
 use chronik_security::acl::{
     Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType,
+    check_group_or_role,
 };
 use chronik_types::ErrorCode;
 
@@ -94,9 +95,15 @@ pub(crate) async fn create(
         let message =
             "The entry has an unknown or empty element, or one that is valid in filters only.";
         let acl = acl(creation).ok_or_else(|| ApiError::new(ErrorCode::InvalidRequest, message))?;
-        CreateAcls::check(&image, &acl).map(|()| acl)
+        CreateAcls::check(&image, &acl)?;
+
+        // The controller accepts `Group:*` from a restore or a mirror: such an entry matches no client, but
+        // without it, `allow.everyone.if.no.acl.found` could open its resource.
+        check_group_or_role(&acl.principal)
+            .map_err(|error| ApiError::new(ErrorCode::InvalidRequest, error.to_string()))?;
+        Ok(acl)
     };
-    let parsed: Vec<_> = request.creations.into_iter().map(checked).collect();
+    let parsed: Vec<Result<Acl, ApiError>> = request.creations.into_iter().map(checked).collect();
     let acls: Vec<_> = parsed.iter().flatten().cloned().collect();
     let deadline = ctx.received.after(TIMEOUT);
     let response = ctx.send_change(Request::CreateAcls(CreateAcls { acls }), deadline);

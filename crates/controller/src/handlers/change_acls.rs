@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{AccessControlEntry, Change};
-use chronik_security::acl::{
-    Acl, AclFilter, CLUSTER, Host, ResourceType, check_group_or_role, is_group_or_role,
-};
+use chronik_security::acl::{Acl, AclFilter, CLUSTER, Host, ResourceType, is_group_or_role};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
@@ -65,9 +63,6 @@ impl CreateAcls {
         let has_type = acl.principal.split_once(':');
         if !has_type.is_some_and(|(kind, name)| !kind.is_empty() && !name.is_empty()) {
             return reject("The principal must have the form type:name, such as User:alice");
-        }
-        if let Err(error) = check_group_or_role(&acl.principal) {
-            return reject(&error.to_string());
         }
         if is_group_or_role(&acl.principal) {
             check_roles_level(image, "An entry for a group or a role")?;

@@ -22,7 +22,7 @@ use chronik_core::feature::FeatureError;
 use chronik_metadata::record::{RestoreState, TakenOver, TierRestore};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_mirror::{SourceSetting, settings_to_copy};
-use chronik_security::acl::{Acl, Permission, Roles, check_group_or_role};
+use chronik_security::acl::{Permission, Roles};
 use chronik_tier::catalog::{Catalog, to_restore};
 use chronik_tier::{Cause, CauseKind};
 use chronik_types::internal_topics::{
@@ -306,21 +306,12 @@ fn role_requests(roles: &Roles) -> Vec<Request> {
     requests
 }
 
-/// Earlier releases have stored principals such as `Group:*`, which match no client and are now refused.
-fn is_restorable(acl: &Acl) -> bool {
-    let checked = check_group_or_role(&acl.principal);
-    if let Err(error) = &checked {
-        tracing::warn!(%error, resource = %acl.resource, "the restore omits an ACL");
-    }
-    checked.is_ok()
-}
-
 /// The requests for the roles, ACLs, quotas and users of `image`. The users of the `own` image keep their
 /// passwords, so that the operator keeps the login.
 fn rights(tier: &Tier, image: &MetadataImage, own: &MetadataImage) -> Vec<Request> {
     // Roles and denials come first, so that no grant applies without the denials that limit it.
     let roles = role_requests(image.acls().roles());
-    let mut acls: Vec<_> = image.acls().iter().filter(is_restorable).collect();
+    let mut acls: Vec<_> = image.acls().iter().collect();
     acls.sort_by_key(|acl| acl.permission == Permission::Allow);
     let acls = acls
         .chunks(RIGHTS_PER_REQUEST)
