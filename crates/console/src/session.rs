@@ -254,6 +254,7 @@ impl Sessions {
         let password = Secret::new(login.password);
         let claim = self.options.subject_claim.as_deref().unwrap_or_default();
         let mut options = self.options.clone();
+        let mut refusal = "the user or the password is wrong".to_owned();
         for &mechanism in mechanisms {
             let user = match mechanism {
                 // The cluster ignores the name beside a token, so it must not decide about rights.
@@ -263,18 +264,19 @@ impl Sessions {
                 _ => login.user.clone(),
             };
 
+            // The causes for which a token is refused would mislead a user who has mistyped a password.
+            let is_token =
+                login.user.is_empty() || (mechanism == Mechanism::OAuthBearer && !user.is_empty());
             let credentials = ClientCredentials { mechanism, user, password: password.clone() };
             options.client.connection.security.login = Some(credentials.clone());
             match options.connect(&self.env).await {
                 Ok(_) => return Ok(credentials),
-                Err(Error::Login(cause)) if login.user.is_empty() => {
-                    return Err(ApiError::new(StatusCode::UNAUTHORIZED, cause.to_string()));
-                }
+                Err(Error::Login(cause)) if is_token => refusal = cause.to_string(),
                 Err(Error::Login(_)) => {}
                 Err(error) => return Err(error.into()),
             }
         }
-        Err(ApiError::new(StatusCode::UNAUTHORIZED, "the user or the password is wrong"))
+        Err(ApiError::new(StatusCode::UNAUTHORIZED, refusal))
     }
 
     async fn describe(&self, view: Result<Option<Arc<View>>>) -> Session {
