@@ -4,6 +4,8 @@ mod change;
 
 pub use change::{Change, Preview};
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use chronik_client::{Client, Connection, Rejection, Topics};
 use chronik_protocol::messages::DescribeRolesRequest;
 use chronik_security::acl::{Acl, ROLE_TYPE, ROLES_LEVEL, Roles, check_member, check_role_name};
@@ -14,6 +16,9 @@ use utoipa::ToSchema;
 use crate::{Error, Result, acls::parse_principal, versions};
 
 const ABOUT: &str = "roles";
+
+/// The names of the claims from which the listeners of a broker read groups.
+pub(crate) type Claims = BTreeSet<String>;
 
 /// A role with its members, as in a setup file.
 #[derive(Clone, Debug, Serialize, ToSchema)]
@@ -151,6 +156,11 @@ pub fn role_of(acl: &Acl) -> Option<&str> {
 /// # Errors
 /// See [`chronik_client::Error`].
 pub async fn read(client: &Client) -> Result<Memberships> {
+    describe(client, None).await
+}
+
+/// Requests all roles, or only what the named mirror has copied.
+pub(crate) async fn describe(client: &Client, copied_by: Option<&str>) -> Result<Memberships> {
     let broker = client.any().await?;
     let support = Support::of(&broker).await?;
     let mut roles = Roles::default();
@@ -158,7 +168,8 @@ pub async fn read(client: &Client) -> Result<Memberships> {
         return Ok(Memberships { support, has_groups_claim: false, roles });
     }
 
-    let reply = broker.call(&DescribeRolesRequest { only_own: false }).await?;
+    let request = DescribeRolesRequest { only_own: false, copied_by: copied_by.map(Into::into) };
+    let reply = broker.call(&request).await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, response.error_message.as_deref())
         .map_err(|rejection| rejection.about(ABOUT))?;
@@ -166,26 +177,24 @@ pub async fn read(client: &Client) -> Result<Memberships> {
     for role in &response.roles {
         roles.add(&role.name, &role.members);
     }
-    Ok(Memberships { support, has_groups_claim: response.has_groups_claim, roles })
+    Ok(Memberships { support, has_groups_claim: !response.groups_claims.is_empty(), roles })
 }
 
-/// The brokers that read no groups from tokens, if others do. Brokers that do not respond are left out.
-pub(crate) async fn brokers_that_lack_groups(client: &Client) -> Result<Vec<i32>> {
-    let mut lacking = Vec::new();
-    let mut has_reader = false;
+/// The claims from which each broker reads groups. Brokers that do not respond are left out.
+pub(crate) async fn claims_by_broker(client: &Client) -> Result<BTreeMap<i32, Claims>> {
+    let mut by_broker = BTreeMap::new();
     for broker in client.metadata(Topics::None).await?.brokers {
-        match reads_groups(client, broker.id).await {
-            Ok(true) => has_reader = true,
-            Ok(false) => lacking.push(broker.id),
-            Err(_) => {}
+        if let Ok(claims) = claims_of(client, broker.id).await {
+            by_broker.insert(broker.id, claims);
         }
     }
-    Ok(if has_reader { lacking } else { Vec::new() })
+    Ok(by_broker)
 }
 
-async fn reads_groups(client: &Client, id: i32) -> Result<bool> {
-    let reply = client.broker(id).await?.call(&DescribeRolesRequest { only_own: true }).await?;
-    Ok(reply.decode()?.has_groups_claim)
+async fn claims_of(client: &Client, id: i32) -> Result<Claims> {
+    let request = DescribeRolesRequest { only_own: true, copied_by: None };
+    let reply = client.broker(id).await?.call(&request).await?;
+    Ok(reply.decode()?.groups_claims.iter().map(ToString::to_string).collect())
 }
 
 /// Requests the groups and roles of this client, which needs no right. `None` for a cluster without support.
@@ -198,7 +207,7 @@ pub async fn own(client: &Client) -> Result<Option<Identity>> {
         return Ok(None);
     }
 
-    let reply = broker.call(&DescribeRolesRequest { only_own: true }).await?;
+    let reply = broker.call(&DescribeRolesRequest { only_own: true, copied_by: None }).await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, response.error_message.as_deref())
         .map_err(|rejection| rejection.about(ABOUT))?;

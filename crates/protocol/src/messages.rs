@@ -239,7 +239,7 @@ macro_rules! each_api {
             AlterTable: AlterTableRequest<'a>, AlterTableResponse<'a>;
             DescribeTables: DescribeTablesRequest<'a>, DescribeTablesResponse<'a>;
             AlterRole: AlterRoleRequest<'a>, AlterRoleResponse<'a>;
-            DescribeRoles: DescribeRolesRequest, DescribeRolesResponse<'a>;
+            DescribeRoles: DescribeRolesRequest<'a>, DescribeRolesResponse<'a>;
         }
     };
 }

@@ -99,11 +99,13 @@ fn roles_follow_the_source_and_local_members_stay() {
     source.run("topic create orders");
     source.run("role create pay && chronik role add pay Group:devs --yes");
     source.run("acl grant Role:pay read topic:orders");
+    local.run("role create pay");
     local.run("mirror create old --from source");
     let of_group = "acl explain ann read topic:orders --group devs";
     local.wait_for(of_group, "allow Role:pay");
 
     local.run("role add pay User:bob --yes");
+    local.run("mirror verify old");
     local.run("mirror pause old");
     source.run("role remove pay Group:devs --yes");
     local.wait_for("mirror verify old", "rights that the source has deleted");

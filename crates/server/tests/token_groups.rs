@@ -126,7 +126,10 @@ fn groups_change_with_the_next_token_and_a_refusal_names_its_cause() {
     {
         let token = company.token(&groups);
         assert_eq!(log_in(&stream, &token), None);
-        assert_eq!(call(&stream, 0, &DescribeRolesRequest { only_own: false }).error_code, code);
+        assert_eq!(
+            call(&stream, 0, &DescribeRolesRequest { only_own: false, copied_by: None }).error_code,
+            code
+        );
         assert_eq!(company.with_token("GET /metrics", &token).status, status, "{groups}");
     }
 
@@ -138,6 +141,10 @@ fn groups_change_with_the_next_token_and_a_refusal_names_its_cause() {
         let text = String::from_utf8_lossy(&response.body);
         assert!(response.status == 401 && text.contains(cause), "{line}: {text}");
     }
+
+    let login = json!({"user": "ann", "password": malformed});
+    let refusal = company.browser.send("POST", "/login", &login).json().to_string();
+    assert!(refusal.contains(cause), "{refusal}");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Review of stored entries for groups and roles: those without an effect, and those that an upgrade gives one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_client::Client;
 use chronik_security::acl::{
@@ -9,11 +9,11 @@ use chronik_security::acl::{
 };
 use chronik_types::ErrorCode;
 
-use super::Entry;
+use super::{Entry, warnings::slip_in_principal};
 use crate::{
     Result,
     command_line::command,
-    roles::{self, Memberships, Support, role_of},
+    roles::{self, Claims, Memberships, Support, role_of},
 };
 
 pub(super) const GROUPS_CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
@@ -49,16 +49,34 @@ pub async fn read(client: &Client) -> Result<Vec<Notice>> {
     let mut notices = review(&acls, &memberships);
 
     if memberships.support == Support::Enabled {
-        for id in roles::brokers_that_lack_groups(client).await? {
-            notices.push(Notice {
-                finding: format!(
-                    "broker {id} reads no groups from tokens, so it misses their denials"
-                ),
-                help: format!("Set {GROUPS_CLAIM} there as on the other brokers."),
-            });
-        }
+        notices.extend(differing_claims(&roles::claims_by_broker(client).await?));
     }
     Ok(notices)
+}
+
+/// The notice if the groups of a token depend on the broker. Only the operator knows which claim is right.
+fn differing_claims(by_broker: &BTreeMap<i32, Claims>) -> Option<Notice> {
+    let mut brokers_by_claims: BTreeMap<&Claims, Vec<String>> = BTreeMap::new();
+    for (id, claims) in by_broker {
+        brokers_by_claims.entry(claims).or_default().push(id.to_string());
+    }
+    if brokers_by_claims.len() < 2 {
+        return None;
+    }
+
+    let mut variants = Vec::new();
+    for (claims, ids) in brokers_by_claims {
+        let quoted: Vec<String> = claims.iter().map(|claim| format!("`{claim}`")).collect();
+        let names = if quoted.is_empty() { "none".to_owned() } else { quoted.join(" and ") };
+        variants.push(format!("{names} on broker {}", ids.join(", ")));
+    }
+    Some(Notice {
+        finding: format!(
+            "the brokers read groups from different claims, so some can miss denials: {}",
+            variants.join("; ")
+        ),
+        help: format!("Give {GROUPS_CLAIM} the same value on all brokers."),
+    })
 }
 
 fn review(acls: &[Acl], memberships: &Memberships) -> Vec<Notice> {
@@ -92,10 +110,14 @@ fn of_entry(acl: &Acl, support: Support) -> Option<Notice> {
         });
     }
 
-    if support == Support::Foreign || acl.principal.starts_with(USER_TYPE) {
+    if support == Support::Foreign {
         return None;
     }
+
+    // A slip in a grant shows when its user is refused. A slip in a denial shows nowhere else.
+    let slip = slip_in_principal(&acl.principal).filter(|_| acl.permission == Permission::Deny);
     let finding = match check_group_or_role(&acl.principal) {
+        _ if acl.principal.starts_with(USER_TYPE) => format!("`{}` {}", text(), slip?),
         _ if !is_group_or_role(&acl.principal) => {
             format!("`{}` matches no client (the types are User, Group and Role)", text())
         }
@@ -106,7 +128,7 @@ fn of_entry(acl: &Acl, support: Support) -> Option<Notice> {
                 text()
             )
         }
-        Ok(()) => return None,
+        Ok(()) => format!("`{}` {}", text(), slip?),
     };
     Some(Notice { finding, help: format!("`{}` removes it.", revoke_command(acl)) })
 }
@@ -207,11 +229,25 @@ mod tests {
             ("Group:*", Support::AfterUpgrade, "matches no client"),
             ("Role:a b", Support::Enabled, "matches no client"),
             ("group:devs", Support::Enabled, "matches no client"),
+            ("User:group:devs", Support::Enabled, "write `Group:devs`"),
+            ("Group:dev-*", Support::Enabled, "no patterns"),
             ("Role:x", Support::Enabled, "`chronik role create x`"),
         ] {
             let found = notices(principal, support);
             assert!(found.len() == 1 && found[0].contains(expected), "{principal}: {found:?}");
         }
+    }
+
+    #[test]
+    fn a_missing_or_misspelled_claim_is_named_with_its_broker() {
+        let claim = |name: &str| Claims::from([name.to_owned()]);
+        let mut by_broker = BTreeMap::from([(1, claim("groups")), (2, claim("groups"))]);
+        assert!(differing_claims(&by_broker).is_none());
+
+        by_broker.extend([(3, claim("group")), (4, Claims::new())]);
+        let finding = differing_claims(&by_broker).unwrap().finding;
+        let variants = "none on broker 4; `group` on broker 3; `groups` on broker 1, 2";
+        assert!(finding.ends_with(variants), "{finding}");
     }
 
     #[test]

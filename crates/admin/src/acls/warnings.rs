@@ -149,7 +149,7 @@ pub fn of_spelling(acls: &[Acl]) -> Vec<String> {
     warnings
 }
 
-fn slip_in_principal(principal: &str) -> Option<String> {
+pub(super) fn slip_in_principal(principal: &str) -> Option<String> {
     match principal.strip_prefix(GROUP_TYPE) {
         Some(name) => slip_in_group(name),
         None => slip_in_user(principal),

@@ -114,9 +114,6 @@ pub struct Mirror {
     pub copied_acls: i32,
     /// The same for quotas.
     pub copied_quotas: i32,
-    /// The same for roles and their members together.
-    #[serde(skip)]
-    pub copied_role_entries: i32,
     /// Of the topics that are not promoted; of all topics after the cutover.
     #[serde(flatten)]
     pub totals: Totals,
@@ -282,7 +279,6 @@ impl Mirror {
             bytes_per_second: mirror.bytes_per_second,
             remaining_ms: if totals.is_lag_stale { None } else { known(mirror.remaining_ms) },
             copied_acls: mirror.copied_acls,
-            copied_role_entries: mirror.copied_role_entries,
             copied_quotas: mirror.copied_quotas,
             totals,
             causes,

@@ -4,9 +4,11 @@ use std::borrow::Cow;
 
 use chronik_controller::{AlterRole, ApiError, Request, Response, RoleAction, check_roles_level};
 use chronik_core::controller::code_of;
+use chronik_metadata::MetadataImage;
 use chronik_protocol::messages::{
     AlterRoleRequest, AlterRoleResponse, DescribeRolesRequest, DescribeRolesResponse, DescribedRole,
 };
+use chronik_security::acl::Roles;
 use chronik_types::ErrorCode;
 
 use super::acls::{NO_AUTHORIZER, TIMEOUT};
@@ -15,7 +17,7 @@ use crate::request::context::RequestContext;
 /// Handles DescribeRoles.
 pub(crate) async fn describe(
     ctx: &RequestContext,
-    request: DescribeRolesRequest,
+    request: DescribeRolesRequest<'_>,
 ) -> DescribeRolesResponse<'static> {
     if !request.only_own && !ctx.is_restricted() {
         return DescribeRolesResponse {
@@ -27,24 +29,37 @@ pub(crate) async fn describe(
 
     let image = ctx.broker.image();
     let roles = image.acls().roles();
-    let names = if request.only_own { Vec::new() } else { roles.names() };
+    let copied = request.copied_by.map(|mirror| copied_roles(&image, &mirror));
+    let listed = copied.as_ref().unwrap_or(roles);
+    let names = if request.only_own { Vec::new() } else { listed.names() };
     let described = |name: &str| DescribedRole {
         name: owned(name),
-        members: roles.members(name).into_iter().map(owned).collect(),
+        members: listed.members(name).into_iter().map(owned).collect(),
     };
 
     let principal = ctx.principal_with_groups();
-    let mut providers = ctx.broker.token_keys.values();
+    let providers = ctx.broker.token_keys.values();
     DescribeRolesResponse {
         error_message: None,
         is_enabled: image.acls().has_roles_level(),
-        has_groups_claim: providers.any(|provider| provider.groups_claim().is_some()),
+        groups_claims: providers
+            .filter_map(|provider| provider.groups_claim())
+            .map(owned)
+            .collect(),
         principal: owned(principal.as_str()),
         groups: principal.groups().names().map(owned).collect(),
         own_roles: roles.of(&principal).into_iter().map(owned).collect(),
         roles: names.into_iter().map(described).collect(),
         ..Default::default()
     }
+}
+
+fn copied_roles(image: &MetadataImage, mirror: &str) -> Roles {
+    let mut roles = Roles::default();
+    for entry in image.mirror(mirror).iter().flat_map(|mirror| mirror.roles.iter()) {
+        roles.add(&entry.role, entry.member.as_deref());
+    }
+    roles
 }
 
 /// Handles AlterRole.

@@ -12,7 +12,7 @@ unrestricted! { DescribeRolesResponse<'_>, AlterRoleResponse<'_> }
 whole_requests! {
     AlterRoleRequest<'a>, AlterRoleResponse:
         |ctx, _request| ctx.allows_cluster(Operation::Alter), else ClusterAuthorizationFailed, error_message;
-    DescribeRolesRequest, DescribeRolesResponse:
+    DescribeRolesRequest<'a>, DescribeRolesResponse:
         |ctx, request| request.only_own || ctx.allows_cluster(Operation::Describe),
         else ClusterAuthorizationFailed, error_message;
     DescribeAclsRequest<'a>, DescribeAclsResponse:

@@ -400,7 +400,6 @@ pub(crate) async fn describe(
         bytes_per_second: i64::try_from(reports.bytes_per_second).unwrap_or(i64::MAX),
         remaining_ms: reports.remaining_ms.unwrap_or(-1),
         copied_acls: count(mirror.acls.len()),
-        copied_role_entries: count(mirror.roles.len()),
         copied_quotas: count(mirror.quotas.len()),
         causes: wire_causes(reports.causes),
         notices: wire_causes(reports.notices),

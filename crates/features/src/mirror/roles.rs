@@ -31,7 +31,10 @@ pub(super) async fn list(client: &Client) -> Result<Option<Roles>, Cause> {
         return Ok(None);
     }
 
-    let reply = client.call(&DescribeRolesRequest { only_own: false }).await.map_err(cause)?;
+    let reply = client
+        .call(&DescribeRolesRequest { only_own: false, copied_by: None })
+        .await
+        .map_err(cause)?;
     let response = reply.decode().map_err(cause)?;
     Rejection::check(response.error_code, response.error_message.as_deref())
         .map_err(|rejection| rejected("list the roles", rejection))?;

@@ -44,7 +44,6 @@ messages! {
         causes: Vec<MirrorCause<'a>>;
         topics: Vec<DescribedMirrorTopic<'a>>;
         notices: Vec<MirrorCause<'a>>, tag 0;
-        copied_role_entries: i32, tag 1;
     }
 
     /// A topic, whose state is `copying`, `stopping` or `promoted`. `lowered_offsets` counts the committed offsets that

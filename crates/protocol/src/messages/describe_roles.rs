@@ -5,21 +5,23 @@ use std::borrow::Cow;
 use crate::codec::messages;
 
 messages! {
-    api DescribeRoles: DescribeRolesRequest => DescribeRolesResponse<'r>;
+    api DescribeRoles: DescribeRolesRequest<'a> => DescribeRolesResponse<'r>;
 
     /// With `only_own`, the response has no `roles`, and no right is needed. Otherwise DESCRIBE on the cluster is.
-    struct DescribeRolesRequest {
+    /// With `copied_by`, it has only the roles and members that the mirror of this name has copied.
+    struct DescribeRolesRequest<'a> {
         only_own: bool;
+        copied_by: Option<Cow<'a, str>>;
     }
 
-    /// `is_enabled` says whether the cluster has the level of roles, and `has_groups_claim` whether a listener of this
-    /// broker reads groups from tokens. `principal`, `groups` and `own_roles` are those of the client.
+    /// `is_enabled` says whether the cluster has the level of roles. `groups_claims` are the claims from which the
+    /// listeners of this broker read groups. `principal`, `groups` and `own_roles` are those of the client.
     struct DescribeRolesResponse<'a> {
         throttle_time_ms: i32;
         error_code: i16;
         error_message: Option<Cow<'a, str>>;
         is_enabled: bool;
-        has_groups_claim: bool;
+        groups_claims: Vec<Cow<'a, str>>;
         principal: Cow<'a, str>;
         groups: Vec<Cow<'a, str>>;
         own_roles: Vec<Cow<'a, str>>;

@@ -93,13 +93,17 @@ pub(super) async fn compare(
     different.retain(|item, theirs| first_own.get(item) != Some(theirs));
 
     result.moved_groups = remove_moved_offsets(&mut different, &first_own);
+    let copied_roles = match extra.iter().any(|item| matches!(item, Item::Role(_))) {
+        true => read_roles(local.client, Some(&scope.mirror.mirror)).await?,
+        false => Roles::default(),
+    };
 
     // The mirror copies this state periodically, so a difference counts only if it lasts.
     let clock = &local.client.env().clock;
     let begin = clock.monotonic();
     let is_paused = scope.mirror.state == State::Paused;
     let unexplained = extra.iter().filter(|item| !own_rights.contains(item));
-    let mut stale = stale_right(unexplained, scope.mirror, &expected);
+    let mut stale = stale_right(unexplained, scope.mirror, &expected, &copied_roles);
     while (!different.is_empty() || stale.is_some())
         && !is_paused
         && clock.monotonic().since(begin) < COPY_TIME
@@ -151,7 +155,6 @@ fn remove_moved_offsets(different: &mut Values, own: &Values) -> Vec<String> {
 struct RightCounts {
     acls: usize,
     quotas: usize,
-    role_entries: usize,
 }
 
 impl RightCounts {
@@ -161,19 +164,22 @@ impl RightCounts {
             match item {
                 Item::Acl(_) => counts.acls += 1,
                 Item::Quota { .. } => counts.quotas += 1,
-                Item::Role(_) => counts.role_entries += 1,
-                Item::Partitions { .. } | Item::Setting { .. } | Item::Offset { .. } => {}
+                Item::Role(_)
+                | Item::Partitions { .. }
+                | Item::Setting { .. }
+                | Item::Offset { .. } => {}
             }
         }
         counts
     }
 }
 
-/// The first right in `only_here`, if the mirror has more copies of that kind than expected.
+/// The first right in `only_here` of which the mirror has a copy, or more copies of that kind than expected.
 fn stale_right<'i>(
     mut only_here: impl Iterator<Item = &'i Item>,
     mirror: &Mirror,
     expected: &RightCounts,
+    copied_roles: &Roles,
 ) -> Option<Item> {
     let exceeds = |copied: i32, expected: usize| {
         usize::try_from(copied).is_ok_and(|copied| copied > expected)
@@ -181,7 +187,8 @@ fn stale_right<'i>(
     let stale = only_here.find(|item| match item {
         Item::Acl(_) => exceeds(mirror.copied_acls, expected.acls),
         Item::Quota { .. } => exceeds(mirror.copied_quotas, expected.quotas),
-        Item::Role(_) => exceeds(mirror.copied_role_entries, expected.role_entries),
+        // A role without members gives no rights, and each member is an item of its own.
+        Item::Role(entry) => entry.member.is_some() && copied_roles.contains(entry),
         Item::Partitions { .. } | Item::Setting { .. } | Item::Offset { .. } => false,
     });
     stale.cloned()
@@ -204,11 +211,11 @@ async fn own_rights(
     // Only the brokers know which groups have moved, so any can have.
     let groups = local.client.list_groups().await?.into_iter().map(|group| group.id).collect();
     let is_open = acls::is_open(&acls::broker_settings(local.client).await?);
-    let roles = read_roles(local.client).await?;
+    let roles = read_roles(local.client, None).await?;
     let moved = Moved::new(cut_over, &groups, &own, is_open).with_members(&own, &roles);
     let exceptions = moved.exceptions(&Vec::from_iter(&own), &Vec::from_iter(&theirs));
     let kept_roles = moved.kept_roles(&own, &exceptions);
-    let their_roles = read_roles(source.client).await?;
+    let their_roles = read_roles(source.client, None).await?;
     let kept_members = roles
         .entries()
         .filter(|entry| kept_roles.contains(&*entry.role) && !their_roles.contains(entry));
@@ -332,8 +339,8 @@ async fn read_acls(client: &Client) -> Result<Vec<Acl>> {
     }
 }
 
-async fn read_roles(client: &Client) -> Result<Roles> {
-    match roles::read(client).await {
+async fn read_roles(client: &Client, copied_by: Option<&str>) -> Result<Roles> {
+    match roles::describe(client, copied_by).await {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Ok(Roles::default()),
         other => Ok(other?.roles),
     }
@@ -344,7 +351,7 @@ async fn add_rights(client: &Client, values: &mut Values) -> Result<()> {
     let copied = acls.iter().filter(|acl| !is_write_fence(acl));
     values.extend(copied.map(|acl| (Item::Acl(Entry::from(acl).text()), "present".to_owned())));
 
-    let roles = read_roles(client).await?;
+    let roles = read_roles(client, None).await?;
     values.extend(roles.entries().map(|entry| (Item::Role(entry), "present".to_owned())));
 
     let quotas = quotas::read(client).await.or_else(Error::empty_if_unsupported)?;

@@ -10,8 +10,8 @@ use chronik_net::Connection;
 use chronik_protocol::codec::Request as ProtocolRequest;
 use chronik_protocol::header::{decode_response, encode_request};
 use chronik_protocol::messages::{
-    AlterRoleRequest, DescribeRolesRequest, FetchPartition, FetchRequest, FetchTopic,
-    MetadataRequest,
+    AclCreation, AlterRoleRequest, CreateAclsRequest, DescribeRolesRequest, FetchPartition,
+    FetchRequest, FetchTopic, MetadataRequest,
 };
 use chronik_security::{Groups, Principal};
 use chronik_types::{ErrorCode, TopicPartition};
@@ -97,15 +97,39 @@ async fn groups_and_roles_wait_for_the_end_of_the_upgrade() {
 }
 
 #[tokio::test]
+async fn an_entry_for_no_possible_group_can_be_restored_but_not_created() {
+    let entry = "Group:* Read topic open";
+    let cluster = with_role(&[entry]).await;
+    let acl = acls(&[entry]).remove(0);
+    assert!(cluster.broker(1).image().acls().contains(&acl));
+
+    let creation = AclCreation {
+        resource_type: acl.resource_type.code(),
+        resource_name: "other".into(),
+        resource_pattern_type: acl.pattern_type.code(),
+        principal: "Group:*".into(),
+        host: "*".into(),
+        operation: acl.operation.code(),
+        permission_type: acl.permission.code(),
+    };
+    let response =
+        ask(&cluster, "admin", 1, &CreateAclsRequest { creations: vec![creation] }).await;
+    assert!(response.results[0].error_message.as_ref().unwrap().contains("Group:*"));
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_client_without_rights_on_the_cluster_sees_only_its_own_roles() {
     let cluster = with_role(&["viewer Describe cluster kafka-cluster"]).await;
-    let all = DescribeRolesRequest { only_own: false };
+    let all = DescribeRolesRequest { only_own: false, copied_by: None };
     assert_eq!(ask(&cluster, "viewer", 0, &all).await.roles[0].members, ["Group:devs"]);
     assert_eq!(ask(&cluster, "viewer", 0, &role_creation()).await.error_code, CLUSTER_DENIED);
 
     let connection = connection_of(Some(ann(&["devs"])));
     assert_eq!(ask_on(&cluster, &connection, 0, &all).await.error_code, CLUSTER_DENIED);
-    let own = ask_on(&cluster, &connection, 0, &DescribeRolesRequest { only_own: true }).await;
+    let own =
+        ask_on(&cluster, &connection, 0, &DescribeRolesRequest { only_own: true, copied_by: None })
+            .await;
     assert_eq!(own.groups, ["devs"]);
     assert_eq!(own.own_roles, ["pay"]);
     assert!(own.is_enabled && own.roles.is_empty());
