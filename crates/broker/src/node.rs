@@ -52,6 +52,8 @@ const RETIREMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A volume that hangs must not keep the others from a clean stop.
 const GENERATION_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time for which a hanging disk can delay a shutdown that has audit records to save.
+const BACKLOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A running node.
 pub struct Node {
@@ -218,6 +220,8 @@ impl Node {
     pub async fn shutdown(self) {
         // Clients have made further changes during the transfer of the leaderships.
         self.write_logs().await;
+        let saved = chronik_core::audit::save_backlog(&self.broker.core);
+        _ = tokio::time::timeout(BACKLOG_TIMEOUT, saved).await;
 
         _ = tokio::time::timeout(
             GENERATION_TIMEOUT,

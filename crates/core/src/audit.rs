@@ -7,11 +7,13 @@
 //!
 //! **Invariants**
 //! - Clients never wait for the audit log.
+//! - A line waits until it is replicated. So a record can exist twice, but only a crash of this node loses one.
 //! - The number of events in a minute is limited for each kind, so that denials cannot displace changes. Further
 //!   ones are only counted. A change that can have taken effect is exempt, so that many requests cannot hide it.
 //! - The routines of applications are counted for an hour, and have a queue of their own.
 //! - Writing the log causes no events.
 
+mod backlog_file;
 mod change;
 
 use std::collections::{BTreeMap, HashMap};
@@ -22,9 +24,10 @@ use std::time::Duration;
 use chronik_types::internal_topics::AUDIT;
 use chronik_types::{ErrorCode, Timestamp};
 use parking_lot::Mutex;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
+pub use self::backlog_file::{load_backlog, save_backlog};
 use self::change::RoutineEvents;
 pub use self::change::{Change, Outcome};
 use crate::tasks::Backoff;
@@ -50,7 +53,7 @@ const CONCLUSION_TIMEOUT: Duration = Duration::from_secs(1);
 const TEXT_MAX: usize = 256;
 
 /// The kind of an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
     /// A client has logged in.
@@ -66,7 +69,7 @@ pub enum Kind {
 }
 
 /// An event. Equal ones are counted.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Event {
     event: Kind,
     principal: String,
@@ -87,7 +90,7 @@ impl Event {
 }
 
 /// The value of a record.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Line {
     time_ms: i64,
     node: i32,
@@ -96,6 +99,15 @@ struct Line {
     count: u64,
 }
 
+impl Line {
+    fn new(node: i32, (at, event, count): &WaitingLine) -> Self {
+        Self { time_ms: at.0, node, event: event.clone(), count: *count }
+    }
+}
+
+/// The time, the event and the count of a line.
+type WaitingLine = (Timestamp, Event, u64);
+
 /// The events that are not written yet.
 #[derive(Default)]
 pub struct AuditLog {
@@ -103,6 +115,10 @@ pub struct AuditLog {
     routines: Mutex<State>,
     routine_events: Mutex<RoutineEvents>,
     added: Notify,
+    /// Only its holder removes lines.
+    writer: tokio::sync::Mutex<()>,
+    /// Whether the backlog file is the one of the previous shutdown.
+    has_loaded_backlog: Mutex<bool>,
 }
 
 #[derive(Default)]
@@ -111,7 +127,7 @@ struct State {
     repeated: HashMap<Event, u64>,
     /// The number of different events in this period.
     kinds: BTreeMap<Kind, usize>,
-    lines: Vec<(Timestamp, Event, u64)>,
+    lines: Vec<WaitingLine>,
     dropped: u64,
 }
 
@@ -217,43 +233,42 @@ pub async fn run(core: Arc<Core>) {
     }
 }
 
-/// Writes the waiting events and the counts before a shutdown.
+/// Tries to write the waiting events and the counts before a shutdown. [`save_backlog`] keeps what remains.
 pub async fn conclude(core: &Arc<Core>) {
+    end_periods(core);
+    let _ = tokio::time::timeout(CONCLUSION_TIMEOUT, write_waiting(core)).await;
+}
+
+fn end_periods(core: &Core) {
     for state in [&core.audit_log.state, &core.audit_log.routines] {
         state.lock().end_period(core.env.clock.wall());
     }
-    let written = tokio::time::timeout(CONCLUSION_TIMEOUT, write_waiting(core)).await;
-    if !matches!(written, Ok(Ok(()))) {
-        tracing::warn!("failed to write the audit log before the shutdown");
-    }
 }
 
-/// Writes the waiting lines. After an error, the rest of them wait again.
+/// Writes the lines that wait now. After an error or a cancellation, the rest of them still wait.
 async fn write_waiting(core: &Arc<Core>) -> Result<(), ErrorCode> {
-    for state in [&core.audit_log.state, &core.audit_log.routines] {
-        let mut lines = std::mem::take(&mut state.lock().lines);
-        while !lines.is_empty() {
-            let later = lines.split_off(lines.len().min(BATCH_LINES_MAX));
-            let written = write(core, &lines).await;
-            if written.is_err() {
-                lines.extend(later);
-                let mut state = state.lock();
-                let added = std::mem::replace(&mut state.lines, lines);
-                added.into_iter().for_each(|(at, event, count)| state.push(at, event, count));
-                return written;
-            }
-            lines = later;
+    let log = &core.audit_log;
+    let _writer = log.writer.lock().await;
+    for state in [&log.state, &log.routines] {
+        let mut left = state.lock().lines.len();
+        while left > 0 {
+            let count = left.min(BATCH_LINES_MAX);
+            let lines: Vec<WaitingLine> = state.lock().lines.iter().take(count).cloned().collect();
+            write(core, &lines).await?;
+
+            state.lock().lines.drain(..count);
+            left -= count;
         }
     }
+
+    backlog_file::remove_loaded(core).await;
     Ok(())
 }
 
-async fn write(core: &Arc<Core>, lines: &[(Timestamp, Event, u64)]) -> Result<(), ErrorCode> {
-    let node = core.options.node_id.0;
-    let lines = lines.iter().map(|(at, event, count)| {
-        (*at, None, Line { time_ms: at.0, node, event: event.clone(), count: *count })
-    });
-    internal_log::append(core, AUDIT, internal_log::batch(lines)?).await
+async fn write(core: &Arc<Core>, lines: &[WaitingLine]) -> Result<(), ErrorCode> {
+    let lines = lines.iter().map(|line| Line::new(core.options.node_id.0, line));
+    let records = lines.map(|line| (Timestamp(line.time_ms), None, line));
+    internal_log::append(core, AUDIT, internal_log::batch(records)?).await
 }
 
 #[cfg(test)]

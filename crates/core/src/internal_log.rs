@@ -27,7 +27,7 @@ pub const APPEND: LeaderAppend<String> = LeaderAppend {
     timeout: Duration::from_secs(5),
     // An audit record had better exist twice than not at all. Events must not wait for a failed follower.
     confirmation: |topic| match topic == AUDIT {
-        true => Confirmation::ReplicatedIfPossible,
+        true => Confirmation::ReplicatedInTurn,
         false => Confirmation::Appended,
     },
     target: led_partition,

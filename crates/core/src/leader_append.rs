@@ -26,9 +26,9 @@ pub type Target = Result<(Arc<Partition>, AppendOrigin), ErrorCode>;
 pub enum Confirmation {
     /// It is in the log of the leader, so a change of the leader can lose it.
     Appended,
-    /// It is replicated, or its leader is still waiting for missing replicas. Another attempt at that leader would
-    /// only add a duplicate.
-    ReplicatedIfPossible,
+    /// It is replicated. It is appended only after the earlier records are, so that the attempts during an outage
+    /// of followers add at most one duplicate.
+    ReplicatedInTurn,
     /// It is checked and replicated like that of a client with `acks=all`.
     Replicated,
 }
@@ -101,6 +101,10 @@ impl<C: Content + Sync> LeaderAppend<C> {
         let bytes = valid.batch.len();
         let records = valid.header.record_count.unsigned_abs();
         let deadline = core.after(self.timeout);
+        if confirmation == Confirmation::ReplicatedInTurn {
+            core.until_replicated(&partition, partition.log.end(), deadline).await?;
+        }
+
         let mut permit = core
             .admit_client(&partition, bytes, deadline)
             .await
@@ -114,12 +118,7 @@ impl<C: Content + Sync> LeaderAppend<C> {
         let replicated = core.until_replicated(&partition, appended.last_offset.next(), deadline);
         match confirmation {
             Confirmation::Appended => Ok(()),
-            Confirmation::ReplicatedIfPossible if partition.is_under_min_isr() => Ok(()),
-            Confirmation::ReplicatedIfPossible => match replicated.await {
-                Err(ErrorCode::RequestTimedOut) => Ok(()),
-                result => result,
-            },
-            Confirmation::Replicated => replicated.await,
+            Confirmation::ReplicatedInTurn | Confirmation::Replicated => replicated.await,
         }
     }
 }

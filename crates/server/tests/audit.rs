@@ -1,6 +1,7 @@
 //! Changes in the audit log and the event log of a real node.
 
 mod classes;
+mod shutdown;
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};

@@ -98,6 +98,7 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>) {
         broker.spawn(compact(core()));
     }
     if broker.options.audit {
+        audit::load_backlog(&broker.core);
         broker.spawn(audit::run(core()));
     }
     for keys in broker.token_keys.values() {

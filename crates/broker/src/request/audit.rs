@@ -19,6 +19,28 @@ use chronik_types::{ErrorCode, TopicId, Uuid};
 use crate::Node;
 use crate::request::context::RequestContext;
 
+/// A change whose handler waits for the outcome. A shutdown cancels that handler, but not the change. So if this is
+/// dropped before [`Self::settle`], the change is recorded with an unknown outcome.
+pub(crate) struct PendingChange<'a> {
+    ctx: &'a RequestContext,
+    change: Option<&'a Change>,
+}
+
+impl PendingChange<'_> {
+    /// Leaves the record to the handler, which now knows the outcome.
+    pub fn settle(mut self) {
+        self.change = None;
+    }
+}
+
+impl Drop for PendingChange<'_> {
+    fn drop(&mut self) {
+        if let Some(change) = self.change {
+            self.ctx.record_change(change, Outcome::Unknown);
+        }
+    }
+}
+
 impl RequestContext {
     /// Adds a denial of this client.
     pub fn audit(&self, kind: Kind, action: &str) {
@@ -29,6 +51,11 @@ impl RequestContext {
     pub fn record_change(&self, change: &Change, outcome: Outcome) {
         let address = self.connection.peer.ip();
         self.broker.audit_change(self.principal().as_str(), address, change, outcome);
+    }
+
+    /// Begins the wait for the outcome of a change.
+    pub fn begin_change<'a>(&'a self, change: &'a Change) -> PendingChange<'a> {
+        PendingChange { ctx: self, change: Some(change) }
     }
 
     /// Adds a change that was sent to the controller.

@@ -59,7 +59,16 @@ impl RequestContext {
         let change = super::audit::describe(&request, &self.broker.image());
         let principal = Some(Arc::clone(self.principal().as_shared()));
         let request = AuthorizedRequest { request, acls: self.acls, principal };
-        let response = self.broker.controller.send_authorized(request, deadline).await;
+
+        let response = {
+            let pending = change.as_ref().map(|change| self.begin_change(change));
+            let response = self.broker.controller.send_authorized(request, deadline).await;
+            if let Some(pending) = pending {
+                pending.settle();
+            }
+            response
+        };
+
         if matches!(response, Err(ControllerError::RightsChanged)) {
             let mut committed = self.broker.committed.clone();
             let changed = committed

@@ -159,8 +159,13 @@ async fn an_audit_record_that_only_a_former_leader_has_is_not_confirmed() {
     cluster.power_cut(2).await;
 
     let batch = internal_log::batch([(leader.env.clock.wall(), None, "trim")]).unwrap();
+    let first = internal_log::append(&leader.core, AUDIT, batch.clone()).await;
+    assert_eq!(first, Err(chronik_types::ErrorCode::RequestTimedOut));
+
     let mut append = Box::pin(internal_log::append(&leader.core, AUDIT, batch));
     assert!(append.as_mut().now_or_never().is_none());
+    let end = leader.partitions.by_name(AUDIT, 0).unwrap().log.end();
+    assert_eq!(end.0, 1, "a further attempt adds no duplicate while the first is not replicated");
     cluster.fence(1);
 
     assert_eq!(append.await, Err(chronik_types::ErrorCode::NotLeaderOrFollower));

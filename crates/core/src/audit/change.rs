@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use chronik_types::{ErrorCode, Monotonic};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{EVENTS_MAX, Kind, TEXT_MAX, shortened};
 use crate::Core;
@@ -20,7 +20,7 @@ const NAMED_MAX: usize = 5;
 const ROUTINE_EVENT_PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The effect of a requested change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
     /// All parts were accepted.

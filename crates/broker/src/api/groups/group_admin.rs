@@ -80,6 +80,9 @@ pub(crate) async fn delete(
     let groups: BTreeSet<_> = request.groups_names.into_iter().collect();
     for group in groups {
         let one = DeleteGroupsRequest { groups_names: vec![group.clone()] };
+        let change = Change::new("delete group", [&group]).about("group", &group).deleting_data();
+        let pending = ctx.begin_change(&change);
+
         // A share group loses its state first.
         let deleted =
             match share_groups::delete(&broker.coordinators, &Arc::from(&*group), None).await {
@@ -93,7 +96,7 @@ pub(crate) async fn delete(
                 Err(code) => Request::<GroupShard>::error_response(&one, code, ctx.version),
             };
 
-        let change = Change::new("delete group", [&group]).about("group", &group).deleting_data();
+        pending.settle();
         ctx.record_change(&change, Outcome::of(deleted.results.iter().map(|one| one.error_code)));
         response.results.extend(deleted.results);
     }
@@ -127,14 +130,17 @@ pub(crate) async fn delete_offsets(
         topic.partitions.retain(|part| broker.exists(&topic.name, part.partition_index));
     }
     request.topics.retain(|topic| !topic.partitions.is_empty());
+
+    let topics = request.topics.iter().map(|topic| &topic.name);
+    let change = offsets_change("delete", &request.group_id, topics);
+    let pending = ctx.begin_change(&change);
     let mut response = broker
         .coordinators
         .groups
         .request(&broker.coordinators, ctx.into(), &request.group_id, &request)
         .await;
 
-    let topics = request.topics.iter().map(|topic| &topic.name);
-    let change = offsets_change("delete", &request.group_id, topics);
+    pending.settle();
     if response.error_code == ErrorCode::None.code() {
         let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
         ctx.record_change(&change, Outcome::of(partitions.map(|one| one.error_code)));

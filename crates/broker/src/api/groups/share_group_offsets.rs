@@ -167,15 +167,19 @@ pub(crate) async fn alter(
     ctx: &RequestContext,
     request: AlterShareGroupOffsetsRequest<'_>,
 ) -> AlterShareGroupOffsetsResponse<'static> {
+    let topics = request.topics.iter().map(|topic| &topic.topic_name);
+    let change = offsets_change("move", &request.group_id, topics);
+    let pending = ctx.begin_change(&change);
     let altered = alter_topics(ctx, &request).await;
+    pending.settle();
+
     let outcome = match &altered {
         Ok(topics) => {
             Outcome::of(topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
         }
         Err(error) => Outcome::of([error.code()]),
     };
-    let topics = request.topics.iter().map(|topic| &topic.topic_name);
-    ctx.record_change(&offsets_change("move", &request.group_id, topics), outcome);
+    ctx.record_change(&change, outcome);
 
     let (error_code, error_message) =
         error_fields(altered.as_ref().map(drop).map_err(|code| *code));
@@ -227,13 +231,17 @@ pub(crate) async fn delete(
     ctx: &RequestContext,
     request: DeleteShareGroupOffsetsRequest<'_>,
 ) -> DeleteShareGroupOffsetsResponse<'static> {
+    let topics = request.topics.iter().map(|topic| &topic.topic_name);
+    let change = offsets_change("delete", &request.group_id, topics);
+    let pending = ctx.begin_change(&change);
     let deleted = delete_topics(ctx, &request).await;
+    pending.settle();
+
     let outcome = match &deleted {
         Ok(topics) => Outcome::of(topics.iter().map(|topic| topic.error_code)),
         Err(error) => Outcome::of([error.code()]),
     };
-    let topics = request.topics.iter().map(|topic| &topic.topic_name);
-    ctx.record_change(&offsets_change("delete", &request.group_id, topics), outcome);
+    ctx.record_change(&change, outcome);
 
     let (error_code, error_message) =
         error_fields(deleted.as_ref().map(drop).map_err(|code| *code));
