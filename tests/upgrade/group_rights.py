@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import admin
+import mirror
 import releases
 import versions
 from compare import eventually, expect
@@ -38,13 +39,15 @@ def group_rights(folder: Path, host: str) -> None:
             entry = (admin.TOPIC, "orders", admin.LITERAL, principal, "*", admin.READ, admin.ALLOW)
             admin.call(node, CreateAclsRequest(version=1, creations=[entry]), "results")
 
-        check_output(node, f"mirror check --from {node.address}", "even if the source ignores them")
+        with mirror.source_of(cluster, releases.program_under_test()) as other:
+            other.start()
+            check_output(other.nodes[0], f"mirror check --from {node.address}", "even if the source ignores them")
 
         cluster.restart(node, releases.program_under_test())
         for command in ["doctor", "cluster finish-upgrade --dry-run"]:
             check_output(node, command, "`allow Group:devs read topic:orders` has no effect yet")
             check_output(node, command, "applies to a user of that name, not to Group:ops")
-        check_output(node, "acl explain ann read topic:orders --group devs", "may not read")
+        check_output(node, "acl explain ann read topic:orders --group devs", "finish-upgrade")
         check_output(node, "role create payments", "finish-upgrade")
 
         versions.finish(cluster)
