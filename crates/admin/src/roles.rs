@@ -13,7 +13,7 @@ use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{Error, Result, acls::parse_principal, versions};
+use crate::{Error, Result, acls::parse_principal, mirrors, versions};
 
 const ABOUT: &str = "roles";
 
@@ -178,6 +178,18 @@ pub(crate) async fn describe(client: &Client, copied_by: Option<&str>) -> Result
         roles.add(&role.name, &role.members);
     }
     Ok(Memberships { support, has_groups_claim: !response.groups_claims.is_empty(), roles })
+}
+
+/// What each mirror has copied, by its name. This only serves warnings, so what cannot be read is left out.
+pub(crate) async fn copies(client: &Client) -> BTreeMap<String, Roles> {
+    let mut copies = BTreeMap::new();
+    for mirror in mirrors::list(client).await.unwrap_or_default() {
+        let follows_source = mirror.copies_acls && !mirror.has_ended;
+        if follows_source && let Ok(copied) = describe(client, Some(&mirror.mirror)).await {
+            copies.insert(mirror.mirror, copied.roles);
+        }
+    }
+    copies
 }
 
 /// The claims from which each broker reads groups. Brokers that do not respond are left out.

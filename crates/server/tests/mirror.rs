@@ -99,11 +99,18 @@ fn roles_follow_the_source_and_local_members_stay() {
     source.run("topic create orders");
     source.run("role create pay && chronik role add pay Group:devs --yes");
     source.run("acl grant Role:pay read topic:orders");
-    local.run("role create pay");
+    local.run("role create pay && chronik role add pay Group:devs --yes");
+    local.expect(
+        "mirror check --from source",
+        0,
+        "when the source removes them: Group:devs of pay",
+    );
+    local.run("role remove pay Group:devs --yes");
     local.run("mirror create old --from source");
     let of_group = "acl explain ann read topic:orders --group devs";
     local.wait_for(of_group, "allow Role:pay");
 
+    local.expect("role remove pay Group:devs --dry-run", 0, "mirror old adds these members again");
     local.run("role add pay User:bob --yes");
     local.run("mirror verify old");
     local.run("mirror pause old");

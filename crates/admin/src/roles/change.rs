@@ -1,16 +1,17 @@
 //! Changes of a role: their checks, their effect on rights, and their request.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, collections::BTreeSet};
 
 use chronik_client::{Client, Rejection};
 use chronik_protocol::messages::AlterRoleRequest;
 use chronik_security::acl::{Acl, Permission};
 use chronik_types::ErrorCode;
 
-use super::{Memberships, Support, read, role_of};
+use super::{Memberships, Support, copies, read, role_of};
 use crate::{
     Error, Result,
     acls::{self, Entry, warnings},
+    mirrors::check::listed,
     units::plural,
 };
 
@@ -82,7 +83,27 @@ impl Change {
             let denials = named(&entries);
             warnings.push(format!("denials end for the members that leave the role: {denials}."));
         }
+        if !leaving.is_empty() {
+            warnings.extend(self.returning_members(client, &leaving).await);
+        }
         Ok(Preview { effect: self.effect(&leaving), warnings })
+    }
+
+    /// A warning for each mirror that would undo the removal of these members.
+    async fn returning_members(&self, client: &Client, leaving: &[String]) -> Vec<String> {
+        let leaving: BTreeSet<&str> = leaving.iter().map(String::as_str).collect();
+        let mut warnings = Vec::new();
+        for (mirror, copied) in copies(client).await {
+            let mut members = copied.members(&self.role);
+            members.retain(|member| leaving.contains(member));
+            if !members.is_empty() {
+                warnings.push(format!(
+                    "mirror {mirror} adds these members again while its source has them: {}.",
+                    listed(members)
+                ));
+            }
+        }
+        warnings
     }
 
     /// Makes the change. The creation of an existing role only adds its members.

@@ -76,17 +76,7 @@ pub(super) async fn acls(check: &mut Check<'_>) -> Result<()> {
     let Some(local) = check.plan.local else { return Ok(()) };
     // `lockout` reports a cluster whose rights cannot be read.
     if let Ok(own) = roles::read(local.client).await {
-        let theirs = &memberships.roles;
-        let only_own = own.roles.entries().filter(|entry| !theirs.contains(entry));
-        let only_theirs = theirs.entries().filter(|entry| !own.roles.contains(entry));
-        let merged: Vec<String> = only_own
-            .chain(only_theirs)
-            .filter(|entry| own.roles.exists(&entry.role) && theirs.exists(&entry.role))
-            .filter_map(|entry| Some(format!("{} of {}", entry.member?, entry.role)))
-            .collect();
-        let help = "Only one cluster has these members, and they get the rights of both roles. Run \
-                    `chronik role remove` for outdated ones, or rename a role.";
-        check.each(Level::Warning, "roles of both clusters would be merged", merged, help);
+        shared_roles(check, &own.roles, &memberships.roles, local).await;
     }
 
     match lockout(local, &copied, &memberships.roles).await {
@@ -102,6 +92,32 @@ pub(super) async fn acls(check: &mut Check<'_>) -> Result<()> {
         Ok(None) => {}
     }
     Ok(())
+}
+
+/// Warns of roles that both clusters have, because a mirror removes only the members that it has copied.
+async fn shared_roles(check: &mut Check<'_>, own: &Roles, theirs: &Roles, local: Connected<'_>) {
+    let only_own = own.entries().filter(|entry| !theirs.contains(entry));
+    let only_theirs = theirs.entries().filter(|entry| !own.contains(entry));
+    let merged: Vec<String> = only_own
+        .chain(only_theirs)
+        .filter(|entry| own.exists(&entry.role) && theirs.exists(&entry.role))
+        .filter_map(|entry| Some(format!("{} of {}", entry.member?, entry.role)))
+        .collect();
+    let help = "Only one cluster has these members, and they get the rights of both roles. Run \
+                `chronik role remove` for outdated ones, or rename a role.";
+    check.each(Level::Warning, "roles of both clusters would be merged", merged, help);
+
+    let copies = roles::copies(local.client).await;
+    let lasting: Vec<String> = own
+        .entries()
+        .filter(|entry| theirs.contains(entry))
+        .filter(|entry| !copies.values().any(|copied| copied.contains(entry)))
+        .filter_map(|entry| Some(format!("{} of {}", entry.member?, entry.role)))
+        .collect();
+    let finding = "members that both clusters have stay here when the source removes them";
+    let help = "For a standby, run `chronik role remove` for them in this cluster. The mirror then \
+                copies them, and follows the source.";
+    check.each(Level::Warning, finding, lasting, help);
 }
 
 /// The finding if the user of the local login cannot alter the cluster with the copied entries.
