@@ -133,6 +133,7 @@ fn the_remedy_of_doctor_makes_an_earlier_denial_effective() {
     company.run("topic create hr.pay", "");
     company.run("acl grant ann write 'topic:*'", "");
     company.run("acl grant 'User:Group:data team' write 'topic:hr.*' --deny", "for the group");
+    company.run("acl list 'Group:data team'", "does not apply to Group:data team");
     company.run("produce hr.pay x -P ann", "");
     company.expect("acl revoke 'Group:data team' --deny", NOT_FOUND, "list 'User:Group:data team'");
 

@@ -58,7 +58,16 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     {
         context.output.note(&text);
     }
-    for row in &rows {
+
+    // Earlier releases have stored the entries for `Group:devs` under `User:Group:devs`.
+    let misplaced: Vec<Entry> = acls
+        .iter()
+        .filter(|acl| {
+            args.user.is_some() && intended_principal(&acl.principal) == args.user.as_deref()
+        })
+        .map(Entry::from)
+        .collect();
+    for row in rows.iter().chain(&misplaced) {
         if let Some(intended) = intended_principal(&row.principal) {
             context.output.note(&format!(
                 "`{}` does not apply to {intended}; `chronik doctor` shows the correction.",
