@@ -12,6 +12,8 @@ import struct
 import subprocess
 import sys
 import tempfile
+import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -29,22 +31,21 @@ EXIT_NOT_AUTHORIZED = 7
 PROVIDER = rig.ROOT / "examples/two-teams/provider.py"
 
 # Kafka's numbers.
-CREATE_ACLS = 30
+SASL_HANDSHAKE, CREATE_ACLS, SASL_AUTHENTICATE = 17, 30, 36
 TOPIC = 2
 LITERAL, PREFIXED = 3, 4
 ALL, DESCRIBE = 2, 8
 DENY, ALLOW = 2, 3
 
-LOADS = {
-    "produce": ["produce", "shared.written", "--size", "100", "--in-flight", "10"],
-    # The topic has one record, which the client requests again and again.
-    "fetch": ["consume", "shared.read"],
-}
+VALUE = "v" * 100
+FETCHES_IN_FLIGHT = 100
 
 
 @dataclass
 class Login:
     name: str
+    port: int
+    token: str
     flags: list[str]
 
 
@@ -73,7 +74,8 @@ def start(folder: Path, token_address: str) -> rig.Broker:
 def log_in(folder: Path, address: str, user: str, groups: list[str]) -> Login:
     token = run(PROVIDER, folder / "key.pem", "token", user, *groups).strip()
     properties = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=OAUTHBEARER", f"sasl.password={token}"]
-    return Login(user, ["-b", address, "--registry", "none", *(f"--property={text}" for text in properties)])
+    port = int(address.rpartition(":")[2])
+    return Login(user, port, token, ["-b", address, "--registry", "none", *(f"--property={text}" for text in properties)])
 
 
 def create_topics_and_roles(node: rig.Broker, folder: Path) -> None:
@@ -83,7 +85,7 @@ def create_topics_and_roles(node: rig.Broker, folder: Path) -> None:
     setup.write_text(json.dumps({"topics": topics, "roles": roles}))
 
     run(rig.SERVER, "-b", node.address, "--quiet", "apply", setup)
-    run(rig.SERVER, "-b", node.address, "--registry", "none", "--quiet", "produce", "shared.read", "v" * 100)
+    run(rig.SERVER, "-b", node.address, "--registry", "none", "--quiet", "produce", "shared.read", VALUE)
 
 
 def entry(permission: int, principal: str, operation: int, pattern: int, topic: str) -> bytes:
@@ -125,21 +127,57 @@ def check_denial(login: Login) -> None:
         sys.exit(f"expected a denial, but the exit code is {done.returncode}: {done.stderr}")
 
 
-def measure(login: Login, load: str) -> float:
+def bench(login: Login, *load: str) -> float:
     options = ["--clients", "4", "--warm-up", "200ms", "--for", "1s", "--quiet", "-f", "json"]
-    result = json.loads(run(rig.SERVER, *login.flags, "bench", *LOADS[load], *options))
+    result = json.loads(run(rig.SERVER, *login.flags, "bench", *load, *options))
     if result["failed"] or not result["records"]:
-        sys.exit(f"{load} as {login.name} has failed: {result}")
+        sys.exit(f"{load[0]} as {login.name} has failed: {result}")
     return float(result["records_per_second"])
+
+
+def produce(login: Login) -> float:
+    return bench(login, "produce", "shared.written", "--size", "100", "--in-flight", "10")
+
+
+def log_in_and_fetch(login: Login) -> float:
+    """The topic has one record, and the command opens a connection for each pass."""
+    return bench(login, "consume", "shared.read")
+
+
+def fetch(login: Login) -> float:
+    """Requests that record again and again on one connection. With many requests in flight, the node limits the rate."""
+    partition = struct.pack(">iqi", 0, 0, 1 << 20)
+    topic = wire.string("shared.read") + wire.array([partition])
+    body = struct.pack(">iiiib", -1, 0, 1, 1 << 20, 0) + wire.array([topic])
+    requests = wire.request(wire.FETCH, 4, 0, body) * FETCHES_IN_FLIGHT
+
+    with wire.Connection(login.port, TIMEOUT_S) as connection:
+        connection.ask(SASL_HANDSHAKE, 1, wire.string("OAUTHBEARER"))
+        connection.ask(SASL_AUTHENTICATE, 1, wire.frame(f"n,,\1auth=Bearer {login.token}\1\1".encode()))
+        # Each response also has its size and its correlation ID.
+        response_bytes = 8 + len(connection.ask(wire.FETCH, 4, body))
+
+        records = 0
+        begin = time.monotonic()
+        while time.monotonic() < begin + 1:
+            connection.send(requests)
+            responses = connection.read_exactly(response_bytes * FETCHES_IN_FLIGHT)
+            if responses.count(VALUE.encode()) != FETCHES_IN_FLIGHT:
+                sys.exit(f"a fetch as {login.name} has returned no record")
+            records += FETCHES_IN_FLIGHT
+        return records / (time.monotonic() - begin)
+
+
+LOADS: dict[str, Callable[[Login], float]] = {"produce": produce, "fetch": fetch, "login and one fetch": log_in_and_fetch}
 
 
 def compare(super_user: Login, member: Login, rounds: int) -> rig.Table:
     table = rig.Table()
-    for load in LOADS:
+    for load, measure in LOADS.items():
         for number in range(rounds):
             # Each user is first in half of the rounds, so that a drift of the machine favors neither.
             order = [super_user, member] if number % 2 else [member, super_user]
-            rates = {login.name: measure(login, load) for login in order}
+            rates = {login.name: measure(login) for login in order}
 
             for name, rate in rates.items():
                 table.add(f"{load}, {name}", "records/s", rate)
@@ -149,7 +187,7 @@ def compare(super_user: Login, member: Login, rounds: int) -> rig.Table:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--rounds", type=int, default=20, help="each has four runs of 1.2 s (default: 20)")
+    parser.add_argument("--rounds", type=int, default=20, help="each has six runs of about 1 s (default: 20)")
     options = parser.parse_args()
     if options.rounds < 1:
         parser.error("--rounds must be at least 1")
