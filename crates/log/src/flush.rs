@@ -251,8 +251,8 @@ impl SharedVolume {
         report: &mut FlushReport,
     ) -> bool {
         // A log whose damage prevents flushes must not keep the journal from reusing its files.
-        let is_small = log.unflushed_bytes() < self.options.flush_small_bytes
-            || log.lock().unflushable_segment.is_some();
+        let is_small =
+            log.unflushed_bytes() < self.options.flush_small_bytes || log.lock().is_unflushable();
         let occupies_old_file = self.is_in_excess_file(oldest);
         if !is_small {
             return true;
@@ -398,7 +398,7 @@ impl SharedVolume {
         let mut state = log.lock();
         let flushed_end = state.flushed_end();
         let small_bytes =
-            state.unflushable_segment.map_or(self.options.flush_small_bytes, |_| usize::MAX);
+            if state.is_unflushable() { usize::MAX } else { self.options.flush_small_bytes };
         let LogState { offsets, epochs, written, closed, .. } = &mut *state;
         let end = offsets.end();
         let written = written.as_mut().filter(|_| self.owns(log))?;

@@ -274,7 +274,15 @@ impl LogState {
         if self.closed {
             return Err(AppendError::Closed);
         }
-        self.unflushable_segment.map_or(Ok(()), |_| Err(AppendError::Damaged))
+        if self.is_unflushable() { Err(AppendError::Damaged) } else { Ok(()) }
+    }
+
+    /// Whether damage prevents flushes. No repair follows for a segment that retention has removed.
+    pub(crate) fn is_unflushable(&self) -> bool {
+        let (Some(base), Some(written)) = (self.unflushable_segment, &self.written) else {
+            return false;
+        };
+        written.segments.find(base).is_some()
     }
 
     /// The offset after the last record in segments.

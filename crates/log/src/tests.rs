@@ -11,6 +11,7 @@ mod reading;
 mod skipped_damage;
 mod spread_flush;
 mod transactions;
+mod unflushable;
 mod volumes;
 mod write_caching;
 

@@ -118,6 +118,8 @@ impl Log {
             CompactionState { purged, compacted_end: start, ..CompactionState::default() };
         written.producers = ProducerState::default();
         written.transactions = Transactions::new(start);
+        // A new segment can get the base offset of the damaged one.
+        state.unflushable_segment = None;
         state.offsets = Offsets::empty(start);
         state.epochs.truncate_from_end(Offset(i64::MIN));
         state.epochs.assign(epoch, start);
@@ -242,6 +244,8 @@ impl Log {
         }
         written.compaction.compacted_end = written.compaction.compacted_end.min(end);
         written.rebuild_producers(end, now);
+        // A new segment can get the base offset of a damaged one that is removed here.
+        state.unflushable_segment.take_if(|base| *base >= end);
         state.offsets.truncate(end);
         state.epochs.truncate_from_end(end);
         Ok(())
