@@ -106,8 +106,14 @@ const SOAK: Lane = &[
         60,
         "cargo xtask sim --with half-failures --groups none --detect elect_without_comparison,ignore_stalled_disks,\
          never_suspect_the_controller,lead_with_outdated_image,wait_for_unreachable_followers,\
-         vote_after_loss,lost_entries_not_resent,stored_address_wins,give_up_slow_responses,forget_missing_replicas,\
+         lost_entries_not_resent,stored_address_wins,give_up_slow_responses,forget_missing_replicas,\
          leave_claims_to_unheard,fill_node_with_one_volume",
+    ),
+    // Few seeds of this scenario detect it, which is too rare among all scenarios.
+    Stage::new(
+        "vote-mutations",
+        60,
+        "cargo xtask sim --with half-failures --groups none --scenario journal-skip --detect vote_after_loss",
     ),
     Stage::new(
         "group-mutations",
