@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from chronik_stream.broker import Broker, find_program
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "packaging/helm/chronik"
@@ -41,6 +42,8 @@ def render(values="", *options, chart=CHART):
     ("{serviceMonitor: {enabled: true}, prometheusRule: {enabled: true}}", '"alert": "ChronikUnreachable"'),
     ("existingSecret: own", '{"key": "secret", "name": "own"}'),
     ("setup: {x-week: &week {retention.ms: 6.048e+08}, topics: [{name: a, config: *week}]}", "604800000"),
+    ("setup: {x-unused: 1.0e+30, topics: [{name: a, config: {retention.ms: 9007199254740991}}]}", ":9007199254740991}"),
+    ("setup: {topics: [{name: a, config: {min.cleanable.dirty.ratio: 0.1}}]}", ":0.1}"),
     ("setup: {users: , topics: [{name: a, partitions: '3', replicas: -1, config: }]}", "setup.file"),
 ])
 def test_a_value_has_its_effect(values, expected):
@@ -60,6 +63,42 @@ def test_a_value_has_its_effect(values, expected):
 def test_a_mistake_is_refused(values, reason):
     with pytest.raises(ValueError, match=reason):
         render(values)
+
+
+@pytest.mark.parametrize("number", ["9223372036854775807", "9007199254740993", "-9007199254740993", "1.0e+30"])
+@pytest.mark.parametrize(("values", "path"), [
+    ("setup: {topics: [{name: a}, {name: b, config: {retention.ms: NUMBER}}]}", "setup.topics[1].config.retention.ms"),
+    ("setup: {x-a: &a {producer_byte_rate: NUMBER}, quotas: [{entity: user/a, limits: *a}]}", "setup.quotas[0].limits.producer_byte_rate"),
+    ("setup: {groups: [{name: a, config: {b: [1, NUMBER]}}]}", "setup.groups[0].config.b[1]"),
+    ("extraEnv: [{name: KAFKA_LOG_RETENTION_MS, value: NUMBER}]", "extraEnv[0].value"),
+])
+def test_a_number_that_helm_rounds_needs_quotes(values: str, path: str, number: str) -> None:
+    with pytest.raises(ValueError, match=rf" {re.escape(path)} .* in quotes"):
+        render(values.replace("NUMBER", number))
+
+    assert number in json.dumps(render(values.replace("NUMBER", f"'{number}'")))
+
+
+def test_a_large_number_on_the_command_line_needs_to_be_text() -> None:
+    values = r"setup.topics[0].name=a,setup.topics[0].config.retention\.ms=9223372036854775807"
+    with pytest.raises(ValueError, match="--set-string"):
+        render("", "--set", values)
+
+    assert "9223372036854775807" in json.dumps(render("", "--set-string", values))
+
+
+def test_the_program_gets_each_digit_of_a_quoted_number(tmp_path: Path) -> None:
+    config = {"retention.ms": "9223372036854775807", "retention.bytes": "9007199254740993"}
+    manifests = render(json.dumps({"setup": {"topics": [{"name": "a", "config": config}]}}))
+    [secret] = [manifest for manifest in manifests if manifest["metadata"]["name"] == "kafka-configuration"]
+    setup = tmp_path / "setup.yaml"
+    setup.write_text(secret["stringData"]["setup.yaml"])
+
+    with Broker(config={"setup.file": setup}) as broker:
+        described = run(find_program().with_name("chronik"), "-b", broker.bootstrap_servers, "config", "show", "topic/a", "--format", "json")
+
+    stored = {setting["key"]: setting["value"] for setting in json.loads(described)}
+    assert config.items() <= stored.items()
 
 
 def test_empty_values_are_the_defaults():
@@ -116,7 +155,7 @@ def test_the_package_has_the_image_of_its_version(tmp_path):
     assert set(re.findall(r'"image": "(.*?)"', json.dumps(manifests))) == {f"registry.example/chronik:{version}"}
 
 
-@pytest.mark.parametrize("commit", ["9ee4ae1", "44bf34c"])
+@pytest.mark.parametrize("commit", ["9ee4ae1", "44bf34c", "38e1b7a"])
 def test_check_starts_the_values_of_an_earlier_release(commit):
     values = run("git", "show", f"{commit}:packaging/helm/chronik/values.yaml")
     assert "3 nodes are ready" in run("packaging/helm/check", "--values", "-", text=values)

@@ -31,6 +31,7 @@ properties: ""
 
 # The content of a file of `chronik apply`, which the nodes apply before they are ready. Passwords and schemas come from
 # extraEnv or /etc/chronik/files. Example: {topics: [{name: orders, partitions: 6}]}
+# A number beyond 9007199254740991 needs quotes, because Helm would round it.
 setup: {}
 
 # An existing Secret whose files appear in /etc/chronik/files, such as keys and certificates. The certificate of the

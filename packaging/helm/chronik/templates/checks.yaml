@@ -7,6 +7,9 @@
 {{- fail "replicaCount or protocol is empty; to keep the values of an earlier chart, use --reset-then-reuse-values" }}
 {{- end }}
 
+{{- include "chronik.checkNumbers" (dict "path" "setup" "value" (include "chronik.setup" . | default "{}" | fromJson)) }}
+{{- include "chronik.checkNumbers" (dict "path" "extraEnv" "value" .Values.extraEnv) }}
+
 {{- if and .Values.clusterSecret .Values.existingSecret }}
 {{- fail "set either clusterSecret or existingSecret" }}
 {{- end }}
