@@ -13,7 +13,10 @@ import subprocess
 import sys
 import time
 import urllib.error
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -27,7 +30,6 @@ SETTLED_S = 12
 RESUMED_S = 28
 DEADLINE_S = 60
 POLL_S = 1
-FULL_DISKS = "full-disks"
 MIB = 1 << 20
 FULL_SETTINGS = {"journal.free.bytes.floor": str(4 * MIB)}
 
@@ -100,9 +102,7 @@ def free_full_disks(cluster: "HalfDeadCluster") -> str:
         node.flush()
     with committing_groups(cluster.bootstrap, "large"):
         for node in cluster.nodes:
-            fill(node.disk, 3 * MIB)
-            cause = f"({node.data}) is full"
-            await_state(cause, lambda cause=cause: cause in places.run(cluster.first, "cluster", "health").stdout, DEADLINE_S, POLL_S)
+            fill_disks(cluster, node)
         cluster.chronik("topic", "delete", "large", "--yes")
     deleted = time.monotonic()
     cluster.await_health()
@@ -114,14 +114,33 @@ def free_full_disks(cluster: "HalfDeadCluster") -> str:
     return f"writes after {time.monotonic() - deleted:.0f} s"
 
 
+@dataclass
+class Case:
+    """`run` gets a healthy cluster, and returns a summary."""
+
+    run: Callable[["HalfDeadCluster"], str]
+    has_second_disk: bool = False
+    settings: dict[str, str] | None = None
+
+
+def cases() -> dict[str, Case]:
+    return {
+        **{name: Case(partial(survive, fault=fault), fault.has_second_disk) for name, fault in FAULTS.items()},
+        "full-disks": Case(free_full_disks, settings=FULL_SETTINGS),
+        "read-full-disks": Case(read_full_disks, settings=FULL_SETTINGS),
+        "read-hung-first-disk": Case(partial(read_hung_leader, is_second_disk=False), has_second_disk=True),
+        "read-hung-second-disk": Case(partial(read_hung_leader, is_second_disk=True), has_second_disk=True),
+    }
+
+
 def run_case(name: str, keep: bool) -> str:
-    fault = FAULTS.get(name)
+    case = cases()[name]
     with Workspace(name, keep) as workspace:
         enter_private_network()
-        with HalfDeadCluster(workspace, fault.has_second_disk) if fault else HalfDeadCluster(workspace, settings=FULL_SETTINGS) as cluster:
+        with HalfDeadCluster(workspace, case.has_second_disk, case.settings) as cluster:
             cluster.start()
             cluster.await_health()
-            summary = survive(cluster, fault) if fault else free_full_disks(cluster)
+            summary = case.run(cluster)
             if panics := cluster.panics():
                 raise Failure(f"panics: {panics}")
             return summary
@@ -142,7 +161,7 @@ def run_cases(names: list[str], options: argparse.Namespace) -> int:
 
 
 def main() -> int:
-    names = [*FAULTS, FULL_DISKS]
+    names = list(cases())
     parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     parser.add_argument("--only", action="append", metavar="CASE", choices=names, help="only this case; may be repeated")
     parser.add_argument("--at-once", type=int, default=3, metavar="N", help="the number of cases that run side by side")
@@ -168,9 +187,9 @@ if __name__ == "__main__":
     from clusterfaults import Node
     from confluent_kafka import Producer
     from confluent_kafka.admin import AdminClient
-    from diskfaults import fill
     from half_faults import FAULTS, Fault, HalfDeadCluster, Struck
     from half_load import TOPICS, Load, committing_groups
+    from half_reads import fill_disks, read_full_disks, read_hung_leader
     from hosts import enter_private_network
 
     sys.exit(main())

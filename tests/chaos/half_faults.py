@@ -50,6 +50,8 @@ class HalfDeadCluster(OutageCluster):
         # A process cannot end while it waits for a frozen filesystem.
         for node in self.nodes:
             node.disk.thaw()
+        for disk in self.second_disks.values():
+            disk.thaw()
         super().kill()
 
 
