@@ -8,7 +8,7 @@ use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
 
-pub use chronik_metadata::RECORD_VERSION;
+pub use chronik_metadata::{MAINTENANCE_LEVEL, RECORD_VERSION};
 pub use chronik_security::acl::ROLES_LEVEL;
 
 pub(crate) const METADATA_VERSION: &str = "metadata.version";
@@ -93,7 +93,12 @@ pub const FEATURES: &[SupportedFeature] = &[
     SupportedFeature { name: ELR_FEATURE, min: 0, max: 1, initial: 1 },
     // From level 2 on, producers let partition leaders add partitions to transactions (KIP-890).
     SupportedFeature { name: "transaction.version", min: 0, max: 2, initial: 2 },
-    SupportedFeature { name: RECORD_VERSION, min: 0, max: CORDON_LEVEL, initial: CORDON_LEVEL },
+    SupportedFeature {
+        name: RECORD_VERSION,
+        min: 0,
+        max: MAINTENANCE_LEVEL,
+        initial: MAINTENANCE_LEVEL,
+    },
     up_to(GroupFeature::ConsumerGroups),
     up_to(GroupFeature::DeadLetters),
     up_to(GroupFeature::StreamsGroups),

@@ -41,3 +41,6 @@ pub use replay::{BatchOutcome, ReplayError};
 /// The version of the records in the metadata log and of the other stored formats. `metadata.version`
 /// cannot express it, because its levels are defined by Kafka.
 pub const RECORD_VERSION: &str = "chronik.metadata.version";
+/// The level of [`RECORD_VERSION`] from which replicas that are being added do not raise the minimum of in-sync
+/// replicas, and the controller knows the volumes that ignore case.
+pub const MAINTENANCE_LEVEL: i16 = 12;
