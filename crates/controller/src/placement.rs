@@ -2,7 +2,8 @@
 //!
 //! **Invariants**
 //! - The replicas of a partition are on different brokers, the first on an active one.
-//! - Fenced brokers and those with a full disk get replicas only when there are not enough others. Cordoned ones get none.
+//! - Brokers that are fenced, are shutting down or have a full disk get replicas only when there are not enough
+//!   others. Cordoned ones get none.
 //! - Each follower is placed in the rack that has the fewest replicas of the partition, among the racks
 //!   with an unused broker.
 //!
@@ -28,7 +29,7 @@ struct Candidate {
 #[derive(Clone, Debug)]
 pub(crate) struct Placement {
     active: Vec<Candidate>,
-    /// Fenced brokers, and those with a full disk unless all active ones have one.
+    /// Brokers that are not active, and those with a full disk unless all active ones have one.
     avoided: Vec<Candidate>,
     racks: usize,
     has_cordoned: bool,
@@ -51,10 +52,10 @@ impl Placement {
         let has_cordoned = image.brokers().any(|broker| broker.cordoned);
         let has_space = image.brokers().any(|broker| broker.accepts_records() && !broker.cordoned);
         let usable = image.brokers().filter(|broker| uses_cordoned || !broker.cordoned);
-        for broker in usable.filter(|broker| !broker.in_controlled_shutdown) {
+        for broker in usable {
             let (active, avoided) = racks.entry(broker.rack.as_deref()).or_default();
             let takes_replicas = broker.accepts_records() && !broker.cordoned;
-            let is_avoided = broker.fenced || (!takes_replicas && has_space);
+            let is_avoided = !broker.is_active() || (!takes_replicas && has_space);
             if is_avoided { avoided } else { active }.push(broker.id);
         }
         let active = interleaved(racks.values().map(|(active, _)| active.as_slice()));

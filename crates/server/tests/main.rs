@@ -35,6 +35,7 @@ mod journal;
 mod large_records;
 mod logins;
 mod machine_faults;
+mod maintenance;
 mod membership;
 mod mirror;
 mod monitoring;

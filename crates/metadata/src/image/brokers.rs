@@ -62,7 +62,8 @@ pub struct BrokerRegistration {
     /// Whether the broker is fenced. A fenced broker leads no partition, is in no set of in-sync
     /// replicas, and is not listed in Metadata responses.
     pub fenced: bool,
-    /// Whether the broker is shutting down.
+    /// Whether this incarnation has begun a controlled shutdown. Only the registration of the next one clears it, so
+    /// for a fenced broker it tells how the broker has stopped, and must decide nothing else.
     pub in_controlled_shutdown: bool,
     /// Whether a disk of the broker is full. It then serves only partitions that have no in-sync replica with
     /// space.

@@ -262,6 +262,14 @@ impl Cluster {
         }
     }
 
+    /// Stops a node with SIGTERM.
+    pub fn stop(&mut self, id: usize) {
+        let mut process = self.nodes[id - 1].take().unwrap();
+        let signal = format!("kill -TERM {}", process.id());
+        assert!(Command::new("sh").args(["-c", &signal]).status().unwrap().success());
+        assert!(process.wait().unwrap().success());
+    }
+
     /// Replaces one node after the other. Records are accepted at every time.
     pub fn restart_each(&mut self, settings: &[&str]) {
         for id in 1..=3 {
