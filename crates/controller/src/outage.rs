@@ -145,6 +145,20 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn a_survivor_that_acknowledges_alone_ends_the_claims_of_the_others() {
+        let mut cluster = Cluster::new_cluster_of(3);
+        let partition = cluster.create_on(1, &[1, 2, 3]);
+        cluster.pass(20, &[]);
+        assert_eq!(cluster.partition(partition).elr().len(), 3);
+        cluster.send_heartbeat(1);
+        assert_led_by(&cluster, partition, &[1]);
+
+        cluster.pass(20, &[]);
+        cluster.send_heartbeat(2);
+        assert!(!cluster.partition(partition).has_leader());
+    }
+
+    #[test]
     fn survivors_that_can_have_lost_records_wait_for_the_complete_replica() {
         let mut cluster = Cluster::new_cluster_of(3);
         let partition = cluster.create_on(1, &[1, 2, 3]);

@@ -12,6 +12,7 @@
 //! - If no replica is known to have every acknowledged record, and there are several, none is elected here
 //!   (`unclean_recovery`).
 //! - In-sync, eligible and offline replicas are among the replicas. An offline replica keeps its claim, but never leads.
+//! - No replica is eligible while the in-sync set is large enough for `acks=all`.
 //! - Removing a replica increases the leader epoch, because the removed replica may be the leader and
 //!   still send records.
 //! - A record contains only the fields that change; no record is created if nothing changes.
@@ -203,6 +204,10 @@ impl<'a> PartitionChangeBuilder<'a> {
             self.isr = vec![elected.leader];
         }
         elr.retain(|member| !self.isr.contains(member));
+        if self.isr.len() >= self.min_isr() {
+            // An elected replica can be enough by itself. It then acknowledges records that the others lack.
+            elr.clear();
+        }
         self.change_replicas(&mut change);
         self.offline.retain(|member| self.replicas.contains(member));
         if self.offline != partition.offline_replicas() {
