@@ -18,6 +18,7 @@ pub mod lag;
 pub mod losses;
 pub mod measurements;
 pub mod membership;
+pub mod min_isr;
 pub mod mirrors;
 pub mod placement;
 pub mod problems;

@@ -102,9 +102,9 @@ impl Placement {
 
         let mut placement = Self::new(metadata, ongoing, &sizes);
         placement.free_bytes = free_bytes;
-        let minimums = reassignments::min_in_sync(client, &placement.assignments).await?;
+        let blocked = reassignments::blocked_by_copies(client, &placement.assignments).await?;
         for (assignment, partition) in placement.assignments.iter().zip(&mut placement.partitions) {
-            partition.is_fixed |= assignment.has_fewer_replicas_than(&minimums);
+            partition.is_fixed |= blocked.contains(&assignment.name);
         }
         Ok(placement)
     }

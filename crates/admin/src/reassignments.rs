@@ -1,6 +1,6 @@
 //! Reassignments of replicas: their checks, start, progress and cancellation.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use chronik_client::{Client, Metadata, Partition, PartitionName, Rejection, Topics};
 use chronik_protocol::messages::{
@@ -12,7 +12,7 @@ use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{Result, settings, sizes};
+use crate::{Result, min_isr, settings, sizes};
 
 /// The partitions of one request. Clusters limit the size of a metadata change.
 const PARTITIONS_PER_REQUEST: usize = 1_000;
@@ -38,13 +38,6 @@ impl Reassignment {
     /// The brokers that receive a copy.
     pub fn copies(&self) -> impl Iterator<Item = i32> {
         self.to.iter().copied().filter(|id| !self.from.contains(id))
-    }
-
-    /// Whether the partition has fewer replicas than its value in [`min_in_sync`]. It accepts records with `acks=all`, but
-    /// not while a new replica is being copied.
-    #[must_use]
-    pub fn has_fewer_replicas_than(&self, minimums: &HashMap<String, usize>) -> bool {
-        minimums.get(&*self.name.topic).is_some_and(|minimum| self.from.len() < *minimum)
     }
 
     /// The reason why this move could not end.
@@ -89,6 +82,25 @@ pub async fn min_in_sync(
     let minimum =
         |(name, all): (_, Vec<_>)| Some((name, settings::value(&all, KEY)?.parse().ok()?));
     Ok(topics.filter_map(minimum).collect())
+}
+
+/// The partitions that accept records with `acks=all`, but would reject them while a new replica is being copied.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn blocked_by_copies(
+    client: &Client,
+    moves: &[Reassignment],
+) -> Result<HashSet<PartitionName>> {
+    if !min_isr::counts_adding_replicas(client).await? {
+        return Ok(HashSet::new());
+    }
+
+    let minimums = min_in_sync(client, moves).await?;
+    let blocked = moves.iter().filter(|one| {
+        minimums.get(&*one.name.topic).is_some_and(|minimum| one.from.len() < *minimum)
+    });
+    Ok(blocked.map(|one| one.name.clone()).collect())
 }
 
 /// The result for each partition.

@@ -66,10 +66,9 @@ impl<'a> Moves<'a> {
             let total = failures.len();
             Failure::summary(std::mem::take(&mut failures), total)?;
         }
-        let minimums = reassignments::min_in_sync(client, &moves).await?;
-        let pauses = |one: &&Reassignment| {
-            one.has_fewer_replicas_than(&minimums) && one.copies().next().is_some()
-        };
+        let blocked = reassignments::blocked_by_copies(client, &moves).await?;
+        let pauses =
+            |one: &&Reassignment| blocked.contains(&one.name) && one.copies().next().is_some();
         if let count @ 1.. = moves.iter().filter(pauses).count() {
             context.output.note(&format!(
                 "Records with acks=all are rejected in {} until the copies are in sync, because min.insync.replicas is \

@@ -266,15 +266,14 @@ fn plan(
     let mut names = Vec::new();
     let mut partitions = Vec::new();
     for (number, topic) in image.topics_by_name().enumerate() {
-        let min_in_sync = TopicRules::of(options, image, topic).min_insync_replicas;
+        let rules = TopicRules::of(options, image, topic);
         for (index, partition) in
             topic.partitions.iter().filter(|(_, partition)| image.is_active(partition.leader))
         {
             let mut replicas = partition.replicas.to_wire();
             replicas.retain(|id| !partition.removing_replicas().contains(&BrokerId(*id)));
             names.push((&topic.name, index, replicas.len()));
-            // With too few replicas, the partition would reject records until the new replica is in sync.
-            let is_fixed = partition.is_reassigning() || replicas.len() < min_in_sync;
+            let is_fixed = partition.is_reassigning() || rules.blocks_writes_during_move(partition);
             partitions.push(Partition { topic: number, replicas, is_fixed, ..Default::default() });
         }
     }

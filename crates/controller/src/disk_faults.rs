@@ -48,10 +48,8 @@ pub fn disks_allow_in_isr(
         return false;
     };
 
-    let is_too_small = || {
-        let minimum = TopicRules::of(options, image, topic).min_insync_replicas;
-        partition.isr.len() < minimum.min(partition.replicas.len())
-    };
+    let is_too_small =
+        || partition.isr.len() < TopicRules::of(options, image, topic).min_isr(partition);
     let works = || {
         image.accepts_records(id)
             || (image.broker(id).is_some_and(|broker| !broker.disk_full) && is_too_small())

@@ -1,12 +1,12 @@
 //! Features of a cluster: the levels that this version supports, and changes of a level.
 
-use chronik_metadata::record::{Change, Config, FeatureLevel};
-use chronik_metadata::{ConfigResource, FeatureRange, GroupFeature, MetadataImage};
+use chronik_metadata::record::{Change, Config, FeatureLevel, PartitionChange};
+use chronik_metadata::{ConfigResource, FeatureRange, GroupFeature, MetadataImage, MinIsrRule};
 
 use crate::config_rules::MIN_INSYNC_REPLICAS;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
-use crate::partition_change::ELR_FEATURE;
+use crate::partition_change::{ELR_FEATURE, TopicRules, ids};
 
 pub use chronik_metadata::{MAINTENANCE_LEVEL, RECORD_VERSION};
 pub use chronik_security::acl::ROLES_LEVEL;
@@ -132,9 +132,35 @@ pub fn initial_features() -> Vec<(String, i16)> {
 
 /// Sets the level of a feature and the configuration that it requires.
 pub(crate) fn set_level(options: &Options, update: &mut MetadataUpdate, name: &str, level: i16) {
+    let before = update.image().clone();
     update.push(Change::FeatureLevel(FeatureLevel { name: name.to_owned(), level: level.into() }));
     if name == ELR_FEATURE && level > 0 {
         unify_min_isr(options, update);
+    }
+    if MinIsrRule::of(&before) != MinIsrRule::of(update.image()) {
+        apply_min_isr_rule(options, update, &before);
+    }
+}
+
+/// Gives a new partition epoch to each partition whose minimum of in-sync replicas differs from that in `before`.
+/// Its leader then applies the new minimum, and cannot change the in-sync set until it has done so.
+fn apply_min_isr_rule(options: &Options, update: &mut MetadataUpdate, before: &MetadataImage) {
+    let moving = before.partitions().filter(|(_, _, partition)| partition.is_reassigning());
+    for (topic, number, partition) in moving {
+        let old_minimum = TopicRules::of(options, before, topic).min_isr(partition);
+        let minimum = TopicRules::of(options, update.image(), topic).min_isr(partition);
+        if minimum == old_minimum {
+            continue;
+        }
+
+        let acknowledges = partition.isr.len() >= minimum;
+        let eligible = if acknowledges { &[] } else { partition.elr() };
+        update.push(Change::PartitionChange(PartitionChange {
+            topic_id: topic.id.into(),
+            partition: number,
+            elr: Some(ids(eligible)),
+            ..PartitionChange::default()
+        }));
     }
 }
 

@@ -19,7 +19,7 @@
 
 use chronik_config_keys::Value;
 use chronik_metadata::record::{BrokerIds, DirectoryIds, PartitionChange};
-use chronik_metadata::{MetadataImage, Partition, Topic};
+use chronik_metadata::{MetadataImage, MinIsrRule, Partition, Topic};
 use chronik_types::{BrokerId, PartitionId};
 
 use crate::config_rules::MIN_INSYNC_REPLICAS;
@@ -43,7 +43,8 @@ pub(crate) enum Election {
 /// Topic configuration and features that affect elections.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TopicRules {
-    pub(crate) min_insync_replicas: usize,
+    min_insync_replicas: usize,
+    min_isr_rule: MinIsrRule,
     pub(crate) unclean_election: bool,
     elr: bool,
     /// Whether the logs of the replicas are compared before an unclean election.
@@ -59,10 +60,21 @@ impl TopicRules {
         let unclean = options.topic_value(image, topic, "unclean.leader.election.enable");
         Self {
             min_insync_replicas: min_isr,
+            min_isr_rule: MinIsrRule::of(image),
             unclean_election: unclean == Some(Value::Bool(true)),
             elr: image.feature(ELR_FEATURE).is_some_and(|level| level > 0),
             compares_logs: unclean_recovery::is_enabled(image),
         }
+    }
+
+    /// The number of in-sync replicas that `acks=all` needs.
+    pub(crate) fn min_isr(self, partition: &Partition) -> usize {
+        self.min_isr_rule.minimum(self.min_insync_replicas, partition)
+    }
+
+    /// See [`MinIsrRule::blocks_writes_during_move`].
+    pub(crate) fn blocks_writes_during_move(self, partition: &Partition) -> bool {
+        self.min_isr_rule.blocks_writes_during_move(self.min_insync_replicas, partition)
     }
 
     /// Whether any active replica is elected if none is in sync.
@@ -176,7 +188,8 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     fn min_isr(&self) -> usize {
-        self.rules.min_insync_replicas.min(self.replicas.len())
+        let limit = self.rules.min_isr_rule.limit(&self.replicas, &self.adding);
+        self.rules.min_insync_replicas.min(limit)
     }
 
     /// The record of the change, if anything changes.

@@ -40,7 +40,7 @@ use chronik_log::{
     AppendInfo, AppendOrigin, AppendPermit, Log, LogListener as _, TransactionStart, TruncateError,
     VerificationGuard,
 };
-use chronik_metadata::Partition as PartitionState;
+use chronik_metadata::{MinIsrRule, Partition as PartitionState};
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Purged, TopicPartition};
 use parking_lot::{Mutex, RwLock};
@@ -90,6 +90,7 @@ pub struct Partition {
 pub struct CommittedState {
     pub state: PartitionState,
     pub mode: PartitionMode,
+    pub min_isr_rule: MinIsrRule,
 }
 
 struct State {
@@ -202,23 +203,21 @@ impl Partition {
 
     /// Applies a state of the committed image whose role this term covers. The first call starts the
     /// term, which then receives the events of the log.
-    pub fn apply(
-        self: &Arc<Self>,
-        CommittedState { state, mode }: &CommittedState,
-        runtime: &Arc<LeaderRuntime>,
-    ) {
+    pub fn apply(self: &Arc<Self>, committed: &CommittedState, runtime: &Arc<LeaderRuntime>) {
+        let mode = &committed.mode;
         self.mode.write().clone_from(mode);
         self.log.set_reader_position(mode.reader_position.unwrap_or(Offset::ZERO));
         if self.is_leader() {
-            self.lead(state, runtime);
+            self.lead(committed, runtime);
         }
         self.events.forward_to(Arc::<Self>::downgrade(self));
         self.on_durable(self.log.acknowledged_end());
     }
 
-    /// Applies `state` as the leader. A new leader epoch starts at the log end offset, unless the log has the
+    /// Applies `committed` as the leader. A new leader epoch starts at the log end offset, unless the log has the
     /// epochs of the source of a copy.
-    fn lead(&self, state: &PartitionState, runtime: &Arc<LeaderRuntime>) {
+    fn lead(&self, committed: &CommittedState, runtime: &Arc<LeaderRuntime>) {
+        let state = &committed.state;
         let epoch = state.leader_epoch;
         if epoch > self.log.leader_epoch()
             && (!self.is_copying() || crate::mutations::begin_epoch_while_copying())
@@ -234,7 +233,7 @@ impl Partition {
             return;
         }
         if epoch <= previous && had_followers {
-            self.update_leader(|leader| leader.on_committed(state));
+            self.update_leader(|leader| leader.on_committed(committed));
             return;
         }
         let min_isr = self.settings().min_isr();
@@ -244,7 +243,7 @@ impl Partition {
             }
             // The log is read under the lock, so later appends are reported to the new leader state.
             let (leader, high_watermark) =
-                LeaderPartition::new(runtime, self.tp, state, min_isr, &self.log);
+                LeaderPartition::new(runtime, self.tp, committed, min_isr, &self.log);
             current.role = RoleState::Leader(Box::new(leader));
             high_watermark
         });

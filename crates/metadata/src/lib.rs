@@ -22,6 +22,7 @@
 mod batch;
 mod delta;
 mod image;
+mod min_isr;
 mod mutations;
 pub mod record;
 mod replay;
@@ -35,6 +36,7 @@ pub use image::{
     PartitionExtra, Partitions, ProducerIdBlock, ScramUser, StorageHealth, Table, Topic,
     TopicMirror,
 };
+pub use min_isr::MinIsrRule;
 pub use record::{MetadataBatch, MetadataRecord};
 pub use replay::{BatchOutcome, ReplayError};
 

@@ -58,6 +58,8 @@ pub struct Leader {
     /// The other replicas, in the order of the assignment.
     followers: SmallVec<[FollowerProgress; 2]>,
     min_isr: usize,
+    /// Never below the controller's [`PartitionView::min_isr_limit`] in `partition_epoch`.
+    min_isr_limit: usize,
     replica_lag_time_max: Duration,
     /// The log end offset at the start of this leader epoch.
     epoch_start: Offset,
@@ -90,6 +92,7 @@ impl Leader {
             partition_epoch: init.partition.isr.partition_epoch,
             followers: SmallVec::new(),
             min_isr: init.min_isr,
+            min_isr_limit: init.partition.min_isr_limit,
             replica_lag_time_max: init.replica_lag_time_max,
             epoch_start: init.log.end,
             log_start: init.log.start,
@@ -257,6 +260,7 @@ impl Leader {
             return LeaderEffects::default();
         }
         self.set_replicas(view.replicas);
+        self.min_isr_limit = view.min_isr_limit;
         self.apply_view(now, view.isr);
         self.update(now)
     }
@@ -323,11 +327,11 @@ impl Leader {
         1 + self.followers.iter().filter(|follower| follower.in_committed_isr).count()
     }
 
-    /// Whether the in-sync set is smaller than `min.insync.replicas`, or than the replication factor if
+    /// Whether the in-sync set is smaller than `min.insync.replicas`, or than its limit if
     /// that is lower. The broker then rejects `acks=all`, and the high watermark does not advance.
     #[must_use]
     pub fn is_under_min_isr(&self) -> bool {
-        self.isr_len() < self.min_isr.min(1 + self.followers.len())
+        self.isr_len() < self.min_isr.min(self.min_isr_limit)
     }
 
     /// The followers, in the order of the assignment.

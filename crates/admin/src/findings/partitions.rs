@@ -6,6 +6,7 @@ use chronik_client::Partition;
 
 use super::{Finding, enumerate};
 use crate::{
+    min_isr::BelowMinIsr,
     replicas::Replica,
     units::{bytes, duration, plural},
 };
@@ -16,12 +17,12 @@ pub const PARTITION_CHECKS: &[&str] =
 
 /// The reasons why partitions of a topic are impaired, the most urgent ones first.
 ///
-/// `min_in_sync` is `min.insync.replicas`, if it is known. `is_active` states whether a node is active. `replicas` can
+/// `is_active` states whether a node is active. `replicas` can
 /// contain the reports of nodes about their replicas of these partitions.
 pub fn findings_of_partitions(
     topic: &str,
     partitions: &[Partition],
-    min_in_sync: Option<usize>,
+    below_min_isr: &BelowMinIsr,
     is_active: impl Fn(i32) -> bool,
     replicas: &BTreeMap<i32, Replica>,
 ) -> Vec<Finding> {
@@ -31,7 +32,6 @@ pub fn findings_of_partitions(
     let mut offline: BTreeMap<Vec<i32>, Vec<i32>> = BTreeMap::new();
     // Partitions by the node that lacks records of them.
     let mut lacking: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
-    let mut rejecting = Vec::new();
     for partition in partitions {
         let Partition { index, replicas, in_sync, leader } = partition;
         if leader.is_none() {
@@ -43,14 +43,11 @@ pub fn findings_of_partitions(
         for node in replicas.iter().filter(|node| !in_sync.contains(node)) {
             lacking.entry(*node).or_default().push(*index);
         }
-        if min_in_sync.is_some_and(|min| in_sync.len() < min.min(replicas.len())) {
-            rejecting.push(*index);
-        }
     }
     let mut findings: Vec<Finding> =
         offline.iter().map(|(stopped, partitions)| topic.offline(stopped, partitions)).collect();
-    if !rejecting.is_empty() {
-        findings.push(topic.rejecting(&rejecting, min_in_sync.unwrap_or_default()));
+    if !below_min_isr.partitions.is_empty() {
+        findings.push(topic.rejecting(below_min_isr));
     }
     let lacking = lacking.iter();
     findings.extend(lacking.map(|(node, found)| match reports.get(node) {
@@ -93,10 +90,17 @@ impl Affected<'_> {
         finding.command(&["cluster", if stopped.is_empty() { "health" } else { "status" }])
     }
 
-    fn rejecting(&self, partitions: &[i32], min_in_sync: usize) -> Finding {
+    fn rejecting(&self, below: &BelowMinIsr) -> Finding {
+        let BelowMinIsr { configured, partitions, is_uncertain } = below;
+        let unchecked = if *is_uncertain {
+            " Replicas that a move adds do not count, but the moves could not be read."
+        } else {
+            ""
+        };
         let text = format!("Producers with acks=all cannot write to {}.", self.name(partitions));
-        let limit =
-            format!("min.insync.replicas is {min_in_sync}, and fewer replicas are in sync.");
+        let limit = format!(
+            "min.insync.replicas is {configured}, and fewer replicas are in sync.{unchecked}"
+        );
         Finding::new(text).evidence(limit)
     }
 
@@ -176,7 +180,7 @@ mod tests {
         let found = findings_of_partitions(
             "t",
             &partitions,
-            Some(min_in_sync),
+            &BelowMinIsr::new("t", &partitions, min_in_sync, &Default::default()),
             |node| node != 3,
             &BTreeMap::new(),
         );
@@ -217,7 +221,9 @@ mod tests {
         let text = |report: Replica| {
             let reports = BTreeMap::from([(2, report)]);
             let partitions = std::slice::from_ref(&partition);
-            findings_of_partitions("t", partitions, None, |_| true, &reports).remove(0).text
+            findings_of_partitions("t", partitions, &BelowMinIsr::default(), |_| true, &reports)
+                .remove(0)
+                .text
         };
         let stored = |missing, growth| text(Replica::Stored { missing, growth });
         for (found, expected) in [

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, str::FromStr, time::Duration};
 use chronik_admin::{
     findings::{PARTITION_CHECKS, findings_of_partitions},
     history::Scope,
+    min_isr::BelowMinIsr,
     replicas,
     settings::{self, Target},
     status,
@@ -68,6 +69,7 @@ pub(super) async fn diagnose(context: &Context, args: &PartitionArgs) -> Result<
         reports = replicas::compare(&partitions, &now, Some((&before, time)));
     }
     let min_in_sync = min_in_sync(&client, &name.topic).await;
+    let below_min_isr = BelowMinIsr::read(&client, &name.topic, &partitions, min_in_sync).await;
     let nodes: Vec<i32> = partitions.iter().flat_map(|one| &one.replicas).copied().collect();
     let scope = Scope { objects: vec![format!("topic/{}", name.topic)], nodes: Some(nodes) };
     let diagnosis = Diagnosis {
@@ -76,7 +78,7 @@ pub(super) async fn diagnose(context: &Context, args: &PartitionArgs) -> Result<
         findings: findings_of_partitions(
             &name.topic,
             &partitions,
-            min_in_sync,
+            &below_min_isr,
             is_active,
             &reports,
         ),

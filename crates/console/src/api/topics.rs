@@ -10,6 +10,7 @@ use chronik_admin::{
     extent,
     findings::{Finding, findings_of_partitions},
     losses,
+    min_isr::BelowMinIsr,
     settings::{self, Setting, Target},
     tier::{self, Usage},
     topics::{NewTopic, add_partitions, create_topics, delete_topics},
@@ -303,6 +304,9 @@ async fn describe(
         behind_ms: total.behind_ms,
     });
     let records = extent::records(extents.values());
+    let min_isr =
+        settings::value(&settings, "min.insync.replicas").and_then(|text| text.parse().ok());
+    let below_min_isr = BelowMinIsr::read(client, &name, &topic.topic.partitions, min_isr).await;
     let (totals, key) = (topic.totals, Key::RecordsIn(topic.name().clone()));
     Ok(Json(TopicDetail {
         id: topic.topic.id.to_string(),
@@ -318,7 +322,7 @@ async fn describe(
         findings: findings_of_partitions(
             &name,
             &topic.topic.partitions,
-            settings::value(&settings, "min.insync.replicas").and_then(|text| text.parse().ok()),
+            &below_min_isr,
             is_active,
             &reports,
         ),

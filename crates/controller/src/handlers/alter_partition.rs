@@ -144,7 +144,7 @@ fn successors(
     });
     let (mut apart, with_leader): (Vec<BrokerId>, Vec<BrokerId>) =
         working.partition(|replica| unconnected.contains(replica));
-    let min_isr = rules.min_insync_replicas.min(partition.replicas.len());
+    let min_isr = rules.min_isr(partition);
     let only_they_suffice =
         with_leader.len().max(proposed.len()) < min_isr && apart.len() >= min_isr;
     apart.retain(|replica| partition.isr.contains(replica) && !proposed.contains(replica));

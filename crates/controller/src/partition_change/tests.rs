@@ -50,6 +50,7 @@ fn run(
         mirror: None,
     };
     let rules = TopicRules {
+        min_isr_rule: MinIsrRule::WithoutAddingReplicas,
         min_insync_replicas: 2,
         unclean_election: scenario.unclean,
         elr: scenario.elr_on,

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use chronik_journal::WriteClass;
 use chronik_log::{Log, LogError, LogListener, Storage};
-use chronik_metadata::{MetadataImage, Topic};
+use chronik_metadata::{MetadataImage, MinIsrRule, Topic};
 use chronik_raft::CommittedImage;
 use chronik_types::internal_topics::is_internal_log;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, TopicId, TopicPartition};
@@ -355,7 +355,8 @@ impl Partitions {
         let state = topic.partitions.get(tp.partition)?;
         let role = Role::of(state, self.node_id)?;
         let mode = self.mode_of(&committed.image, topic, tp);
-        Some((CommittedState { state: state.clone(), mode }, role))
+        let min_isr_rule = MinIsrRule::of(&committed.image);
+        Some((CommittedState { state: state.clone(), mode, min_isr_rule }, role))
     }
 
     /// The mode of a partition, which need not be open.

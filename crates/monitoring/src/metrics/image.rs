@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use chronik_config_keys::{ConfigMap, Layers, topic_key};
-use chronik_metadata::{BatchId, ConfigResource, MetadataImage, Partition, Topic};
+use chronik_metadata::{BatchId, ConfigResource, MetadataImage, MinIsrRule, Partition, Topic};
 use chronik_raft::MetadataNode;
 use chronik_types::BrokerId;
 use parking_lot::Mutex;
@@ -89,12 +89,13 @@ fn count(
     controls: bool,
     static_configs: &ConfigMap,
 ) -> Counts {
-    let rule = MinIsr::new(image, node, static_configs);
+    let configured = MinIsr::new(image, node, static_configs);
+    let rule = MinIsrRule::of(image);
     let mut counts = Counts::default();
     for topic in image.topics() {
-        let min_isr = rule.of(topic);
+        let min_isr = configured.of(topic);
         for (_, partition) in topic.partitions.iter() {
-            counts.add(partition, node, controls, min_isr);
+            counts.add(partition, node, controls, rule.minimum(min_isr, partition));
         }
     }
     counts
@@ -110,8 +111,7 @@ impl Counts {
         }
         self.led += 1;
         self.under_replicated += i64::from(partition.isr.len() < partition.replicas.len());
-        self.under_min_isr +=
-            i64::from(partition.isr.len() < min_isr.min(partition.replicas.len()));
+        self.under_min_isr += i64::from(partition.isr.len() < min_isr);
     }
 }
 
@@ -162,7 +162,8 @@ mod tests {
         let count = |node, controls| {
             let mut counts = Counts::default();
             for partition in &partitions {
-                counts.add(partition, BrokerId(node), controls, 2);
+                let min_isr = MinIsrRule::WithoutAddingReplicas.minimum(2, partition);
+                counts.add(partition, BrokerId(node), controls, min_isr);
             }
             (counts.led, counts.under_replicated, counts.under_min_isr, counts.offline)
         };

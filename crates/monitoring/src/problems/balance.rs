@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use chronik_core::problem::Problem;
-use chronik_metadata::{MetadataImage, Partition};
+use chronik_metadata::{MetadataImage, MinIsrRule, Partition};
 use chronik_types::BrokerId;
 
 use super::kinds::UNEVEN;
@@ -76,10 +76,11 @@ impl<'i> ReplicaCounts<'i> {
 
     /// A much fuller broker that can pass any replica to `empty`.
     fn find_giver(&self, empty: BrokerId, min_isr: &MinIsr) -> Option<BrokerId> {
+        let rule = MinIsrRule::of(self.image);
         for topic in self.image.topics() {
             let minimum = min_isr.of(topic);
             for (_, partition) in topic.partitions.iter() {
-                if partition.replicas.len() >= minimum
+                if !rule.blocks_writes_during_move(minimum, partition)
                     && let Some(full) = self.giver_of(partition, empty)
                 {
                     return Some(full);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use chronik_core::problem::{Kind, Problem, by_count};
-use chronik_metadata::MetadataImage;
+use chronik_metadata::{MetadataImage, MinIsrRule};
 use chronik_types::BrokerId;
 
 use super::diagnosis::Evidence;
@@ -38,6 +38,7 @@ pub(super) fn problems(
         return Vec::new();
     }
 
+    let rule = MinIsrRule::of(evidence.image);
     let mut offline = Affected::default();
     let mut blocked = Affected::default();
     let mut lacking = Affected::default();
@@ -49,7 +50,7 @@ pub(super) fn problems(
             let is_waiting = !has_quorum && in_sync < partition.isr.len();
             let affected = if !partition.has_leader() || down.contains(&partition.leader) {
                 &mut offline
-            } else if is_waiting || in_sync < min_isr.min(partition.replicas.len()) {
+            } else if is_waiting || in_sync < rule.minimum(min_isr, partition) {
                 &mut blocked
             } else if in_sync + partition.adding_replicas().len() < partition.replicas.len() {
                 // The new replicas of a move are additional ones.

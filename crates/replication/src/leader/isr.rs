@@ -89,7 +89,11 @@ impl Leader {
         };
         if let ProposalOutcome::Committed(view) = outcome
             && view.leader_epoch == self.leader_epoch
+            && view.partition_epoch > self.partition_epoch
         {
+            // The change can have completed a reassignment, after which all members count. Only the image shows
+            // that, and it can arrive after further outcomes.
+            self.min_isr_limit = self.min_isr_limit.max(view.isr.len());
             self.apply_view(now, view);
         }
         let is_unknown = match outcome {

@@ -29,7 +29,7 @@ fn unread() -> Offset {
 /// A leader whose epoch 5 starts at offset 10. The records before it have epoch 4, and the high
 /// watermark is 8.
 fn leader(isr: &[BrokerId]) -> Leader {
-    let partition = PartitionView { replicas: &REPLICAS, isr: isr_view(isr, 0) };
+    let partition = PartitionView { replicas: &REPLICAS, min_isr_limit: 3, isr: isr_view(isr, 0) };
     let init = LeaderInit {
         proposed: &[],
         broker_id: LEADER,
@@ -250,11 +250,12 @@ fn proposal_is_retried_after_a_backoff_or_a_newer_committed_state() {
         LeaderEpoch(5),
         ProposalOutcome::Refused(ErrorCode::InvalidUpdateVersion),
     );
-    let view = PartitionView { replicas: &REPLICAS, isr: isr_view(&REPLICAS[..2], 3) };
+    let view =
+        PartitionView { replicas: &REPLICAS, min_isr_limit: 3, isr: isr_view(&REPLICAS[..2], 3) };
     let proposal = leader.on_committed(at(0), view).proposal.unwrap();
     assert_eq!(proposal.partition_epoch, 3);
     // The committed state arrives before the outcome, so there is no backoff.
-    let view = PartitionView { replicas: &REPLICAS, isr: isr_view(&REPLICAS, 4) };
+    let view = PartitionView { replicas: &REPLICAS, min_isr_limit: 3, isr: isr_view(&REPLICAS, 4) };
     assert_eq!(leader.on_committed(at(0), view), LeaderEffects::default());
     let outcome = ProposalOutcome::Committed(isr_view(&REPLICAS, 4));
     assert_eq!(
@@ -392,4 +393,24 @@ fn an_unreachable_member_leaves_before_its_lag_is_too_long() {
     let _ = subscribe(&mut leader, at(4), 3, 10);
     assert!(!leader.has_unsubscribed_member());
     assert_eq!(leader.on_deadline(at(9)).proposal, None);
+}
+
+#[test]
+fn new_replicas_raise_the_minimum_as_soon_as_their_reassignment_can_be_complete() {
+    let alone = &REPLICAS[..1];
+    let mut leader = leader(alone);
+    let growing = PartitionView { replicas: &REPLICAS, min_isr_limit: 1, isr: isr_view(alone, 1) };
+    assert_eq!(leader.on_committed(at(0), growing).high_watermark, Some(Offset(10)));
+
+    // Both followers join and leave again, and no image arrives meanwhile.
+    assert!(subscribe(&mut leader, at(0), 2, 10).1.proposal.is_some());
+    let joined = ProposalOutcome::Committed(isr_view(&REPLICAS, 2));
+    let _ = leader.on_proposal_outcome(at(0), LeaderEpoch(5), joined);
+    let _ = leader.on_durable(at(0), Offset(11));
+    assert!(leader.on_deadline(at(60)).proposal.is_some());
+    let left = ProposalOutcome::Committed(isr_view(alone, 3));
+    let _ = leader.on_proposal_outcome(at(60), LeaderEpoch(5), left);
+
+    assert!(leader.is_under_min_isr());
+    assert_eq!(leader.high_watermark(), Offset(10));
 }

@@ -31,6 +31,8 @@ pub struct LeaderInit<'a> {
 pub struct PartitionView<'a> {
     /// All replicas.
     pub replicas: &'a [BrokerId],
+    /// The number of replicas that limits `min.insync.replicas`, by the same rule as in the controller.
+    pub min_isr_limit: usize,
     /// The in-sync set and its epochs.
     pub isr: IsrView<'a>,
 }

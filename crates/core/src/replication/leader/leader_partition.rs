@@ -18,7 +18,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_log::Log;
-use chronik_metadata::Partition as PartitionState;
 use chronik_replication::{
     IsrView, Leader, LeaderEffects, LeaderInit, OutboxSlot, PartitionAck, PartitionSubscribe,
     PartitionView, PendingSend, ProposalOutcome, PushContent, StreamKind, SubscribeResponse,
@@ -26,6 +25,7 @@ use chronik_replication::{
 };
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Monotonic, Offset, TopicPartition};
 
+use crate::partition::CommittedState;
 use crate::replication::leader::LeaderRuntime;
 use crate::replication::leader::follower_session::FollowerSession;
 use crate::replication::log_position::{is_far_behind, log_position};
@@ -66,19 +66,19 @@ pub fn end_of_followers_epoch(log: &Log, epoch: LeaderEpoch) -> (LeaderEpoch, Of
 }
 
 impl LeaderPartition {
-    /// Creates the leader state for the leader epoch of `state`. Also returns the high watermark if it
+    /// Creates the leader state for the leader epoch of `committed`. Also returns the high watermark if it
     /// advanced.
     pub fn new(
         runtime: &Arc<LeaderRuntime>,
         tp: TopicPartition,
-        state: &PartitionState,
+        committed: &CommittedState,
         min_isr: usize,
         log: &Log,
     ) -> (Self, Option<Offset>) {
-        let proposed = runtime.idle_additions.proposed(tp, state.partition_epoch);
+        let proposed = runtime.idle_additions.proposed(tp, committed.state.partition_epoch);
         let init = LeaderInit {
             broker_id: runtime.me,
-            partition: view(state),
+            partition: view(committed),
             min_isr,
             replica_lag_time_max: runtime.replica_lag_time_max,
             log: log_position(log),
@@ -211,8 +211,8 @@ impl LeaderPartition {
     }
 
     /// The partition changed in the committed image, but its leader epoch did not.
-    pub fn on_committed(&mut self, state: &PartitionState) -> Option<Offset> {
-        let effects = self.leader.on_committed(self.now(), view(state));
+    pub fn on_committed(&mut self, committed: &CommittedState) -> Option<Offset> {
+        let effects = self.leader.on_committed(self.now(), view(committed));
         let high_watermark = self.run(effects);
         let removed: Vec<_> = self
             .subscribers
@@ -335,9 +335,11 @@ impl std::fmt::Debug for LeaderPartition {
     }
 }
 
-fn view(state: &PartitionState) -> PartitionView<'_> {
+fn view(committed: &CommittedState) -> PartitionView<'_> {
+    let state = &committed.state;
     PartitionView {
         replicas: &state.replicas,
+        min_isr_limit: committed.min_isr_rule.limit(&state.replicas, state.adding_replicas()),
         isr: IsrView {
             isr: &state.isr,
             leader_epoch: state.leader_epoch,

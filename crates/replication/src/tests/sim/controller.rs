@@ -19,7 +19,11 @@ pub struct CommittedState {
 
 impl CommittedState {
     pub fn partition_view(&self) -> PartitionView<'_> {
-        PartitionView { replicas: &self.replicas, isr: self.isr_view() }
+        PartitionView {
+            replicas: &self.replicas,
+            min_isr_limit: self.replicas.len(),
+            isr: self.isr_view(),
+        }
     }
 
     pub fn isr_view(&self) -> IsrView<'_> {
