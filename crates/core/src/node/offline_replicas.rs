@@ -3,6 +3,7 @@
 //! **Invariants**
 //! - The image is compared with the volumes, so a report that is lost or late is corrected.
 //! - A stall can end at any time, so a replica is offline for it only while `min.insync.replicas` others are in sync.
+//!   A stalled leader cannot serve consumers either, so it needs only one other.
 //! - A replica on a full volume is offline while another one is in sync. The last one stays, so that consumers can read.
 //!
 //! **Not here:** a node whose volumes are all full, which its heartbeat reports.
@@ -14,7 +15,7 @@ use std::time::Duration;
 use chronik_controller::{AlterOfflineReplicas, ApiError, Request, Response};
 use chronik_log::{Volume, VolumeHealth};
 use chronik_metadata::{MetadataImage, MinIsrRule};
-use chronik_types::{BrokerEpoch, Monotonic, TopicPartition};
+use chronik_types::{BrokerEpoch, BrokerId, Monotonic, TopicPartition};
 
 use crate::Core;
 use crate::controller::ControllerError;
@@ -136,10 +137,21 @@ fn offline(core: &Core, image: &MetadataImage, hands_over: bool) -> BTreeSet<Top
             state.isr.iter().filter(|member| **member != me).count() >= needed
         })
     };
+    // A leader that has handed over stays offline until the stall ends, so no election returns the partition to it.
+    let has_successor = |tp: &TopicPartition| {
+        image.partition(*tp).is_some_and(|state| {
+            let is_in_sync_follower = state.leader != me && state.isr.contains(&me);
+            let can_lead = |member: &BrokerId| *member != me && image.accepts_records(*member);
+            !is_in_sync_follower && state.isr.iter().any(can_lead)
+        })
+    };
     for volume in storage.volumes().iter().skip(1) {
         if volume.failure().is_some() {
             offline.extend(storage.partitions_on(volume));
-        } else if volume.health() != VolumeHealth::Working {
+        } else if volume.health() == VolumeHealth::Stalled {
+            let stalled = storage.partitions_on(volume).into_iter();
+            offline.extend(stalled.filter(|tp| is_spare(tp) || has_successor(tp)));
+        } else if volume.health() == VolumeHealth::Recovered {
             offline.extend(storage.partitions_on(volume).into_iter().filter(is_spare));
         }
     }
