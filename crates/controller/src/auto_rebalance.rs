@@ -13,6 +13,8 @@
 //! **Invariants**
 //! - No partition loses a replica without a replacement.
 //! - A drained broker stays empty, unless it replaces a dead one.
+//! - The throttle keys belong to the operator. Brokers limit their new replicas by themselves, while
+//!   [`has_automatic_moves`] holds.
 //! - Timers start again at each activation, so a broker is never replaced too early.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +24,7 @@ use chronik_metadata::{ConfigResource, MetadataImage};
 use chronik_planner::{Broker, Goal, Partition, State};
 use chronik_types::{BrokerId, Monotonic};
 
-use crate::features::{OPERATIONS_LEVEL, RECORD_VERSION};
+use crate::features::{MAINTENANCE_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION};
 use crate::handlers::{
     AlterPartitionReassignments, ReassignPartition, config_record, reassign_all,
 };
@@ -32,8 +34,6 @@ use crate::partition_change::TopicRules;
 
 /// The key of a broker that contains its [`RebalanceState`].
 pub const REBALANCE_STATE: &str = "auto.partition.rebalance.state";
-const THROTTLED_RATE: &str = "follower.replication.throttled.rate";
-const THROTTLED_REPLICAS: &str = "follower.replication.throttled.replicas";
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The moves of one round share an entry of the metadata log.
 const MOVES_MAX: usize = 10_000;
@@ -96,6 +96,21 @@ fn is_enabled(options: &Options, image: &MetadataImage) -> bool {
         && image.feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL)
 }
 
+/// Whether moves that the controller has started are in progress.
+#[must_use]
+pub fn has_automatic_moves(image: &MetadataImage) -> bool {
+    let mut states = image.brokers().filter_map(|broker| RebalanceState::of(image, broker.id));
+    states.any(|state| state != RebalanceState::Waiting)
+}
+
+/// A broker of an earlier release would copy at full speed, so no move starts during a rolling upgrade.
+fn all_brokers_limit_moves(image: &MetadataImage) -> bool {
+    image.brokers().filter(|broker| broker.is_active()).all(|broker| {
+        let mut supported = broker.features.iter();
+        supported.any(|feature| feature.name == RECORD_VERSION && feature.max >= MAINTENANCE_LEVEL)
+    })
+}
+
 impl AutoRebalance {
     pub(crate) fn new(now: Monotonic) -> Self {
         Self { check_at: now.after(CHECK_INTERVAL), ..Self::default() }
@@ -121,7 +136,7 @@ impl AutoRebalance {
         if finish_moves(update) {
             return true;
         }
-        if !is_enabled(options, update.image()) {
+        if !is_enabled(options, update.image()) || !all_brokers_limit_moves(update.image()) {
             return false;
         }
 
@@ -164,7 +179,7 @@ impl AutoRebalance {
     }
 }
 
-/// Removes the throttle when all moves have ended. Returns whether it did.
+/// Advances the states of the brokers when all moves have ended. Returns whether it did.
 fn finish_moves(update: &mut MetadataUpdate) -> bool {
     let image = update.image();
     let state = |id| Some((id, RebalanceState::of(image, id)?));
@@ -179,13 +194,6 @@ fn finish_moves(update: &mut MetadataUpdate) -> bool {
         let has_share = state == RebalanceState::Moving && image.is_active(id);
         let next = if has_share { None } else { Some(RebalanceState::Waiting) };
         set_state(update, id, next);
-    }
-
-    for topic in image.topics().filter(|topic| topic.configs.contains_key(THROTTLED_REPLICAS)) {
-        set_config(update, &ConfigResource::Topic(topic.name.clone()), THROTTLED_REPLICAS, None);
-    }
-    for broker in image.brokers() {
-        set_config(update, &ConfigResource::Broker(broker.id), THROTTLED_RATE, None);
     }
     true
 }
@@ -296,7 +304,6 @@ fn plan(
     reassignments
 }
 
-/// Starts moves, and throttles all new replicas.
 fn start_moves(
     options: &Options,
     update: &mut MetadataUpdate,
@@ -310,50 +317,12 @@ fn start_moves(
     let request =
         AlterPartitionReassignments { partitions, allow_replication_factor_change: false };
     reassign_all(options, update, &request);
-
-    let image = update.image().clone();
-    let mut receivers = BTreeSet::new();
-    for topic in image.topics() {
-        let new_replicas = topic.partitions.iter().flat_map(|(index, partition)| {
-            partition.adding_replicas().iter().map(move |id| (index, id.0))
-        });
-        let new_replicas: Vec<_> = new_replicas.collect();
-        if !new_replicas.is_empty() {
-            receivers.extend(new_replicas.iter().map(|(_, id)| BrokerId(*id)));
-            let list = chronik_planner::throttled_replicas(&new_replicas);
-            set_config(
-                update,
-                &ConfigResource::Topic(topic.name.clone()),
-                THROTTLED_REPLICAS,
-                Some(list),
-            );
-        }
-    }
-
-    let rate = options.dynamic_number(&image, "auto.partition.rebalance.throttled.rate");
-    for id in receivers {
-        set_config(
-            update,
-            &ConfigResource::Broker(id),
-            THROTTLED_RATE,
-            rate.map(|rate| rate.to_string()),
-        );
-    }
 }
 
 fn set_state(update: &mut MetadataUpdate, id: BrokerId, state: Option<RebalanceState>) {
-    let name = state.map(|state| state.name().to_owned());
-    set_config(update, &ConfigResource::Broker(id), REBALANCE_STATE, name);
-}
-
-fn set_config(
-    update: &mut MetadataUpdate,
-    resource: &ConfigResource,
-    key: &str,
-    value: Option<String>,
-) {
-    if update.image().configs(resource).get(key) != value.as_ref() {
-        update.push(config_record(resource, key, value.as_ref()));
+    if RebalanceState::of(update.image(), id) != state {
+        let name = state.map(|state| state.name().to_owned());
+        update.push(config_record(&ConfigResource::Broker(id), REBALANCE_STATE, name.as_ref()));
     }
 }
 

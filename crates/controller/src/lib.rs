@@ -87,7 +87,7 @@ mod topic_configs;
 mod topic_name;
 pub mod unclean_recovery;
 
-pub use auto_rebalance::{REBALANCE_STATE, RebalanceState};
+pub use auto_rebalance::{REBALANCE_STATE, RebalanceState, has_automatic_moves};
 pub use controller::{Controller, NotActive, Outcome};
 pub use disk_faults::disks_allow_in_isr;
 pub use durability::{Durability, LeaderGate, MetadataAcks, Release};

@@ -197,6 +197,10 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
     for topic in &changes.created {
         tracing::debug!("Applied CreateTopic('{}') to state machine", topic.name);
     }
+    // Before the partitions, so that a new replica is throttled from its first record.
+    if !changes.configs.is_empty() || !changes.brokers.is_empty() {
+        apply_broker_configs(broker, image);
+    }
     apply_deletions(broker, image, changes).await;
     for topic in &changes.created {
         // A request can have opened a partition with an image that this task has skipped.
@@ -236,9 +240,6 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
     broker.scram_sessions.close(&changes.deleted_users);
     if changes.quotas {
         broker.quotas.apply(image.quotas());
-    }
-    if !changes.configs.is_empty() {
-        apply_broker_configs(broker, image);
     }
     if !changes.configs.is_empty() || changes.features {
         broker.partitions.reconfigure_all(image);

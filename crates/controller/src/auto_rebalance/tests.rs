@@ -33,11 +33,8 @@ fn state(cluster: &Cluster, broker: i32) -> Option<RebalanceState> {
     RebalanceState::of(&cluster.committed, BrokerId(broker))
 }
 
-/// The rate of a broker, and the number of throttled replicas.
-fn throttle(cluster: &Cluster, broker: i32) -> (Option<String>, usize) {
-    let configs = cluster.committed.configs(&ConfigResource::Broker(BrokerId(broker)));
-    let list = cluster.committed.topic_named("t").unwrap().configs.get(THROTTLED_REPLICAS);
-    (configs.get(THROTTLED_RATE).cloned(), list.map_or(0, |list| list.split(',').count()))
+fn is_throttled(cluster: &Cluster) -> bool {
+    has_automatic_moves(&cluster.committed)
 }
 
 /// The new replicas become in sync.
@@ -65,11 +62,11 @@ fn a_new_broker_receives_its_share_across_failovers() {
     assert_eq!((moving(&cluster), state(&cluster, 4)), (0, Some(RebalanceState::Waiting)));
     fail_over(&mut cluster);
     cluster.pass(7, &[1, 2, 3, 4]);
-    assert_eq!((moving(&cluster), throttle(&cluster, 4)), (9, (Some("100000000".to_owned()), 9)));
+    assert_eq!((moving(&cluster), is_throttled(&cluster)), (9, true));
     fail_over(&mut cluster);
     catch_up(&mut cluster);
     cluster.pass(3, &[1, 2, 3, 4]);
-    assert_eq!((state(&cluster, 4), throttle(&cluster, 4)), (None, (None, 0)));
+    assert_eq!((state(&cluster, 4), is_throttled(&cluster)), (None, false));
     for broker in 1..=4 {
         let leads = count(&cluster, |partition| partition.leader == BrokerId(broker));
         assert_eq!((replicas(&cluster, broker), leads), (9, 3));
@@ -107,7 +104,7 @@ fn a_dead_broker_is_replaced_and_receives_its_share_when_it_returns() {
     assert_eq!((moving(&cluster), state(&cluster, 4)), (9, Some(RebalanceState::Replacing)));
     catch_up(&mut cluster);
     cluster.pass(2, &[1, 2, 3]);
-    assert_eq!((replicas(&cluster, 4), throttle(&cluster, 1)), (0, (None, 0)));
+    assert_eq!((replicas(&cluster, 4), is_throttled(&cluster)), (0, false));
     assert_eq!(count(&cluster, |partition| partition.isr.len() == 3), 12);
     cluster.pass(8, &[1, 2, 3, 4]);
     assert_eq!(replicas(&cluster, 4), 9);
@@ -120,7 +117,7 @@ fn a_new_broker_that_dies_does_not_block_its_partitions() {
     cluster.pass(7, &[1, 2, 3, 4]);
     cluster.fence(4);
     cluster.pass(25, &[1, 2, 3]);
-    assert_eq!((moving(&cluster), replicas(&cluster, 4), throttle(&cluster, 4)), (0, 0, (None, 0)));
+    assert_eq!((moving(&cluster), replicas(&cluster, 4), is_throttled(&cluster)), (0, 0, false));
     assert_eq!(count(&cluster, |partition| partition.isr.len() == 3), 12);
 }
 
@@ -132,4 +129,44 @@ fn replicas_stay_without_a_replacement_a_leader_or_a_majority_of_brokers() {
         cluster.pass(60, alive);
         assert_eq!((moving(&cluster), replicas(&cluster, 3)), (0, before), "{brokers} {factor}");
     }
+}
+
+#[test]
+fn the_throttle_of_an_operator_stays() {
+    const RATE: &str = "follower.replication.throttled.rate";
+    const REPLICAS: &str = "follower.replication.throttled.replicas";
+    let mut cluster = cluster(3, 3, &ENABLED);
+    cluster.start(4, None);
+    cluster.configure("t", REPLICAS, "*");
+    cluster.configure_broker("4", RATE, "5000");
+    let assert_unchanged = |image: &MetadataImage| {
+        assert_eq!(image.configs(&ConfigResource::Broker(BrokerId(4)))[RATE], "5000");
+        assert_eq!(image.topic_named("t").unwrap().configs[REPLICAS], "*");
+    };
+
+    cluster.pass(7, &[1, 2, 3, 4]);
+    assert_eq!(moving(&cluster), 9);
+    assert_unchanged(&cluster.committed);
+
+    catch_up(&mut cluster);
+    cluster.pass(3, &[1, 2, 3, 4]);
+    assert_eq!(state(&cluster, 4), None);
+    assert_unchanged(&cluster.committed);
+}
+
+#[test]
+fn moves_wait_for_the_upgrade_of_a_broker_that_would_not_limit_them() {
+    let level = MAINTENANCE_LEVEL - 1;
+    let mut cluster = Cluster::with_features(&ENABLED, vec![(RECORD_VERSION.to_owned(), level)]);
+    cluster.start(1, None);
+    cluster.create(topic(1, "t", 12, 1)).unwrap();
+    let mut older = cluster.registration(2);
+    older.features.iter_mut().find(|feature| feature.name == RECORD_VERSION).unwrap().max = level;
+    cluster.register(older).unwrap();
+    cluster.pass(10, &[1, 2]);
+    assert_eq!(moving(&cluster), 0);
+
+    cluster.start(2, None);
+    cluster.pass(10, &[1, 2]);
+    assert_eq!(moving(&cluster), 6);
 }

@@ -9,6 +9,7 @@ use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use chronik_controller::has_automatic_moves;
 use chronik_metadata::{MetadataImage, Topic};
 use chronik_security::quota::{Rate, Windows};
 use chronik_types::{BrokerId, Monotonic, PartitionId};
@@ -25,6 +26,8 @@ pub struct ReplicationQuotas {
     pub leader: ReplicationQuota,
     /// For the records that are received.
     pub follower: ReplicationQuota,
+    /// For the records that new replicas receive during automatic moves, unless `follower` applies to them.
+    pub automatic_moves: ReplicationQuota,
     /// For the replicas that move between data directories.
     pub dir_moves: ReplicationQuota,
 }
@@ -63,6 +66,10 @@ impl ReplicationQuotas {
         Self {
             leader: quota(LEADER_KEY, "replication.quota.window."),
             follower: quota(FOLLOWER_KEY, "replication.quota.window."),
+            automatic_moves: quota(
+                "auto.partition.rebalance.throttled.rate",
+                "replication.quota.window.",
+            ),
             dir_moves: quota(
                 "replica.alter.log.dirs.io.max.bytes.per.second",
                 "alter.log.dirs.replication.quota.window.",
@@ -77,6 +84,10 @@ impl ReplicationQuotas {
             let limit = controller.dynamic_number(image, quota.key).unwrap_or(i64::MAX);
             quota.limit.store(limit, Relaxed);
         }
+
+        let limit = controller.dynamic_number(image, self.automatic_moves.key);
+        let limit = limit.filter(|_| has_automatic_moves(image)).unwrap_or(i64::MAX);
+        self.automatic_moves.limit.store(limit, Relaxed);
     }
 }
 

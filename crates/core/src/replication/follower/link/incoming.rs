@@ -19,6 +19,7 @@ use crate::replication::follower::follower_partition::{FollowerPartition, OpenRe
 use crate::replication::follower::leader_stream::{LeaderStream, Received};
 use crate::replication::follower::link::{Link, Outgoing, SessionEnd};
 use crate::replication::log_position::log_position;
+use crate::replication::quota::{FOLLOWER_KEY, ReplicationQuota};
 
 impl Link {
     /// Processes a message and grants the leader credit for its records.
@@ -273,10 +274,8 @@ fn pause(
     subscription: SubscriptionId,
     bytes: u64,
 ) -> Option<PartitionPause> {
-    let (quota, tp) = (&core.replication_quotas.follower, partition.tp);
-    if !quota.is_limited() || !partition.settings().throttled.has_follower(tp.partition) {
-        return None;
-    }
+    let tp = partition.tp;
+    let quota = quota_of(core, partition)?;
     let now = core.now();
     quota.record(bytes, now);
     let millis = u32::try_from(quota.excess(now).as_millis()).ok().filter(|millis| *millis > 0)?;
@@ -285,6 +284,22 @@ fn pause(
     if is_in_sync {
         return None;
     }
-    core.metrics.throttled(quota.key);
+    core.metrics.throttled(FOLLOWER_KEY);
     Some(PartitionPause { tp, subscription, millis })
+}
+
+/// The quota for the records that this replica receives. That of the operator has precedence.
+fn quota_of<'c>(core: &'c Core, partition: &Partition) -> Option<&'c ReplicationQuota> {
+    let quotas = &core.replication_quotas;
+    let tp = partition.tp;
+    if quotas.follower.is_limited() && partition.settings().throttled.has_follower(tp.partition) {
+        return Some(&quotas.follower);
+    }
+    if !quotas.automatic_moves.is_limited() {
+        return None;
+    }
+
+    let committed = core.committed.borrow();
+    let is_new = committed.image.partition(tp)?.adding_replicas().contains(&core.options.node_id);
+    is_new.then_some(&quotas.automatic_moves)
 }
