@@ -1,9 +1,9 @@
-//! First batches of producers that arrived before this broker led their partition.
+//! First batches of producers that were rejected with an error that clients retry.
 //!
-//! A client can learn of a new partition a moment before its leader does. The leader then rejects the first
-//! batch, but would accept the second one in flight, because an unknown producer may start at any sequence
-//! number. After that, the first batch could never be written. So the batches behind a rejected first batch are
-//! rejected too, until the client sends it again.
+//! The cause can end between two batches in flight: the broker learns that it leads the partition, or a replica joins
+//! the in-sync set. The leader would then accept the second batch, because an unknown producer may start at any
+//! sequence number. After that, the first batch could never be written. So the batches behind a rejected first batch
+//! are rejected too, until the client sends it again.
 //!
 //! Kafka 4.5 instead requires sequence number 0 in an empty log (KAFKA-15591). That rule also rejects a
 //! producer that continues after its topic was deleted and created again.
@@ -29,10 +29,15 @@ pub(crate) struct RejectedFirstBatches(RwLock<Rejections>);
 
 #[derive(Default)]
 struct Rejections {
-    /// The time of the last rejection, until the first batch returns.
-    awaited: BTreeMap<Sender, Monotonic>,
+    /// The last rejection, until the first batch returns.
+    awaited: BTreeMap<Sender, Rejection>,
     /// All rejections within their lifetime, oldest first.
     by_age: VecDeque<(Monotonic, Sender)>,
+}
+
+struct Rejection {
+    time: Monotonic,
+    code: ErrorCode,
 }
 
 /// A producer in a partition. A request has either the name or the ID of the topic.
@@ -51,13 +56,13 @@ pub(crate) struct SentBatch<'r> {
     pub topic_name: &'r str,
     pub topic_id: TopicId,
     pub partition: i32,
-    pub bytes: &'r [u8],
+    pub header: &'r BatchHeader,
 }
 
 impl SentBatch<'_> {
     /// The sender and the first sequence number; `None` unless the producer is idempotent.
     fn sequence(self) -> Option<(Sender, i32)> {
-        let header = BatchHeader::of(self.bytes).ok()?;
+        let header = self.header;
         if header.producer_id == ProducerId::NONE || self.topic_name.len() > NAME_BYTES_MAX {
             return None;
         }
@@ -73,38 +78,39 @@ impl SentBatch<'_> {
 }
 
 impl RejectedFirstBatches {
-    /// Remembers a rejected batch, if it is a first one and may have arrived before the partition.
+    /// Remembers a rejected batch, if it is a first one that its client will send again.
     pub fn remember(&self, batch: SentBatch<'_>, code: ErrorCode, now: Monotonic) {
-        let may_be_early = matches!(
-            code,
-            ErrorCode::UnknownTopicOrPartition
-                | ErrorCode::UnknownTopicId
-                | ErrorCode::NotLeaderOrFollower
-        );
-        if !may_be_early {
+        // The header of a corrupt batch can name any producer.
+        if !code.is_retriable() || code == ErrorCode::CorruptMessage {
             return;
         }
         let Some((sender, 0)) = batch.sequence() else { return };
 
         let mut rejections = self.0.write();
-        rejections.awaited.insert(sender.clone(), now);
+        rejections.awaited.insert(sender.clone(), Rejection { time: now, code });
         rejections.by_age.push_back((now, sender));
         rejections.expire(now);
     }
 
-    /// Whether a batch can be appended without overtaking the first batch of its producer.
-    pub fn admits(&self, batch: SentBatch<'_>, now: Monotonic) -> bool {
+    /// Checks that a batch does not overtake the first batch of its producer. Every client repeats a batch after the
+    /// error, and keeps the order.
+    pub fn check(&self, batch: SentBatch<'_>, now: Monotonic) -> Result<(), ErrorCode> {
         if self.0.read().awaited.is_empty() {
-            return true;
+            return Ok(());
         }
-        let Some((sender, sequence)) = batch.sequence() else { return true };
+        let Some((sender, sequence)) = batch.sequence() else { return Ok(()) };
 
         let mut rejections = self.0.write();
         rejections.expire(now);
         if sequence == 0 {
             rejections.awaited.remove(&sender);
         }
-        !rejections.awaited.contains_key(&sender)
+        match rejections.awaited.get(&sender).map(|first| first.code) {
+            None => Ok(()),
+            // This cause can last, and a client that gives up reports its last error.
+            Some(ErrorCode::NotEnoughReplicas) => Err(ErrorCode::NotEnoughReplicas),
+            Some(_) => Err(ErrorCode::NotLeaderOrFollower),
+        }
     }
 }
 
@@ -113,7 +119,7 @@ impl Rejections {
         while let Some((time, sender)) = self.by_age.front()
             && (now.since(*time) >= LIFETIME || self.by_age.len() > BATCHES_MAX)
         {
-            if self.awaited.get(sender) == Some(time) {
+            if self.awaited.get(sender).is_some_and(|last| last.time == *time) {
                 self.awaited.remove(sender);
             }
             self.by_age.pop_front();
@@ -134,18 +140,18 @@ mod tests {
             topic_name: "orders",
             topic_id: TopicId(Uuid::ZERO),
             partition: 0,
-            bytes: &sequenced(7, 0),
+            header: &BatchHeader::of(&sequenced(7, 0)).unwrap(),
         };
-        let second = SentBatch { bytes: &sequenced(7, 1), ..first };
+        let second = SentBatch { header: &BatchHeader::of(&sequenced(7, 1)).unwrap(), ..first };
         let rejected = RejectedFirstBatches::default();
         let now = Monotonic::default();
 
         rejected.remember(first, ErrorCode::TopicAuthorizationFailed, now);
-        assert!(rejected.admits(second, now));
+        assert!(rejected.check(second, now).is_ok());
 
         rejected.remember(first, ErrorCode::NotLeaderOrFollower, now);
-        assert!(!rejected.admits(second, now));
-        assert!(rejected.admits(SentBatch { partition: 1, ..second }, now));
-        assert!(rejected.admits(second, now.after(LIFETIME)));
+        assert!(rejected.check(second, now).is_err());
+        assert!(rejected.check(SentBatch { partition: 1, ..second }, now).is_ok());
+        assert!(rejected.check(second, now.after(LIFETIME)).is_ok());
     }
 }

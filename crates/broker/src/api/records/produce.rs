@@ -33,6 +33,7 @@ use chronik_journal::gather;
 use chronik_log::{AppendOrigin, AppendPermit};
 use chronik_monitoring::metrics::phases::Phase;
 use chronik_net::RequestFrame;
+use chronik_protocol::batch::BatchHeader;
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{ProduceRequest, ProduceResponse};
 use chronik_protocol::validate::ValidBatch;
@@ -204,20 +205,23 @@ async fn append_all(
     batches: Vec<PartitionBatch>,
     mut buffer: BytesMut,
 ) -> Vec<PartitionOutcome> {
+    let first_batches = &ctx.broker.rejected_first_batches;
     let mut consumed = 0;
     let mut outcomes = Vec::with_capacity(batches.len());
     for PartitionBatch { topic, index, range, mut partition } in batches {
         let batch = range.and_then(|range| split_out(&mut buffer, &mut consumed, range));
-        if let Some((topic, bytes)) = topics.get(topic).zip(batch.as_deref()) {
-            let sent =
-                SentBatch { topic_name: &topic.name, topic_id: topic.id, partition: index, bytes };
-            let first_batches = &ctx.broker.rejected_first_batches;
-            match &partition {
-                Err(error) => first_batches.remember(sent, error.code, ctx.received),
-                Ok(_) if first_batches.admits(sent, ctx.received) => {}
-                // Every client repeats a batch after this error, and keeps the order.
-                Ok(_) => partition = Err(ErrorCode::NotLeaderOrFollower.into()),
-            }
+        let header = batch.as_deref().and_then(|bytes| BatchHeader::of(bytes).ok());
+        let sent = topics.get(topic).zip(header.as_ref()).map(|(topic, header)| SentBatch {
+            topic_name: &topic.name,
+            topic_id: topic.id,
+            partition: index,
+            header,
+        });
+        if partition.is_ok()
+            && let Some(sent) = sent
+            && let Err(code) = first_batches.check(sent, ctx.received)
+        {
+            partition = Err(code.into());
         }
 
         let result = match (partition, params) {
@@ -227,6 +231,9 @@ async fn append_all(
                 append(ctx, *params, partition, batch.unwrap_or_default()).await
             }
         };
+        if let (Some(sent), Err(RejectedAppend { error, .. })) = (sent, &result) {
+            first_batches.remember(sent, error.code, ctx.broker.now());
+        }
         outcomes.push(PartitionOutcome { topic, index, result });
     }
     outcomes

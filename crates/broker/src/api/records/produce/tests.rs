@@ -11,7 +11,7 @@ use chronik_protocol::messages::{PartitionProduceData, ProduceRequest, TopicProd
 use chronik_types::{ErrorCode, ProducerEpoch, ProducerId, Timestamp};
 use futures_util::FutureExt;
 
-use crate::testing::{Cluster, send};
+use crate::testing::{Cluster, eventually, send};
 
 const VERSION: i16 = 12;
 
@@ -93,25 +93,27 @@ pub(crate) fn sequenced(producer: i64, sequence: i32) -> Bytes {
     builder.build().unwrap().freeze()
 }
 
+async fn produce(cluster: &Cluster, producer: i64, sequence: i32) -> ErrorCode {
+    let records = Records::Chunks(vec![sequenced(producer, sequence)]);
+    let request = ProduceRequest {
+        transactional_id: None,
+        acks: -1,
+        timeout_ms: 20_000,
+        topic_data: vec![TopicProduceData {
+            name: "orders".into(),
+            partition_data: vec![PartitionProduceData { index: 0, records }],
+            ..Default::default()
+        }],
+    };
+    let frame = send(cluster.broker(1), VERSION, &request).await.expect("a response");
+    let (_, response) = decode_response::<ProduceRequest<'_>>(&frame, VERSION).unwrap();
+    ErrorCode::from_code(response.responses[0].partition_responses[0].error_code).unwrap()
+}
+
 #[tokio::test]
 async fn a_batch_does_not_overtake_a_first_one_that_arrived_before_the_topic() {
     let cluster = Cluster::start(1, Duration::from_secs(30)).await;
-    let produce = async |producer, sequence| {
-        let records = Records::Chunks(vec![sequenced(producer, sequence)]);
-        let request = ProduceRequest {
-            transactional_id: None,
-            acks: -1,
-            timeout_ms: 20_000,
-            topic_data: vec![TopicProduceData {
-                name: "orders".into(),
-                partition_data: vec![PartitionProduceData { index: 0, records }],
-                ..Default::default()
-            }],
-        };
-        let frame = send(cluster.broker(1), VERSION, &request).await.expect("a response");
-        let (_, response) = decode_response::<ProduceRequest<'_>>(&frame, VERSION).unwrap();
-        ErrorCode::from_code(response.responses[0].partition_responses[0].error_code).unwrap()
-    };
+    let produce = |producer, sequence| produce(&cluster, producer, sequence);
     assert_eq!(produce(7, 0).await, ErrorCode::UnknownTopicOrPartition);
     assert_eq!(produce(8, 50).await, ErrorCode::UnknownTopicOrPartition);
 
@@ -121,5 +123,21 @@ async fn a_batch_does_not_overtake_a_first_one_that_arrived_before_the_topic() {
     assert_eq!(produce(8, 50).await, ErrorCode::None);
     assert_eq!(produce(7, 0).await, ErrorCode::None);
     assert_eq!(produce(7, 1).await, ErrorCode::None);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_batch_does_not_overtake_a_first_one_that_lacked_replicas() {
+    let cluster = Cluster::start(2, Duration::from_secs(30)).await;
+    cluster.fence(2);
+    cluster.create_topic_with("orders", 1, &[1, 2], &[("min.insync.replicas", "2")]);
+    assert_eq!(produce(&cluster, 7, 0).await, ErrorCode::NotEnoughReplicas);
+
+    cluster.unfence(2);
+    let partition = cluster.broker(1).partitions.by_name("orders", 0).unwrap();
+    eventually("broker 2 is in sync", || !partition.is_under_min_isr()).await;
+    assert_eq!(produce(&cluster, 7, 1).await, ErrorCode::NotEnoughReplicas);
+    assert_eq!(produce(&cluster, 7, 0).await, ErrorCode::None);
+    assert_eq!(produce(&cluster, 7, 1).await, ErrorCode::None);
     cluster.stop().await;
 }
