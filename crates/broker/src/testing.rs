@@ -579,6 +579,7 @@ async fn quorum_of_one(env: &Env, storage: &Volume, options: &Options) -> Metada
         snapshots: SnapshotSettings::default(),
         voters: vec![me],
         voters_are_configured: true,
+        discovery: None,
         given_up: Vec::new(),
         decision: BootstrapDecision {
             cluster_id: CLUSTER_ID,

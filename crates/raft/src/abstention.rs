@@ -321,8 +321,9 @@ impl MetadataNode {
     }
 
     /// The other voters. The log can lack changes of the membership, so the configured ones count too.
-    fn possible_voters(&self) -> BTreeSet<BrokerId> {
-        let voters = self.raft.voter_ids().map(broker_of).chain(self.voters.iter().copied());
+    pub(crate) fn possible_voters(&self) -> BTreeSet<BrokerId> {
+        let named = self.voters.lock().clone();
+        let voters = self.raft.voter_ids().map(broker_of).chain(named);
         voters.filter(|voter| *voter != self.node_id).collect()
     }
 }

@@ -4,6 +4,7 @@
 //! - A stored address never replaces a configured one.
 //! - A node uses stored addresses only while its own entry has its address. Otherwise its disk can be a copy, and
 //!   the addresses belong to the original cluster.
+//! - A member with an intact log waits for no bootstrap server. It asks them only until a leader has reached it.
 //! - A leader that has moved replaces all stored addresses before any other change: by the configured ones, or by
 //!   none. Members without an address then send a join request.
 //! - The address of a member does not change while another process of it responds at the current one.
@@ -11,10 +12,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use chronik_peer::{Address, Channel, Identity};
+use chronik_peer::{Address, Channel, Identity, Peers};
 use chronik_types::BrokerId;
+use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver as _;
 
+use crate::bootstrap::Voter;
 use crate::bootstrap::probe_codec::probe_request;
 use crate::endpoint::{format_endpoint, parse_endpoint};
 use crate::membership::{Changes, MembershipError};
@@ -23,6 +26,17 @@ use crate::node::MetadataNode;
 use crate::type_config::{Member, node_of};
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+const CONTACT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Passes the addresses that a bootstrap server has named to the network layer, and returns the IDs.
+pub(crate) fn use_discovered(peers: &Peers, me: BrokerId, voters: Vec<Voter>) -> Vec<BrokerId> {
+    for voter in voters.iter().filter(|voter| voter.node_id != me) {
+        if let Some((host, port)) = parse_endpoint(&voter.endpoint) {
+            peers.set_address(voter.node_id, Address { host, port, directory_id: None });
+        }
+    }
+    voters.into_iter().map(|voter| voter.node_id).collect()
+}
 
 impl MetadataNode {
     /// Whether the membership has another address for this node. Its other addresses are then suspect too.
@@ -51,7 +65,26 @@ impl MetadataNode {
     }
 
     fn is_configured(&self, node: BrokerId) -> bool {
-        self.voters_are_configured && self.voters.contains(&node)
+        self.voters_are_configured && self.voters.lock().contains(&node)
+    }
+
+    /// Starts the task that asks the bootstrap servers, because the stored voters can have moved or been replaced.
+    pub(crate) fn spawn_discovery(&self, discovery: BoxFuture<'static, Vec<Voter>>) {
+        let node = self.clone();
+        tokio::spawn(async move {
+            // From then on, the log of this node is more current than that of a bootstrap server that returns.
+            let contact = async {
+                while !node.has_leader_contact() {
+                    tokio::time::sleep(CONTACT_CHECK_INTERVAL).await;
+                }
+            };
+            tokio::select! {
+                biased;
+                () = node.stopped() => {}
+                () = contact => {}
+                voters = discovery => *node.voters.lock() = use_discovered(&node.peers, node.node_id, voters),
+            }
+        });
     }
 
     /// Starts the task that passes changes of the stored addresses to the network layer.
@@ -61,7 +94,9 @@ impl MetadataNode {
             let mut metrics = node.raft.server_metrics();
             // The addresses that bootstrap servers have provided are newer than those in the log.
             let mut seen = node.stored_endpoints();
-            seen.retain(|id, _| node.voters.contains(id) && !mutations::stored_address_wins());
+            seen.retain(|id, _| {
+                node.voters.lock().contains(id) && !mutations::stored_address_wins()
+            });
 
             loop {
                 let stored = node.stored_endpoints();

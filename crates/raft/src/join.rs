@@ -109,7 +109,7 @@ impl MetadataNode {
             return joined.map_err(|error| error.to_string());
         }
         // The leader in the vote can have been replaced, if its successor cannot reach this node.
-        let voters = self.voters.iter().copied().filter(|id| Some(*id) != leadership.leader);
+        let voters = self.possible_voters().into_iter().filter(|id| Some(*id) != leadership.leader);
         let others: Vec<BrokerId> =
             leadership.leader.into_iter().chain(voters).filter(|id| *id != self.node_id).collect();
         let next = others.get(attempt % others.len().max(1)).copied();

@@ -20,10 +20,12 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{InitializeError, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::{ConfigError, Raft, ServerState};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::abstention::Abstention;
-use crate::bootstrap::{BootstrapDecision, DirectoryState, QuorumRole, probe_response};
+use crate::addresses::use_discovered;
+use crate::bootstrap::{BootstrapDecision, DirectoryState, QuorumRole, Voter, probe_response};
 use crate::foreign_log::ForeignLogs;
 use crate::lease::{LeadershipStatus, Lease, LeaseMonitor};
 use crate::log_store::{ElectionCounts, LogStore};
@@ -58,6 +60,8 @@ pub struct Options {
     pub voters: Vec<BrokerId>,
     /// Whether the configuration contains the addresses of `voters`. Otherwise bootstrap servers have provided them.
     pub voters_are_configured: bool,
+    /// The search at the bootstrap servers, for a member that starts without `voters`.
+    pub discovery: Option<BoxFuture<'static, Vec<Voter>>>,
     /// Directories that an operator has given up. This one replaces them, even if they have replaced it before.
     pub given_up: Vec<DirectoryId>,
     /// The cluster id and the role of this node ([`crate::bootstrap`]).
@@ -152,7 +156,8 @@ pub struct MetadataNode {
     /// This node as a member of the quorum.
     pub(crate) own: Member,
     pub(crate) cluster_id: Uuid,
-    pub(crate) voters: Arc<Vec<BrokerId>>,
+    /// The voters that the configuration or a bootstrap server has named.
+    pub(crate) voters: Arc<Mutex<Vec<BrokerId>>>,
     pub(crate) voters_are_configured: bool,
     pub(crate) given_up: Arc<Vec<DirectoryId>>,
     pub(crate) foreign_logs: ForeignLogs,
@@ -180,7 +185,7 @@ impl MetadataNode {
     pub fn start(
         env: Env,
         storage: Volume,
-        options: Options,
+        mut options: Options,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async move {
             let started = env.clock.monotonic();
@@ -188,7 +193,15 @@ impl MetadataNode {
             let mut stored =
                 StoredState::read(&env, storage, &options.snapshot_dir, &options.journal_dir)
                     .await?;
-            let is_alone = options.voters.iter().all(|voter| *voter == options.node_id);
+            // A log that may have lost entries can lack voters, too.
+            let is_intact = stored.loss.is_none() && !stored.abstention.is_active();
+            if !is_intact && let Some(discovery) = options.discovery.take() {
+                tracing::info!(
+                    "the metadata log may have lost entries; asking controller.quorum.bootstrap.servers for the voters"
+                );
+                options.voters = use_discovered(&options.peers, options.node_id, discovery.await);
+            }
+            let is_alone = options.voters == [options.node_id];
             let store = stored.repair(options.node_id, is_alone).await?;
             let StoredState { files, snapshot, abstention, .. } = stored;
             let (state, committed) =
@@ -227,7 +240,7 @@ impl MetadataNode {
                 node_id: options.node_id,
                 own: options.member,
                 cluster_id: options.decision.cluster_id,
-                voters: Arc::new(options.voters),
+                voters: Arc::new(Mutex::new(options.voters)),
                 voters_are_configured: options.voters_are_configured,
                 given_up: Arc::new(options.given_up),
                 foreign_logs: ForeignLogs::default(),
@@ -248,6 +261,9 @@ impl MetadataNode {
             }
             node.spawn_abstention_task();
             node.spawn_address_updates();
+            if let Some(discovery) = options.discovery {
+                node.spawn_discovery(discovery);
+            }
             node.spawn_join_task();
             node.spawn_crash_elections();
             Ok(node)
@@ -438,7 +454,7 @@ impl MetadataNode {
         } else {
             DirectoryState::Member(self.cluster_id)
         };
-        probe_response(local, self.own.directory, &self.voters.iter().copied().collect())
+        probe_response(local, self.own.directory, &self.voters.lock().iter().copied().collect())
     }
 
     /// End of the log on this node.

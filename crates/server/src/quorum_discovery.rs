@@ -19,10 +19,10 @@ const CONTROLLERS: i8 = 2;
 
 /// The voters, from the first server that returns any. Retries without a limit, because the cluster can be starting
 /// at the same time.
-pub(crate) async fn voters(env: &Env, servers: &[HostPort]) -> Vec<Voter> {
+pub(crate) async fn voters(env: Env, servers: Vec<HostPort>) -> Vec<Voter> {
     let mut warned = env.clock.monotonic();
     loop {
-        for server in servers {
+        for server in &servers {
             let why = match request_voters(server).await {
                 Ok(voters) if !voters.is_empty() => {
                     tracing::info!(%server, voters = ?voters, "metadata quorum found");

@@ -124,14 +124,9 @@ impl Running {
             _ => None,
         };
         let listeners = server.listeners();
-        let mut options = options::broker(config, &server, open_files, decompression);
-        let quorum = &mut options.cluster.quorum;
-        if quorum.voters.is_empty() {
-            quorum.voters = quorum_discovery::voters(&env, &quorum.bootstrap_servers).await;
-        } else {
-            // The node keeps the addresses of its voters only if no bootstrap server has provided them.
-            quorum.bootstrap_servers.clear();
-        }
+        let options = options::broker(config, &server, open_files, decompression);
+        let discovery =
+            quorum_discovery::voters(env.clone(), config.cluster.quorum.bootstrap_servers.clone());
         let process = ProcessMetrics::new(&env);
         let mut starting = Starting::prepare(
             env.clone(),
@@ -146,7 +141,7 @@ impl Running {
             // A dropped sender requests a stop, too.
             let _ = stop_requested.await;
         }));
-        let started = starting.start().await?;
+        let started = starting.start(Box::pin(discovery)).await?;
         started.register_metrics(Box::new(counters));
         started.registry().lock().register_collector(Box::new(process));
         if let Some(level) = level {

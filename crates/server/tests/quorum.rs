@@ -4,6 +4,7 @@ mod abstention;
 mod addresses;
 mod damage;
 mod foreign_log;
+mod past;
 
 use std::fs;
 use std::io::Write as _;

@@ -35,7 +35,7 @@ use chronik_raft::bootstrap::{
 };
 use chronik_raft::{Member, MetadataNode, SnapshotSettings};
 use chronik_types::{BrokerId, Uuid};
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt as _};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -75,12 +75,6 @@ pub enum StartError {
     /// The topics with `write.caching` could not be read.
     #[error("cannot use the file `cached-topics` in the primary directory: {0}")]
     CachedTopics(std::io::Error),
-    /// No voters are configured.
-    #[error(
-        "the voters of the metadata quorum are not configured; set \
-         controller.quorum.voters=id@host:port,…"
-    )]
-    NoVoters,
     /// The cluster could not be joined.
     #[error(transparent)]
     Bootstrap(#[from] BootstrapError),
@@ -209,16 +203,30 @@ impl Starting {
         Arc::new(self.dispatcher.clone())
     }
 
-    /// Completes the start. The node serves clients when this returns.
+    /// Completes the start. The node serves clients when this returns. `discovery` asks the bootstrap servers for the
+    /// voters, and runs only if the configuration names none.
     ///
     /// # Errors
     /// See [`StartError`].
-    pub fn start(self) -> BoxFuture<'static, Result<Node, StartError>> {
+    pub fn start(
+        mut self,
+        discovery: BoxFuture<'static, Vec<Voter>>,
+    ) -> BoxFuture<'static, Result<Node, StartError>> {
         Box::pin(async move {
+            let mut voters = self.options.cluster.quorum.voters.clone();
+            let mut discovery = voters.is_empty().then_some(discovery);
+            // A member has the voters in its log, and must start although its bootstrap servers are down.
+            let is_member =
+                matches!(self.bootstrap_options.directory_state, DirectoryState::Member(_));
+            if !is_member && let Some(discovery) = discovery.take() {
+                voters = discovery.await;
+                self.bootstrap_options.voters = voters.iter().map(voter).collect();
+            }
+
             // After the upgrade, a voter that is too old must not keep the others from starting.
             if !self.features.has_left_version_1() {
-                let voters = self.options.cluster.quorum.voters.iter();
-                let others = voters.filter(|voter| voter.id != self.options.node_id).collect();
+                let others =
+                    voters.iter().filter(|voter| voter.id != self.options.node_id).collect();
                 let checked = releases::check_voters(&self.env, &self.peers, others).await;
                 checked.map_err(|(node, reason)| StartError::IncompatibleVoter { node, reason })?;
             }
@@ -273,8 +281,10 @@ impl Starting {
                 journal_dir: journal_dir(&options),
                 timeouts: options.election,
                 snapshots: SnapshotSettings::with_interval(options.cluster.snapshot_every),
-                voters: options.cluster.quorum.voters.iter().map(|voter| voter.id).collect(),
-                voters_are_configured: options.cluster.quorum.bootstrap_servers.is_empty(),
+                voters: voters.iter().map(|voter| voter.id).collect(),
+                voters_are_configured: !options.cluster.quorum.voters.is_empty(),
+                discovery: discovery
+                    .map(|search| async { search.await.iter().map(voter).collect() }.boxed()),
                 given_up: identity::given_up(&options.static_configs),
                 decision,
                 peers: self.peers.clone(),
@@ -352,10 +362,7 @@ impl Starting {
     async fn decide(&self) -> Result<BootstrapDecision, StartError> {
         let me = self.options.node_id;
         let voters = &self.bootstrap_options.voters;
-        if voters.is_empty() {
-            return Err(StartError::NoVoters);
-        }
-        if voters.iter().all(|voter| voter.node_id == me) {
+        if matches!(voters.as_slice(), [only] if only.node_id == me) {
             let member = Member {
                 directory: self.bootstrap_options.directory,
                 endpoint: self.bootstrap_options.endpoint.clone(),

@@ -241,6 +241,7 @@ async fn run(
         snapshots,
         voters,
         voters_are_configured: true,
+        discovery: None,
         given_up: Vec::new(),
         decision,
         peers,
