@@ -21,4 +21,5 @@ pub mod kinds;
 pub mod local;
 pub mod partitions;
 pub mod report;
+mod voters;
 pub mod watch;

@@ -26,6 +26,14 @@ fn a_node_is_drained_and_removed_without_the_loss_of_records() {
     cluster.wait_for_output("events", "Node 3 was fenced");
     cluster.wait_for_output(drain, "Node 3 has no replicas.");
     cluster.wait_for_output("cluster remove 3 --wait", "Removed node 3.");
+    cluster.run_until_failure("cluster health", 10, "lacks the vote of node 3");
+
+    // The remedy for a quorum that shall stay smaller.
+    cluster.ports.pop();
+    for id in [1, 2] {
+        cluster.stop(id);
+        cluster.start_node(id, &[]);
+    }
     cluster.wait_for_output("cluster health", "Healthy: 2 nodes");
     let records = cluster.run("consume single --all");
     assert!((0..3).all(|partition| records.contains(&format!("record-{partition}"))), "{records}");

@@ -150,6 +150,15 @@ groups:
           description: >-
             `chronik cluster health` shows whom it waits for. See the section "A voter that abstains" of docs/operations.md.
 
+      - alert: ChronikVotersMissing
+        expr: max by (job) (chronik_problems{kind="voters_missing"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: the metadata quorum has fewer voters than are configured"
+          description: >-
+            It survives fewer failures. `chronik cluster health` prints the command that adds the missing voter.
+
       - alert: ChronikDamagedLog
         expr: max by (job) (chronik_problems{kind="damaged_log"}) > 0
         for: 5m

@@ -20,6 +20,10 @@ kinds! {
     VOTER_ABSTAINS: "voter_abstains", Warn,
         "Start all voters that still have their data. Only if no leader is elected, stop all nodes and recover the \
          quorum on the best one (docs/operations.md#a-voter-that-abstains).";
+    VOTERS_MISSING: "voters_missing", Warn,
+        "Start the node or its replacement, and make it a voter with this command. If it shall not vote, take it out \
+         of controller.quorum.voters on all nodes, and take the role controller from it \
+         (docs/cluster.md#metadata-quorum-membership).";
     PARTITIONS_OFFLINE: "partitions_offline", Bad,
         "Start a node that has an in-sync replica of these partitions.",
         "chronik partition list --under-replicated";

@@ -16,6 +16,7 @@ use super::kinds::{
     DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA, HANGING_TRANSACTION,
     JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
+use super::voters;
 use crate::Monitoring;
 
 /// Less free space is little for any node.
@@ -35,6 +36,7 @@ pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
     faults.extend(awaited_replicas(monitoring));
     faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.known_problems()));
     faults.extend(abstention(monitoring));
+    faults.extend(voters::missing(&monitoring.core));
     faults.extend(foreign_metadata(monitoring));
     faults.extend(file_limit(monitoring));
     faults.extend(unsupported_clients(monitoring));

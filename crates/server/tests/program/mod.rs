@@ -318,6 +318,20 @@ impl Cluster {
         }
     }
 
+    /// Repeats a command until it ends with this exit code, and has printed a text.
+    pub fn run_until_failure(&self, command: &str, code: i32, text: &str) -> String {
+        let started = Instant::now();
+        loop {
+            let output = self.command(command).output().unwrap();
+            let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            if output.status.code() == Some(code) && printed.contains(text) {
+                return printed;
+            }
+            assert!(started.elapsed() < TIMEOUT, "{command}: {}: {printed}", output.status);
+            sleep(Duration::from_millis(100));
+        }
+    }
+
     /// Repeats a command until its result or its error contains a text.
     pub fn wait_for_output(&self, command: &str, text: &str) {
         let started = Instant::now();

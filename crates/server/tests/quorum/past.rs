@@ -24,3 +24,25 @@ fn voters_that_have_joined_start_without_their_bootstrap_server() {
     assert_eq!(records(&cluster, "orders"), 100);
     produce(&cluster, "orders", 1, 1);
 }
+
+#[test]
+fn the_replacement_of_a_removed_voter_votes_after_the_printed_command() {
+    let mut cluster = start("removed-voter", &[]);
+    cluster.kill(3);
+    // The failure creates the topic of the events, which can get a replica on any registered node.
+    cluster.wait_for_output("events", "Node 3 was fenced");
+    cluster.run("cluster drain 3 --wait --reduce-replicas");
+    cluster.run("cluster remove 3 --wait");
+    fs::remove_dir_all(data(&cluster, 3)).unwrap();
+    cluster.start_node(3, &[]);
+    cluster.run("topic alter orders -r 3");
+
+    let health = cluster.run_until_failure("cluster health", 10, "survives no failure");
+    let remedy = health.lines().find(|line| line.contains("cluster voters add")).unwrap();
+    cluster.run(remedy.strip_prefix("  $ chronik ").unwrap());
+    wait_until_healthy(&cluster);
+
+    cluster.kill(1);
+    produce(&cluster, "orders", 1, 1);
+    assert_eq!(records(&cluster, "orders"), 101);
+}
