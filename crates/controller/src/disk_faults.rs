@@ -20,7 +20,9 @@ use chronik_metadata::{BatchId, MetadataImage, Partition, Topic};
 use chronik_types::{BrokerId, TopicPartition};
 
 use crate::broker_lifecycle::change_partitions;
-use crate::features::{CORDON_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION, RECOVERY_LEVEL};
+use crate::features::{
+    CORDON_LEVEL, MAINTENANCE_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION, RECOVERY_LEVEL,
+};
 use crate::handlers::BrokerHeartbeat;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
@@ -86,11 +88,20 @@ pub(crate) fn apply(
         && level >= Some(RECOVERY_LEVEL)
         && !mutations::ignore_stalled_disks();
     let cordoned = heartbeat.cordoned && level >= Some(CORDON_LEVEL);
+    let ignores_case = heartbeat.ignores_case && level >= Some(MAINTENANCE_LEVEL);
 
     let Some(known) = update.image().broker(id) else { return };
-    if (known.disk_full, known.disk_stalled, known.cordoned) != (full, stalled, cordoned) {
+    if (known.disk_full, known.disk_stalled, known.cordoned, known.ignores_case)
+        != (full, stalled, cordoned, ignores_case)
+    {
         let broker = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: known.epoch.0 };
-        update.push(Change::BrokerDisk(BrokerDisk { broker, full, stalled, cordoned }));
+        update.push(Change::BrokerDisk(BrokerDisk {
+            broker,
+            full,
+            stalled,
+            cordoned,
+            ignores_case,
+        }));
     }
 
     if !full && !heartbeat.disk_stalled {

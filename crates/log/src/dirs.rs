@@ -54,6 +54,8 @@ pub(crate) struct LogDirs {
     state: Mutex<DirsState>,
     /// The requested moves between data directories, by the name of the log's directory.
     pub(crate) moves: Mutex<BTreeMap<String, PendingMove>>,
+    /// Whether a data directory takes names that differ only in case for the same name.
+    pub(crate) ignores_case: bool,
 }
 
 /// The name of a log's directory, as in Kafka.
@@ -104,7 +106,10 @@ impl LogDirs {
             }
             state.data_dirs.push(DataDir { path: path.clone(), logs, is_cordoned: false });
         }
-        Ok((Self { state: Mutex::new(state), moves }, locks))
+        // The lock file exists, so this test needs no space on the disk.
+        let ignores_case =
+            paths.iter().any(|path| env.disk.exists(&path.join(LOCK_FILE.to_uppercase())));
+        Ok((Self { state: Mutex::new(state), moves, ignores_case }, locks))
     }
 
     /// The data directories.
@@ -156,6 +161,16 @@ impl LogDirs {
         let state = self.state.lock();
         let data_dir = state.data_dirs.get(*state.by_name.get(name)?)?;
         Some(data_dir.path.join(name).into())
+    }
+
+    /// The directory with another name that the file system can take for this name.
+    pub(crate) fn find_in_other_case(&self, name: &str) -> Option<Arc<Path>> {
+        if !self.ignores_case {
+            return None;
+        }
+        let is_alike = |other: &&String| *other != name && other.eq_ignore_ascii_case(name);
+        let other = self.state.lock().by_name.keys().find(is_alike).cloned()?;
+        self.find(&other)
     }
 
     /// A path for error messages about a missing directory.

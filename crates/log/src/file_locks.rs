@@ -62,7 +62,8 @@ impl FileLocks {
 
 fn index(log: &Log) -> usize {
     let mut hasher = DefaultHasher::new();
-    log.topic().hash(&mut hasher);
+    // The volume can ignore case.
+    log.topic().to_ascii_lowercase().hash(&mut hasher);
     (hasher.finish() as usize).wrapping_add(log.partition.partition as usize) % LOCKS
 }
 

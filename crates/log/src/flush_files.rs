@@ -260,6 +260,15 @@ impl<'s> FlushFiles<'s> {
             let stray = shared.rename_dir(&dir, STRAY_SUFFIX)?;
             tracing::warn!(?dir, ?stray, "renamed a directory that belongs to no known log");
         }
+        if let Some(dir) = shared.dirs.find_in_other_case(&name)
+            && !shared.rename_deleted_dir(&dir)?
+        {
+            // Another log can be using it. The records of this one stay in the journal.
+            let reason = format!(
+                "the volume ignores case, so {name} needs this directory too; delete one of the two topics"
+            );
+            return Err(DiskError::io(&dir)(std::io::Error::other(reason)));
+        }
         let dir = shared.dirs.assign(&name);
         self.make_dir(plan, &dir)?;
         Ok(dir)

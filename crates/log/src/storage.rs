@@ -286,6 +286,12 @@ impl Storage {
         volume.open_log(partition, topic, config, class, listener)
     }
 
+    /// Whether topics whose names differ only in case could share a directory.
+    #[must_use]
+    pub fn ignores_case(&self) -> bool {
+        self.volumes().iter().any(|volume| volume.shared.dirs.ignores_case)
+    }
+
     /// Whether the partition has a log on this node, written or only open.
     #[must_use]
     pub fn has_log(&self, partition: TopicPartition) -> bool {

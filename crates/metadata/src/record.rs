@@ -344,6 +344,9 @@ pub struct RegisterBroker {
     /// Whether all data directories of the broker are cordoned, so that it gets no new replicas.
     #[prost(bool, tag = "14")]
     pub cordoned: bool,
+    /// Whether a data directory of the broker takes names that differ only in case for the same name.
+    #[prost(bool, tag = "15")]
+    pub ignores_case: bool,
 }
 
 /// The state of the disks of a broker.
@@ -361,6 +364,9 @@ pub struct BrokerDisk {
     /// See [`RegisterBroker::cordoned`].
     #[prost(bool, tag = "4")]
     pub cordoned: bool,
+    /// See [`RegisterBroker::ignores_case`].
+    #[prost(bool, tag = "5")]
+    pub ignores_case: bool,
 }
 
 /// The recoveries from the loss of the quorum.

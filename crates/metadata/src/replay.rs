@@ -137,6 +137,7 @@ impl MetadataImage {
                 broker.disk_full = record.full;
                 broker.disk_stalled = record.stalled;
                 broker.cordoned = record.cordoned;
+                broker.ignores_case = record.ignores_case;
             })?,
             Change::QuorumRecovery(record) => self.recovery = Some(Arc::new(record.clone())),
             Change::Topic(record) => self.replay_topic(record)?,

@@ -59,6 +59,7 @@ mod teams;
 mod terminal;
 mod tier;
 mod token_groups;
+mod topic_case;
 mod transactions;
 mod transcripts;
 mod unknown_figures;

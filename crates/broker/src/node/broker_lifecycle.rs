@@ -24,8 +24,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::{
-    ApiError, BrokerHeartbeat, BrokerHeartbeatReply, CORDON_LEVEL, OPERATIONS_LEVEL,
-    RECORD_VERSION, RECOVERY_LEVEL, RegisterBroker, Request, Response, supported_features,
+    ApiError, BrokerHeartbeat, BrokerHeartbeatReply, CORDON_LEVEL, MAINTENANCE_LEVEL,
+    OPERATIONS_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, RegisterBroker, Request, Response,
+    supported_features,
 };
 use chronik_core::controller::{ControllerError, ControllerHandle};
 use chronik_core::node::options::Options;
@@ -255,6 +256,8 @@ impl Lifecycle {
                 && self.metadata.image().feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL),
             cordoned: self.storage.is_all_cordoned()
                 && self.metadata.image().feature(RECORD_VERSION) >= Some(CORDON_LEVEL),
+            ignores_case: self.storage.ignores_case()
+                && self.metadata.image().feature(RECORD_VERSION) >= Some(MAINTENANCE_LEVEL),
             ..BrokerHeartbeat::new(self.options.node_id, epoch)
         }));
         // After this time, the session of the broker has expired.

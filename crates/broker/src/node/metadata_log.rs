@@ -87,7 +87,12 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
             format!("Began the shutdown of broker {}", one.broker_id)
         }
         Change::BrokerDisk(one) => {
-            let faults = [(one.full, "full"), (one.stalled, "stalled"), (one.cordoned, "cordoned")];
+            let faults = [
+                (one.full, "full"),
+                (one.stalled, "stalled"),
+                (one.cordoned, "cordoned"),
+                (one.ignores_case, "case-insensitive"),
+            ];
             let faults: Vec<_> =
                 faults.iter().filter_map(|(holds, name)| holds.then_some(*name)).collect();
             let state =

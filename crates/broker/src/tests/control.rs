@@ -163,6 +163,12 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         all.extend(role_samples(version));
         all.extend(console_session_samples(version));
     }
+    if version >= 13 {
+        let request =
+            Request::BrokerHeartbeat(BrokerHeartbeat { ignores_case: true, ..heartbeat() });
+        let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
+        all.push(sample(kind::FORWARD, "ignores case", &request, version));
+    }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
         let name = variant(&request);

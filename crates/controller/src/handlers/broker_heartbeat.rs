@@ -35,6 +35,8 @@ pub struct BrokerHeartbeat {
     pub has_crashed: bool,
     /// Whether all data directories of the broker are cordoned. Set from [`crate::CORDON_LEVEL`] on.
     pub cordoned: bool,
+    /// Whether a data directory of the broker ignores the case of names. Set from [`crate::MAINTENANCE_LEVEL`] on.
+    pub ignores_case: bool,
 }
 
 impl BrokerHeartbeat {
@@ -52,6 +54,7 @@ impl BrokerHeartbeat {
             disk_was_stalled: false,
             has_crashed: false,
             cordoned: false,
+            ignores_case: false,
         }
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use chronik_config_keys::ConfigMap;
 use chronik_metadata::record::{Change, Config, Topic as TopicRecord};
 use chronik_metadata::{MetadataImage, Topic};
-use chronik_types::internal_topics::{KAFKA_METADATA_TOPIC, METADATA_TOPIC};
+use chronik_types::internal_topics::{KAFKA_METADATA_TOPIC, METADATA_TOPIC, SCHEMAS};
 use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
 
 use crate::config_rules::check_topic_caching;
@@ -210,7 +210,29 @@ fn check_name(image: &MetadataImage, name: &str) -> Result<(), ApiError> {
         let message = format!("Topic '{name}' collides with existing topic: {}", other.name);
         return Err(ApiError::new(ErrorCode::InvalidTopicException, message));
     }
-    Ok(())
+    check_case(image, name)
+}
+
+/// Refuses a name that would share its directories with another topic. Any broker can get replicas of both later.
+fn check_case(image: &MetadataImage, name: &str) -> Result<(), ApiError> {
+    let Some(broker) = image.brokers().find(|broker| broker.ignores_case) else { return Ok(()) };
+
+    // The cluster creates its own topics at their first use, which must remain possible.
+    let lowercase = name.to_ascii_lowercase();
+    let is_reserved =
+        is_internal(&lowercase) || [METADATA_TOPIC, SCHEMAS].contains(&lowercase.as_str());
+    let other = match image.topics_in_other_case(name).next() {
+        Some(existing) => &*existing.name,
+        None if is_reserved && lowercase != name => &lowercase,
+        None => return Ok(()),
+    };
+
+    let message = format!(
+        "Topic '{name}' collides with topic '{other}', because a data directory of broker {} ignores case. \
+         Choose another name, or use a case-sensitive volume.",
+        broker.id
+    );
+    Err(ApiError::new(ErrorCode::InvalidTopicException, message))
 }
 
 fn configs(topic: &CreatableTopic) -> Result<ConfigMap, ApiError> {

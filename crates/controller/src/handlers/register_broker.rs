@@ -77,6 +77,7 @@ pub(super) fn handle(
         disk_full: false,
         disk_stalled: false,
         cordoned: update.image().is_cordoned(id),
+        ignores_case: existing.as_ref().is_some_and(|existing| existing.ignores_case),
     };
     match existing {
         Some(existing) if existing.incarnation == request.incarnation => {

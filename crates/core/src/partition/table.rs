@@ -138,6 +138,7 @@ impl Partitions {
         let topic = image.topic(tp.topic_id).ok_or(unknown)?;
         let state = topic.partitions.get(tp.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         Role::of(state, self.node_id).ok_or(ErrorCode::NotLeaderOrFollower)?;
+        self.check_case(&image, topic, tp)?;
 
         let settings = self.settings.of(&image, topic);
         let class = if settings.internal && !is_internal_log(&topic.name) {
@@ -179,6 +180,31 @@ impl Partitions {
             Ok(()) | Err(LogError::NotFound(_)) => Err(unknown.into()),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Refuses a new log that would share its directory with that of another topic. The controller refuses such a
+    /// name, but both topics can be older than its knowledge of this volume.
+    fn check_case(
+        &self,
+        image: &MetadataImage,
+        topic: &Topic,
+        tp: TopicPartition,
+    ) -> Result<(), RequestError> {
+        if !self.storage.ignores_case() || self.storage.has_log(tp) {
+            return Ok(());
+        }
+        let has_log =
+            |other: &&Arc<Topic>| self.storage.has_log(TopicPartition { topic_id: other.id, ..tp });
+        let Some(other) = image.topics_in_other_case(&topic.name).find(has_log) else {
+            return Ok(());
+        };
+
+        let message = format!(
+            "A data directory of broker {} ignores case, so it cannot store '{}' beside '{}'. Move or delete one \
+             of the two topics.",
+            self.node_id, topic.name, other.name
+        );
+        Err(RequestError::with_message(ErrorCode::KafkaStorageError, message))
     }
 
     /// Starts a role term in place of `previous`; `None` if the replica was removed. The caller has locked the

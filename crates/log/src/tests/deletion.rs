@@ -1,8 +1,8 @@
-//! Tests of the memory of deleted logs.
+//! Tests of the memory and the directories of deleted logs.
 
 use std::sync::Arc;
 
-use chronik_env::SimDisk;
+use chronik_env::{Disk as _, OpenMode, SimDisk};
 use chronik_journal::WriteClass;
 use chronik_types::{TopicId, TopicPartition, Uuid};
 
@@ -55,4 +55,28 @@ fn no_table_keeps_an_entry_of_a_deleted_log() {
     assert_eq!(entries(), before);
     assert!(logs.iter().all(|(_, log)| log.strong_count() == 0));
     assert_eq!(test.crash().storage.shared.journal.log_count(), 0);
+}
+
+#[test]
+fn a_name_in_another_case_gets_its_directory_only_after_the_deletion() {
+    // The simulated disk only appears to ignore case.
+    let disk = SimDisk::new(1);
+    disk.create_dir_all("/data/a".as_ref()).unwrap();
+    disk.open("/data/a/.LOCK".as_ref(), OpenMode::CREATE).unwrap();
+    let mut test = TestStorage::open(disk);
+    test.append(0);
+    test.sync_journal();
+    test.log.flush().unwrap();
+
+    let first = test.log.partition;
+    test.log = test.open_log(8, "Topic");
+    test.append(0);
+    test.sync_journal();
+    assert!(test.log.flush().unwrap_err().to_string().contains("ignores case"));
+    assert_eq!(test.storage.shared.dirs.names(), ["topic-0"]);
+
+    test.storage.delete_log(first).unwrap();
+    test.sync_journal();
+    test.log.flush().unwrap();
+    assert_eq!(test.storage.shared.dirs.names(), ["Topic-0"]);
 }

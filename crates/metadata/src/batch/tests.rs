@@ -27,6 +27,7 @@ fn broker() -> RegisterBroker {
         disk_full: false,
         disk_stalled: false,
         cordoned: false,
+        ignores_case: false,
         internal: Some(InternalEndpoint { host: "i".to_owned(), port: 9093 }),
     }
 }
@@ -160,7 +161,8 @@ fn level_3_matches_its_golden_file() {
     let full = RegisterBroker { disk_full: true, ..broker() };
     check_batch(3, "broker with a full disk", Change::RegisterBroker(full), vec![]);
     let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
-    let disk = BrokerDisk { broker, full: true, stalled: false, cordoned: false };
+    let disk =
+        BrokerDisk { broker, full: true, stalled: false, cordoned: false, ignores_case: false };
     check_batch(3, "record 23", Change::BrokerDisk(disk), vec![]);
     let recovery =
         QuorumRecovery { term: 7, lost: vec![LostNode { node_id: 2, directory: id(5) }] };
@@ -168,11 +170,21 @@ fn level_3_matches_its_golden_file() {
 }
 
 #[test]
+fn level_12_matches_its_golden_file() {
+    let registration = RegisterBroker { ignores_case: true, ..broker() };
+    check_batch(12, "broker that ignores case", Change::RegisterBroker(registration), vec![]);
+    let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
+    let disk = BrokerDisk { broker, ignores_case: true, ..BrokerDisk::default() };
+    check_batch(12, "record 23", Change::BrokerDisk(disk), vec![]);
+}
+
+#[test]
 fn level_11_matches_its_golden_file() {
     let cordoned = RegisterBroker { cordoned: true, ..broker() };
     check_batch(11, "cordoned broker", Change::RegisterBroker(cordoned), vec![]);
     let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
-    let disk = BrokerDisk { broker, full: false, stalled: false, cordoned: true };
+    let disk =
+        BrokerDisk { broker, full: false, stalled: false, cordoned: true, ignores_case: false };
     check_batch(11, "record 23", Change::BrokerDisk(disk), vec![]);
 
     let role = RoleEntry { role: "payments".to_owned(), member: None };
@@ -189,7 +201,8 @@ fn level_10_matches_its_golden_file() {
     let stalled = RegisterBroker { disk_stalled: true, ..broker() };
     check_batch(10, "broker with a stalled disk", Change::RegisterBroker(stalled), vec![]);
     let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
-    let disk = BrokerDisk { broker, full: false, stalled: true, cordoned: false };
+    let disk =
+        BrokerDisk { broker, full: false, stalled: true, cordoned: false, ignores_case: false };
     check_batch(10, "record 23", Change::BrokerDisk(disk), vec![]);
     let partition = Partition { offline: vec![2], ..Default::default() };
     check_batch(10, "partition with an offline replica", Change::Partition(partition), vec![]);

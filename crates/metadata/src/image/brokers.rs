@@ -72,6 +72,8 @@ pub struct BrokerRegistration {
     pub disk_stalled: bool,
     /// Whether all its data directories are cordoned, so that it gets no new replicas.
     pub cordoned: bool,
+    /// Whether one of its data directories takes names that differ only in case for the same name.
+    pub ignores_case: bool,
 }
 
 impl BrokerRegistration {
@@ -104,6 +106,7 @@ impl BrokerRegistration {
             disk_full: self.disk_full,
             disk_stalled: self.disk_stalled,
             cordoned: self.cordoned,
+            ignores_case: self.ignores_case,
             internal: self.internal.as_ref().map(|internal| record::InternalEndpoint {
                 host: internal.host.clone(),
                 port: internal.port.into(),
@@ -166,6 +169,7 @@ impl TryFrom<&record::RegisterBroker> for BrokerRegistration {
             disk_full: record.disk_full,
             disk_stalled: record.disk_stalled,
             cordoned: record.cordoned,
+            ignores_case: record.ignores_case,
             internal: record.internal.as_ref().map(internal).transpose()?,
         })
     }

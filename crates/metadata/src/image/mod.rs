@@ -113,6 +113,12 @@ impl MetadataImage {
         self.topics.get(self.by_metric_name.get(metric_name(name)?.as_str())?)
     }
 
+    /// The topics whose names differ from `name` only in case. Visits all topics.
+    pub fn topics_in_other_case(&self, name: &str) -> impl Iterator<Item = &Arc<Topic>> {
+        self.topics()
+            .filter(move |topic| topic.name.eq_ignore_ascii_case(name) && *topic.name != *name)
+    }
+
     /// All topics, ordered by id.
     pub fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.topics.values()

@@ -243,6 +243,7 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
             disk_was_stalled: false,
             has_crashed: false,
             cordoned: false,
+            ignores_case: false,
         }),
         8 => Request::UnregisterBroker(g.broker()),
         9 => Request::AllocateProducerIds(AllocateProducerIds {
