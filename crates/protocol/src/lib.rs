@@ -10,3 +10,6 @@ pub mod node_messages;
 pub mod records;
 pub mod validate;
 pub mod varint;
+
+/// The client ID of mirrors, in every release. Fetch returns the stored batches to this client, also empty ones.
+pub const MIRROR_CLIENT_ID: &str = "chronik-mirror";

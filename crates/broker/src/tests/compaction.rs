@@ -7,7 +7,7 @@ use chronik_env::{Clock, RealClock};
 use chronik_log::Log;
 use chronik_protocol::batch::{BatchBuilder, BatchHeader, batches};
 use chronik_protocol::codec::Records;
-use chronik_protocol::header::decode_response;
+use chronik_protocol::header::{decode_response, encode_request};
 use chronik_protocol::messages::{
     FetchPartition, FetchRequest, FetchTopic, OffsetCommitRequest, OffsetCommitRequestPartition,
     OffsetCommitRequestTopic, OffsetFetchRequest, OffsetFetchRequestGroup,
@@ -17,7 +17,7 @@ use chronik_protocol::validate::ValidBatch;
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{Offset, TopicPartition};
 
-use crate::testing::{Cluster, append_to, content, eventually, replicated, send};
+use crate::testing::{Cluster, append_to, content, eventually, replicated, send, send_frame};
 
 const LONG_LAG: Duration = Duration::from_secs(300);
 /// Each flush closes a segment, which is compacted immediately.
@@ -117,6 +117,45 @@ async fn fetch_skips_batches_without_records() {
     let Records::Borrowed(records) = records else { panic!("{records:?}") };
     let offsets = offsets(records);
     assert!(offsets.len() == 1 && offsets[0] > 0, "{offsets:?}");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_mirrors_get_the_empty_batches_between_records() {
+    let cluster = Cluster::start(1, LONG_LAG).await;
+    let topic_id = cluster.create_topic_with("t", 1, &[1], &CONFIGS);
+    let tp = TopicPartition { topic_id, partition: 0 };
+    for key in ["a", "b", "b", "b", "c"] {
+        write(&cluster, tp, key, Some("value")).await;
+    }
+    write_until(&cluster, tp, |log| offsets(&content(log)).starts_with(&[0, 3, 4])).await;
+
+    // Mirrors of all releases have this client ID.
+    for (client_id, gets_empty) in [("consumer", false), ("chronik-mirror", true)] {
+        let mut received = Vec::new();
+        let mut fetch_offset = 0;
+        while fetch_offset < 5 {
+            let partition =
+                FetchPartition { fetch_offset, partition_max_bytes: 1 << 20, ..Default::default() };
+            let topic = FetchTopic {
+                topic_id: topic_id.0,
+                partitions: vec![partition],
+                ..Default::default()
+            };
+            let request = FetchRequest { topics: vec![topic], ..Default::default() };
+            let request = encode_request(1, Some(client_id), 13, &request).unwrap();
+            let frame = send_frame(cluster.broker(1), request).await.unwrap();
+            let (_, response) = decode_response::<FetchRequest<'_>>(&frame, 13).unwrap();
+            let records = &response.responses[0].partitions[0].records;
+            let Records::Borrowed(records) = records else { panic!("{records:?}") };
+            fetch_offset = batches(records).flatten().last().unwrap().0.next_offset().0;
+            received.extend_from_slice(records);
+        }
+
+        assert!(offsets(&received).starts_with(&[0, 3, 4]));
+        let has_empty = batches(&received).flatten().any(|(header, _)| header.record_count == 0);
+        assert_eq!(has_empty, gets_empty, "{client_id}");
+    }
     cluster.stop().await;
 }
 

@@ -190,7 +190,10 @@ async fn records_are_skipped_only_on_request_and_if_all_replicas_lack_them() {
     assert_eq!(test.damage_on(1), [(5, 6, Some(Obstacle::NoCopy))]);
     leader.features.repairs.skip(tp, Offset(5)..Offset(6));
     eventually("a placeholder", || test.damage_on(1).is_empty()).await;
-    test.content = test.consume().await.unwrap();
+    let consumed = test.consume().await.unwrap();
+    let offsets = batches(&consumed).flatten().map(|(header, _)| header.base_offset.0);
+    assert!(offsets.eq((0..RECORDS).filter(|offset| *offset != 5)));
+    test.content = content(&leader.storage.log(tp).unwrap());
     let empty = batches(&test.content).flatten().filter(|(header, _)| header.record_count == 0);
     assert_eq!(empty.map(|(header, _)| header.base_offset).collect::<Vec<_>>(), [Offset(5)]);
     test.becomes_intact(2).await;

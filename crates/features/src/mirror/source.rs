@@ -15,8 +15,6 @@ use tokio::sync::OnceCell;
 
 use super::definition;
 
-/// Appears in the logs, metrics and quotas of the source.
-const CLIENT_ID: &str = "chronik-mirror";
 /// The time limit of a request, except for fetches.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -25,7 +23,10 @@ pub(super) const FETCH_BY_NAME: i16 = 12;
 
 /// The settings of connections, without TLS and login.
 pub(super) fn connection_options(cluster_id: Option<String>) -> ConnectionOptions {
-    ConnectionOptions { cluster_id, ..ConnectionOptions::new(CLIENT_ID, TIMEOUT) }
+    ConnectionOptions {
+        cluster_id,
+        ..ConnectionOptions::new(chronik_protocol::MIRROR_CLIENT_ID, TIMEOUT)
+    }
 }
 
 /// The cluster from which a mirror copies. Its client connects at the first use.

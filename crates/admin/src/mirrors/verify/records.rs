@@ -78,7 +78,7 @@ struct Cursor<'c> {
 }
 
 impl Cursor<'_> {
-    /// The next batch that is not a placeholder.
+    /// The next batch with records. Brokers differ in the empty ones that they return.
     async fn next(&mut self) -> Result<Option<Batch>> {
         let clock = &self.side.client.env().clock;
         let mut advanced_at = clock.monotonic();
@@ -114,7 +114,7 @@ impl Cursor<'_> {
                 self.range.start = next;
                 advanced_at = clock.monotonic();
                 is_retry = false;
-                if !header.is_placeholder() && header.base_offset.0 < self.range.end {
+                if header.record_count > 0 && header.base_offset.0 < self.range.end {
                     return Ok(Some((header, bytes)));
                 }
             }

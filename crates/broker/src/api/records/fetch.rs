@@ -6,6 +6,7 @@
 //!
 //! **Not here:** the partitions of an incremental request (`fetch_sessions.rs`).
 
+mod empty_batches;
 mod response;
 
 use std::borrow::Cow;
@@ -22,6 +23,7 @@ use chronik_core::reader::isolation::IsolationLevel;
 use chronik_core::reader::remote::{self, Download, OldRecords};
 use chronik_log::{AbortedTransaction, FetchedBatches, ReadError, ReadLimit};
 use chronik_monitoring::metrics::phases::Phase;
+use chronik_protocol::MIRROR_CLIENT_ID;
 use chronik_protocol::messages::{FetchRequest, FetchResponse};
 use chronik_security::acl::Operation;
 use chronik_security::quota::Quota;
@@ -43,6 +45,9 @@ const FROM_REPLICAS: i16 = 11;
 const WITH_REPLICA_STATE: i16 = 15;
 /// Maximum number of partitions of one request that are read from segments at the same time.
 const CONCURRENT_READS_MAX: usize = 8;
+/// Maximum number of reads from the tier in a search for records behind empty batches. The search begins again after
+/// each download, so all that it has read must fit in the cache of the tier.
+const REMOTE_READS_MAX: usize = 256;
 
 /// The parameters of a request that apply to all its partitions.
 struct FetchParams {
@@ -53,6 +58,8 @@ struct FetchParams {
     claims_replica: bool,
     /// The client reads from leaders only.
     leader_only: bool,
+    /// The client is a mirror, which needs the empty batches for the state of their producers.
+    is_mirror: bool,
     /// The rack of the client, or an empty string.
     rack: String,
     /// The rights of the client, which can change while the request waits for records.
@@ -164,6 +171,7 @@ fn params(ctx: &RequestContext, request: &FetchRequest<'_>) -> Option<FetchParam
         isolation,
         claims_replica: replica >= 0,
         leader_only: version < FROM_REPLICAS,
+        is_mirror: ctx.client_id.as_deref() == Some(MIRROR_CLIENT_ID),
         rack: request.rack_id.to_string(),
         rights: ctx.clone(),
     })
@@ -327,7 +335,7 @@ async fn read_one(
                 end: Offset::ZERO,
                 at_least_one: first,
             };
-            read_into(broker, partition, params.isolation, limit, &mut result).await
+            read_into(broker, partition, params, limit, &mut result).await
         }
         Err(code) => Err(code),
     };
@@ -375,12 +383,12 @@ fn find(
 async fn read_into(
     broker: &Arc<Broker>,
     partition: Arc<Partition>,
-    isolation: IsolationLevel,
+    params: &FetchParams,
     limit: ReadLimit,
     result: &mut FetchedPartition,
 ) -> Result<(), ErrorCode> {
     let is_current = partition.is_high_watermark_current();
-    let (readable_end, offsets) = isolation.readable_end(broker, &partition.log).await?;
+    let (readable_end, offsets) = params.isolation.readable_end(broker, &partition.log).await?;
     result.readable_end = readable_end;
     if is_current {
         result.high_watermark = offsets.high_watermark;
@@ -407,22 +415,8 @@ async fn read_into(
         return Ok(());
     }
     let limit = ReadLimit { end: readable_end, ..limit };
-    let mut at = from;
-    let fetched = loop {
-        let read =
-            broker.reader.read_for_client(&partition.log, isolation.visibility(), at, limit).await;
-        if matches!(read, Err(ReadError::OutOfRange { start, .. }) if at < start) {
-            return read_remote(broker, &partition, (at, limit), isolation, result);
-        }
-        let (fetched, source) = read.map_err(|e| read_error_code(broker, partition.tp, &e))?;
-        result.is_from_segment |= source == Source::Segment;
-        // Several clients stop at a response without records. Compaction leaves empty batches, which are
-        // returned only if no record follows.
-        let is_last = fetched.chunks.is_empty() || fetched.next_offset >= limit.end;
-        if is_last || fetched.has_records() {
-            break fetched;
-        }
-        at = fetched.next_offset;
+    let Some(fetched) = read_batches(broker, &partition, params, limit, result).await? else {
+        return Ok(());
     };
     // After a truncation since the first check, the batches would not continue those of the client.
     result.diverging = divergence(&partition, &result.request)?;
@@ -432,23 +426,47 @@ async fn read_into(
     Ok(())
 }
 
-/// Reads below the local start. A miss yields no records, so that a slow store does not delay other partitions.
-fn read_remote(
+/// Reads from the log or, below its start, from the tier. `None` during a download, so that a slow store does not
+/// delay other partitions.
+async fn read_batches(
     broker: &Broker,
     partition: &Partition,
-    (from, limit): (Offset, ReadLimit),
-    isolation: IsolationLevel,
+    params: &FetchParams,
+    limit: ReadLimit,
     result: &mut FetchedPartition,
-) -> Result<(), ErrorCode> {
-    match remote::read(broker, partition, isolation, from, limit)? {
-        OldRecords::Deleted(_) => return Err(ErrorCode::OffsetOutOfRange),
-        OldRecords::Pending(download) => result.download = Some(download),
-        OldRecords::Ready(fetched) => {
-            result.is_from_segment = true;
-            result.set_records(broker, fetched);
+) -> Result<Option<FetchedBatches>, ErrorCode> {
+    let visibility = params.isolation.visibility();
+    let mut at = result.request.fetch_offset;
+    let mut remote_reads = 0;
+    loop {
+        let (mut fetched, source) =
+            match broker.reader.read_for_client(&partition.log, visibility, at, limit).await {
+                Err(ReadError::OutOfRange { start, .. }) if at < start => {
+                    remote_reads += 1;
+                    match remote::read(broker, partition, params.isolation, at, limit)? {
+                        OldRecords::Ready(fetched) => (fetched, Source::Segment),
+                        OldRecords::Deleted(_) => return Err(ErrorCode::OffsetOutOfRange),
+                        OldRecords::Pending(download) => {
+                            result.download = Some(download);
+                            return Ok(None);
+                        }
+                    }
+                }
+                read => read.map_err(|error| read_error_code(broker, partition.tp, &error))?,
+            };
+        result.is_from_segment |= source == Source::Segment;
+        if params.is_mirror {
+            return Ok(Some(fetched));
         }
+
+        // Several clients stop at a response without records, so the read continues behind empty batches.
+        let is_last = fetched.chunks.is_empty() || fetched.next_offset >= limit.end;
+        if is_last || fetched.has_records() || remote_reads == REMOTE_READS_MAX {
+            empty_batches::remove(&mut fetched);
+            return Ok(Some(fetched));
+        }
+        at = fetched.next_offset;
     }
-    Ok(())
 }
 
 /// The error for an offset beyond the end of the log. A follower may lag behind its leader, and after
