@@ -97,6 +97,11 @@ pub(super) fn response(
         }
         if let Some(topic) = responses.last_mut() {
             let leader = leader_of(&mut leaders, ctx.version, &part);
+            // librdkafka can stop fetching if the follower that it reads from names itself as the new leader. Without
+            // the hint, it asks for metadata. Only clients with a rack read from followers.
+            let leader = leader.filter(|leader| {
+                params.rack.is_empty() || leader.leader_id != broker.options.node_id.0
+            });
             topic.partitions.push(partition_data(part, params, leader));
         }
     }

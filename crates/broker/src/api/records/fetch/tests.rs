@@ -1,13 +1,13 @@
-//! Tests of Fetch requests that read from segments.
+//! Tests of Fetch requests.
 
 use std::time::Duration;
 
 use chronik_protocol::codec::Records;
 use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::{FetchPartition, FetchRequest, FetchTopic};
-use chronik_types::TopicPartition;
+use chronik_types::{ErrorCode, TopicPartition};
 
-use crate::testing::{Cluster, append, content, replicated, send};
+use crate::testing::{Cluster, append, content, eventually, replicated, send};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_reads_keep_the_order_and_the_limit_of_the_request() {
@@ -39,6 +39,27 @@ async fn concurrent_reads_keep_the_order_and_the_limit_of_the_request() {
             let expected = if part.partition_index < fitting.max(1) { &batch[..] } else { &[] };
             assert_eq!(&records[..], expected, "{fitting} batches fit");
         }
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_new_leader_does_not_name_itself_to_a_client_with_a_rack() {
+    let cluster = Cluster::start(2, Duration::from_secs(300)).await;
+    let topic_id = cluster.create_topic("t", 1, &[1, 2]);
+    let broker = cluster.broker(2);
+    cluster.fence(1);
+    eventually("broker 2 leads", || broker.partitions.by_name("t", 0).is_ok()).await;
+
+    for (rack, hint) in [("", 2), ("zone-b", -1)] {
+        let partitions = vec![FetchPartition { current_leader_epoch: 0, ..Default::default() }];
+        let topics = vec![FetchTopic { topic_id: topic_id.0, partitions, ..Default::default() }];
+        let request = FetchRequest { topics, rack_id: rack.into(), ..Default::default() };
+        let frame = send(broker, 16, &request).await.expect("a response");
+        let (_, response) = decode_response::<FetchRequest<'_>>(&frame, 16).unwrap();
+        let part = &response.responses[0].partitions[0];
+        assert_eq!(part.error_code, ErrorCode::FencedLeaderEpoch.code());
+        assert_eq!(part.current_leader.leader_id, hint);
     }
     cluster.stop().await;
 }
