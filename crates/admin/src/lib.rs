@@ -32,6 +32,7 @@ pub mod schemas;
 pub mod settings;
 pub mod sizes;
 pub mod status;
+pub mod stop_check;
 pub mod sum;
 pub mod tables;
 pub mod throttle;

@@ -14,8 +14,8 @@ use crate::{
 };
 
 /// The pause between two looks at the quorum, and their number. An idle follower of Kafka fetches twice per second.
-const CONTACT_INTERVAL: Duration = Duration::from_millis(100);
-const CONTACT_CHECKS: usize = 20;
+pub(crate) const CONTACT_INTERVAL: Duration = Duration::from_millis(100);
+pub(crate) const CONTACT_CHECKS: usize = 20;
 
 /// The listener at which other nodes reach a controller, such as `CONTROLLER://kafka-4:9093`.
 #[derive(Clone, Debug)]

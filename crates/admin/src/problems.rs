@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The kind of problem whose nodes do not respond.
-const NODE_DOWN: &str = "node_down";
+pub(crate) const NODE_DOWN: &str = "node_down";
 /// The kind of problem of a metadata quorum without a leader.
 pub(crate) const NO_QUORUM: &str = "no_quorum";
 

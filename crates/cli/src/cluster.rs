@@ -1,5 +1,6 @@
 //! `chronik cluster`: nodes, metadata quorum and health of a cluster.
 
+mod can_stop;
 mod drain;
 mod health;
 mod rebalance;
@@ -34,6 +35,8 @@ pub enum ClusterCommand {
     },
     /// List the problems; the exit code is 10 if there are any
     Health(health::HealthArgs),
+    /// Check whether a node can stop now without an outage; the exit code is 10 if not
+    CanStop(can_stop::CanStopArgs),
     /// List, add or remove the voters of the metadata quorum
     Voters {
         #[command(subcommand)]
@@ -76,6 +79,7 @@ pub(crate) async fn run(context: &Context, command: &ClusterCommand) -> Result<(
             .await
         }
         ClusterCommand::Health(args) => health::run(context, args).await,
+        ClusterCommand::CanStop(args) => can_stop::run(context, args).await,
         ClusterCommand::Voters { command: None } => voters::list(context).await,
         ClusterCommand::Voters { command: Some(command) } => voters::change(context, command).await,
         ClusterCommand::Rebalance(args) => rebalance::run(context, args).await,

@@ -47,8 +47,16 @@ pub(crate) fn since(problem: &Problem, now: Timestamp) -> Option<String> {
 
 /// The sentence about the affected topics, if there are any.
 pub(crate) fn topics(problem: &Problem) -> Option<String> {
-    let named: Vec<_> = problem.topics().take(TOPICS_MAX).collect();
-    let others = match problem.topic_count.saturating_sub(named.len()) {
+    name_topics(problem.topics(), problem.topic_count)
+}
+
+/// The same for the first of `count` topics.
+pub(crate) fn name_topics<'t>(
+    topics: impl Iterator<Item = &'t str>,
+    count: usize,
+) -> Option<String> {
+    let named: Vec<_> = topics.take(TOPICS_MAX).collect();
+    let others = match count.saturating_sub(named.len()) {
         0 => String::new(),
         count => format!(" and {count} more"),
     };

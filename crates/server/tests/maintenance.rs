@@ -54,3 +54,52 @@ fn a_topic_accepts_records_while_it_gets_more_replicas() {
     assert!(!findings.contains("fewer replicas are in sync"), "{findings}");
     assert!(cluster.run("partition list --under-replicated").contains("single"));
 }
+
+#[test]
+fn a_node_can_stop_only_while_the_others_can_take_over() {
+    let mut cluster = start("can-stop");
+    cluster.run_until_failure("cluster can-stop 4", 8, "no node 4");
+    for id in 1..=3 {
+        let other = id % 3 + 1;
+        cluster.try_run(&format!("cluster can-stop {id} --wait 60s")).unwrap();
+        cluster.stop(id);
+
+        let check = format!("cluster can-stop {other} --allow-unavoidable");
+        assert!(cluster.try_run(&check).is_err());
+        let refusal = cluster.run_until_failure(&check, 10, "would keep 1 of its 3 voters");
+        for text in ["too few in-sync replicas", "orders", &format!("Wait until node {id} ")] {
+            assert!(refusal.contains(text), "{refusal}");
+        }
+        cluster.run("produce orders without-a-node");
+        cluster.start_node(id, &[]);
+    }
+
+    cluster.run("cluster health --wait 40s");
+    cluster.run("topic create single -p 3 -r 1 --if-missing");
+    cluster.run_until_failure("cluster can-stop 1", 10, "1 partition would have no leader");
+    cluster.run_until("cluster can-stop 1 --allow-unavoidable", "Topics: single.");
+    cluster.run("topic alter single -r 3");
+    cluster.run_until("cluster can-stop 1", "can stop without an outage");
+
+    cluster.kill(2);
+    cluster.kill(3);
+    cluster.run_until_failure("cluster can-stop 1 --allow-unavoidable", 10, "quorum has no leader");
+}
+
+#[test]
+fn topics_that_the_user_cannot_see_are_not_taken_for_safe() {
+    let settings = [
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "allow.everyone.if.no.acl.found=true",
+    ];
+    let cluster = Cluster::start_single("can-stop-rights", &settings);
+    cluster.run("topic create hidden");
+    cluster.run("cluster can-stop 1 --allow-unavoidable");
+
+    cluster.run("acl grant alice write topic:hidden --yes");
+    cluster.run_until_failure(
+        "cluster can-stop 1 --allow-unavoidable",
+        7,
+        "1 topic of node 1 could not be checked",
+    );
+}

@@ -67,6 +67,7 @@ const HEALTHY: &[Sample] = &[
     ("acl list", "ann"),
     ("apply setup.yaml --dry-run", "request_percentage"),
     ("bench produce orders --rate 100 --for 300ms --warm-up 0s", "p50"),
+    ("cluster can-stop 1 --allow-unavoidable", "remedy"),
     ("cluster health", ""),
     ("cluster rebalance --dry-run", "after"),
     ("cluster status", ""),

@@ -1,0 +1,114 @@
+//! The check before a planned stop: whether the metadata quorum and all partitions of a node continue without it.
+//!
+//! It uses only requests that earlier releases and Kafka answer too, because an upgrade needs it before the first node
+//! runs this release.
+//!
+//! **Invariant:** what could not be checked is an obstacle.
+
+mod partitions;
+mod voters;
+
+use std::collections::BTreeSet;
+
+use chronik_client::Client;
+use serde::Serialize;
+
+use crate::{
+    Result,
+    problems::{self, NO_QUORUM, NODE_DOWN, Problem},
+};
+
+/// The kinds of problems whose nodes cannot take over, although the metadata can still show them as in sync.
+const IMPAIRING: [&str; 6] = [
+    NODE_DOWN,
+    "node_inactive",
+    "network_partition",
+    "disk_stalled",
+    "disk_full",
+    "voter_abstains",
+];
+
+/// The result of the check.
+#[derive(Debug)]
+pub struct StopCheck {
+    /// What the stop would interrupt. Empty if the node can stop.
+    pub obstacles: Vec<Obstacle>,
+    /// The problems that keep other nodes from taking over.
+    pub causes: Vec<Problem>,
+}
+
+/// A reason why a node cannot stop without an outage.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub struct Obstacle {
+    /// The kind.
+    pub kind: ObstacleKind,
+    /// A sentence that says what would happen.
+    pub text: String,
+    /// What to do.
+    pub remedy: String,
+    /// The nodes that would have to take over, but cannot.
+    pub nodes: BTreeSet<i32>,
+    /// The affected topics.
+    pub topics: BTreeSet<String>,
+    /// Whether there are too few replicas or voters even when all nodes are in sync, so that waiting does not help.
+    pub unavoidable: bool,
+}
+
+/// The kind of an [`Obstacle`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ObstacleKind {
+    /// The metadata quorum would have no majority.
+    NoQuorum,
+    /// Partitions would have no leader.
+    PartitionsOffline,
+    /// Partitions would reject `acks=all`.
+    BelowMinIsr,
+    /// The user may not describe some topics of the node.
+    NotPermitted,
+}
+
+impl Obstacle {
+    fn new(kind: ObstacleKind, text: String, remedy: String) -> Self {
+        Self {
+            kind,
+            text,
+            remedy,
+            nodes: BTreeSet::new(),
+            topics: BTreeSet::new(),
+            unavoidable: false,
+        }
+    }
+}
+
+/// Checks whether `node` can stop now. The caller has made sure that the cluster has this node.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
+    let mut causes = problems::reported(client).await?.unwrap_or_default();
+    let has_quorum = causes.iter().all(|problem| problem.kind != NO_QUORUM);
+    causes.retain(|problem| IMPAIRING.contains(&problem.kind.as_str()));
+    if !has_quorum {
+        // The metadata is then outdated, and no partition can get another leader.
+        return Ok(StopCheck { obstacles: vec![voters::without_leader()], causes });
+    }
+
+    let impaired: BTreeSet<i32> = causes.iter().flat_map(Problem::nodes).collect();
+    let mut obstacles = Vec::from_iter(voters::check(client, node, &impaired).await?);
+    obstacles.extend(partitions::check(client, node, &impaired).await?);
+
+    let awaited: BTreeSet<i32> =
+        obstacles.iter().flat_map(|obstacle| &obstacle.nodes).copied().collect();
+    causes.retain(|problem| problem.nodes().any(|node| awaited.contains(&node)));
+    Ok(StopCheck { obstacles, causes })
+}
+
+/// The remedy for nodes that would have to take over.
+fn wait_for(nodes: &BTreeSet<i32>) -> String {
+    let ids: Vec<_> = nodes.iter().map(ToString::to_string).collect();
+    match ids.as_slice() {
+        [one] => format!("Wait until node {one} works and has caught up."),
+        _ => format!("Wait until nodes {} work and have caught up.", ids.join(", ")),
+    }
+}
