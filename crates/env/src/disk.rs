@@ -27,6 +27,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use chronik_types::Timestamp;
 
 /// Access mode of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -320,6 +321,12 @@ pub trait DiskFile: Send + Sync {
     ///
     /// The error of the operating system.
     fn len(&self) -> io::Result<u64>;
+
+    /// The time of the last write, if the disk records it.
+    ///
+    /// # Errors
+    /// The error of the operating system.
+    fn modified(&self) -> io::Result<Option<Timestamp>>;
 
     /// Whether the file is empty.
     ///

@@ -25,7 +25,7 @@ use chronik_journal::{
     FlushRecord, JournalRecord, LogId, Lsn, Reservation, ReserveError, WriteClass,
 };
 use chronik_protocol::batch::BatchHeader;
-use chronik_types::{Offset, TopicPartition};
+use chronik_types::{Offset, Timestamp, TopicPartition};
 
 use crate::config::LogConfig;
 use crate::dirs::dir_name;
@@ -86,6 +86,8 @@ pub(crate) struct FlushPlan {
     skipped: bool,
     /// Whether this flush closes the active segment and creates an empty one.
     pub(crate) closes_segment: bool,
+    /// The time of day at which the flush was planned.
+    pub(crate) time: Timestamp,
     /// Whether the producer snapshot can wait for a later flush, if this one continues a segment. The producer
     /// state is then read from the headers of the batches after the last snapshot.
     pub(crate) postpones_snapshot: bool,
@@ -534,6 +536,7 @@ impl Log {
             dir_unsynced: written.segments.dir_unsynced,
             skipped,
             closes_segment,
+            time: self.shared.env.clock.wall(),
             postpones_snapshot,
             is_cached: written.withheld.due().is_some(),
             withheld: is_direct.then_some(written.withheld.journaled),

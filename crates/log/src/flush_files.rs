@@ -572,13 +572,14 @@ fn layout(
         let Ok(header) = BatchHeader::parse(batch) else { continue };
         let must_roll = |(_, segment): &mut OpenSegment| {
             let jitter = jitter_ms(segment.base, plan.config.segment_jitter_ms);
-            segment.must_roll(&header, &plan.config, jitter)
+            segment.must_roll(&header, &plan.config, jitter, plan.time)
         };
         if let Some(full) = current.take_if(must_roll) {
             layout.close(full);
         }
         let (write, segment) = current.get_or_insert_with(|| layout.create(header.base_offset));
         segment.add(write, &header, batch, &plan.config);
+        segment.on_flush(plan.time);
         let tracker = layout.tracker.as_deref_mut();
         if let Some(transaction) = tracker.and_then(|tracker| tracker.apply(&header, batch)) {
             segment.add_aborted(write, &transaction);

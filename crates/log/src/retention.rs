@@ -6,6 +6,7 @@
 //! - The log start offset stays at or below the high watermark and all holds. Only complete segments are removed.
 //! - A segment expires only by a timestamp that a checksum covers, because all replicas follow the log
 //!   start offset of the leader. A corrupt segment is removed together with the next one.
+//! - Records without timestamps expire by the time of their segment file, and so not before their flush.
 //! - The new log start offset is durable before a segment is unlinked.
 //! - The log end offset is preserved in `FLUSHED`, even if all segments are removed.
 
@@ -55,7 +56,7 @@ pub enum RetentionError {
 struct RetentionUnit {
     end: Offset,
     bytes: u64,
-    /// -1 if no record has a timestamp, or if it is unknown.
+    /// See [`Log::age_start`]; -1 if it is unknown.
     max_timestamp: i64,
 }
 
@@ -85,7 +86,7 @@ fn new_start(
         } else if unit.max_timestamp >= 0 {
             break;
         }
-        // A segment without timestamps, such as an empty one, is removed together with the next one.
+        // A segment of unknown age, such as an empty one, is removed together with the next one.
         excess = excess.saturating_sub(unit.bytes);
     }
     start
@@ -189,12 +190,16 @@ impl Log {
         if has_segments {
             let view = self.segment_view(start)?;
             for viewed in view.segments() {
-                let mut max_timestamp = self.max_timestamp(&view, viewed);
+                let age_start = |max_timestamp| self.age_start(&view, viewed, max_timestamp);
+                let mut max_timestamp = self.max_timestamp(&view, viewed).and_then(age_start);
                 // After a start, the timestamp of the last segment comes from unchecked headers.
                 if !viewed.is_closed()
                     && max_timestamp.as_ref().is_ok_and(|max| is_expired(*max, config, now))
                 {
-                    max_timestamp = view.read_max_timestamp(viewed).map_err(ReadError::from);
+                    max_timestamp = view
+                        .read_max_timestamp(viewed)
+                        .map_err(ReadError::from)
+                        .and_then(age_start);
                 }
                 let (max_timestamp, bytes) = match max_timestamp {
                     Err(_) if view.has_changed() => return Ok(None),

@@ -4,8 +4,10 @@ use std::fs::File;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
+use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
+use chronik_types::Timestamp;
 use parking_lot::Mutex;
 use rustix::buffer::spare_capacity;
 
@@ -112,6 +114,14 @@ impl DiskFile for RealFile {
 
     fn len(&self) -> io::Result<u64> {
         self.file.metadata().map(|metadata| metadata.len())
+    }
+
+    fn modified(&self) -> io::Result<Option<Timestamp>> {
+        let since_epoch =
+            self.file.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+        // Some tools that copy files set the time to 0.
+        let millis = i64::try_from(since_epoch.as_millis()).ok().filter(|millis| *millis > 0);
+        Ok(millis.map(Timestamp))
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use chronik_types::Timestamp;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{DiskCall, DiskCallKind, DiskFault, DiskState};
@@ -133,6 +134,11 @@ impl DiskFile for SimFile {
 
     fn len(&self) -> io::Result<u64> {
         Ok(self.state.lock().file(self.inode, self.generation)?.len() as u64)
+    }
+
+    /// This disk has no clock.
+    fn modified(&self) -> io::Result<Option<Timestamp>> {
+        Ok(None)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {

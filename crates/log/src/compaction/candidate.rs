@@ -66,11 +66,15 @@ impl Log {
         let count = view.segments().len().saturating_sub(active);
         let mut segments = Vec::with_capacity(count);
         for viewed in view.segments().iter().take(count) {
+            let mut max_timestamp = self.max_timestamp(&view, viewed)?;
+            if config.min_compaction_lag_ms > 0 {
+                max_timestamp = self.age_start(&view, viewed, max_timestamp)?;
+            }
             segments.push(ClosedSegment {
                 base: viewed.segment.base,
                 end: viewed.end,
                 bytes: viewed.segment.bytes,
-                max_timestamp: self.max_timestamp(&view, viewed)?,
+                max_timestamp,
             });
         }
         let compacted_end = self.position().compacted_end;

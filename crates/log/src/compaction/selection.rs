@@ -18,7 +18,7 @@ pub(crate) struct ClosedSegment {
     /// The end offset, exclusive.
     pub(crate) end: Offset,
     pub(crate) bytes: u64,
-    /// -1 if no record has a timestamp.
+    /// The time from which `min.compaction.lag.ms` counts; -1 if there is none.
     pub(crate) max_timestamp: i64,
 }
 

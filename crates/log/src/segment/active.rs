@@ -13,7 +13,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use chronik_protocol::batch::BatchHeader;
-use chronik_types::Offset;
+use chronik_types::{Offset, Timestamp};
 
 use crate::config::LogConfig;
 use crate::error::DiskError;
@@ -43,6 +43,8 @@ pub(crate) struct ActiveSegment {
     offset_of_max: Offset,
     /// Maximum timestamp of the first batch, from which `segment.ms` is measured.
     pub(crate) first_timestamp: Option<i64>,
+    /// If that batch has no timestamp, the time of the first flush into the segment in this run.
+    first_flushed_at: Option<Timestamp>,
     /// Whether a flush since the start has truncated the files to their valid length.
     trimmed: bool,
 }
@@ -95,6 +97,7 @@ impl ActiveSegment {
             max_timestamp: -1,
             offset_of_max: base,
             first_timestamp: None,
+            first_flushed_at: None,
             trimmed: false,
         }
     }
@@ -166,6 +169,7 @@ impl ActiveSegment {
         header: &BatchHeader,
         config: &LogConfig,
         jitter_ms: i64,
+        now: Timestamp,
     ) -> bool {
         if self.bytes == 0 {
             return false;
@@ -173,15 +177,23 @@ impl ActiveSegment {
         let too_large = self.bytes + u64::from(header.batch_bytes) > config.segment_bytes;
         let offset_too_large = header.last_offset().since(self.base) > i64::from(i32::MAX);
         let age_max = config.segment_ms.saturating_sub(jitter_ms);
-        let too_old = self.first_timestamp.is_some_and(|first| {
-            first >= 0 && header.max_timestamp.saturating_sub(first) > age_max
-        });
+        let too_old = match self.first_timestamp {
+            Some(first @ 0..) => header.max_timestamp.saturating_sub(first) > age_max,
+            _ => self.first_flushed_at.is_some_and(|first| now.millis_since(first) > age_max),
+        };
         let index_full = (self.index_entries + 1) * offset_index::ENTRY_BYTES as u64
             > config.segment_index_bytes;
         // Reserves an entry for the end of the segment.
         let time_index_full =
             (self.time_entries + 2) * time_index::ENTRY_BYTES as u64 > config.segment_index_bytes;
         too_large || offset_too_large || too_old || index_full || time_index_full
+    }
+
+    /// Starts `segment.ms` by the clock, as in Kafka, if the first batch has no timestamp.
+    pub(crate) fn on_flush(&mut self, now: Timestamp) {
+        if self.first_timestamp.is_some_and(|first| first < 0) {
+            self.first_flushed_at.get_or_insert(now);
+        }
     }
 
     /// Adds a batch to the write.

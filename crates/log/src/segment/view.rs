@@ -142,6 +142,30 @@ impl Log {
         Ok(max_timestamp)
     }
 
+    /// The time from which the age of a segment counts: its `max_timestamp` or, as in Kafka, the last write of its
+    /// file if its records have no timestamps. -1 if it has no records.
+    pub(crate) fn age_start(
+        &self,
+        view: &SegmentView,
+        viewed: &ViewedSegment,
+        max_timestamp: i64,
+    ) -> Result<i64, ReadError> {
+        if max_timestamp >= 0 || viewed.segment.bytes == 0 {
+            return Ok(max_timestamp);
+        }
+
+        let path = path_of(&view.dir, viewed.segment.base, "log");
+        let file = self.shared.files.read(&path)?;
+        let mut scan = SegmentScan::new(&file, &path, 0, viewed.segment.bytes);
+        while let Some((_, header)) = scan.next()? {
+            if header.record_count > 0 {
+                let modified = file.modified().map_err(DiskError::io(&path))?;
+                return Ok(modified.map_or(-1, |time| time.0));
+            }
+        }
+        Ok(-1)
+    }
+
     /// Loads the state of the last segment from its files, unless the log changes meanwhile.
     pub(crate) fn load_active(
         &self,

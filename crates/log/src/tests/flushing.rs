@@ -575,3 +575,16 @@ fn a_rebuilt_flush_record_follows_retention_and_assumes_compaction() {
     let emptied = rebuild(None).unwrap();
     assert_eq!((emptied.start, emptied.end, emptied.active_segment), (Offset(5), Offset(5), None));
 }
+
+#[test]
+fn a_segment_without_timestamps_rolls_by_the_clock() {
+    let mut test = TestStorage::open(SimDisk::new(1));
+    test.log.set_config(Arc::new(LogConfig { segment_ms: 1_000, ..LogConfig::default() }));
+    for segments in [1, 1, 2, 2, 3] {
+        test.append_built(BatchBuilder::new(), 0, Timestamp::NONE, b"value");
+        test.sync_journal();
+        test.log.flush().unwrap();
+        assert_eq!(test.log.lock().written.as_ref().unwrap().segments.list().len(), segments);
+        test.clock.advance(Duration::from_millis(600));
+    }
+}
