@@ -91,3 +91,20 @@ def test_after_a_rollback_to_a_repair_the_status_has_the_way_on(release):
     release.helm("rollback", "kafka", "1")
     release.settle()
     assert not release.kubectl("get", "pods", "--selector=version")
+
+
+def test_an_upgrade_waits_for_replicas_although_all_pods_are_ready(release):
+    release.upgrade(jobs=IMPATIENT)
+    release.chronik("topic", "create", "growing", "-p", "1", "-r", "1")
+    release.chronik("bench", "produce", "growing", "--size", "100kB", "--rate", "100", "--for", "1s", "--warm-up", "0s")
+
+    with ThreadPoolExecutor() as pool:
+        copy = pool.submit(release.chronik, "topic", "alter", "growing", "-r", "3", "--throttle", "1kB", "--yes")
+        try:
+            until("the copy begins", lambda: "growing" in release.chronik("partition", "list", "--under-replicated"))
+            assert "would have no leader" in release.refusal(podLabels={"version": "a"})
+        finally:
+            release.chronik("config", "unset", "topic/growing", "leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
+        copy.result()
+
+    release.upgrade(podLabels={"version": "a"})

@@ -49,6 +49,42 @@ check_pods() {
     fail "Not ready: $blocking. The upgrade would end another pod, which can stop writes, so it was not applied." \
       "Repeat it when all pods are ready. If the new values are the repair, add --set repair=true, and then run: kubectl delete pod -n $NAMESPACE $blocking"
   fi
+
+  # Pods that are down are replaced first, which must remain possible.
+  $IS_ROLLBACK || ((${#down[@]} > 0)) || check_stops
+}
+
+# A pod stays ready without a quorum, and when its replicas fall behind. So the cluster must confirm that each can stop.
+check_stops() {
+  local output code
+  local node=$staying
+  local deadline=$((SECONDS + WAIT_SECONDS))
+  local unchecked="The job cannot ask the cluster whether its nodes can stop, and relies on their readiness. With TLS or logins, set adminProperties."
+  # An upgrade that removes no node needs no login.
+  if ! connect || ! chronik cluster versions --timeout 5s &>/dev/null; then
+    echo "$unchecked"
+    return 0
+  fi
+
+  while ((node > 0)); do
+    code=0
+    output=$(chronik cluster can-stop "$node" --allow-unavoidable 2>&1) || code=$?
+    case $code in
+      0)
+        echo "$output"
+        node=$((node - 1))
+        ;;
+      2 | 7) # The image is older than this command, or the user lacks rights.
+        printf '%s\n' "$output" "The job relies on the readiness of node $node."
+        node=$((node - 1))
+        ;;
+      *)
+        ((SECONDS < deadline)) || fail "$output" \
+          "The upgrade was not applied. If the new values are the repair, add --set repair=true, and then delete the affected pods."
+        sleep 2
+        ;;
+    esac
+  done
 }
 
 is_shrinking() {
