@@ -264,6 +264,11 @@ impl Partition {
         self.read_leader(LeaderPartition::is_high_watermark_current).unwrap_or(true)
     }
 
+    /// Whether Fetch responses to consumers contain the high watermark, even if it is not current.
+    pub fn shows_high_watermark(&self) -> bool {
+        self.read_leader(LeaderPartition::shows_high_watermark).unwrap_or(true)
+    }
+
     /// Ends the term: waits for appends and truncations in progress, refuses later ones, and wakes all
     /// waiters.
     pub fn end(&self) {

@@ -162,6 +162,7 @@ impl Follower {
             leader_epoch: self.leader_epoch,
             subscription,
             log: self.log,
+            high_watermark: self.high_watermark,
         }
     }
 

@@ -12,6 +12,7 @@
 //! **Invariants**
 //! - The high watermark never decreases. When it advances, it is at most the durable end offset of the
 //!   leader and of each member of the *maximal* in-sync set, as acknowledged in its accepted subscription.
+//!   It also advances to a high watermark of an earlier leader, which all these replicas have reached.
 //! - The maximal in-sync set has the members of the committed set and every replica whose proposed
 //!   addition may still be committed. A proposed removal has no effect before it is committed.
 //! - The driver may report an append after its sync, or after a follower has acknowledged it. The leader
@@ -63,6 +64,10 @@ pub struct Leader {
     replica_lag_time_max: Duration,
     /// The log end offset at the start of this leader epoch.
     epoch_start: Offset,
+    /// The time at which this leader epoch began.
+    elected_at: Monotonic,
+    /// The highest high watermark that a follower has brought from earlier leaders; at most `epoch_start`.
+    inherited_high_watermark: Offset,
     log_start: Offset,
     end: Offset,
     durable: Offset,
@@ -95,6 +100,8 @@ impl Leader {
             min_isr_limit: init.partition.min_isr_limit,
             replica_lag_time_max: init.replica_lag_time_max,
             epoch_start: init.log.end,
+            elected_at: now,
+            inherited_high_watermark: Offset::ZERO,
             log_start: init.log.start,
             end: init.log.end,
             durable: init.log.durable,
@@ -190,6 +197,7 @@ impl Leader {
                     follower.subscription = Some(accepted);
                     follower.is_unreachable = false;
                 }
+                self.inherit_high_watermark(request);
                 self.update_lag(now, at);
                 SubscribeResponse::Accepted(LeaderWatermarks {
                     high_watermark: self.high_watermark,

@@ -128,6 +128,8 @@ pub struct PartitionSubscribe {
     pub subscription: SubscriptionId,
     /// The position of the follower's log.
     pub log: LogPosition,
+    /// The high watermark of the follower. Releases before 0.13.0 send 0.
+    pub high_watermark: Offset,
 }
 
 /// The response to one subscription request.

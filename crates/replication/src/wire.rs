@@ -287,6 +287,7 @@ impl WireEntry for PartitionSubscribe {
             purged_end: self.log.purged.end.0,
             source: self.log.purged.source.0,
             compacted_end: self.log.compacted_end.0,
+            high_watermark: self.high_watermark.0,
             ..WirePartition::default()
         }
     }
@@ -301,7 +302,13 @@ impl WireEntry for PartitionSubscribe {
             compacted_end: Offset(wire.compacted_end),
         };
         let leader_epoch = LeaderEpoch(wire.leader_epoch);
-        Ok(Self { tp, leader_epoch, subscription: SubscriptionId(wire.subscription), log })
+        Ok(Self {
+            tp,
+            leader_epoch,
+            subscription: SubscriptionId(wire.subscription),
+            log,
+            high_watermark: Offset(wire.high_watermark),
+        })
     }
 }
 

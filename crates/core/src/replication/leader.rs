@@ -86,7 +86,16 @@ impl LeaderRuntime {
         let take = |session: Arc<FollowerSession>| {
             let subscription = session.take_idle(tp, leader_epoch)?;
             let log = LogPosition::EMPTY;
-            Some((session, PartitionSubscribe { tp, leader_epoch, subscription, log }))
+            Some((
+                session,
+                PartitionSubscribe {
+                    tp,
+                    leader_epoch,
+                    subscription,
+                    log,
+                    high_watermark: log.start,
+                },
+            ))
         };
         self.sessions().into_iter().filter_map(take).collect()
     }

@@ -1,16 +1,39 @@
 //! High watermark of a partition leader. Only [`Leader::advance_high_watermark`] changes it.
 
-use chronik_types::Offset;
+use std::time::Duration;
+
+use chronik_types::{Monotonic, Offset};
 
 use super::Leader;
 use super::isr::ProposalState;
 use crate::follower_progress::FollowerProgress;
+use crate::messages::PartitionSubscribe;
 use crate::mutations;
 
+/// The time in which running followers subscribe to a new leader.
+const SUBSCRIPTION_TIME: Duration = Duration::from_secs(2);
+
 impl Leader {
+    /// Whether Fetch responses to consumers contain the high watermark. While replicas are down or full, it does not
+    /// become current, but consumers must still find the end of what they can read, as with Kafka. A leader that has
+    /// learned no high watermark must not call its log empty.
+    #[must_use]
+    pub fn shows_high_watermark(&self, now: Monotonic) -> bool {
+        let is_settled = now.since(self.elected_at) >= SUBSCRIPTION_TIME;
+        self.is_high_watermark_current() || (is_settled && self.high_watermark > self.log_start)
+    }
+
+    /// Takes the high watermark of a follower whose log is a prefix of this one. The former leader knows a higher one
+    /// than its followers. With too few in-sync replicas, acknowledged records would otherwise stay unreadable.
+    pub(super) fn inherit_high_watermark(&mut self, request: &PartitionSubscribe) {
+        let committed = request.high_watermark.min(request.log.end).min(self.epoch_start);
+        self.inherited_high_watermark = self.inherited_high_watermark.max(committed);
+    }
+
     /// Advances the high watermark as far as the maximal in-sync set allows. Returns it if it changed.
     pub(super) fn advance_high_watermark(&mut self) -> Option<Offset> {
-        let lower_bound = self.high_watermark.max(self.log_start);
+        let inherited = self.inherited_high_watermark.min(self.durable);
+        let lower_bound = self.high_watermark.max(self.log_start).max(inherited);
         let advanced = self.replicated_end().unwrap_or(lower_bound).max(lower_bound);
         if advanced == self.high_watermark {
             return None;

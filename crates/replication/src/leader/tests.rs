@@ -57,6 +57,7 @@ fn subscribe(
 ) -> (SubscriptionId, LeaderEffects) {
     let subscription = SubscriptionIds::starting_at(end as u64 * 10 + from as u64).next_id();
     let request = PartitionSubscribe {
+        high_watermark: Offset::ZERO,
         tp: TopicPartition::METADATA,
         leader_epoch: LeaderEpoch(5),
         subscription,
@@ -288,6 +289,7 @@ fn subscription_of_another_leader_epoch_or_broker_is_refused() {
     let mut leader = leader(&REPLICAS);
     let mut subscribe = |leader_epoch, last_epoch, from| {
         let request = PartitionSubscribe {
+            high_watermark: Offset::ZERO,
             tp: TopicPartition::METADATA,
             leader_epoch: LeaderEpoch(leader_epoch),
             subscription: SubscriptionId(1),
@@ -317,13 +319,13 @@ fn durable_records_count_before_their_append_is_reported() {
 
 /// 100,000 partitions with two followers each have to fit into 50 MB.
 #[test]
-fn leader_uses_at_most_400_bytes() {
+fn leader_uses_at_most_440_bytes() {
     let mut leader = leader(&REPLICAS);
     for second in 0..1_000 {
         let _ = leader.on_append(at(second), Offset(11 + second as i64));
     }
     let bytes = size_of::<Leader>() + leader.append_times.heap_bytes();
-    assert!(!leader.followers.spilled() && bytes <= 400, "{bytes} bytes");
+    assert!(!leader.followers.spilled() && bytes <= 440, "{bytes} bytes");
 }
 
 #[test]
@@ -336,6 +338,7 @@ fn follower_that_lacks_purged_records_is_refilled_without_interruption() {
     assert!(leader.on_purge(Offset(8)));
     let mut on_subscribe = |end: i64, purged: Purged| {
         let request = PartitionSubscribe {
+            high_watermark: Offset::ZERO,
             tp: TopicPartition::METADATA,
             leader_epoch: LeaderEpoch(5),
             subscription: SubscriptionId(9),
@@ -355,6 +358,7 @@ fn follower_that_lacks_purged_records_is_refilled_without_interruption() {
     let _ = leader.on_unsubscribed(at(1), BrokerId(2), SubscriptionId(9));
     assert!(leader.on_purge(Offset(5)), "a marker below the purged end offset");
     let request = PartitionSubscribe {
+        high_watermark: Offset::ZERO,
         tp: TopicPartition::METADATA,
         leader_epoch: LeaderEpoch(5),
         subscription: SubscriptionId(10),
@@ -413,4 +417,25 @@ fn new_replicas_raise_the_minimum_as_soon_as_their_reassignment_can_be_complete(
 
     assert!(leader.is_under_min_isr());
     assert_eq!(leader.high_watermark(), Offset(10));
+}
+
+#[test]
+fn a_leader_below_the_minimum_serves_what_its_predecessor_has_acknowledged() {
+    let mut leader = leader(&REPLICAS[..1]);
+    let mut subscribe = |log| {
+        let request = PartitionSubscribe {
+            tp: TopicPartition::METADATA,
+            leader_epoch: LeaderEpoch(5),
+            subscription: SubscriptionIds::starting_at(1).next_id(),
+            log,
+            high_watermark: Offset(9),
+        };
+        leader.on_subscribe(at(0), BrokerId(2), BrokerEpoch(72), &request, &epochs).1.high_watermark
+    };
+    assert_eq!(subscribe(position(12, 4)), None, "this log diverges");
+    assert_eq!(subscribe(position(10, 4)), Some(Offset(9)));
+
+    assert!(!leader.is_high_watermark_current());
+    assert!(!leader.shows_high_watermark(at(1)));
+    assert!(leader.shows_high_watermark(at(2)));
 }

@@ -30,8 +30,13 @@ fn messages_to_leaders() -> Vec<ToLeader> {
         purged: Purged { end: Offset(7), source: LogVersion(1 << 32) },
         compacted_end: Offset(6),
     };
-    let subscribe =
-        |tp| PartitionSubscribe { tp, leader_epoch: LeaderEpoch(4), subscription: ID, log };
+    let subscribe = |tp| PartitionSubscribe {
+        high_watermark: Offset::ZERO,
+        tp,
+        leader_epoch: LeaderEpoch(4),
+        subscription: ID,
+        log,
+    };
     let all = vec![subscribe(tp(1, 0)), subscribe(tp(1, 5)), subscribe(tp(2, 0))];
     let ack = PartitionAck {
         tp: tp(1, 5),
@@ -185,7 +190,7 @@ proptest! {
             last_epoch: LeaderEpoch(2),
             ..LogPosition::EMPTY
         };
-        let subscribe = PartitionSubscribe {
+        let subscribe = PartitionSubscribe { high_watermark: Offset::ZERO,
             tp: tp(9, 1000),
             leader_epoch: LeaderEpoch(4),
             subscription: ID,
@@ -200,4 +205,18 @@ proptest! {
             drop(ToFollower::decode(kind, &head));
         }
     }
+}
+
+#[test]
+fn a_subscription_keeps_its_high_watermark() {
+    let message = ToLeader::Subscribe(vec![PartitionSubscribe {
+        tp: tp(9, 1000),
+        leader_epoch: LeaderEpoch(4),
+        subscription: ID,
+        log: LogPosition::EMPTY,
+        high_watermark: Offset(7),
+    }]);
+    let (kind, head) = message.encode();
+    chronik_golden::check("messages/replication-13", "Subscribe", &head);
+    assert_eq!(ToLeader::decode(kind as u16, &head), Ok(message));
 }

@@ -71,7 +71,7 @@ struct FetchedPartition {
     request: FetchPartition,
     partition: Option<Arc<Partition>>,
     error: ErrorCode,
-    /// The high watermark in the response. Unknown until a new leader reaches the high watermark of its
+    /// The high watermark in the response. Unknown while a new leader learns the high watermark of its
     /// predecessor, because clients may have seen the higher value.
     high_watermark: Offset,
     /// Unknown if the high watermark is, or if the producer state has not been read from disk.
@@ -387,10 +387,12 @@ async fn read_into(
     limit: ReadLimit,
     result: &mut FetchedPartition,
 ) -> Result<(), ErrorCode> {
-    let is_current = partition.is_high_watermark_current();
+    // A mirror would take an end that is too low for being up to date.
+    let shows_end = partition.is_high_watermark_current()
+        || (!params.is_mirror && partition.shows_high_watermark());
     let (readable_end, offsets) = params.isolation.readable_end(broker, &partition.log).await?;
     result.readable_end = readable_end;
-    if is_current {
+    if shows_end {
         result.high_watermark = offsets.high_watermark;
         result.last_stable = offsets.last_stable.unwrap_or(Offset::UNKNOWN);
     }

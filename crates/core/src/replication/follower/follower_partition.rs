@@ -55,7 +55,13 @@ impl FollowerPartition {
             }
             None => {
                 let leader_epoch = self.leader_epoch;
-                PartitionSubscribe { tp, leader_epoch, subscription, log: LogPosition::EMPTY }
+                PartitionSubscribe {
+                    tp,
+                    leader_epoch,
+                    subscription,
+                    log: LogPosition::EMPTY,
+                    high_watermark: Offset::ZERO,
+                }
             }
         }
     }

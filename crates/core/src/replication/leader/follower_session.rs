@@ -124,7 +124,7 @@ impl FollowerSession {
         if state.closed {
             return None;
         }
-        let PartitionSubscribe { tp, leader_epoch, subscription, log } = *request;
+        let PartitionSubscribe { tp, leader_epoch, subscription, log, .. } = *request;
         state.idle.remove(&tp);
         state.control.responses.push(response_to(request, response));
         let slot = state.outbox.subscribe(tp, leader_epoch, subscription, log.end, stream);

@@ -97,6 +97,11 @@ impl LeaderPartition {
         self.leader.is_under_min_isr()
     }
 
+    /// See [`Leader::shows_high_watermark`].
+    pub fn shows_high_watermark(&self) -> bool {
+        self.leader.shows_high_watermark(self.now())
+    }
+
     /// See [`Leader::is_high_watermark_current`].
     pub fn is_high_watermark_current(&self) -> bool {
         self.leader.is_high_watermark_current()

@@ -33,7 +33,8 @@ impl Invariants {
         self.visible.len() as i64
     }
 
-    /// The high watermark of a leader never decreases, and does not advance below `min.insync.replicas`.
+    /// The high watermark of a leader never decreases, and below `min.insync.replicas` it advances only over
+    /// records that were visible before.
     /// All brokers have the same records below their high watermarks.
     pub fn check_high_watermark(&mut self, broker: &Broker) -> Result<(), Violation> {
         if let Role::Leader { leader, .. } = &broker.role {
@@ -45,7 +46,7 @@ impl Invariants {
                     "high watermark of epoch {epoch} decreased from {before} to {now}"
                 ));
             }
-            if leader.is_under_min_isr() && now > broker.log.start() {
+            if leader.is_under_min_isr() && now > broker.log.start().max(self.visible_end()) {
                 return Err(format!("high watermark advanced to {now} below min.insync.replicas"));
             }
         }

@@ -28,6 +28,8 @@ pub struct Position {
     pub high_watermark: i64,
     /// The highest last stable offset that the consumer has received.
     pub last_stable: i64,
+    /// The leader epoch in which it has received these two.
+    pub leader_epoch: i32,
 }
 
 /// Value of `isolation.level`, with its code in the protocol.
@@ -217,8 +219,8 @@ impl Reader {
         true
     }
 
-    /// Checks that the high watermark and the last stable offset never decrease. A new leader returns -1 until it knows
-    /// them.
+    /// Checks that the high watermark and the last stable offset never decrease in a leader epoch. A new leader returns
+    /// -1 at first. If it lacks replicas, it then returns the values that it knows, as Kafka does.
     fn check_end_offsets(
         &mut self,
         leader: NodeId,
@@ -226,6 +228,11 @@ impl Reader {
         data: &FetchPartitionData<'_>,
     ) {
         let position = self.positions.entry(tp).or_default();
+        let leader_epoch = self.cluster.epoch(tp);
+        if position.leader_epoch != leader_epoch {
+            *position = Position { next: position.next, leader_epoch, ..Position::default() };
+        }
+
         let check = |what, new: i64, highest: &mut i64| {
             if new >= 0 && new < *highest {
                 trace::violation(format_args!(
