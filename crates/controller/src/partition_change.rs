@@ -259,7 +259,7 @@ impl<'a> PartitionChangeBuilder<'a> {
                 || !self.rules.compares_logs_of(&self.replicas))
     }
 
-    /// Completes the current reassignment if all remaining replicas are in sync.
+    /// Completes the current reassignment if the replicas that it awaits are in sync.
     fn complete_reassignment(&mut self) {
         if self.adding.is_empty() && self.removing.is_empty() {
             return;
@@ -267,7 +267,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         let stays = |broker: &&BrokerId| !self.removing.contains(*broker);
         let replicas: Vec<_> = self.replicas.iter().filter(stays).copied().collect();
         let isr: Vec<_> = self.isr.iter().filter(stays).copied().collect();
-        if !isr.is_empty() && replicas.iter().all(|replica| isr.contains(replica)) {
+        // A reassignment that removes nothing need not wait for an old replica that is down.
+        let awaited = if self.removing.is_empty() { &self.adding } else { &replicas };
+        if !isr.is_empty() && awaited.iter().all(|replica| isr.contains(replica)) {
             (self.replicas, self.isr) = (replicas, isr);
             self.adding.clear();
             self.removing.clear();

@@ -150,11 +150,11 @@ fn a_cancelled_move_leaves_the_choice_among_the_old_replicas_to_a_comparison() {
             cluster.commit_request(Request::AlterPartitionReassignments(request));
         };
         cluster.fence(2);
-        reassign(&mut cluster, Some(brokers(&[1, 2, 3])));
+        reassign(&mut cluster, Some(brokers(&[2, 3])));
         cluster.join(tp, 3);
         cluster.fence(1);
         reassign(&mut cluster, None);
-        assert_eq!(cluster.partition(tp).replicas.to_wire(), [1, 2]);
+        assert_eq!(cluster.partition(tp).replicas.to_wire(), [2, 1]);
         assert!(cluster.partition(tp).isr.is_empty());
         assert_eq!(pending_in(&cluster), [(tp, Required::Responding)]);
     }

@@ -91,9 +91,9 @@ impl Leader {
             && view.leader_epoch == self.leader_epoch
             && view.partition_epoch > self.partition_epoch
         {
-            // The change can have completed a reassignment, after which all members count. Only the image shows
+            // The change can have completed a reassignment, after which all replicas count. Only the image shows
             // that, and it can arrive after further outcomes.
-            self.min_isr_limit = self.min_isr_limit.max(view.isr.len());
+            self.min_isr_limit = 1 + self.followers.len();
             self.apply_view(now, view);
         }
         let is_unknown = match outcome {

@@ -199,3 +199,13 @@ fn a_new_replica_is_eligible_only_while_the_leader_needs_it() {
     cluster.propose_isr(partition, &[1]).unwrap();
     assert_eq!(cluster.partition(partition).elr(), brokers(&[2, 3]));
 }
+
+#[test]
+fn a_replica_is_added_while_another_one_is_down() {
+    let mut cluster = Cluster::new_cluster_of(3);
+    let partition = cluster.create_on(1, &[1, 3]);
+    cluster.fence(3);
+    reassign(&mut cluster, 1, Some(&[1, 3, 2]), true).unwrap();
+    cluster.join(partition, 2);
+    assert_eq!(replicas_of(&cluster, partition), (vec![1, 3, 2], vec![], vec![]));
+}
