@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use chronik_journal::JournalRecord;
 use chronik_types::{Offset, TopicPartition};
 
 use crate::dirs::dir_name;
@@ -88,8 +89,20 @@ impl Volume {
         let on_disk = || {
             let files =
                 dir.and_then(|dir| self.shared.env.disk.read_dir(&dir).ok()).unwrap_or_default();
-            files.iter().filter(|file| file.name.ends_with(".log")).map(|file| file.len).sum()
+            let segments = files.iter().filter(|file| file.name.ends_with(".log"));
+            segments.map(|file| file.len).sum::<u64>() + self.recovered_bytes(partition)
         };
         LogSize { bytes: log.map_or_else(on_disk, |log| log.size_bytes()), log_dir, future }
+    }
+
+    /// The size of the batches that are only in the journal, for a log that this run has not opened.
+    fn recovered_bytes(&self, partition: TopicPartition) -> u64 {
+        let registry = self.shared.registry.read();
+        let Some((_, recovered)) = registry.unopened.get(&partition) else { return 0 };
+        let sizes = recovered.records.iter().map(|(_, record)| match record {
+            JournalRecord::Append { batch, .. } => batch.len() as u64,
+            _ => 0,
+        });
+        sizes.sum()
     }
 }

@@ -103,6 +103,10 @@ fn elect(
         .partitions
         .get(number)
         .ok_or_else(|| unknown(format!("No such partition as {name}-{number}")))?;
+    if partition.has_leader() && image.active_leader(partition).is_none() {
+        // Its only replica is down, and keeps the leadership for its return.
+        return Err(no_candidate(election));
+    }
     let is_not_needed = match election {
         ElectionType::Preferred => partition.leader == partition.preferred_leader(),
         ElectionType::Unclean => partition.has_leader(),
@@ -129,19 +133,21 @@ fn elect(
         (ElectionType::Unclean, None) => change.election(Election::Unclean),
         (ElectionType::Unclean, Some(best)) => change.isr(vec![best.broker_id]),
     };
-    match (change.build(topic, number), election) {
-        (Some(change), _) => {
-            update.push(Change::PartitionChange(change));
-            Ok(())
-        }
-        (None, ElectionType::Preferred) => Err(ApiError::new(
+    let change = change.build(topic, number).ok_or_else(|| no_candidate(election))?;
+    update.push(Change::PartitionChange(change));
+    Ok(())
+}
+
+fn no_candidate(election: ElectionType) -> ApiError {
+    match election {
+        ElectionType::Preferred => ApiError::new(
             ErrorCode::PreferredLeaderNotAvailable,
             "The preferred leader was not available.",
-        )),
-        (None, ElectionType::Unclean) => Err(ApiError::new(
+        ),
+        ElectionType::Unclean => ApiError::new(
             ErrorCode::EligibleLeadersNotAvailable,
             "Eligible topic partition leaders are not available.",
-        )),
+        ),
     }
 }
 

@@ -177,6 +177,12 @@ impl MetadataImage {
         self.brokers.get(&id).is_some_and(|broker| broker.accepts_records())
     }
 
+    /// The leader to which clients are sent. A partition with one replica keeps its leader while that is down.
+    #[must_use]
+    pub fn active_leader(&self, partition: &Partition) -> Option<BrokerId> {
+        Some(partition.leader).filter(|leader| self.is_active(*leader))
+    }
+
     /// Whether all data directories of a broker are cordoned.
     #[must_use]
     pub fn is_cordoned(&self, id: BrokerId) -> bool {

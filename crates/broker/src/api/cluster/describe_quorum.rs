@@ -11,7 +11,7 @@ use chronik_protocol::messages::{
 };
 use chronik_raft::{FollowerLag, QuorumMember};
 use chronik_types::internal_topics::KAFKA_METADATA_TOPIC;
-use chronik_types::{BrokerId, ErrorCode, Uuid};
+use chronik_types::{BrokerId, ErrorCode, HostPort, Uuid};
 
 use crate::Broker;
 use crate::request::context::RequestContext;
@@ -142,7 +142,12 @@ fn node(broker: &Broker, member: &QuorumMember) -> Node<'static> {
         (Some(internal), Some(name)) => vec![listener(name, &internal.host, internal.port)],
         _ => registration.listeners.iter().map(|l| listener(&l.name, &l.host, l.port)).collect(),
     });
-    Node { node_id: member.node_id.0, listeners: listeners.unwrap_or_default() }
+    // A voter can be only a controller, or its broker can have been unregistered.
+    let in_quorum = || {
+        let address = HostPort::parse(&member.member.endpoint)?;
+        Some(vec![listener(controller?, &address.host, address.port)])
+    };
+    Node { node_id: member.node_id.0, listeners: listeners.or_else(in_quorum).unwrap_or_default() }
 }
 
 fn unknown(request: DescribeQuorumRequest<'_>) -> DescribeQuorumResponse<'static> {

@@ -85,7 +85,7 @@ async fn find<'r>(ctx: &RequestContext, key_type: i8, key: Cow<'r, str>) -> Coor
     };
     let leader = {
         let image = broker.image();
-        image.topic_named(topic).and_then(|t| Some(t.partitions.get(partition)?.leader))
+        image.topic_named(topic).and_then(|t| image.active_leader(t.partitions.get(partition)?))
     };
     let (searches, connection) = (&broker.coordinator_searches, &ctx.connection);
     if key_type == TRANSACTION

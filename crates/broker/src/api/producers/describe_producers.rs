@@ -40,7 +40,7 @@ async fn describe(
         let message = "This server does not host this topic.";
         return Err(RequestError::with_message(ErrorCode::UnknownTopicOrPartition, message));
     }
-    let partition = broker.partitions.by_name(topic, index)?;
+    let partition = broker.partitions.replica_by_name(topic, index)?;
     let tp = partition.tp;
     let producers = broker.reader.run(move || partition.log.producers()).await;
     producers.map_err(|error| read_error_code(broker, tp, &error.into()).into())

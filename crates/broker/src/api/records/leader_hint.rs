@@ -38,11 +38,11 @@ impl<'b> LeaderHints<'b> {
             TopicRef::Id(id) => image.topic(id),
         };
         let partition = topic?.partitions.get(index)?;
-        let (leader, epoch) = (partition.leader, partition.leader_epoch);
+        let leader = image.active_leader(partition).unwrap_or(BrokerId::NONE);
         if let Some(node) = self.ctx.broker.endpoint_of(leader, self.ctx) {
             self.nodes.insert(leader, node);
         }
-        Some((leader, epoch))
+        Some((leader, partition.leader_epoch))
     }
 
     /// The endpoints of these leaders on the client's listener.

@@ -129,7 +129,11 @@ async fn find(
         let start = partition.log_start();
         let start =
             if part.timestamp == EARLIEST { start } else { start.max(partition.log.start()) };
-        Ok((start, Timestamp::NONE, partition.epoch_for_clients(start)))
+        let epoch = match partition.log.epoch_at(start) {
+            LeaderEpoch::NONE => partition.epoch_for_clients(start),
+            of_first_record => of_first_record,
+        };
+        Ok((start, Timestamp::NONE, epoch))
     } else if is_special(MAX_TIMESTAMP) {
         let (end, _) = isolation.readable_end(broker, &partition.log).await?;
         found_record(timestamp::highest(broker, &partition, end).await?, current)

@@ -263,7 +263,7 @@ async fn append(
         acks = Acks::All;
     }
     if acks == Acks::All && partition.is_under_min_isr() {
-        return Err(RequestError::from(ErrorCode::NotEnoughReplicas).into());
+        return Err(RejectedAppend::by_log(ErrorCode::NotEnoughReplicas.into(), &partition));
     }
     let valid = validation::validate(ctx, &partition, batch).await?;
     let needs_id = valid.header.attributes.is_transactional();

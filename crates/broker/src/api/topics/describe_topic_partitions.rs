@@ -124,16 +124,15 @@ fn describe(
     partition: &Partition,
 ) -> DescribeTopicPartitionsResponsePartition {
     let ids = |list: &[BrokerId]| list.iter().map(|id| id.0).collect::<Vec<_>>();
-    let has_leader = partition.has_leader() && image.is_active(partition.leader);
-    let code = if has_leader { ErrorCode::None } else { ErrorCode::LeaderNotAvailable };
     let is_offline =
         |id: &&BrokerId| !image.is_active(**id) || partition.offline_replicas().contains(id);
     let offline = partition.replicas.iter().filter(is_offline).map(|id| id.0);
     let last_known = partition.extra().map_or(&[][..], |extra| &extra.last_known_elr);
     DescribeTopicPartitionsResponsePartition {
-        error_code: code.code(),
+        // Unlike in Metadata, a partition without a leader has no error.
+        error_code: ErrorCode::None.code(),
         partition_index: index,
-        leader_id: if has_leader { partition.leader.0 } else { BrokerId::NONE.0 },
+        leader_id: image.active_leader(partition).unwrap_or(BrokerId::NONE).0,
         leader_epoch: partition.leader_epoch.0,
         replica_nodes: ids(&partition.replicas),
         isr_nodes: ids(&partition.isr),
