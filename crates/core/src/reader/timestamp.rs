@@ -36,7 +36,24 @@ pub async fn highest(
     if remote < local.map_or(Timestamp(0), |local| local.timestamp) {
         return Ok(local);
     }
-    Ok(in_older(core, partition, remote, end).await?.or(local))
+    if let Some(record) = in_older(core, partition, remote, end).await? {
+        return Ok(Some(record));
+    }
+
+    // That record can be deleted, although its object remains. A bisection finds the highest remaining timestamp.
+    let mut best = local;
+    let mut candidates = local.map_or(0, |local| local.timestamp.0.max(0))..remote.0;
+    while !candidates.is_empty() {
+        let middle = candidates.start.midpoint(candidates.end);
+        match in_older(core, partition, Timestamp(middle), end).await? {
+            Some(record) => {
+                candidates.start = record.timestamp.0.max(middle).saturating_add(1);
+                best = Some(record);
+            }
+            None => candidates.end = middle,
+        }
+    }
+    Ok(best)
 }
 
 /// The first record below the local start and below `end` with at least this timestamp.
