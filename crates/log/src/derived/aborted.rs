@@ -170,8 +170,11 @@ impl Log {
         let is_whole = !is_closed || stored.len() * txn_index::ENTRY_BYTES == bytes.len();
         // Compaction keeps the entries of transactions whose first records it has removed.
         let is_compacted = self.config().cleanup_compact || base < self.position().compacted_end;
+        // It writes none for markers below the log start offset.
+        let start = self.start();
+        let mut needed = aborted.iter().filter(|transaction| transaction.last_offset >= start);
         let has_entries = stored == aborted
-            || (is_compacted && aborted.iter().all(|transaction| is_listed(&stored, transaction)));
+            || (is_compacted && needed.all(|transaction| is_listed(&stored, transaction)));
         let is_intact = is_whole && has_entries;
 
         // The state in memory is updated also if the file cannot be written.
