@@ -27,6 +27,8 @@ class Acknowledged:
     # For each table: its UUID, and its rows once it has all records, as `table_reader.py` prints them.
     table_ids: dict[str, str] = field(default_factory=dict)
     table_rows: dict[str, list[str]] = field(default_factory=dict)
+    # The property `chronik.format` of the tables.
+    table_format: int = 1
     # The data directory of each replica, if the nodes have two.
     placement: list[str] = field(default_factory=list)
     # The names of the applied setup files, oldest first.
@@ -37,6 +39,15 @@ class Acknowledged:
     logins: dict[str, list[str]] = field(default_factory=dict)
     grants: dict[str, list[str]] = field(default_factory=dict)
     quotas: dict[str, dict[str, float]] = field(default_factory=dict)
+    # The members of each role. Its rights are in `grants`, under `Role:NAME`.
+    roles: dict[str, list[str]] = field(default_factory=dict)
+    # The cookie of a console session for some users.
+    cookies: dict[str, str] = field(default_factory=dict)
+    # The records in the file `audit-backlog` of the first node.
+    audit_backlog: list[dict[str, object]] = field(default_factory=list)
+    # The name for each topic ID, and the Unix time, when the nodes of a fixture stopped.
+    topic_names: dict[str, str] = field(default_factory=dict)
+    stopped_s: int = 0
     # The number of sent records, which makes each one unique.
     sent: int = 0
 
@@ -50,6 +61,10 @@ class Acknowledged:
 
     def writable_topics(self) -> list[str]:
         return [topic for topic in self.records if topic not in self.mirrored and topic not in self.table_rows]
+
+    def readable_topics(self, user: str) -> list[str]:
+        roles = [f"Role:{role}" for role, members in self.roles.items() if f"User:{user}" in members]
+        return sorted(topic for principal in [user, *roles] for topic in self.grants[principal])
 
     def is_compacted(self, topic: str) -> bool:
         return self.settings[topic].get("cleanup.policy") == "compact"

@@ -87,8 +87,8 @@ def settings(node: "Node", topic: str) -> dict[str, str]:
     return {entry.name: entry.value for entry in result.configs if entry.config_source == (TOPIC_CONFIG if topic else CLUSTER_CONFIG)}
 
 
-def grant(node: "Node", user: str, topic: str) -> None:
-    creations = [(TOPIC, topic, LITERAL, f"User:{user}", "*", READ, ALLOW)]
+def grant(node: "Node", name: str, topic: str, principal_type: str = "User") -> None:
+    creations = [(TOPIC, topic, LITERAL, f"{principal_type}:{name}", "*", READ, ALLOW)]
     call(node, messages.CreateAclsRequest(version=1, creations=creations), "results")
 
 

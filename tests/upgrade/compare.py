@@ -7,6 +7,7 @@ from contextlib import closing
 import admin
 import groups
 import mirror
+import roles
 import schemas
 import tables
 from acknowledged import Acknowledged, compact, line
@@ -76,6 +77,8 @@ def compare_metadata(node: Node, state: Acknowledged) -> None:
         expect(f"settings of {topic or 'the cluster'} on node {node.number}", found, expected)
     if state.grants:
         expect(f"ACLs on node {node.number}", admin.grants(node), state.grants)
+    if state.roles:
+        expect(f"roles on node {node.number}", roles.members(node), state.roles)
     if state.quotas:
         expect(f"quotas on node {node.number}", admin.quotas(node), state.quotas)
 
@@ -153,6 +156,7 @@ def compare_tables(node: Node, state: Acknowledged) -> None:
     found = tables.read(node, list(state.table_rows))
     for topic, rows in state.table_rows.items():
         expect(f"UUID of {topic}", tables.metadata(node, topic)["table-uuid"], state.table_ids[topic])
+        expect(f"{topic} has at least format {state.table_format}", tables.format_of(node, topic) >= state.table_format, True)
         expect(f"missing rows of {topic}", sorted(set(rows) - set(found[topic]))[:5], [])
         expect(f"unexpected rows of {topic}", sorted(set(found[topic]) - set(rows))[:5], [])
         expect(f"number of rows of {topic}", len(found[topic]), len(rows))
@@ -165,9 +169,14 @@ def compare_tables(node: Node, state: Acknowledged) -> None:
 
 def compare_logins(node: Node, state: Acknowledged) -> None:
     """Each user can log in, and sees only the topics that it may read."""
-    for user, (mechanism, password) in state.logins.items():
-        client = AdminClient({
-            "bootstrap.servers": f"{node.host}:{node.sasl_port}", "log_level": 0, "security.protocol": "SASL_PLAINTEXT",
-            "sasl.mechanism": mechanism, "sasl.username": user, "sasl.password": password,
-        })
-        expect(f"topics of user {user}", sorted(client.list_topics(timeout=TIMEOUT_S).topics), state.grants[user])
+    for user in state.logins:
+        topics = login_client(node, state, user).list_topics(timeout=TIMEOUT_S).topics
+        expect(f"topics of user {user}", sorted(topics), state.readable_topics(user))
+
+
+def login_client(node: Node, state: Acknowledged, user: str) -> AdminClient:
+    mechanism, password = state.logins[user]
+    return AdminClient({
+        "bootstrap.servers": f"{node.host}:{node.sasl_port}", "log_level": 0, "security.protocol": "SASL_PLAINTEXT",
+        "sasl.mechanism": mechanism, "sasl.username": user, "sasl.password": password,
+    })

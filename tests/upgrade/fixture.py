@@ -41,6 +41,8 @@ class Fixture:
             command(["fallocate", "--dig-holes", path])
         (FOLDER / self.commit).mkdir(parents=True, exist_ok=True)
         options = ["--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner"]
+        # This file only occupies space, with random bytes. A node creates it again.
+        options.append("--exclude=.reserve")
         paths = [volume for node in cluster.nodes for volume in node.volumes]
         for pattern in (f"{mirror.FOLDER}/*/data", tier.FOLDER, setup_file.FOLDER):
             paths += cluster.folder.glob(pattern)

@@ -5,11 +5,17 @@ import shutil
 from pathlib import Path
 
 import admin
+import audit
 import caching
+import clock
+import compressed
+import console
 import groups
 import journal
 import mirror
+import promotion
 import releases
+import roles
 import schemas
 import setup_file
 import tables
@@ -22,6 +28,8 @@ from compare import (
     compare_committed_records,
     compare_group_offsets,
     compare_tables,
+    eventually,
+    expect,
 )
 from fixture import Fixture
 from nodes import Node, ReleaseCluster
@@ -39,6 +47,15 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         if state.placement:
             volumes.connect(cluster)
             volumes.check_contents(cluster, state)
+        if compressed.TOPIC in state.records:
+            compressed.check_only_compressed(cluster, state)
+        if state.table_format >= 2:
+            tables.check_format_2_files(folder / tier.FOLDER)
+
+        if state.cookies:
+            check_before_expiry(fixture, program, folder / "before-expiry", finish)
+        if state.audit_backlog:
+            audit.connect(cluster)
         if state.setup_files:
             setup_file.select(cluster, state.setup_files[-1])
         if state.restorable:
@@ -73,6 +90,8 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
             versions.finish(cluster)
             schemas.check_writes(cluster, state)
         mirror.write(cluster, source, state)
+        if promotion.TOPIC in state.records:
+            promotion.check_follows_source(cluster, source, state)
         source.kill()
         for topic in list(state.mirrored):
             mirror.fail_over(cluster, state, topic)
@@ -100,8 +119,28 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         cluster.stop()
 
 
+def check_before_expiry(fixture: Fixture, program: Path, folder: Path, finish: bool) -> None:
+    """Sessions expire after an hour, and audit records after 90 days. So another copy runs at the time when the release stopped."""
+    with ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster:
+        state = fixture.load(cluster)
+        volumes.connect(cluster)
+        tier.connect(cluster, fixture.has_backup)
+        clock.set_to(cluster, state.stopped_s + 1)
+        if state.audit_backlog:
+            audit.connect(cluster)
+
+        cluster.start()
+        eventually(lambda: console.check_sessions(cluster, state))
+        if state.audit_backlog:
+            audit.check_backlog_written(cluster, state)
+
+        if finish:
+            versions.finish(cluster)
+            eventually(lambda: console.check_sessions(cluster, state))
+
+
 def check_restore(fixture: Fixture, state: Acknowledged, program: Path, folder: Path) -> None:
-    """An empty node gets the records, and with a backup the offsets of groups and the tables, from a copy of the store."""
+    """An empty node gets the records, and with a backup the offsets of groups, the tables and the roles, from a copy of the store."""
     with ReleaseCluster(folder / "restored", fixture.host, 1, program) as cluster:
         shutil.copytree(folder / tier.FOLDER, cluster.folder / tier.FOLDER)
         tier.connect(cluster, has_backup=False)
@@ -113,6 +152,8 @@ def check_restore(fixture: Fixture, state: Acknowledged, program: Path, folder: 
             restored.group_offsets = {"readers": state.group_offsets["readers"]}
             compare_group_offsets(cluster, restored)
             compare_tables(cluster.nodes[0], state)
+        if fixture.has_backup and state.roles:
+            expect("restored roles", roles.members(cluster.nodes[0]), state.roles)
 
 
 def check_new_producer_id(cluster: ReleaseCluster, state: Acknowledged, name: str) -> None:

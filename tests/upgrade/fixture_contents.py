@@ -2,13 +2,19 @@
 
 import contextlib
 import re
+import time
 from pathlib import Path
 
 import admin
+import audit
 import caching
+import compressed
+import console
 import groups
 import journal
 import mirror
+import promotion
+import roles
 import schemas
 import setup_file
 import tables
@@ -29,12 +35,17 @@ from nodes import (
     TIMEOUT_S,
     Node,
     ReleaseCluster,
+    has_audit_backlog,
     has_caching_on_all_replicas,
+    has_journal_compression,
     has_mirror_and_tier,
     has_registry,
+    has_roles,
     has_security,
     has_setup_file,
+    has_stored_sessions,
     has_tables,
+    has_timed_flush,
     has_volumes,
 )
 from runner.common import Failure, await_state
@@ -46,9 +57,10 @@ METADATA_CHANGES = 130
 
 
 class Contents:
-    def __init__(self, cluster: ReleaseCluster, source: ReleaseCluster) -> None:
+    def __init__(self, cluster: ReleaseCluster, source: ReleaseCluster, compresses: bool = False) -> None:
         self.cluster, self.source, self.state, self.node = cluster, source, initial_state(cluster), cluster.nodes[0]
         self.transactions = admin.has_transactions(self.node)
+        self.compresses = compresses
 
     def create_topic(self, topic: str, partitions: int, settings: dict[str, str] | None = None) -> None:
         admin.create_topic(self.node, topic, partitions, settings or {})
@@ -81,6 +93,24 @@ class Contents:
         self.state.grants[user] = ["codecs"]
         admin.set_quota(self.node, user, "producer_byte_rate", 1e6)
         self.state.quotas[user] = {"producer_byte_rate": 1e6}
+
+    def add_role(self, role: str, user: str, topic: str) -> None:
+        if has_roles(self.node.program):
+            roles.create(self.node, self.state, role, ["Group:devs", f"User:{user}"], topic)
+            roles.write_deletions(self.node, role)
+
+    def add_session(self, user: str) -> None:
+        if has_stored_sessions(self.node.program):
+            console.log_in(self.node, self.state, user)
+
+    def add_compressed_entries(self) -> None:
+        if not self.compresses:
+            return
+
+        self.create_topic(compressed.TOPIC, 1)
+        filler_end = compressed.saturate(self.cluster, self.state)
+        self.delete_records(compressed.TOPIC, filler_end)
+        compressed.write(self.cluster, self.state)
 
     def add_groups(self) -> None:
         if not groups.has_group_types(self.node):
@@ -151,6 +181,25 @@ class Contents:
 
         await_state("the removal of tombstones", write_and_check, TIMEOUT_S, 1)
 
+    def await_timed_flush(self) -> None:
+        """A node flushes all logs a minute after its start, and then not for ten minutes. The last node has started last."""
+        node = self.cluster.nodes[-1]
+        if not has_timed_flush(node.program):
+            return
+        if len(self.cluster.nodes) == 1:
+            # Its first flush can be over.
+            self.cluster.restart(node, node.program)
+
+        topics = self.state.writable_topics()
+        writer = Writer(self.cluster, self.state)
+        for topic in topics:
+            writer.send(topic, 1)
+        writer.flush()
+        writer.note_delivered()
+
+        topic_names = admin.topic_names(node)
+        await_state("the timed flush", lambda: journal.unflushed_topics(node, topic_names).isdisjoint(topics), 2 * TIMEOUT_S, 3)
+
     def write(self) -> None:
         cluster = self.cluster
         self.create_topic("codecs", 1, {"segment.ms": "10000"})
@@ -164,8 +213,12 @@ class Contents:
         with contextlib.suppress(admin.Refused):
             admin.configure(self.node, "", OBSOLETE_SETTING, "header")
         self.add_user("alice", ScramMechanism.SCRAM_SHA_256)
+        self.add_role("auditors", "alice", "transactions")
+        self.add_session("alice")
         self.commit_offset("idle", "codecs", 0)
         self.add_mirror_and_tier()
+        if has_roles(self.node.program):
+            promotion.promote(cluster, self.source, self.state)
         # A restart of three nodes changes the leaders, so the topics get different numbers of leader epochs.
         for number in (1, 2, 3):
             if number > 1:
@@ -182,7 +235,7 @@ class Contents:
         self.write_after_flush()
 
     def write_after_flush(self) -> None:
-        """These records and changes stay in the journal."""
+        """These records and changes stay in the journal, except those before the timed flush."""
         cluster = self.cluster
         # The last node misses records and metadata that the leaders delete before it returns.
         if len(cluster.nodes) > 1:
@@ -195,12 +248,16 @@ class Contents:
         cluster.start()
         for node in cluster.nodes:
             await_state("a metadata snapshot", lambda node=node: list(node.data.glob("*/*.checkpoint")), TIMEOUT_S, POLL_S)
+        self.await_timed_flush()
         admin.delete_topic(self.node, "deleted")
         self.state.remove_topic("deleted")
         self.create_topic("unflushed", 1)
         self.configure("", "log.index.interval.bytes", "200")
         self.configure("trimmed", "retention.bytes", "1000000000")
         self.add_user("bob", ScramMechanism.SCRAM_SHA_512)
+        self.add_role("testers", "bob", "unflushed")
+        self.add_session("admin")
+        self.add_compressed_entries()
         if has_registry(self.node.program):
             # The highest ID then belongs to no schema.
             schemas.register_and_remove(self.node, self.state, "unflushed")
@@ -244,21 +301,37 @@ def check_journals(cluster: ReleaseCluster, topic_names: dict[str, str]) -> None
 
 
 def write_fixture(fixture: Fixture, program: Path, folder: Path) -> None:
+    # A backup would upload the filler that saturates the disks.
+    compresses = has_journal_compression(program) and not fixture.has_backup
+    # Only a clean stop writes the file, and a single node needs no other node for its records.
+    leaves_backlog = has_audit_backlog(program) and not fixture.killed and fixture.size > 1
+
     with ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster, mirror.source_of(cluster, program) as source:
         if has_mirror_and_tier(program):
             tier.connect(cluster, fixture.has_backup)
         if has_volumes(program):
             volumes.connect(cluster)
+        if compresses:
+            compressed.connect(cluster)
+        if leaves_backlog:
+            audit.connect(cluster)
+
         cluster.start()
-        contents = Contents(cluster, source)
+        contents = Contents(cluster, source, compresses)
         contents.write()
-        topic_names = admin.topic_names(cluster.nodes[0])
+        state = contents.state
+        state.topic_names = admin.topic_names(cluster.nodes[0])
+
         if fixture.killed:
             cluster.kill()
+        elif leaves_backlog:
+            audit.stop_with_backlog(cluster, state)
         else:
             cluster.stop()
         source.stop()
+        state.stopped_s = int(time.time())
+
         # A single node has no followers, and its partitions stay in their first leader epoch.
         if fixture.size > 1:
-            check_journals(cluster, topic_names)
-        fixture.save(cluster, contents.state)
+            check_journals(cluster, state.topic_names)
+        fixture.save(cluster, state)

@@ -69,8 +69,12 @@ def work_on_queue(cluster: ReleaseCluster, state: Acknowledged) -> None:
     state.queue_starts[QUEUE] = ACCEPTED
 
 
+def run(node: Node, *arguments: str) -> str:
+    return command([releases.program_under_test().with_name("chronik"), "-b", node.address, *arguments])
+
+
 def chronik(node: Node, *arguments: str) -> Any:
-    return json.loads(command([releases.program_under_test().with_name("chronik"), "-b", node.address, *arguments, "--format", "json"]))
+    return json.loads(run(node, *arguments, "--format", "json"))
 
 
 def types(node: Node) -> dict[str, str]:

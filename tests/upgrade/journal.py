@@ -41,6 +41,12 @@ def entries(node: Node, topic_names: dict[str, str]) -> list[Entry]:
     return sorted((entry for entry in found if entry.file >= oldest_live[entry.volume]), key=lambda entry: entry.file)
 
 
+def unflushed_topics(node: Node, topic_names: dict[str, str]) -> set[str]:
+    """The topics with a partition whose last append no flush has followed."""
+    last = {(entry.topic, entry.partition): entry for entry in entries(node, topic_names) if entry.text.startswith(("append", "flushed"))}
+    return {entry.topic for entry in last.values() if entry.topic and entry.text.startswith("append")}
+
+
 def newest_files(node: Node) -> dict[str, int]:
     """For each volume, the last file with an entry of a log."""
     return {entry.volume: entry.file for entry in entries(node, {})}

@@ -36,13 +36,17 @@ def describe(node: Node) -> dict[str, object]:
     return {key: status[key] for key in DEFINITION} | {"topics": {topic["topic"]: topic["state"] for topic in status["topics"]}}
 
 
+def add_topic(source: ReleaseCluster, state: Acknowledged, topic: str) -> None:
+    admin.create_topic(source.nodes[0], topic, 1, TOPIC_SETTINGS)
+    state.add_topic(topic, 1, TOPIC_SETTINGS)
+    state.mirrored.append(topic)
+
+
 def create(cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged) -> None:
     """Copies two topics, an ACL and the offset of a group, and fails one of the topics over."""
     node, origin = cluster.nodes[0], source.nodes[0]
     for topic in (COPIED, FAILED_OVER):
-        admin.create_topic(origin, topic, 1, TOPIC_SETTINGS)
-        state.add_topic(topic, 1, TOPIC_SETTINGS)
-        state.mirrored.append(topic)
+        add_topic(source, state, topic)
     admin.grant(origin, "carol", COPIED)
     state.grants["carol"] = [COPIED]
     with contextlib.closing(group_client(source, "copied")) as consumer:

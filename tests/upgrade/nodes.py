@@ -80,6 +80,26 @@ def has_setup_file(program: Path) -> bool:
     return is_at_least(program, 0, 11)
 
 
+def has_roles(program: Path) -> bool:
+    return is_at_least(program, 0, 12)
+
+
+def has_stored_sessions(program: Path) -> bool:
+    return is_at_least(program, 0, 12)
+
+
+def has_journal_compression(program: Path) -> bool:
+    return is_at_least(program, 0, 12)
+
+
+def has_timed_flush(program: Path) -> bool:
+    return is_at_least(program, 0, 12)
+
+
+def has_audit_backlog(program: Path) -> bool:
+    return is_at_least(program, 0, 12)
+
+
 class Node(Process):
     def __init__(self, folder: Path, host: str, number: int, program: Path, settings: dict[str, object]) -> None:
         super().__init__(folder / f"node{number}")

@@ -26,6 +26,8 @@ TOPICS = {
 }
 # A data file is rewritten when a fifth of its rows are deleted. The first file stays below that, and so keeps its delete file.
 FIRST_ROWS = 40
+# From format 2 on, a table remembers this event in `chronik.removals`.
+TRUNCATION = {"op": "t", "source": {"db": "shop", "table": "orders", "ts_ms": 1, "lsn": 1}}
 READER = [CACHE / "tables/python/bin/python", "-I", Path(__file__).with_name("table_reader.py")]
 # The layout of `acknowledged.line`. `concat_ws` omits the error unless the row has one.
 ROW = """concat_ws(
@@ -46,12 +48,14 @@ def create(cluster: ReleaseCluster, state: Acknowledged) -> None:
         state.table_rows[topic] = []
 
     writer = Writer(cluster, state)
+    writer.send_record(DEBEZIUM, 0, writer.next_number(), b"{}", encode(TRUNCATION).encode())
     for topic in TOPICS:
         change(writer, topic, dict.fromkeys(new_keys(state, FIRST_ROWS), "c"))
 
     await_state("the tables", lambda: len(groups.chronik(node, "table", "status")) == len(TOPICS), TIMEOUT_S, POLL_S)
     sync(node, state)
     state.table_ids = {topic: metadata(node, topic)["table-uuid"] for topic in TOPICS}
+    state.table_format = min(format_of(node, topic) for topic in TOPICS)
 
 
 def write(cluster: ReleaseCluster, state: Acknowledged) -> None:
@@ -128,6 +132,10 @@ def metadata(node: Node, topic: str) -> dict[str, Any]:
     return load(node, topic)["metadata"]
 
 
+def format_of(node: Node, topic: str) -> int:
+    return int(metadata(node, topic)["properties"]["chronik.format"])
+
+
 def load(node: Node, topic: str) -> dict[str, Any]:
     """Iceberg's metadata of a table and its location, from the REST catalog."""
     login = b"grant_type=client_credentials&client_id=admin&client_secret=password"
@@ -146,6 +154,14 @@ def check_delete_files(node: Node) -> None:
         current = next(snapshot for snapshot in table["snapshots"] if snapshot["snapshot-id"] == table["current-snapshot-id"])
         if int(current["summary"]["total-delete-files"]) == 0:
             raise Failure(f"{topic} has no delete file")
+
+
+def check_format_2_files(store: Path) -> None:
+    """The stored tables have the additions of format 2 on which later updates and deletions depend."""
+    additions = [(LATEST, "*.parquet", "chronik.keys"), (DEBEZIUM, "*.parquet", "chronik.keys"), (DEBEZIUM, "*.metadata.json", "chronik.removals")]
+    for topic, pattern, key in additions:
+        if not any(key.encode() in path.read_bytes() for path in store.glob(f"**/tables/{topic}/**/{pattern}")):
+            raise Failure(f"no file of {topic} has {key}")
 
 
 def check_behind_topics(node: Node) -> None:

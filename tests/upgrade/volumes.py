@@ -25,7 +25,14 @@ def placement(cluster: ReleaseCluster) -> set[str]:
 
 def check_placement(cluster: ReleaseCluster, state: Acknowledged) -> None:
     if state.placement:
-        expect("replicas that have left their volumes", sorted(set(state.placement) - placement(cluster)), [])
+        moved = set(state.placement) - placement(cluster)
+        expect("replicas that have left their volumes", sorted(replica for replica in moved if not is_unused(cluster, replica)), [])
+
+
+def is_unused(cluster: ReleaseCluster, replica: str) -> bool:
+    """Some partitions of internal topics never get a record. They have no files, so a restart can report another volume."""
+    node, _, partition = replica.split("/")
+    return partition.startswith("__") and not any(cluster.folder.glob(f"node{node}/*/{partition}"))
 
 
 def check_contents(cluster: ReleaseCluster, state: Acknowledged) -> None:

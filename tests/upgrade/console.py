@@ -1,0 +1,36 @@
+"""Sessions of the console, which are in the metadata."""
+
+import json
+import urllib.request
+from typing import Any
+
+from acknowledged import Acknowledged
+from compare import expect
+from nodes import TIMEOUT_S, Node, ReleaseCluster
+from runner.cluster import DIRECT
+
+
+def log_in(node: Node, state: Acknowledged, user: str) -> None:
+    # `Node.http` would send the cookie of the previous login, and so could end that session.
+    body = json.dumps({"user": user, "password": "password"}).encode()
+    headers = {"X-Chronik": "1", "Content-Type": "application/json"}
+    request = urllib.request.Request(f"http://{node.admin_address}/api/v1/login", body, headers)
+    with DIRECT.open(request, timeout=TIMEOUT_S) as response:
+        state.cookies[user] = response.headers["Set-Cookie"].partition(";")[0]
+
+
+def check_sessions(cluster: ReleaseCluster, state: Acknowledged) -> None:
+    """Each node accepts each cookie, and shows the topics that its user may read."""
+    for node in cluster.nodes:
+        for user, cookie in state.cookies.items():
+            expect(f"the user of a session on node {node.number}", get(node, "session", cookie).get("user"), user)
+
+            topics = sorted(row["topic"] for row in get(node, "topics", cookie)["rows"])
+            if user in state.logins:
+                expect(f"topics in the session of {user} on node {node.number}", topics, state.readable_topics(user))
+
+
+def get(node: Node, route: str, cookie: str) -> dict[str, Any]:
+    request = urllib.request.Request(f"http://{node.admin_address}/api/v1/{route}", headers={"Cookie": cookie})
+    with DIRECT.open(request, timeout=TIMEOUT_S) as response:
+        return json.load(response)
