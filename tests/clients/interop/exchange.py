@@ -24,6 +24,7 @@ PROCESSES = {
     "kafkajs": ["node", str(SUITES / "node/interop.js")],
     "franz-go": [str(CACHE / "go/interop"), "franz"],
     "sarama": [str(CACHE / "go/interop"), "sarama"],
+    "kafka-go": [str(CACHE / "go/interop"), "kafkago"],
 }
 CLIENTS = [*adapters.ALL, *PROCESSES]
 RECORDS = 24

@@ -64,6 +64,13 @@ def seen(written):
     return by
 
 
+def content_for(reader, record):
+    """kafka-go reads empty keys and values as null."""
+    if reader != "kafka-go":
+        return record.content()
+    return (record.key or None, record.value or None, tuple((name, value or None) for name, value in record.headers), record.timestamp)
+
+
 @pytest.mark.parametrize("source", SOURCES)
 @pytest.mark.parametrize("reader", exchange.CLIENTS)
 def test_reads(reader, source, written, seen):
@@ -73,4 +80,4 @@ def test_reads(reader, source, written, seen):
     if source.startswith("kcat-"):
         assert [f"{r.key.decode()}\t{r.value.decode()}" for r in got] == KCAT_LINES
     else:
-        assert [record.content() for record in got] == [record.content() for record in sent]
+        assert [record.content() for record in got] == [content_for(reader, record) for record in sent]

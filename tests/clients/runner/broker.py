@@ -158,9 +158,9 @@ class Broker(Cluster):
         return self.nodes[0].folder / self.node_type.data_folder
 
     @property
-    def admin(self):
-        """Chronik's HTTP address; None for Kafka."""
-        return f"http://{self.nodes[0].admin_address}" if self.node_type is ChronikNode else None
+    def admin_urls(self):
+        """The HTTP addresses of all nodes of Chronik."""
+        return [f"http://{node.admin_address}" for node in self.nodes if isinstance(node, ChronikNode)]
 
     def log(self):
         return "".join(f"--- node {node.number}\n{node.log()}" for node in self.nodes)

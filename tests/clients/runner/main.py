@@ -28,16 +28,14 @@ def parse(arguments):
 
 
 def environment(target, broker):
-    env = {
+    return {
         **os.environ,
         "BOOTSTRAP": broker.bootstrap, "TARGET": target, "DATA_DIR": str(broker.data), "KAFKA_SH": str(KAFKA_SH),
         "CLIENTS_CACHE": str(CACHE), "JAVA_CLASSES": str(JAVA_CLASSES), "NODE_PATH": str(CACHE / "node/node_modules"),
         "PYTHONDONTWRITEBYTECODE": "1",
         "PYTHONPATH": str(HERE / "python"),
+        "ADMIN_URLS": " ".join(broker.admin_urls),
     }
-    if broker.admin:
-        env["ADMIN_URL"] = broker.admin
-    return env
 
 
 def run_suites(names, target, broker, pattern):

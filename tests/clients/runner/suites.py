@@ -96,9 +96,9 @@ def install_go():
     sources = [*folder.rglob("*.go"), folder / "go.mod", folder / "go.sum"]
 
     def build():
-        for program in ("interop", "member", "roundtrip", "teller"):
+        for program in ("interop", "member", "ranges", "roundtrip", "teller"):
             command(["go", "build", "-o", CACHE / "go" / program, f"./{program}"], cwd=folder)
-        for package in ("franz", "sarama"):
+        for package in ("franz", "sarama", "kafkago"):
             command(["go", "test", "-c", "-o", CACHE / f"go/{package}.test", f"./{package}"], cwd=folder)
 
     once("go", sources, build)
@@ -179,7 +179,7 @@ SUITES = {
     suite.name: suite
     for suite in (
         Pytest("python"), Java(), Pytest("tools", install_java), Pytest("security", *ALL_LANGUAGES), Node(), Go("franz"), Go("sarama"),
-        Pytest("kcat", install_kcat), Pytest("interop", *ALL_LANGUAGES),
+        Go("kafkago"), Pytest("kcat", install_kcat), Pytest("interop", *ALL_LANGUAGES),
     )
 }
 

@@ -66,8 +66,8 @@ def flushed():
     """Makes the broker write to its segment files what it has: Kafka always has, Chronik does when asked."""
 
     def flush():
-        if "ADMIN_URL" in os.environ:
-            request = urllib.request.Request(os.environ["ADMIN_URL"] + "/flush", method="POST")
+        for url in os.environ["ADMIN_URLS"].split():
+            request = urllib.request.Request(url + "/flush", method="POST")
             with urllib.request.urlopen(request, timeout=30) as answer:
                 assert answer.status // 100 == 2
 

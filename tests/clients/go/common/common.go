@@ -1,4 +1,4 @@
-// Package common holds what both clients' suites share: the broker's address, records, unique names and waiting.
+// Package common holds what the clients' suites share: the broker's address, records, unique names and waiting.
 package common
 
 import (

@@ -1,8 +1,9 @@
 // The Go side of the exchange between clients, one process for many topics.
 //
-// `interop franz|sarama write FILE` sends the records of the file; `interop franz|sarama read COUNT TOPIC…` prints that many
+// `interop CLIENT write FILE` sends the records of the file; `interop CLIENT read COUNT TOPIC…` prints that many
 // records of each topic. A record is a line of tab-separated fields: topic, codec (write) or offset (read), timestamp, key,
 // value, then header name and header value in turn; bytes are in base64, `-` is null.
+// CLIENT is franz, sarama or kafkago.
 package main
 
 import (
@@ -39,7 +40,7 @@ func main() {
 }
 
 func run(arguments []string) error {
-	client := map[string]exchange{"franz": franz{}, "sarama": saramaClient{}}[arguments[0]]
+	client := map[string]exchange{"franz": franz{}, "sarama": saramaClient{}, "kafkago": kafkaGo{}}[arguments[0]]
 	if arguments[1] == "write" {
 		return writeFile(client, arguments[2])
 	}
