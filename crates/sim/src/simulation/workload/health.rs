@@ -32,8 +32,7 @@ pub async fn run(stage: Rc<Stage>, rng: Rng) {
         let Some((tp, offset)) = some_record(&stage, &rng) else { continue };
         while !stage.history.deletion_requested(tp) && !read(&stage, &mut reader, tp, offset).await
         {
-            // This problem lasts for a day, and is no reason for an unreadable record.
-            match check_problems(&stage, &mut reader.cluster, |kind| kind == "table_gap").await {
+            match check_problems(&stage, &mut reader.cluster, is_no_excuse).await {
                 // Single requests to a store can fail for long without a problem.
                 Ok(()) if !stage.has_store_faults.get() => {
                     let record = format!("{tp} {offset}");
@@ -72,6 +71,11 @@ async fn read(stage: &Stage, reader: &mut Reader, tp: TopicPartition, offset: i6
         }
     }
     false
+}
+
+/// Whether a kind of problem can last for a whole run, and is no reason for a missing record.
+pub fn is_no_excuse(kind: &str) -> bool {
+    ["table_gap", "voters_missing"].contains(&kind)
 }
 
 /// Whether all nodes report that the cluster is healthy, apart from the ignored kinds of problems.

@@ -11,7 +11,7 @@ use crate::checkers::honesty::Honesty;
 use crate::simulation::cluster::Cluster;
 use crate::simulation::plan::mirror::FIXED;
 use crate::simulation::trace;
-use crate::simulation::workload::health::check_problems;
+use crate::simulation::workload::health::{check_problems, is_no_excuse};
 use crate::simulation::workload::settle::end_of;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -28,7 +28,7 @@ pub async fn watch(mirror: Rc<Mirror>, rng: Rng) {
             // A replaced leader of the source can show the mirror an old end.
             let is_claimed = is_said_to_be_copied(&mut target, wanted).await
                 && check_problems(&mirror.target, &mut target, |_| false).await.is_ok()
-                && check_problems(&mirror.source, &mut source, |_| false).await.is_ok();
+                && check_problems(&mirror.source, &mut source, is_no_excuse).await.is_ok();
             match is_claimed {
                 true => trace::check(honesty.fail_while_healthy(
                     format!("the copy of {FIXED} up to {wanted}"),

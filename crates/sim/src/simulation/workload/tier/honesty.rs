@@ -11,7 +11,7 @@ use super::{REQUEST_TIMEOUT, Tier, catalogs};
 use crate::checkers::honesty::Honesty;
 use crate::simulation::cluster::Cluster;
 use crate::simulation::trace;
-use crate::simulation::workload::health::{check_problems, some_record};
+use crate::simulation::workload::health::{check_problems, is_no_excuse, some_record};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -26,9 +26,7 @@ pub async fn watch(tier: Rc<Tier>, rng: Rng) {
             && catalogs::restorable_end(&tier, tp) <= offset
         {
             let is_claimed = is_said_to_be_uploaded(&mut cluster, tp, offset).await == Some(true)
-                && check_problems(&tier.usual, &mut cluster, |kind| kind == "table_gap")
-                    .await
-                    .is_ok()
+                && check_problems(&tier.usual, &mut cluster, is_no_excuse).await.is_ok()
                 && !tier.usual.has_store_faults.get();
             match is_claimed {
                 true => trace::check(
