@@ -17,7 +17,7 @@ use chronik_types::{ErrorCode, TopicId, TopicPartition, Uuid};
 
 use super::client::{Connection, Lost};
 use super::history::{History, NodeId};
-use super::node::{CLIENT_PORT, Machine, host_name};
+use super::node::{CLIENT_PORT, Machine, State, host_name};
 use super::samples::VALIDATED_TOPIC;
 
 /// Time limit of metadata requests.
@@ -64,6 +64,8 @@ pub struct Cluster {
     is_for_schemas: bool,
     /// Selects the topics that the client knows, by name.
     uses_topic: fn(&str) -> bool,
+    /// Whether the client chooses only among the brokers that are up, if there are any.
+    pub prefers_running: bool,
 }
 
 impl Cluster {
@@ -82,6 +84,7 @@ impl Cluster {
             coordinators,
             is_for_schemas: false,
             uses_topic: |_| true,
+            prefers_running: false,
         }
     }
 
@@ -101,9 +104,18 @@ impl Cluster {
         Some(TopicPartition { topic_id: TopicId(*id), partition: 0 })
     }
 
-    /// A random broker, running or not.
+    /// A random broker.
     pub fn any_node(&self) -> NodeId {
-        self.machines[self.rng.below(self.machines.len() as u64) as usize].id
+        let nodes = self.nodes();
+        nodes[self.rng.below(nodes.len() as u64) as usize]
+    }
+
+    /// The brokers among which the client chooses.
+    fn nodes(&self) -> Vec<NodeId> {
+        let is_up = |machine: &Rc<Machine>| machine.state.get() == State::Up;
+        let takes_all = !self.prefers_running || !self.machines.iter().any(is_up);
+        let chosen = self.machines.iter().filter(|machine| takes_all || is_up(machine));
+        chosen.map(|machine| machine.id).collect()
     }
 
     /// Sends a request. The connection is closed if there is no response.
@@ -171,8 +183,8 @@ impl Cluster {
 
     /// Requests the metadata from each broker, which gives the latest leaders.
     pub async fn refresh_from_all(&mut self) {
-        for machine in self.machines.clone() {
-            self.refresh_from(machine.id).await;
+        for node in self.nodes() {
+            self.refresh_from(node).await;
         }
     }
 

@@ -67,6 +67,7 @@ struct Damage {
 /// Main function of the machine that causes the faults.
 pub async fn run(stage: Rc<Stage>, machines: Vec<Rc<Machine>>, rng: Rng) -> turmoil::Result {
     stage.until(Phase::Chaos).await;
+    stage.unrepaired.replace(Some("files are damaged".to_owned()));
     tokio::task::spawn_local(fill_disks(Rc::clone(&stage), machines.clone(), rng.fork("full")));
     let mean = between(&rng, 50, 500);
     let victims = BTreeMap::new();

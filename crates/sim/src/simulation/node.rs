@@ -67,6 +67,29 @@ pub struct Layout {
     pub lost: Option<Uuid>,
     /// The distance of its ports from [`CLIENT_PORT`] and [`CONTROLLER_PORT`].
     pub port_offset: u16,
+    pub quorum: QuorumSetting,
+}
+
+/// The key with which a node finds the metadata quorum, and the nodes in its value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum QuorumSetting {
+    Voters(Vec<NodeId>),
+    BootstrapServers(Vec<NodeId>),
+}
+
+impl QuorumSetting {
+    /// The line of `server.properties`, for controllers at this port.
+    pub fn property(&self, port: u16) -> String {
+        let address = |node: &NodeId| format!("{}:{port}", host_name(*node));
+        let voter = |node: &NodeId| format!("{node}@{}", address(node));
+        let (key, items): (_, Vec<_>) = match self {
+            Self::Voters(nodes) => ("voters", nodes.iter().map(voter).collect()),
+            Self::BootstrapServers(nodes) => {
+                ("bootstrap.servers", nodes.iter().map(address).collect())
+            }
+        };
+        format!("controller.quorum.{key}={}", items.join(","))
+    }
 }
 
 /// A request to the schema registry, with the channel for its response.

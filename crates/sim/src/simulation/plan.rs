@@ -3,6 +3,7 @@
 mod groups;
 pub mod mirror;
 mod mix;
+pub mod past;
 mod scenarios;
 mod schemas;
 mod tables;
@@ -25,7 +26,7 @@ use super::args::Args;
 use super::damage;
 use super::faults::{self, Fault, Script};
 use super::history::NodeId;
-use super::node::{CLIENT_PORT, CONTROLLER_PORT, FIRST_DIR, Layout, host_name};
+use super::node::{CLIENT_PORT, CONTROLLER_PORT, FIRST_DIR, Layout, QuorumSetting, host_name};
 
 /// The compacted topic of the usual clients.
 pub const COMPACTED: &str = "compacted";
@@ -63,6 +64,8 @@ pub struct Plan {
     pub admins: Vec<AdminPlan>,
     /// Whether voters are removed and added.
     pub voter_changes: bool,
+    /// Whether the replicas of a further topic change during the faults.
+    pub has_reassignments: bool,
     /// Minimum and maximum network latency.
     pub network: (Duration, Duration),
     pub disk: DiskLatency,
@@ -157,13 +160,19 @@ pub fn between(rng: &Rng, from: u64, to: u64) -> u64 {
     from + rng.below(to - from + 1)
 }
 
+/// The items in a random order.
+pub fn shuffled<T>(rng: &Rng, mut items: Vec<T>) -> Vec<T> {
+    for at in 1..items.len() {
+        items.swap(at, rng.below(at as u64 + 1) as usize);
+    }
+    items
+}
+
 impl Plan {
     /// The first cluster with its usual clients.
     pub fn of(args: &Args) -> Self {
         let (rng, mix) = (Rng::from_seed(args.seed).fork("plan"), &args.mix);
-        // One of four nodes is an observer.
-        let drawn = [1, 1, 4, 3, 3, 3, 3, 3][rng.fork("nodes").below(8) as usize];
-        let nodes = args.nodes.unwrap_or(if mix.allows(drawn) { drawn } else { 3 });
+        let nodes = args.nodes.unwrap_or_else(|| mix.nodes(args.seed));
         let mut plan = Self::drawn(&rng, 1..nodes + 1, args.groups.clone());
         if mix.has(Part::Faults) {
             plan.add_faults(faults::script(
@@ -200,6 +209,7 @@ impl Plan {
         if mix.has(Part::Defaults) {
             plan.keep_defaults(&[TIME_LIMITS, TUNING].concat());
         }
+        plan.has_reassignments = mix.has(Part::Reassignments);
         // With two voters left, a lost disk would cost the quorum.
         plan.voter_changes &= !plan.wipes();
         plan
@@ -248,6 +258,7 @@ impl Plan {
     fn beside(&self, rng: &Rng, uses_topic: fn(&str) -> bool, topics: Vec<TopicPlan>) -> Self {
         let mut plan =
             Self { uses_topic, topics, schemas: None, has_damage: false, ..self.clone() };
+        plan.has_reassignments = false;
         plan.groups.kinds.clear();
         let client = std::iter::repeat_with(|| transactional(rng)).flatten().take(1);
         plan.transactional = client.collect();
@@ -350,6 +361,7 @@ impl Plan {
             transactional,
             admins: admins(rng),
             voter_changes,
+            has_reassignments: false,
             network: (
                 Duration::from_micros(rng.below(500)),
                 Duration::from_micros(between(rng, 500, 5_000)),
@@ -361,7 +373,12 @@ impl Plan {
             },
             script: Script::new(),
             scenarios: Vec::new(),
-            layout: Layout { log_dirs: vec![FIRST_DIR], lost: None, port_offset: 0 },
+            layout: Layout {
+                log_dirs: vec![FIRST_DIR],
+                lost: None,
+                port_offset: 0,
+                quorum: QuorumSetting::Voters(ids.take(3).collect()),
+            },
             min_isr: 1,
             chaos,
             sizes: sizes(rng),
@@ -401,13 +418,19 @@ impl Plan {
     pub fn properties(&self, node: NodeId, layout: &Layout) -> String {
         let [client_port, controller_port] =
             [CLIENT_PORT, CONTROLLER_PORT].map(|port| port + layout.port_offset);
+        let host = host_name(node);
+        let mut advertised = format!("PLAINTEXT://{host}:{client_port}");
+        if matches!(layout.quorum, QuorumSetting::BootstrapServers(_)) {
+            // No entry of `controller.quorum.voters` gives this node its address.
+            let _ = write!(advertised, ",CONTROLLER://{host}:{controller_port}");
+        }
+
         let mut text = format!(
             "node.id={node}\n\
              log.dirs={}\n\
-             advertised.listeners=PLAINTEXT://{}:{client_port}\n\
+             advertised.listeners={advertised}\n\
              admin.listener=\n",
-            layout.log_dirs.join(","),
-            host_name(node)
+            layout.log_dirs.join(",")
         );
         if let Some(lost) = layout.lost {
             let _ = writeln!(text, "log.dirs.lost={lost}");
@@ -416,8 +439,7 @@ impl Plan {
         if self.nodes == 1 {
             let _ = writeln!(text, "listeners={clients}");
         } else {
-            let voter = |id| format!("{id}@{}:{controller_port}", host_name(id));
-            let voters: Vec<_> = self.node_ids().take(self.voters as usize).map(voter).collect();
+            let quorum = layout.quorum.property(controller_port);
             let controllers = format!("CONTROLLER://0.0.0.0:{controller_port}");
             let (roles, listeners) = if node < self.first_node + self.voters {
                 ("broker,controller", format!("{clients},{controllers}"))
@@ -428,11 +450,10 @@ impl Plan {
                 text,
                 "process.roles={roles}\n\
                  listeners={listeners}\n\
-                 controller.quorum.voters={}\n\
+                 {quorum}\n\
                  controller.listener.names=CONTROLLER\n\
                  inter.broker.listener.name=PLAINTEXT\n\
-                 cluster.secret=the-secret-of-the-simulated-nodes\n",
-                voters.join(",")
+                 cluster.secret=the-secret-of-the-simulated-nodes\n"
             );
         }
         if self.default_min_isr() == 2 {

@@ -36,6 +36,8 @@ struct Trace {
     mix: String,
     /// The last scenario that has begun.
     scenario: Option<String>,
+    /// The time at which the past of the cluster has ended, or 0.
+    past_end: u64,
     violation: Option<String>,
 }
 
@@ -82,6 +84,21 @@ pub fn is_last_leader(host: &str) -> bool {
 /// Sets the scenario that the report of a violation names.
 pub fn set_scenario(name: String) {
     TRACE.with_borrow_mut(|trace| trace.scenario = Some(name));
+}
+
+/// Ends the past of the cluster. Its records and crashes do not make the rest of the run meaningful.
+pub fn end_past() {
+    note("WORLD", "the past ends");
+    TRACE.with_borrow_mut(|trace| {
+        trace.past_end = trace.now;
+        trace.scenario = None;
+        trace.counts.retain(|what, _| !["acked", "seen", "crashed"].contains(what));
+    });
+}
+
+/// The simulated time without that of a completed past, in milliseconds.
+pub fn since_past() -> u64 {
+    TRACE.with_borrow(|trace| trace.now - trace.past_end)
 }
 
 /// Sets the simulated time.

@@ -1,15 +1,18 @@
 //! Workload: the clients of a run and its phases.
 
 mod admin;
+mod assignments;
 mod batch;
 mod committer;
 mod consumer;
+mod deadline;
 mod groups;
 mod health;
 mod log_reader;
 pub mod mirror;
 mod operator;
 mod producer;
+mod reassignments;
 mod record;
 mod schemas;
 mod settle;
@@ -26,6 +29,7 @@ use chronik_env::Rng;
 use chronik_types::{TopicPartition, Uuid};
 
 use self::consumer::Isolation;
+pub use self::operator::past::Past;
 use super::cluster::Cluster;
 use super::faults::Fault;
 use super::history::History;
@@ -57,8 +61,12 @@ pub struct Stage {
     pub has_store_faults: Cell<bool>,
     /// Damage that the cluster has not repaired yet.
     pub unrepaired: RefCell<Option<String>>,
+    /// Whether a topic can have fewer replicas than the final checks expect.
+    pub is_reassigning: Cell<bool>,
     /// Faults that a client has requested for the next step.
-    pub faults: RefCell<Vec<Fault>>,
+    pub faults: Rc<RefCell<Vec<Fault>>>,
+    /// Whether this is the past of a cluster.
+    is_past: bool,
     pub plan: Plan,
     pub history: Rc<History>,
     pub machines: Vec<Rc<Machine>>,
@@ -66,10 +74,27 @@ pub struct Stage {
 
 impl Stage {
     pub fn new(plan: Plan, history: History, machines: Vec<Rc<Machine>>) -> Rc<Self> {
-        let (phase, has_store_faults) = (Cell::new(Phase::Setup), Cell::new(false));
-        let unrepaired = RefCell::new(plan.has_damage.then(|| "files are damaged".to_owned()));
-        let (faults, history) = (RefCell::default(), Rc::new(history));
-        Rc::new(Self { phase, has_store_faults, unrepaired, faults, plan, history, machines })
+        Rc::new(Self::initial(plan, Rc::new(history), machines))
+    }
+
+    /// The same cluster in its past, with other machines and its own phase.
+    fn earlier(&self, plan: Plan, machines: Vec<Rc<Machine>>) -> Rc<Self> {
+        let stage = Self::initial(plan, Rc::clone(&self.history), machines);
+        Rc::new(Self { faults: Rc::clone(&self.faults), is_past: true, ..stage })
+    }
+
+    fn initial(plan: Plan, history: Rc<History>, machines: Vec<Rc<Machine>>) -> Self {
+        Self {
+            phase: Cell::new(Phase::Setup),
+            has_store_faults: Cell::new(false),
+            unrepaired: RefCell::default(),
+            is_reassigning: Cell::new(false),
+            faults: Rc::default(),
+            is_past: false,
+            plan,
+            history,
+            machines,
+        }
     }
 
     /// Whether the workload continues.
@@ -85,8 +110,11 @@ impl Stage {
     }
 
     pub fn client(&self, rng: &Rng, name: &str) -> Cluster {
-        Cluster::new(rng.fork(name), Rc::clone(&self.history), self.machines.clone())
-            .with_topics(self.plan.uses_topic)
+        let mut cluster =
+            Cluster::new(rng.fork(name), Rc::clone(&self.history), self.machines.clone());
+        // Most machines of a past can be off, and attempts to reach them would use up its time limits.
+        cluster.prefers_running = self.is_past;
+        cluster.with_topics(self.plan.uses_topic)
     }
 }
 
@@ -142,6 +170,9 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, host: u64) -> turmoil::Result {
     }
     if stage.plan.voter_changes && host == 0 {
         tokio::task::spawn_local(voters::run(Rc::clone(&stage), rng.fork("voters")));
+    }
+    if stage.plan.has_reassignments && host == 0 {
+        tokio::task::spawn_local(reassignments::run(Rc::clone(&stage), rng.fork("reassignments")));
     }
     if stage.plan.schemas.is_some() && host == hosts - 1 {
         tokio::task::spawn_local(schemas::run(Rc::clone(&stage), rng.fork("schemas")));

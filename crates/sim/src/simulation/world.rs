@@ -1,6 +1,7 @@
 //! Simulated environment: machines, network and time, and the execution of the fault script.
 
-use std::collections::VecDeque;
+use std::cell::Cell;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
@@ -20,13 +21,13 @@ use super::history::mirror::FIRST_TARGET_TOKEN;
 use super::history::{History, NodeId};
 use super::node::{self, Machine, State, host_name};
 use super::plan::mirror::MirrorPlan;
-
+use super::plan::past::{FORMER_NODE, PastPlan};
 use super::plan::{GroupKind, Part, Plan};
 use super::replicas;
 use super::trace;
 use super::workload::mirror::Mirror;
 use super::workload::tier::Tier;
-use super::workload::{self, Phase, Stage};
+use super::workload::{self, Past, Phase, Stage};
 
 /// Length of a simulation step.
 const TICK: Duration = Duration::from_millis(1);
@@ -73,7 +74,7 @@ struct World<'a> {
     tier: Option<Rc<Tier>>,
     machines: Vec<Rc<Machine>>,
     /// Scheduled crash of each machine, caused by its disk losing power.
-    pending: Vec<Option<CrashKind>>,
+    pending: BTreeMap<NodeId, CrashKind>,
     firewall: Firewall,
     now: u64,
 }
@@ -161,8 +162,14 @@ impl World<'_> {
             .tcp_capacity(1 << 12)
             .enable_random_order()
             .build();
-        let mut machines = add_machines(&mut sim, &rng, &plan);
-        let stage = Stage::new(plan, History::default(), machines.clone());
+
+        let past = PastPlan::drawn(args, &plan);
+        let first_cluster =
+            add_machines(&mut sim, &rng, past.as_ref().map_or(&plan, |past| &past.cluster));
+        let remaining = first_cluster.iter().filter(|machine| machine.id != FORMER_NODE);
+        let stage = Stage::new(plan, History::default(), remaining.cloned().collect());
+        let mut machines = first_cluster.clone();
+
         let mirror = mirror.map(|(source, target, plan)| {
             let added = add_machines(&mut sim, &rng, &target);
             let store = target.tier.map(|_| SimStore::new(rng.fork("store of the target").u64()));
@@ -171,8 +178,15 @@ impl World<'_> {
             let target = Stage::new(target, History::after(FIRST_TARGET_TOKEN), added);
             Rc::new(Mirror::new(plan, Rc::clone(&stage), source, target))
         });
-        let next_node = machines.len() as NodeId + 1;
+        let next_node = machines.last().expect("a cluster has a node").id + 1;
         let tier = stage.plan.tier.map(|_| Rc::new(Tier::new(args, Rc::clone(&stage), next_node)));
+
+        // Also the node that leaves has the store.
+        let store = stage.machines[0].store.borrow().clone();
+        first_cluster[0].store.replace(store);
+        let mut past =
+            past.map(|plan| Past::new(plan, Rc::clone(&stage), first_cluster, rng.fork("past")));
+
         if stage.plan.has_damage {
             let (stage, machines, rng) =
                 (Rc::clone(&stage), stage.machines.clone(), rng.fork("damage"));
@@ -183,22 +197,30 @@ impl World<'_> {
         for host in 0..stage.plan.client_hosts {
             let (stage, rng) = (Rc::clone(&stage), rng.fork(&format!("clients {host}")));
             let features = if host == 0 { (mirror.clone(), tier.clone()) } else { (None, None) };
+            // The first machine takes it.
+            let past = Cell::new(past.take());
             sim.host(format!("clients-{host}"), move || {
                 let (stage, rng, (mirror, tier)) =
                     (Rc::clone(&stage), rng.clone(), features.clone());
+                let past = past.take();
                 async move {
+                    if let Some(past) = past {
+                        past.run().await;
+                    }
                     start_features(mirror, tier, &rng).await;
                     workload::run(stage, rng, host).await
                 }
             });
         }
-        let pending = machines.iter().map(|_| None).collect();
+        let pending = BTreeMap::new();
         Self { sim, stage, mirror, tier, machines, pending, firewall: Firewall::default(), now: 0 }
     }
 
     fn run(&mut self) -> Verdict {
         let mut script: VecDeque<_> = self.stage.plan.script.iter().cloned().collect();
         let mut chaos_begin = None;
+        // Nodes that join later must not run in the first step.
+        self.apply_requested_faults();
         while self.stage.phase.get() != Phase::Done
             || self.mirror.as_ref().is_some_and(|mirror| mirror.source.phase.get() != Phase::Done)
             || self.tier.as_ref().is_some_and(|tier| !tier.is_done.get())
@@ -221,9 +243,8 @@ impl World<'_> {
             for machine in self.tier.as_ref().map(|it| it.new_machines.take()).unwrap_or_default() {
                 add_machine(&mut self.sim, Rc::clone(&machine));
                 self.machines.push(machine);
-                self.pending.push(None);
             }
-            self.stage.faults.take().into_iter().for_each(|fault| self.apply(fault));
+            self.apply_requested_faults();
             self.crash_machines_without_power();
             if self.stage.phase.get() > Phase::Chaos {
                 self.restart_stopped_nodes();
@@ -249,11 +270,15 @@ impl World<'_> {
     }
 
     fn machine(&self, node: NodeId) -> &Rc<Machine> {
-        &self.machines[node as usize - 1]
+        self.machines.iter().find(|machine| machine.id == node).expect("the node exists")
     }
 
     fn note(&self, what: impl fmt::Display) {
         trace::note("WORLD", what);
+    }
+
+    fn apply_requested_faults(&mut self) {
+        self.stage.faults.take().into_iter().for_each(|fault| self.apply(fault));
     }
 
     fn apply(&mut self, fault: Fault) {
@@ -265,7 +290,7 @@ impl World<'_> {
             Fault::CrashAfterCalls { node, calls, kind } => {
                 if self.machine(node).state.get() != State::Down {
                     self.machine(node).disk.borrow().cut_power_after(calls);
-                    self.pending[node as usize - 1] = Some(kind);
+                    self.pending.insert(node, kind);
                 }
             }
             Fault::Start { nodes } => nodes.into_iter().for_each(|node| self.start(node)),
@@ -339,7 +364,7 @@ impl World<'_> {
             if machine.disk.borrow().has_power() {
                 continue;
             }
-            if let Some(kind) = self.pending[at] {
+            if let Some(kind) = self.pending.get(&machine.id).copied() {
                 let node = machine.id;
                 self.note(format_args!("node {node} has no power, {kind:?}"));
                 self.crash(node, kind);
@@ -370,7 +395,7 @@ impl World<'_> {
         }
         machine.disk.borrow().crash(kind);
         machine.state.set(State::Down);
-        self.pending[node as usize - 1] = None;
+        self.pending.remove(&node);
         trace::count("crashed");
         let digest = machine.disk.borrow().digest();
         trace::note(&host, format_args!("{kind:?}, disk {digest:016x}"));
@@ -384,7 +409,8 @@ impl World<'_> {
     }
 
     fn start(&mut self, node: NodeId) {
-        if self.mirror.as_ref().is_some_and(|mirror| mirror.is_destroyed(node)) {
+        let has_left = node == FORMER_NODE && self.stage.phase.get() > Phase::Setup;
+        if has_left || self.mirror.as_ref().is_some_and(|mirror| mirror.is_destroyed(node)) {
             return;
         }
         let machine = Rc::clone(self.machine(node));
@@ -424,7 +450,7 @@ impl World<'_> {
         }
         for at in 0..self.machines.len() {
             let machine = Rc::clone(&self.machines[at]);
-            self.pending[at] = None;
+            self.pending.remove(&machine.id);
             machine.disk.borrow().set_latency(self.stage.plan.disk);
             machine.disk.borrow().cancel_power_cut();
             set_connection_fault(&host_name(machine.id), None);

@@ -22,10 +22,22 @@ pub enum Part {
     Defaults,
     /// Topics with `write.caching=all`. Only one node crashes, so they must lose nothing.
     WriteCaching,
+    /// Changes of the replication factor during the faults.
+    Reassignments,
+    /// The cluster began with one node, which the others found as their bootstrap server.
+    Grown,
+    /// A dead voter was removed, and replaced by a node with the same configuration.
+    NewNode,
+    /// A voter got an empty disk.
+    NewDisk,
+    /// A fourth voter was drained and removed.
+    Shrunk,
+    /// Topics were changed while a node was stopped.
+    Restarted,
 }
 
 /// All parts, with their names on the command line and the share of the seeds that draw them.
-const PARTS: [(Part, &str, f64); 10] = [
+const PARTS: [(Part, &str, f64); 16] = [
     (Part::Faults, "faults", 0.9),
     (Part::CutLinks, "cut-links", 0.2),
     (Part::Damage, "damage", 0.25),
@@ -37,10 +49,19 @@ const PARTS: [(Part, &str, f64); 10] = [
     (Part::Mirror, "mirror", 0.2),
     (Part::Defaults, "defaults", 0.15),
     (Part::WriteCaching, "write-caching", 0.2),
+    (Part::Reassignments, "reassignments", 0.25),
+    (Part::Grown, "grown", 0.15),
+    (Part::NewNode, "new-node", 0.08),
+    (Part::NewDisk, "new-disk", 0.08),
+    (Part::Shrunk, "shrunk", 0.1),
+    (Part::Restarted, "restarted", 0.08),
 ];
 
-/// The faults that can destroy the copy on which a scenario relies.
-const TIMED_FAULTS: [Part; 3] = [Part::Faults, Part::CutLinks, Part::Damage];
+/// The parts that happen before the usual workload, in their order.
+const PAST: [Part; 5] = [Part::Grown, Part::NewNode, Part::NewDisk, Part::Shrunk, Part::Restarted];
+
+/// The parts that can destroy the copy on which a scenario relies.
+const TIMED_FAULTS: [Part; 4] = [Part::Faults, Part::CutLinks, Part::Damage, Part::Reassignments];
 
 /// The parts that crash nodes of their own choice.
 const OWN_CRASHES: [Part; 2] = [Part::HalfFailures, Part::Mirror];
@@ -65,7 +86,14 @@ impl Mix {
         if !parts.contains(&Part::Tier) {
             parts.retain(|part| *part != Part::Tables);
         }
-        Self(parts)
+
+        // These parts do not change the size of the cluster, or few seeds would have one node or four.
+        let is_maintenance = |part: &mut Part| PAST.contains(part) || *part == Part::Reassignments;
+        let maintenance: Vec<Part> = parts.extract_if(.., is_maintenance).collect();
+        let mut mix = Self(parts);
+        let nodes = nodes.unwrap_or_else(|| mix.nodes(seed));
+        mix.0.extend(maintenance.into_iter().filter(|part| part.allows(nodes)));
+        mix
     }
 
     /// Parses names with commas between them.
@@ -84,7 +112,9 @@ impl Mix {
             mix.0.push(Part::Tier);
         }
         if mix.has(Part::HalfFailures) && TIMED_FAULTS.iter().any(|part| mix.has(*part)) {
-            return Err("half-failures excludes faults, cut-links and damage".to_owned());
+            return Err(
+                "half-failures excludes faults, cut-links, damage and reassignments".to_owned()
+            );
         }
         if mix.has(Part::WriteCaching) && OWN_CRASHES.iter().any(|part| mix.has(*part)) {
             return Err("write-caching excludes half-failures and mirror".to_owned());
@@ -101,8 +131,16 @@ impl Mix {
         [Part::Schemas, Part::Tier, Part::Mirror].iter().any(|part| self.has(*part))
     }
 
-    pub fn allows(&self, nodes: u64) -> bool {
-        self.0.iter().all(|part| part.allows(nodes))
+    /// The number of nodes that follows from the seed. One of four nodes is an observer.
+    pub fn nodes(&self, seed: u64) -> u64 {
+        let rng = Rng::from_seed(seed).fork("plan").fork("nodes");
+        let drawn = [1, 1, 4, 3, 3, 3, 3, 3][rng.below(8) as usize];
+        if self.0.iter().all(|part| part.allows(drawn)) { drawn } else { 3 }
+    }
+
+    /// The changes that the cluster has behind it, in their order.
+    pub fn past(&self) -> impl Iterator<Item = Part> {
+        PAST.into_iter().filter(|part| self.has(*part))
     }
 
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
@@ -114,7 +152,8 @@ impl Part {
     fn allows(self, nodes: u64) -> bool {
         match self {
             Self::Damage | Self::HalfFailures => nodes == 3,
-            Self::CutLinks | Self::WriteCaching => nodes >= 3,
+            Self::CutLinks | Self::WriteCaching | Self::Reassignments => nodes >= 3,
+            _ if PAST.contains(&self) => nodes == 3,
             _ => true,
         }
     }

@@ -6,8 +6,9 @@ use std::time::Duration;
 use chronik_env::Rng;
 use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::{
-    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, DeleteTopicState,
-    DeleteTopicsRequest, IncrementalAlterConfigsAlterableConfig, IncrementalAlterConfigsRequest,
+    CreatableTopic, CreatableTopicConfig, CreatePartitionsRequest, CreatePartitionsTopic,
+    CreateTopicsRequest, DeleteTopicState, DeleteTopicsRequest,
+    IncrementalAlterConfigsAlterableConfig, IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResource,
 };
 use chronik_types::{ErrorCode, Uuid};
@@ -23,6 +24,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Types of the resources with a configuration.
 pub const TOPIC_RESOURCE: i8 = 2;
+pub const BROKER_RESOURCE: i8 = 4;
 pub const GROUP_RESOURCE: i8 = 32;
 
 /// Outcome of a topic creation.
@@ -92,6 +94,22 @@ pub async fn send_creation(
     let code = ErrorCode::from_code(result.error_code).unwrap_or(ErrorCode::UnknownServerError);
     note(who, format_args!("creates {} at {node}: {code} {}", plan.name, result.topic_id));
     Some((code, result.topic_id))
+}
+
+/// Sends CreatePartitions to a random broker. Returns the code of the response.
+pub async fn add_second_partition(
+    cluster: &mut Cluster,
+    who: &str,
+    topic: &str,
+) -> Option<ErrorCode> {
+    let topic = CreatePartitionsTopic { name: topic.into(), count: 2, assignments: None };
+    let request =
+        CreatePartitionsRequest { topics: vec![topic], timeout_ms: 2_000, validate_only: false };
+    let node = cluster.any_node();
+    let code =
+        cluster.ask(node, (3, REQUEST_TIMEOUT), &request, |it| it.results[0].error_code).await;
+    note(who, format_args!("adds a partition: {code:?}"));
+    code.and_then(ErrorCode::from_code)
 }
 
 /// Sets keys of a resource with this type and name. Returns whether this has succeeded.

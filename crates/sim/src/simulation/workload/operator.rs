@@ -8,6 +8,7 @@ mod directories;
 mod files;
 mod lasting_faults;
 mod lost_state;
+pub mod past;
 mod probes;
 
 use std::rc::Rc;
@@ -21,7 +22,8 @@ use crate::simulation::cluster::Cluster;
 use crate::simulation::faults::Fault;
 use crate::simulation::history::NodeId;
 use crate::simulation::node::{Machine, State, host_name};
-use crate::simulation::plan::{Scenario, between};
+use crate::simulation::plan::past::FORMER_NODE;
+use crate::simulation::plan::{Scenario, between, shuffled};
 use crate::simulation::trace;
 
 const NAME: &str = "operator";
@@ -34,8 +36,7 @@ struct Operator {
 
 /// Carries out the scenarios of the plan, and then ends the phase with faults.
 pub async fn run(stage: Rc<Stage>, rng: Rng) {
-    let cluster = stage.client(&rng, NAME);
-    let mut operator = Operator { stage: Rc::clone(&stage), rng, cluster };
+    let mut operator = Operator::new(Rc::clone(&stage), rng);
     operator.wait_until_healthy("the start").await;
     for scenario in stage.plan.scenarios.iter().copied() {
         operator.wait(1_000, 5_000).await;
@@ -52,6 +53,11 @@ pub async fn run(stage: Rc<Stage>, rng: Rng) {
 }
 
 impl Operator {
+    fn new(stage: Rc<Stage>, rng: Rng) -> Self {
+        let cluster = stage.client(&rng, NAME);
+        Self { stage, rng, cluster }
+    }
+
     async fn carry_out(&mut self, scenario: Scenario) {
         match scenario {
             Scenario::OneWayLink => self.cut_one_direction().await,
@@ -76,14 +82,11 @@ impl Operator {
     }
 
     fn machine(&self, node: NodeId) -> &Machine {
-        &self.stage.machines[node as usize - 1]
+        self.stage.machines.iter().find(|machine| machine.id == node).expect("the node exists")
     }
 
-    fn shuffled<T>(&self, mut items: Vec<T>) -> Vec<T> {
-        for at in 1..items.len() {
-            items.swap(at, self.rng.below(at as u64 + 1) as usize);
-        }
-        items
+    fn shuffled<T>(&self, items: Vec<T>) -> Vec<T> {
+        shuffled(&self.rng, items)
     }
 
     /// All nodes in a random order.
@@ -161,8 +164,12 @@ impl Operator {
         // The faults of the store, which also stop tables, and the gaps of tables are not part of a scenario.
         let is_of_store = |kind: &str| kind.starts_with("tier_") || kind.starts_with("table_");
         health::check_problems(stage, &mut self.cluster, is_of_store).await?;
+        // The quorum keeps a removed node as an observer.
+        let has_left = |(node, _): &(NodeId, _)| *node == FORMER_NODE;
         match voters::members(&mut self.cluster).await {
-            Some((voters, observers)) if voters.len() == 3 && observers.is_empty() => Ok(()),
+            Some((voters, observers)) if voters.len() == 3 && observers.iter().all(has_left) => {
+                Ok(())
+            }
             members => Err(format!("not all nodes are voters: {members:?}")),
         }
     }

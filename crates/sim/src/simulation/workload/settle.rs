@@ -56,6 +56,9 @@ pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
 pub async fn converge(stage: &Stage, cluster: &mut Cluster) -> Result<(), String> {
     check_metadata(stage, cluster).await?;
     stage.unrepaired.borrow().clone().map_or(Ok(()), Err)?;
+    if stage.is_reassigning.get() {
+        return Err("the reassignments do not end".to_owned());
+    }
     for tp in all_partitions(cluster) {
         probe(stage, cluster, tp).await?;
     }

@@ -22,7 +22,7 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(6);
 const NAME: &str = "voters";
 
 /// Node IDs with their directory IDs.
-type Members = Vec<(NodeId, Uuid)>;
+pub type Members = Vec<(NodeId, Uuid)>;
 
 /// Removes and adds voters as long as faults happen.
 pub async fn run(stage: Rc<Stage>, rng: Rng) {
@@ -32,8 +32,10 @@ pub async fn run(stage: Rc<Stage>, rng: Rng) {
         pause(&rng, Duration::from_millis(1_500)).await;
         let Some((voters, observers)) = members(&mut cluster).await else { continue };
         // Voters of the initial configuration that were removed.
-        let former: Members =
-            observers.into_iter().filter(|(node, _)| *node <= stage.plan.voters).collect();
+        let former: Members = observers
+            .into_iter()
+            .filter(|(node, _)| (1..=stage.plan.voters).contains(node))
+            .collect();
         // At least two voters remain, so that one failure does not stop the changes for good.
         if former.is_empty() && voters.len() > 2 {
             remove(&mut cluster, some(&rng, &voters)).await;
@@ -68,7 +70,7 @@ pub async fn members(cluster: &mut Cluster) -> Option<(Members, Members)> {
     Some((voters, observers))
 }
 
-async fn remove(cluster: &mut Cluster, (voter, directory): (NodeId, Uuid)) {
+pub async fn remove(cluster: &mut Cluster, (voter, directory): (NodeId, Uuid)) {
     const VERSION: i16 = 0;
     let request = RemoveRaftVoterRequest {
         cluster_id: None,
@@ -84,7 +86,7 @@ async fn remove(cluster: &mut Cluster, (voter, directory): (NodeId, Uuid)) {
     report(format_args!("removes voter {voter} at {node}"), response.error_code);
 }
 
-async fn add(cluster: &mut Cluster, (voter, directory): (NodeId, Uuid)) {
+pub async fn add(cluster: &mut Cluster, (voter, directory): (NodeId, Uuid)) {
     const VERSION: i16 = 0;
     let request = AddRaftVoterRequest {
         cluster_id: None,

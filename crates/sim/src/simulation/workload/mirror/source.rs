@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use chronik_env::Rng;
 use chronik_protocol::messages::{
-    CreatePartitionsRequest, CreatePartitionsTopic, DeleteRecordsPartition, DeleteRecordsRequest,
-    DeleteRecordsTopic,
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
 use chronik_types::Acks;
 use tokio::task::spawn_local;
@@ -61,7 +60,7 @@ async fn administer(mirror: Rc<Mirror>, rng: Rng) {
             recreate(&mirror.source, &mut cluster).await;
         }
         match rng.below(20) {
-            0 => add_partition(&mut cluster).await,
+            0 => _ = admin::add_second_partition(&mut cluster, ADMIN, TRIMMED).await,
             1..10 => _ = delete_records(&mirror, &mut cluster).await,
             _ => {}
         }
@@ -79,16 +78,6 @@ async fn recreate(stage: &Stage, cluster: &mut Cluster) {
         admin::delete(stage, cluster, ADMIN, tp.topic_id.0).await;
     }
     admin::create(stage, cluster, ADMIN, plan).await;
-}
-
-async fn add_partition(cluster: &mut Cluster) {
-    let topic = CreatePartitionsTopic { name: TRIMMED.into(), count: 2, assignments: None };
-    let request =
-        CreatePartitionsRequest { topics: vec![topic], timeout_ms: 2_000, validate_only: false };
-    let node = cluster.any_node();
-    let code =
-        cluster.ask(node, (3, REQUEST_TIMEOUT), &request, |it| it.results[0].error_code).await;
-    note(ADMIN, format_args!("adds a partition: {code:?}"));
 }
 
 async fn delete_records(mirror: &Mirror, cluster: &mut Cluster) -> Option<()> {

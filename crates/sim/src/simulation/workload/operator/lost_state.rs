@@ -4,7 +4,7 @@ use super::{NAME, Operator, files};
 use crate::simulation::faults::{Fault, Host};
 use crate::simulation::firewall::{Packets, Rule};
 use crate::simulation::history::NodeId;
-use crate::simulation::node::Layout;
+use crate::simulation::node::{Layout, QuorumSetting};
 use crate::simulation::plan::TopicPlan;
 use crate::simulation::workload::{admin, note};
 
@@ -90,7 +90,11 @@ impl Operator {
         }
         loop {
             for node in self.nodes() {
-                self.configure(node, |layout| layout.port_offset += 10);
+                self.configure(node, |layout| {
+                    layout.port_offset += 10;
+                    // Only `controller.quorum.voters` overrides the stored addresses.
+                    layout.quorum = self.stage.plan.layout.quorum.clone();
+                });
             }
             self.start(&self.nodes()).await;
             if !self.is_repeated(&self.nodes()).await {
@@ -172,7 +176,7 @@ impl Operator {
     }
 
     /// Gives a stopped node an empty disk, with the first order of the directories.
-    fn replace_disk(&self, node: NodeId) {
+    pub(super) fn replace_disk(&self, node: NodeId) {
         note(NAME, format_args!("replaces the disk of node {node}"));
         self.machine(node).wipe();
         self.machine(node).disk.borrow().set_latency(self.stage.plan.disk);
@@ -184,6 +188,10 @@ impl Operator {
         change(&mut layout);
         note(NAME, format_args!("configures node {node}: {layout:?}"));
         self.machine(node).configure(&self.stage.plan, layout);
+    }
+
+    pub(super) fn set_quorum(&self, node: NodeId, quorum: QuorumSetting) {
+        self.configure(node, |layout| layout.quorum = quorum);
     }
 
     /// Tries to create a topic, so that the journals have recent metadata entries.

@@ -22,17 +22,31 @@ pub async fn writes_resume(stage: Rc<Stage>, rng: Rng, tp: TopicPartition, end: 
     let mut last = trace::now();
     while trace::now() < end {
         let is_acknowledged = write(&stage, &mut cluster, tp, Acks::All).await;
-        if trace::now() > last + OUTAGE_MS_MAX {
-            trace::violation(format_args!(
-                "{tp} accepts no write since {last}, although a majority is healthy and connected"
-            ));
-        }
+        check_outage(tp, last);
         if is_acknowledged {
             last = trace::now();
         } else {
             cluster.refresh_from_all().await;
         }
         tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+/// Writes with `acks=all` until a record is acknowledged.
+pub async fn write_succeeds(stage: &Stage, cluster: &mut Cluster, tp: TopicPartition) {
+    let begin = trace::now();
+    while !write(stage, cluster, tp, Acks::All).await {
+        check_outage(tp, begin);
+        tokio::time::sleep(INTERVAL).await;
+        cluster.refresh_from_all().await;
+    }
+}
+
+fn check_outage(tp: TopicPartition, since: u64) {
+    if trace::now() > since + OUTAGE_MS_MAX {
+        trace::violation(format_args!(
+            "{tp} accepts no write since {since}, although a majority is healthy and connected"
+        ));
     }
 }
 
