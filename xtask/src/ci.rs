@@ -22,7 +22,7 @@ const PROGRAMS: &[(&str, &str)] = &[
 const STEPS: &[&[Lane]] = &[
     &[&[TESTS]],
     &[
-        &[CLIENTS, FIXTURE, IMAGE, EXAMPLES],
+        &[CLIENTS, FIXTURE, IMAGE, EXAMPLES, HISTORIES],
         &[
             DIFFERENTIAL,
             AUTHORIZATION,
@@ -55,6 +55,7 @@ const TESTS: Stage = Stage::new(
 const DIFFERENTIAL: Stage = suite("differential", "tests/differential/run", &["kafka"]);
 const AUTHORIZATION: Stage = suite("authorization", "tests/differential/run --secured", &["kafka"]);
 const CLIENTS: Stage = suite("clients", "tests/clients/run --target chronik", &["clients"]);
+const HISTORIES: Stage = suite("histories", "tests/histories/run", &["clients"]);
 const CLUSTER: Stage = suite("cluster", "tests/cluster/check.sh", &["programs", "clients"]);
 const SECURE: Stage = suite("secure", "tests/cluster/secure.sh", &["programs"]);
 const TRANSACTIONS: Stage = suite(
@@ -68,8 +69,11 @@ const TIER: Stage = suite("tier", "tests/tier/run", &["clients", "minio"]);
 const TABLES: Stage = suite("tables", "tests/tables/run", &["programs", "readers", "minio"]);
 const IN_USE: Stage = suite("in-use", "tests/in_use/run", &["clients", "schemas", "minio"]);
 const SCHEMAS: Stage = suite("schemas", "tests/schemas/run", &["programs", "schemas"]);
-const RELEASES: Stage =
-    suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients", "readers"]);
+const RELEASES: Stage = suite(
+    "releases",
+    "tests/upgrade/run --fixtures",
+    &["programs", "clients", "readers", "faketime"],
+);
 const FIXTURE: Stage = suite("fixture", "tests/packages/run fixture", &["clients"]);
 const IMAGE: Stage = suite("image", "tests/packages/run image", &["programs", "clients"]);
 const EXAMPLES: Stage = suite("examples", "tests/examples/run", &["programs", "examples"]);
@@ -167,6 +171,8 @@ const SOAK: Lane = &[
          retain_while_copying,leave_transactions_open,fetch_after_stopping,remove_acls_after_error",
     ),
     suite("cluster-clients", "tests/clients/run --target cluster --long", &["clients"]),
+    suite("histories-long", "tests/histories/run --long", &["clients"]),
+    suite("maintenance", "tests/maintenance/run", &["clients"]),
     Stage::new("upgrade", 60, "tests/upgrade/run").needs(&["clients"]),
     Stage::new("chaos-full", 180, "tests/chaos/run --full").needs(&["programs", "clients"]),
     Stage::new("outages-full", 90, "tests/chaos/outages.py --full")
