@@ -67,7 +67,6 @@ const HEALTHY: &[Sample] = &[
     ("acl list", "ann"),
     ("apply setup.yaml --dry-run", "request_percentage"),
     ("bench produce orders --rate 100 --for 300ms --warm-up 0s", "p50"),
-    ("cluster can-stop 1 --allow-unavoidable", "remedy"),
     ("cluster health", ""),
     ("cluster rebalance --dry-run", "after"),
     ("cluster status", ""),
@@ -128,6 +127,7 @@ const WITH_MIRROR: &[Sample] = &[
 ];
 
 const WITH_STORE: &[Sample] = &[
+    ("cluster can-stop 1 --allow-unavoidable -P tiered", "remedy"),
     ("table sync events -P tiered", "message"),
     ("table status events -P tiered", "_kafka_offset"),
     ("table verify events -P tiered", "faults"),
