@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_core::Core;
-use chronik_core::problem::{Problem, by_count, name_nodes};
+use chronik_core::problem::{Problem, Severity, by_count, name_nodes};
 use chronik_types::BrokerId;
 
 use super::kinds::VOTERS_MISSING;
@@ -36,11 +36,19 @@ pub(super) fn missing(core: &Core) -> Option<Problem> {
         endpoints.insert(own.node_id, own.member.endpoint);
     }
 
-    problem(
-        voters.len(),
-        &endpoints,
-        options.controller_listeners.first().map_or("CONTROLLER", String::as_str),
-    )
+    let listener = options.controller_listeners.first().map_or("CONTROLLER", String::as_str);
+    let mut problem = problem(voters.len(), &endpoints, listener)?;
+
+    // A node that was never removed votes as soon as it runs. Scripts that start one node after the other wait for
+    // a healthy cluster in between.
+    let was_removed =
+        |id: &BrokerId| core.metadata.member(*id).is_some_and(|known| !known.member.promotable);
+    if !endpoints.keys().any(was_removed) {
+        problem.set_severity(Severity::Notice);
+        problem.remedy = "Start the missing nodes. They become voters by themselves.".to_owned();
+        problem.command = None;
+    }
+    Some(problem)
 }
 
 /// `missing` has the address of each node that should vote.

@@ -26,6 +26,16 @@ fn voters_that_have_joined_start_without_their_bootstrap_server() {
 }
 
 #[test]
+fn a_growing_quorum_is_healthy_and_names_the_voters_that_have_not_joined() {
+    let mut cluster = Cluster::start_single("growing-quorum", &[]);
+    cluster.stop(1);
+    cluster.ports.extend([(free_port(), free_port()), (free_port(), free_port())]);
+    cluster.start_node(1, &[]);
+    cluster
+        .run_until("cluster health", "Notice: The metadata quorum lacks the vote of nodes 2 and 3");
+}
+
+#[test]
 fn the_replacement_of_a_removed_voter_votes_after_the_printed_command() {
     let mut cluster = start("removed-voter", &[]);
     cluster.kill(3);
