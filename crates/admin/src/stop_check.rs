@@ -88,6 +88,10 @@ impl Obstacle {
 pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
     let mut causes = problems::reported(client).await?.unwrap_or_default();
     let has_quorum = causes.iter().all(|problem| problem.kind != NO_QUORUM);
+    let removed_voters = causes
+        .iter()
+        .find(|problem| problem.kind == "voters_missing" && problem.is_unhealthy())
+        .cloned();
     causes.retain(|problem| IMPAIRING.contains(&problem.kind.as_str()));
     if !has_quorum {
         // The metadata is then outdated, and no partition can get another leader.
@@ -95,8 +99,18 @@ pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
     }
 
     let impaired: BTreeSet<i32> = causes.iter().flat_map(Problem::nodes).collect();
-    let mut obstacles = Vec::from_iter(voters::check(client, node, &impaired).await?);
-    obstacles.extend(partitions::check(client, node, &impaired).await?);
+    let is_down = problems::down_nodes(&causes).contains(&node);
+    let mut obstacles = Vec::new();
+    if let Some(mut obstacle) = voters::check(client, node, &impaired).await? {
+        if let Some(problem) = removed_voters.filter(|_| obstacle.unavoidable) {
+            obstacle.unavoidable = false;
+            obstacle.remedy = "Add the missing voter first.".to_owned();
+            obstacle.nodes.extend(problem.nodes());
+            causes.push(problem);
+        }
+        obstacles.push(obstacle);
+    }
+    obstacles.extend(partitions::check(client, node, is_down, &impaired).await?);
 
     let awaited: BTreeSet<i32> =
         obstacles.iter().flat_map(|obstacle| &obstacle.nodes).copied().collect();

@@ -36,13 +36,14 @@ struct View {
 pub(super) async fn check(
     client: &Client,
     node: i32,
+    is_down: bool,
     impaired: &BTreeSet<i32>,
 ) -> Result<Vec<Obstacle>> {
-    let mut view = View::read(client, node).await?;
+    let mut view = View::read(client, node, is_down).await?;
     if !view.unchecked.is_empty() {
         // A topic is also missing if it was created or deleted between the requests.
         let earlier = view.unchecked;
-        view = View::read(client, node).await?;
+        view = View::read(client, node, is_down).await?;
         view.unchecked.retain(|topic| earlier.contains(topic));
     }
     // After the partitions: a move that ends meanwhile then raises the minimum, and cannot lower it.
@@ -64,7 +65,7 @@ pub(super) async fn check(
 }
 
 impl View {
-    async fn read(client: &Client, node: i32) -> Result<Self> {
+    async fn read(client: &Client, node: i32, is_down: bool) -> Result<Self> {
         let metadata = client.metadata(Topics::All).await?;
         let is_on_node = |partition: &Partition| partition.replicas.contains(&node);
         let topics = metadata.topics.iter().filter(|topic| topic.partitions.iter().any(is_on_node));
@@ -78,7 +79,8 @@ impl View {
             .collect();
 
         // Metadata silently omits the topics that the user may not describe. The log directories show all.
-        if metadata.broker(node).is_some() {
+        // A node that is down cannot be asked, and serves none of them.
+        if !is_down && metadata.broker(node).is_some() {
             let replicas = sizes::of_broker(client, node).await?.replicas;
             let hidden = replicas.iter().filter(|(name, _)| metadata.topic(&name.topic).is_none());
             names.extend(hidden.map(|(name, _)| name.topic.to_string()));

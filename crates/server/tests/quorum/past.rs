@@ -48,6 +48,7 @@ fn the_replacement_of_a_removed_voter_votes_after_the_printed_command() {
     cluster.run("topic alter orders -r 3");
 
     let health = cluster.run_until_failure("cluster health", 10, "survives no failure");
+    cluster.run_until_failure("cluster can-stop 1 --allow-unavoidable", 10, "cluster voters add 3");
     let remedy = health.lines().find(|line| line.contains("cluster voters add")).unwrap();
     cluster.run(remedy.strip_prefix("  $ chronik ").unwrap());
     wait_until_healthy(&cluster);
