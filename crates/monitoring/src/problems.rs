@@ -21,5 +21,6 @@ pub mod kinds;
 pub mod local;
 pub mod partitions;
 pub mod report;
+mod topic_case;
 mod voters;
 pub mod watch;

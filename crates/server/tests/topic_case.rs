@@ -21,6 +21,8 @@ fn the_second_name_is_refused() {
     cluster.wait_for_output("produce Orders second --timeout 2s", "ignores case");
     assert!(cluster.run("consume orders --all").contains("first"));
 
+    cluster.run_until_failure("cluster health", 10, "Topics: Orders, orders.");
     cluster.run("topic delete orders --yes");
     cluster.run("produce Orders second");
+    cluster.run("cluster health");
 }

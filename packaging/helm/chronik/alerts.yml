@@ -159,6 +159,15 @@ groups:
           description: >-
             It survives fewer failures. `chronik cluster health` prints the command that adds the missing voter.
 
+      - alert: ChronikTopicCaseConflict
+        expr: max by (job) (chronik_problems{kind="topic_case_conflict"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: a node cannot store topics whose names differ only in case"
+          description: >-
+            Its volume ignores case. `chronik cluster health` names the topics. Move or delete one of each pair.
+
       - alert: ChronikDamagedLog
         expr: max by (job) (chronik_problems{kind="damaged_log"}) > 0
         for: 5m

@@ -50,6 +50,9 @@ kinds! {
     DIRECTORY_OFFLINE: "directory_offline", Bad,
         "Repair or mount the disk, and restart the node. If it is lost, replace it \
          (docs/operations.md#a-failed-disk).";
+    TOPIC_CASE_CONFLICT: "topic_case_conflict", Bad,
+        "Of each pair, move one topic to other nodes, or delete it. Or copy the data directories of the stopped node \
+         to a case-sensitive volume.";
     CLOCK_SKEW: "clock_skew", Warn,
         "Start the time service (NTP) of the machine, for example with `timedatectl set-ntp true`. Timestamps, \
          retention, certificates and tokens depend on its clock.";

@@ -16,7 +16,7 @@ use super::kinds::{
     DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA, HANGING_TRANSACTION,
     JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
-use super::voters;
+use super::{topic_case, voters};
 use crate::Monitoring;
 
 /// Less free space is little for any node.
@@ -50,6 +50,7 @@ pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
     let mut faults = disk_space(monitoring);
     faults.extend(blocked_journal(monitoring));
     faults.extend(failing_cleanup(monitoring));
+    faults.extend(topic_case::conflict(&monitoring.core));
     faults.extend(paused_cleanup(monitoring));
     faults.extend(hanging_transactions(monitoring));
     faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.measured_problems()));
