@@ -69,6 +69,9 @@ pub struct Partition {
     events: Arc<LogEvents>,
     /// The topic's settings; replaced when its configuration changes.
     settings: RwLock<Arc<TopicSettings>>,
+    /// The log end offset when the partition was opened. The recovered high watermark is that of the last flush, so
+    /// any record below this offset can have been acknowledged.
+    recovered_end: Offset,
     /// The role at the start of the term.
     role: Role,
     /// The leader epoch. It can increase within the term of a leader, but not of a follower.
@@ -128,6 +131,7 @@ impl Partition {
         Self {
             tp,
             topic,
+            recovered_end: log.end(),
             log,
             traffic: OnceLock::new(),
             events,
@@ -145,14 +149,15 @@ impl Partition {
 
     /// Creates the role term after this one, which has ended.
     pub fn next_term(&self, role: Role) -> Self {
-        Self::new(
+        let next = Self::new(
             self.tp,
             Arc::clone(&self.topic),
             Arc::clone(&self.log),
             Arc::clone(&self.events),
             self.settings(),
             role,
-        )
+        );
+        Self { recovered_end: self.recovered_end, ..next }
     }
 
     /// The current role and leader epoch.
@@ -264,9 +269,11 @@ impl Partition {
         self.read_leader(LeaderPartition::is_high_watermark_current).unwrap_or(true)
     }
 
-    /// Whether Fetch responses to consumers contain the high watermark, even if it is not current.
+    /// Whether Fetch responses to consumers contain the high watermark, even if it is not current. One that is
+    /// from before a restart can be minutes old, and consumers must not take it for the end.
     pub fn shows_high_watermark(&self) -> bool {
-        self.read_leader(LeaderPartition::shows_high_watermark).unwrap_or(true)
+        self.log.high_watermark() >= self.recovered_end
+            && self.read_leader(LeaderPartition::shows_high_watermark).unwrap_or(true)
     }
 
     /// Ends the term: waits for appends and truncations in progress, refuses later ones, and wakes all

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chronik_core::replication::leader::leader_partition::LeaderPartition;
 use chronik_protocol::codec::Records;
 use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::{FetchPartition, FetchRequest, FetchTopic};
@@ -61,5 +62,38 @@ async fn a_new_leader_does_not_name_itself_to_a_client_with_a_rack() {
         assert_eq!(part.error_code, ErrorCode::FencedLeaderEpoch.code());
         assert_eq!(part.current_leader.leader_id, hint);
     }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restarted_leader_does_not_report_its_last_flush_as_the_end() {
+    let mut cluster = Cluster::start(2, Duration::from_secs(300)).await;
+    let topic_id = cluster.create_topic_with("t", 1, &[1, 2], &[("min.insync.replicas", "2")]);
+    let tp = TopicPartition { topic_id, partition: 0 };
+    let broker = cluster.broker(1);
+    replicated(broker, tp, append(broker, tp, "flushed").unwrap()).await;
+    broker.storage.flush_all().unwrap();
+    replicated(broker, tp, append(broker, tp, "in the journal").unwrap()).await;
+
+    for id in [2, 1] {
+        cluster.power_cut(id).await;
+        cluster.fence(id);
+    }
+    cluster.start_node(1).await;
+    let broker = cluster.broker(1);
+    let has_waited =
+        || broker.partitions.by_id(tp).ok()?.read_leader(LeaderPartition::shows_high_watermark);
+    eventually("the leader has waited for its follower", || has_waited() == Some(true)).await;
+
+    let topic = FetchTopic {
+        topic_id: topic_id.0,
+        partitions: vec![FetchPartition::default()],
+        ..Default::default()
+    };
+    let request = FetchRequest { topics: vec![topic], ..Default::default() };
+    let frame = send(broker, 13, &request).await.expect("a response");
+    let (_, response) = decode_response::<FetchRequest<'_>>(&frame, 13).unwrap();
+    let part = &response.responses[0].partitions[0];
+    assert_eq!((part.error_code, part.high_watermark), (0, -1));
     cluster.stop().await;
 }
