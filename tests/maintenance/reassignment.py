@@ -124,6 +124,12 @@ def inherit_uncommitted_records(session: Session) -> None:
     session.reaches("the copy", lambda: size(1) == size(2))
     session.prepare(messages.reassign("strict", [2, 1, 3]))
     session.change("preferred", messages.elect(PREFERRED, "strict"), "strict")
+
+    def high_watermark() -> int:
+        return session.send(messages.fetch("strict"), 2)["responses"][0]["partitions"][0]["high_watermark"]
+
+    # A new leader of Chronik first gives its followers time to report theirs (docs/differences.md).
+    session.reaches("a high watermark", lambda: high_watermark() >= 0)
     session.ask("", messages.fetch("strict"), at=2)
     describe_logs(session, 2, "strict")
 
