@@ -272,8 +272,9 @@ impl Partition {
     /// Whether Fetch responses to consumers contain the high watermark, even if it is not current. One that is
     /// from before a restart can be minutes old, and consumers must not take it for the end.
     pub fn shows_high_watermark(&self) -> bool {
-        self.log.high_watermark() >= self.recovered_end
-            && self.read_leader(LeaderPartition::shows_high_watermark).unwrap_or(true)
+        // A follower can have truncated its log since.
+        let is_outdated = self.log.high_watermark() < self.recovered_end.min(self.log.end());
+        !is_outdated && self.read_leader(LeaderPartition::shows_high_watermark).unwrap_or(true)
     }
 
     /// Ends the term: waits for appends and truncations in progress, refuses later ones, and wakes all

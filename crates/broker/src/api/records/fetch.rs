@@ -387,9 +387,9 @@ async fn read_into(
     limit: ReadLimit,
     result: &mut FetchedPartition,
 ) -> Result<(), ErrorCode> {
+    let is_current = partition.is_leader() && partition.is_high_watermark_current();
     // A mirror would take an end that is too low for being up to date.
-    let shows_end = partition.is_high_watermark_current()
-        || (!params.is_mirror && partition.shows_high_watermark());
+    let shows_end = is_current || (!params.is_mirror && partition.shows_high_watermark());
     let (readable_end, offsets) = params.isolation.readable_end(broker, &partition.log).await?;
     result.readable_end = readable_end;
     if shows_end {

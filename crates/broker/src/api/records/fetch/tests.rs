@@ -66,20 +66,21 @@ async fn a_new_leader_does_not_name_itself_to_a_client_with_a_rack() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restarted_leader_does_not_report_its_last_flush_as_the_end() {
-    let mut cluster = Cluster::start(2, Duration::from_secs(300)).await;
-    let topic_id = cluster.create_topic_with("t", 1, &[1, 2], &[("min.insync.replicas", "2")]);
+async fn restarted_replicas_do_not_report_their_last_flush_as_the_end() {
+    let mut cluster = Cluster::start(3, Duration::from_secs(300)).await;
+    let topic_id = cluster.create_topic_with("t", 1, &[1, 2, 3], &[("min.insync.replicas", "3")]);
     let tp = TopicPartition { topic_id, partition: 0 };
     let broker = cluster.broker(1);
     replicated(broker, tp, append(broker, tp, "flushed").unwrap()).await;
     broker.storage.flush_all().unwrap();
     replicated(broker, tp, append(broker, tp, "in the journal").unwrap()).await;
 
-    for id in [2, 1] {
+    for id in [3, 2, 1] {
         cluster.power_cut(id).await;
         cluster.fence(id);
     }
     cluster.start_node(1).await;
+    cluster.start_node(2).await;
     let broker = cluster.broker(1);
     let has_waited =
         || broker.partitions.by_id(tp).ok()?.read_leader(LeaderPartition::shows_high_watermark);
@@ -91,9 +92,11 @@ async fn a_restarted_leader_does_not_report_its_last_flush_as_the_end() {
         ..Default::default()
     };
     let request = FetchRequest { topics: vec![topic], ..Default::default() };
-    let frame = send(broker, 13, &request).await.expect("a response");
-    let (_, response) = decode_response::<FetchRequest<'_>>(&frame, 13).unwrap();
-    let part = &response.responses[0].partitions[0];
-    assert_eq!((part.error_code, part.high_watermark), (0, -1));
+    for id in [1, 2] {
+        let frame = send(cluster.broker(id), 13, &request).await.expect("a response");
+        let (_, response) = decode_response::<FetchRequest<'_>>(&frame, 13).unwrap();
+        let part = &response.responses[0].partitions[0];
+        assert_eq!((part.error_code, part.high_watermark), (0, -1), "broker {id}");
+    }
     cluster.stop().await;
 }
