@@ -88,10 +88,7 @@ impl Obstacle {
 pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
     let mut causes = problems::reported(client).await?.unwrap_or_default();
     let has_quorum = causes.iter().all(|problem| problem.kind != NO_QUORUM);
-    let removed_voters = causes
-        .iter()
-        .find(|problem| problem.kind == "voters_missing" && problem.is_unhealthy())
-        .cloned();
+    let missing_voters = causes.iter().find(|problem| problem.kind == "voters_missing").cloned();
     causes.retain(|problem| IMPAIRING.contains(&problem.kind.as_str()));
     if !has_quorum {
         // The metadata is then outdated, and no partition can get another leader.
@@ -102,7 +99,7 @@ pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
     let is_down = problems::down_nodes(&causes).contains(&node);
     let mut obstacles = Vec::new();
     if let Some(mut obstacle) = voters::check(client, node, &impaired).await? {
-        if let Some(problem) = removed_voters.filter(|_| obstacle.unavoidable) {
+        if let Some(problem) = missing_voters.filter(|_| obstacle.unavoidable) {
             obstacle.unavoidable = false;
             obstacle.remedy = "Add the missing voter first.".to_owned();
             obstacle.nodes.extend(problem.nodes());

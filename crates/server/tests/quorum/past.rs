@@ -33,6 +33,11 @@ fn a_growing_quorum_is_healthy_and_names_the_voters_that_have_not_joined() {
     cluster.start_node(1, &[]);
     cluster
         .run_until("cluster health", "Notice: The metadata quorum lacks the vote of nodes 2 and 3");
+    cluster.run_until_failure(
+        "cluster can-stop 1 --allow-unavoidable",
+        10,
+        "Start the missing nodes",
+    );
 }
 
 #[test]
