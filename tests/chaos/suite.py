@@ -1,6 +1,5 @@
 """The list of tests for `run`, and the table it prints."""
 
-import os
 import subprocess
 import sys
 import time
@@ -13,10 +12,11 @@ import powercut
 import hostile_client
 from cycles import Plan
 from rig import HERE, Failure, LoopDisk, SetupError
+from runner.common import choose_seed
 
-CYCLES = {"quick": 4, "default": 20, "full": 100}
-# Each kind of fault once, or three times.
-CLUSTER_CYCLES = {"default": len(clusterfaults.KINDS), "full": 3 * len(clusterfaults.KINDS)}
+CYCLES = {"quick": len(powercut.PowerCut.KINDS), "default": 20, "full": 100}
+# The first kinds of faults (a kill, a power cut and a network partition), or each kind once, or three times.
+CLUSTER_CYCLES = {"quick": 3, "default": len(clusterfaults.KINDS), "full": 3 * len(clusterfaults.KINDS)}
 DAMAGES = {"default": 100, "full": 1000}
 # The exit code of a test that this machine cannot run.
 CANNOT_RUN = 3
@@ -103,8 +103,8 @@ def tests(level):
     for what, path in LEFT_OUT[level].items():
         yield f"skipped syncs of {what} are detected", lambda options, path=path: without_fsync(options, path)
     yield f"{cycles} times kill -9", lambda options: kill(options, cycles)
-    if cluster_cycles := CLUSTER_CYCLES.get(level):
-        yield f"{cluster_cycles} faults of a cluster of three", lambda options: cluster(options, "clusterfaults.py", "--cycles", cluster_cycles)
+    cluster_cycles = CLUSTER_CYCLES[level]
+    yield f"{cluster_cycles} faults of a cluster of three", lambda options: cluster(options, "clusterfaults.py", "--cycles", cluster_cycles)
     if damages := DAMAGES.get(level):
         yield f"{damages} damaged files in a cluster of three", lambda options: cluster(options, "damage.py", "--damages", damages)
     for name in diskfaults.TESTS:
@@ -123,27 +123,28 @@ def outcome(test, options):
     except Failure as failure:
         return "FAILED", str(failure)
     except SetupError as missing:
-        return "skipped", str(missing)
+        if options.allow_skips:
+            return "skipped", str(missing)
+        return "FAILED", f"{missing}. Provide the requirements in tests/chaos/README.md, or pass --allow-skips"
     except Exception:
         return "FAILED", traceback.format_exc()
     return "passed", ""
 
 
 def main(options):
-    if options.seed is None:
-        options.seed = time.time_ns() % 10**6
+    options.seed = choose_seed(options.seed, is_long=options.level != "quick")
     chosen = [(name, test) for name, test in tests(options.level or "default") if not options.only or any(text in name for text in options.only)]
+    if not chosen:
+        sys.exit("run: --only matches no test; --list prints the names")
     if options.list:
         print("\n".join(name for name, _ in chosen))
         return 0
     print(f"seed {options.seed}", flush=True)
-    counts, strict = {"passed": 0, "FAILED": 0, "skipped": 0}, os.environ.get("CI") == "true" or options.level == "full"
+    counts = {"passed": 0, "FAILED": 0, "skipped": 0}
     for name, test in chosen:
         print(f"{name} …", flush=True)
         began = time.monotonic()
         verdict, text = outcome(test, options)
-        if verdict == "skipped" and strict:
-            verdict, text = "FAILED", f"did not run, but --full and CI=true require every test: {text}"
         counts[verdict] += 1
         print(f"{verdict} ({time.monotonic() - began:.1f} s){': ' + text if text else ''}", flush=True)
     skipped = f", {counts['skipped']} skipped" if counts["skipped"] else ""

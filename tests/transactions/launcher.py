@@ -3,13 +3,12 @@
 import argparse
 import os
 import sys
-import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent.parent / "clients"))
 
 from runner.broker import TARGETS
-from runner.common import SetupError
+from runner.common import SetupError, choose_seed
 from runner.suites import PYTHON, install_python
 
 
@@ -18,10 +17,11 @@ def parse(description, tests, targets):
     parser.add_argument("--target", action="append", choices=TARGETS, help=f"may be repeated (default: {' and '.join(targets)})")
     parser.add_argument("--test", action="append", choices=tests, help="may be repeated (default: all)")
     parser.add_argument("--long", action="store_true", help="many faults of each kind")
-    parser.add_argument("--seed", type=int, default=time.time_ns() % 10**6, help="of the order of the faults")
+    parser.add_argument("--seed", type=int, help="of the order of the faults (default: fixed, or random with --long)")
     parser.add_argument("--keep", action="store_true", help="keep logs and data")
     options = parser.parse_args()
     options.target, options.test = options.target or targets, options.test or tests
+    options.seed = choose_seed(options.seed, options.long)
     return options
 
 

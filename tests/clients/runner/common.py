@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import random
 import shutil
 import subprocess
 import time
@@ -12,6 +13,7 @@ REPOSITORY = HERE.parent.parent
 CACHE = Path(os.environ.get("CLIENTS_CACHE", HERE / ".cache"))
 KAFKA_SH = HERE / "kafka.sh"
 INSTALL_TIMEOUT_S = 900
+FIXED_SEED = 0
 
 
 class SetupError(Exception):
@@ -38,6 +40,13 @@ def await_state(what, condition, timeout_s, every_s=0.01):
             raise Late(f"{what}: not within {timeout_s} s")
         time.sleep(every_s)
     return value
+
+
+def choose_seed(given: int | None, is_long: bool) -> int:
+    """A short run checks a change, so it repeats its choices. A long run searches for new faults."""
+    if given is not None:
+        return given
+    return random.randrange(10**6) if is_long else FIXED_SEED
 
 
 def need(program, what):
