@@ -1,11 +1,10 @@
 """Three nodes of Chronik on free ports of this machine."""
 
 import pathlib
-import sys
-import time
 
 from rig import Broker, free_port
 from runner.cluster import Cluster
+from runner.common import await_state
 
 SETTLE_DEADLINE_S = 60
 
@@ -41,8 +40,5 @@ class MeasuredCluster(Cluster):
 
     def await_in_sync(self, every_s=0.1, timeout_s=SETTLE_DEADLINE_S):
         """Waits until all replicas are in sync."""
-        deadline = time.monotonic() + timeout_s
-        while self.metric("chronik_under_replicated_partitions "):
-            if time.monotonic() > deadline:
-                sys.exit(f"replicas are not in sync after {timeout_s} s; see {self.dir}")
-            time.sleep(every_s)
+        what = f"all replicas in sync (see {self.dir})"
+        await_state(what, lambda: not self.metric("chronik_under_replicated_partitions "), timeout_s, every_s)

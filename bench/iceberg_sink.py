@@ -3,10 +3,10 @@
 import json
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import rig
+from runner.common import await_state
 
 DEADLINE_S = 180
 
@@ -47,8 +47,9 @@ class Sink:
         return max((int(snapshot["summary"]["total-records"]) for snapshot in snapshots), default=0)
 
     def await_rows(self, count: int) -> None:
-        deadline = time.monotonic() + DEADLINE_S
-        while self.rows() < count:
-            if self.process.poll() is not None or time.monotonic() > deadline:
-                sys.exit(f"the sink has {self.rows()} of {count} rows:\n{self.log.read_text()[-4000:]}")
-            time.sleep(0.2)
+        def progress() -> str:
+            return f"the sink has {self.rows()} of {count} rows:\n{self.log.read_text()[-4000:]}"
+
+        await_state(progress, lambda: self.rows() >= count or self.process.poll() is not None, DEADLINE_S, every_s=0.2)
+        if self.process.poll() is not None:
+            sys.exit(progress())

@@ -9,10 +9,11 @@
 #   kafka.sh classpath                    print the class path of the jars, for `java -cp`
 #   kafka.sh tool CLASS [argument…]       run one of Kafka's command-line tools, for example org.apache.kafka.tools.TopicCommand
 #
-# DIR must be new or empty. PORT+1 is the controller's; CONTROLLER_PORT says another. KAFKA_HEAP_OPTS sets the broker's heap (-Xmx512m).
+# DIR must be new or empty. PORT+1 is the controller's; CONTROLLER_PORT says another. KAFKA_HEAP_OPTS replaces -Xmx512m -XX:TieredStopAtLevel=1.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+source "$here/../waiting.sh"
 cache=${CLIENTS_CACHE:-$here/.cache}
 lib=$cache/kafka/lib
 start_timeout_s=60
@@ -78,7 +79,7 @@ PROPERTIES
 
 run() {
   local heap
-  read -ra heap <<<"${KAFKA_HEAP_OPTS:--Xmx512m}"
+  read -ra heap <<<"${KAFKA_HEAP_OPTS:--Xmx512m -XX:TieredStopAtLevel=1}"
   exec java "${heap[@]}" "${server_jvm[@]}" -Dlog.level=INFO "$(log4j)" -cp "$lib/*" kafka.Kafka "$1/server.properties"
 }
 
@@ -87,31 +88,25 @@ start() {
   local dir=$2
   setsid "${BASH_SOURCE[0]}" run "$dir" >"$dir/server.log" 2>&1 </dev/null &
   echo $! >"$dir/pid"
-  await_start "$dir"
+  await_state "$start_timeout_s" has_started "$dir" || { tail -20 "$dir/server.log" >&2; die "Kafka did not start within $start_timeout_s s"; }
 }
 
 new_id() { head -c 16 /dev/urandom | base64 | tr '+/' '-_' | tr -d '='; }
 
-await_start() {
-  local dir=$1 pid deadline=$((SECONDS + start_timeout_s))
-  pid=$(<"$dir/pid")
-  until grep -qs 'Kafka Server started' "$dir/server.log"; do
-    kill -0 "$pid" 2>/dev/null || { tail -20 "$dir/server.log" >&2; die "Kafka ended while it started"; }
-    ((SECONDS < deadline)) || { tail -20 "$dir/server.log" >&2; die "Kafka did not start within $start_timeout_s s"; }
-    sleep 0.1
-  done
+has_ended() { ! kill -0 "$1" 2>/dev/null; }
+
+has_started() {
+  ! has_ended "$(<"$1/pid")" || { tail -20 "$1/server.log" >&2; die "Kafka ended while it started"; }
+  grep -qs 'Kafka Server started' "$1/server.log"
 }
 
 stop() {
   (($# == 1)) || die "usage: kafka.sh stop DIR"
   [[ -f $1/pid ]] || die "no broker was started in $1"
-  local pid deadline=$((SECONDS + stop_timeout_s))
+  local pid
   pid=$(<"$1/pid")
   kill "$pid" 2>/dev/null || true
-  while kill -0 "$pid" 2>/dev/null; do
-    ((SECONDS < deadline)) || { kill -9 "$pid" || true; break; }
-    sleep 0.1
-  done
+  await_state "$stop_timeout_s" has_ended "$pid" || kill -9 "$pid" || true
   rm -f "$1/pid"
 }
 

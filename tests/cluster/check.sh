@@ -30,13 +30,12 @@ check() { # what, command…
 
 status() { "$server" cluster status --bootstrap "$bootstrap" --format json; }
 
+holds_now() { state=$(status) && python3 -c "import json, sys; s = json.load(sys.stdin); sys.exit(not ($1))" <<<"$state"; }
+
 # Waits up to 30 s until a Python expression about the cluster status `s` is true.
 holds() {
-  local end=$((SECONDS + 30)) state
-  until state=$(status) && python3 -c "import json, sys; s = json.load(sys.stdin); sys.exit(not ($1))" <<<"$state"; do
-    ((SECONDS < end)) || { echo "$state"; return 1; }
-    sleep 0.2
-  done
+  local state
+  await_state 30 holds_now "$1" || { echo "$state"; return 1; }
 }
 
 # Each node has logged the text $2 $1 times since its start.

@@ -77,16 +77,17 @@ give_up() {
   exit 1
 }
 
+has_started() {
+  pid_of "$1" >/dev/null || is_ready "$1" || give_up "$1" "has ended before it was ready"
+  is_ready "$1"
+}
+
 for node in "${nodes[@]}"; do
   start_node "$node"
 done
 deadline=$((SECONDS + timeout_s))
 for node in "${nodes[@]}"; do
-  until is_ready "$node"; do
-    pid_of "$node" >/dev/null || is_ready "$node" || give_up "$node" "has ended before it was ready"
-    ((SECONDS < deadline)) || give_up "$node" "was not ready within $timeout_s s"
-    sleep 0.05
-  done
+  await_state $((deadline - SECONDS)) has_started "$node" || give_up "$node" "was not ready within $timeout_s s"
 done
 
 for node in "${nodes[@]}"; do

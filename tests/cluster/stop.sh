@@ -34,18 +34,16 @@ for node in "${nodes[@]}"; do
   fi
 done
 
+has_ended() { ! pid_of "$1" >/dev/null; }
+
 deadline=$((SECONDS + ${STOP_TIMEOUT_S:-30}))
 for node in "${running[@]}"; do
-  killed=false
-  while pid=$(pid_of "$node"); do
-    if ((SECONDS >= deadline)) && ! $killed; then
-      echo "stop.sh: node $node did not stop in time and is killed; see $logs/node$node.log" >&2
-      kill -s KILL "$pid" 2>/dev/null || true
-      killed=true
-      exit_code=1
-    fi
-    sleep 0.05
-  done
+  if ! await_state $((deadline - SECONDS)) has_ended "$node"; then
+    echo "stop.sh: node $node did not stop in time and is killed; see $logs/node$node.log" >&2
+    kill -s KILL "$(pid_of "$node")" 2>/dev/null || true
+    await_state 60 has_ended "$node" || die "node $node still runs after SIGKILL"
+    exit_code=1
+  fi
   rm -f "$(pid_file "$node")"
   echo "node $node has stopped"
 done

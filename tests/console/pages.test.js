@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
+import { awaitState } from "../waiting.cjs";
 import { accessibilityFindings, launch, openPage } from "./browser.js";
 import { Cluster, startWithLogin, USER } from "./cluster.js";
 import { checkForms, complete, screenshots } from "./forms.js";
@@ -10,6 +11,7 @@ import { startIdentityProvider } from "./identity-provider.js";
 import { startProxy } from "./proxy.js";
 
 const WAIT_MS = 60_000;
+const POLLING = { timeoutMs: WAIT_MS, everyMs: 200 };
 const FIRST_VIEW_BYTES_MAX = 120_000;
 const ALL_BYTES_MAX = 400_000;
 const ROWS_MAX = 200;
@@ -220,15 +222,14 @@ test("a mirror shows its progress, what the cutover waits for, and what a failov
 });
 
 test("each node reports its slowest requests", async () => {
-  const deadline = Date.now() + WAIT_MS;
   const nodes = new Set();
-  while (nodes.size < cluster.nodes.length) {
-    assert.ok(Date.now() < deadline, `only nodes ${[...nodes]} report requests`);
+  const haveAllReported = async () => {
     const response = await fetch(`${cluster.url}/api/v1/latency`);
     const latency = /** @type {import("../../crates/console/web/api").LatencyDetail} */ (await response.json());
     for (const { node } of latency.slowest) nodes.add(node);
-    await new Promise((resolve) => setTimeout(resolve, 200));
-  }
+    return nodes.size >= cluster.nodes.length;
+  };
+  await awaitState(() => `requests of all nodes, not only of ${[...nodes]}`, haveAllReported, POLLING);
 });
 
 test("the overview shows measurements of all nodes for the selected range", async () => {
@@ -738,8 +739,7 @@ test("a rebalance shows its plan and its progress, and is cancelled", async () =
   await complete(page, { fields: {}, command: /^chronik cluster rebalance --cancel/, action: "Cancel all moves" });
   await page.getByRole("progressbar").waitFor({ state: "detached", timeout: WAIT_MS });
   // The throttle is removed after the moves have ended, and each node learns of that at its own time.
-  const deadline = Date.now() + WAIT_MS;
-  while (/throttled/.test(await cluster.run(["topic", "describe", "uneven"]))) assert.ok(Date.now() < deadline, "the throttle remains");
+  await awaitState("the end of the throttle", async () => !/throttled/.test(await cluster.run(["topic", "describe", "uneven"])), POLLING);
   await page.getByRole("dialog").waitFor({ state: "hidden", timeout: WAIT_MS });
   await cluster.run(["topic", "delete", "uneven", "--yes"]);
   assert.deepEqual(errors, []);

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { setTimeout } from "node:timers/promises";
+import { awaitState } from "../waiting.cjs";
 
 /** @param {string} target the URL of the console @param {string} prefix */
 export async function startProxy(target, prefix) {
@@ -22,10 +22,10 @@ export async function startProxy(target, prefix) {
   writeFileSync(`${folder}/conf`, `daemon off; master_process off; pid ${folder}/pid; events {} http { access_log off; ${paths} ${server} }`);
   const nginx = spawn("nginx", ["-e", "stderr", "-c", `${folder}/conf`], { stdio: "inherit" });
   const url = `http://127.0.0.1:${port}`;
-  while (!(await fetch(url).catch(() => null))) {
+  await awaitState("the start of nginx", () => {
     if (nginx.exitCode !== null) throw new Error("nginx has ended");
-    await setTimeout(50);
-  }
+    return fetch(url).catch(() => null);
+  });
   function stop() {
     nginx.kill("SIGKILL");
     rmSync(folder, { recursive: true });

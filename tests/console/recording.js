@@ -4,8 +4,8 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { awaitState } from "../waiting.cjs";
 import { FONTS, launch, openPage } from "./browser.js";
 import { binary } from "./cluster.js";
 
@@ -57,11 +57,8 @@ function step(number) {
 
 /** @param {string} terminal @param {(text: string) => boolean} isExpected */
 async function waitFor(terminal, isExpected) {
-  const deadline = Date.now() + WAIT_MS;
-  while (!isExpected(screen(terminal))) {
-    if (Date.now() > deadline) throw new Error(`unexpected content of the terminal:\n${screen(terminal)}`);
-    await sleep(20);
-  }
+  const what = () => `other content of the terminal than\n${screen(terminal)}`;
+  await awaitState(what, () => isExpected(screen(terminal)), { timeoutMs: WAIT_MS });
 }
 
 /** Types a command and waits for its output. @param {string} terminal @param {string} command @param {RegExp} output */

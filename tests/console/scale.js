@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { connect } from "node:net";
+import { awaitState } from "../waiting.cjs";
 import { launch, openPage } from "./browser.js";
 import { Cluster } from "./cluster.js";
 
@@ -169,14 +170,14 @@ async function measureScrapes(cluster) {
 
 /** Waits until the console shows everything. @param {Cluster} cluster */
 async function waitForLists(cluster) {
-  const deadline = Date.now() + WAIT_MS;
   for (const { admin } of cluster.nodes) {
-    for (;;) {
-      const overview = await (await fetch(`${admin}/api/v1/overview`)).json();
-      if (overview.topics >= TOPICS && overview.groups >= GROUPS) break;
-      if (Date.now() > deadline) throw new Error(`the console shows ${overview.topics} topics and ${overview.groups} groups`);
-      await sleep(500);
-    }
+    let overview = { topics: 0, groups: 0 };
+    const isComplete = async () => {
+      overview = await (await fetch(`${admin}/api/v1/overview`)).json();
+      return overview.topics >= TOPICS && overview.groups >= GROUPS;
+    };
+    const what = () => `more than ${overview.topics} topics and ${overview.groups} groups in the console`;
+    await awaitState(what, isComplete, { timeoutMs: WAIT_MS, everyMs: 500 });
   }
 }
 

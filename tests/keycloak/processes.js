@@ -3,8 +3,8 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
-import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
+import { awaitState } from "../waiting.cjs";
 
 export const { WORK } = process.env;
 if (!WORK) throw new Error("start these tests with tests/keycloak/run, which isolates the servers");
@@ -16,15 +16,9 @@ const OPTIONS = {
   env: { PATH: process.env.PATH, HOME: WORK, DBUS_SYSTEM_BUS_ADDRESS: process.env.DBUS_SYSTEM_BUS_ADDRESS },
 };
 
-/** Returns the first true result of `condition`. */
-export async function until(what, condition, timeoutMs = WAIT_MS) {
-  const deadline = Date.now() + timeoutMs;
-  while (Date.now() < deadline) {
-    const result = await condition();
-    if (result) return result;
-    await setTimeout(250);
-  }
-  throw new Error(`${what}: not within ${timeoutMs} ms; the logs are in ${WORK}`);
+/** `awaitState` for the slow servers of this suite. */
+export function until(what, condition, timeoutMs = WAIT_MS) {
+  return awaitState(`${what} (the logs are in ${WORK})`, condition, { timeoutMs, everyMs: 250 });
 }
 
 /** Returns the output of a command, or throws an error with its `code` and `stderr`. */

@@ -5,8 +5,10 @@ import json
 import os
 import ssl
 import subprocess
-import time
 from contextlib import ExitStack, contextmanager
+from functools import partial
+
+from runner.common import await_state
 
 ADDRESS = "10.77.0.1"
 TIMEOUT_S = 180
@@ -29,13 +31,7 @@ API_SERVER = f"""kube-apiserver --etcd-servers=http://127.0.0.1:2379 --bind-addr
 --service-account-signing-key-file=key"""
 MANAGER = f"kube-controller-manager --kubeconfig=kubeconfig --leader-elect=false --secure-port=0 --root-ca-file=crt --controllers={CONTROLLERS}"
 
-
-def until(what, condition):
-    deadline = time.monotonic() + TIMEOUT_S
-    while not (value := condition()):
-        assert time.monotonic() < deadline, f"not within {TIMEOUT_S} s: {what}"
-        time.sleep(0.3)
-    return value
+until = partial(await_state, timeout_s=TIMEOUT_S, every_s=0.3)
 
 
 def run(*command, **options):

@@ -9,8 +9,9 @@ from confluent_kafka.schema_registry.confluent.type import decimal_pb2
 from connect_json import decimal, scalar, struct
 from evolution import compiled
 from nodes import expect
+from runner.common import eventually
 from tables import objects
-from topic_cases import eventually, run_cases
+from topic_cases import run_cases
 
 HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS

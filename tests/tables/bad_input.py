@@ -7,7 +7,7 @@ import struct
 import topic_cases
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from nodes import expect
-from runner.common import Failure
+from runner.common import Failure, eventually
 from tables import TableCluster, check, objects, project
 
 HOUR_MS = 3_600_000
@@ -120,7 +120,7 @@ def wild_timestamps(topic, random):
     check(topic.readers, topic.name, early, "_kafka_timestamp < '2000-01-01T00:00:00+00:00'")
 
     hours = {ms // HOUR_MS for ms in exact}
-    topic_cases.eventually(lambda: expect("the hours without a partition", hours - topic.rows_by_partition().keys(), set()))
+    eventually(lambda: expect("the hours without a partition", hours - topic.rows_by_partition().keys(), set()))
 
 
 def bad_keys(topic, _):

@@ -12,9 +12,9 @@ from typing import NamedTuple
 
 import debezium
 from nodes import expect
-from runner.common import Failure
+from runner.common import Failure, eventually
 from tables import TableCluster
-from topic_cases import Topic, check_no_problem, eventually
+from topic_cases import Topic, check_no_problem
 
 TABLES = ["running", "rebuilt"]
 STEPS = 24

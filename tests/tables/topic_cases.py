@@ -7,8 +7,8 @@ import struct
 import traceback
 
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
-from nodes import TIMEOUT_S, expect
-from runner.common import Failure, Late, await_state
+from nodes import expect
+from runner.common import Failure
 from tables import TableCluster
 
 # A printed command with one of these keys accepts a problem. The other commands cure it.
@@ -43,21 +43,6 @@ def check_no_problem(cluster, readers):
     health = json.loads(cluster.attempt("cluster", "health", "-f", "json").stdout)
     others = [problem for problem in health["details"] if problem["kind"].startswith("table_") and not marker.has(problem)]
     expect("the problems of tables", [problem["text"] for problem in others], [])
-
-
-def eventually(check):
-    """Repeats a check until it passes. After the time limit, its failure is that of the test."""
-    def passes():
-        try:
-            check()
-        except Failure:
-            return False
-        return True
-
-    try:
-        await_state("a check", passes, TIMEOUT_S, every_s=0.5)
-    except Late:
-        check()
 
 
 class Topic:

@@ -4,8 +4,9 @@ import json
 
 import groups
 from acknowledged import Acknowledged
-from compare import eventually, expect, login_client
+from compare import expect, login_client
 from nodes import TIMEOUT_S, ReleaseCluster
+from runner.common import eventually
 
 FILE = "audit-backlog"
 PREFIX = "record="

@@ -1,7 +1,6 @@
 """Comparison of a running cluster with what it has acknowledged."""
 
 import functools
-from collections.abc import Callable
 from contextlib import closing
 
 import admin
@@ -15,7 +14,7 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartiti
 from confluent_kafka.admin import AdminClient
 from kafka.record import MemoryRecords
 from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
-from runner.common import Failure, Late, await_state
+from runner.common import Failure, await_state, eventually
 from writer import client_settings, group_client
 
 # Stored by the first release, and without effect since. Nodes need not list it.
@@ -28,6 +27,7 @@ def initial_state(cluster: ReleaseCluster) -> Acknowledged:
 
 
 def compare(cluster: ReleaseCluster, state: Acknowledged) -> None:
+    # Followers learn of metadata and high watermarks after the acknowledgement.
     for node in cluster.brokers:
         eventually(functools.partial(compare_metadata, node, state))
         schemas.compare(node, state)
@@ -47,24 +47,6 @@ def compare(cluster: ReleaseCluster, state: Acknowledged) -> None:
 def expect(what: str, found: object, expected: object) -> None:
     if found != expected:
         raise Failure(f"{what}: found {found}, expected {expected}")
-
-
-def eventually(check: Callable[[], None]) -> None:
-    """Followers learn of metadata and high watermarks after the acknowledgement."""
-    failures = []
-
-    def passes() -> bool:
-        try:
-            check()
-        except Failure as failure:
-            failures.append(failure)
-            return False
-        return True
-
-    try:
-        await_state("equal state", passes, TIMEOUT_S / 2, POLL_S)
-    except Late:
-        raise failures[-1] from None
 
 
 def compare_metadata(node: Node, state: Acknowledged) -> None:

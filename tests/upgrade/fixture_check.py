@@ -28,12 +28,11 @@ from compare import (
     compare_committed_records,
     compare_group_offsets,
     compare_tables,
-    eventually,
     expect,
 )
 from fixture import Fixture
 from nodes import Node, ReleaseCluster
-from runner.common import Failure, command
+from runner.common import Failure, command, eventually
 from writer import TransactionWriter, Writer
 
 # While the nodes start one after the other, the first ones report the problems of an incomplete cluster.

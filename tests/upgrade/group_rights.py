@@ -9,9 +9,10 @@ import admin
 import mirror
 import releases
 import versions
-from compare import eventually, expect
+from compare import expect
 from kafka.protocol.admin import CreateAclsRequest
 from nodes import TIMEOUT_S, Node, ReleaseCluster
+from runner.common import eventually
 
 RELEASE = "44bf34c"
 

@@ -5,8 +5,9 @@ import groups
 import mirror
 import roles
 from acknowledged import Acknowledged
-from compare import eventually, expect
+from compare import expect
 from nodes import ReleaseCluster
+from runner.common import eventually
 
 TOPIC = "promoted"
 MOVED_USER = "erin"

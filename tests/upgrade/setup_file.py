@@ -8,8 +8,9 @@ import json
 import admin
 import schemas
 from acknowledged import Acknowledged
-from compare import eventually, expect
+from compare import expect
 from nodes import ReleaseCluster
+from runner.common import eventually
 
 FOLDER = "setup"
 TOPIC = "from-setup"

@@ -14,10 +14,10 @@ import releases
 import schemas
 import tables
 import versions
-from compare import eventually, expect
+from compare import expect
 from confluent_kafka import Producer
 from nodes import TIMEOUT_S, Node, ReleaseCluster
-from runner.common import Failure
+from runner.common import Failure, eventually
 from writer import client_settings
 
 RELEASE = "44bf34c"

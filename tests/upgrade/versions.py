@@ -8,9 +8,9 @@ from typing import Any
 
 import groups
 import releases
-from compare import eventually, expect
+from compare import expect
 from nodes import TIMEOUT_S, Node, ReleaseCluster, version_of
-from runner.common import Failure
+from runner.common import Failure, eventually
 
 CONDITION_NOT_MET = 10
 UNSUPPORTED_VERSION = 35

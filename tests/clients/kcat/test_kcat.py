@@ -9,7 +9,7 @@ import threading
 import pytest
 
 from adapters.base import NODES, T0, BrokerError, Record
-from adapters.waiting import eventually
+from runner.common import await_state
 
 FORMAT = r"%p\t%o\t%T\t%k\t%s\t%h\n"
 
@@ -104,23 +104,23 @@ def test_two_members_share_commit_and_resume(kcat, client, member, topic):
 
     first = member(group, name)
     first_log, first_read = Lines(first.stderr), Lines(first.stdout)
-    eventually(lambda: assigned(first_log) == {0, 1, 2, 3}, 20, "all partitions for the only member")
+    await_state("all partitions for the only member", lambda: assigned(first_log) == {0, 1, 2, 3}, 20)
     second = member(group, name)
     second_log, second_read = Lines(second.stderr), Lines(second.stdout)
-    eventually(lambda: len(assigned(first_log)) == len(assigned(second_log)) == 2, 20, "two partitions each")
+    await_state("two partitions each", lambda: len(assigned(first_log)) == len(assigned(second_log)) == 2, 20)
     assert assigned(first_log) | assigned(second_log) == {0, 1, 2, 3}
     produce(0)
-    eventually(lambda: len(first_read.so_far()) + len(second_read.so_far()) == 20, 20, "all records")
+    await_state("all records", lambda: len(first_read.so_far()) + len(second_read.so_far()) == 20, 20)
     assert {f"{p}:{i}" for p in range(4) for i in range(5)} == set(first_read.all) | set(second_read.all)
     second.send_signal(signal.SIGINT)
     second.wait(20)
-    eventually(lambda: assigned(first_log) == {0, 1, 2, 3}, 20, "the partitions of the member that left")
+    await_state("the partitions of the member that left", lambda: assigned(first_log) == {0, 1, 2, 3}, 20)
     first.send_signal(signal.SIGINT)
     first.wait(20)
     assert [client.committed(group, name, p) for p in range(4)] == [5] * 4
     produce(100)
     third_read = Lines(member(group, name).stdout)
-    eventually(lambda: len(third_read.so_far()) >= 20, 20, "the new records")
+    await_state("the new records", lambda: len(third_read.so_far()) >= 20, 20)
     assert {f"{p}:{i}" for p in range(4) for i in range(100, 105)} == set(third_read.all)
 
 

@@ -6,7 +6,8 @@
 'use strict'
 
 const { readFileSync } = require('node:fs')
-const { CODECS, eventually, kafka, send, unique } = require('./support')
+const { CODECS, kafka, send, unique } = require('./support')
+const { awaitState } = require('../../waiting.cjs')
 
 const bytes = field => (field === '-' ? null : Buffer.from(field, 'base64'))
 const quoted = value => (value === null || value === undefined ? '-' : Buffer.from(value).toString('base64'))
@@ -44,7 +45,7 @@ async function read(count, topics) {
   consumer.on(consumer.events.CRASH, event => {
     crashed = event.payload.error
   })
-  await eventually(() => crashed || [...got.values()].every(messages => messages.length >= count), 'every record')
+  await awaitState('every record', () => crashed || [...got.values()].every(messages => messages.length >= count))
   if (crashed) throw crashed
   await consumer.disconnect()
   for (const [topic, messages] of got) {

@@ -1,7 +1,8 @@
 // A reader of offset ranges: `ranges.js ISOLATION TOPIC:FROM:END…`. See tests/histories/readers.py.
 'use strict'
 
-const { eventually, kafka, unique } = require('./support')
+const { kafka, unique } = require('./support')
+const { awaitState } = require('../../waiting.cjs')
 
 function fail(error) {
   console.error(error)
@@ -29,7 +30,7 @@ async function read(isolation, ...ranges) {
       if (Number(message.offset) + 1 >= ends.get(topic)) ends.delete(topic)
     },
   })
-  await eventually(() => ends.size === 0, 'the end of each range', Infinity)
+  await awaitState('the end of each range', () => ends.size === 0, { timeoutMs: Infinity })
   await consumer.disconnect()
 }
 

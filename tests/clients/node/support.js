@@ -1,4 +1,4 @@
-// The connection, the codecs kafkajs leaves to others, and waiting without a clock.
+// The connection, and the codecs kafkajs leaves to others.
 'use strict'
 
 const { randomUUID } = require('node:crypto')
@@ -8,6 +8,7 @@ const fzstd = require('fzstd')
 const lz4 = require('lz4js')
 const xxh32 = require('lz4js/xxh32')
 const zstd = require('@bokuweb/zstd-wasm')
+const { awaitState } = require('../../waiting.cjs')
 
 process.env.KAFKAJS_NO_PARTITIONER_WARNING = '1'
 
@@ -74,15 +75,6 @@ const kafka = new Kafka({
 
 const unique = stem => `${stem}-${randomUUID().slice(0, 12)}`
 
-/** Resolves once `condition` is true; it may be asynchronous. */
-async function eventually(condition, what, seconds = 30) {
-  const deadline = Date.now() + seconds * 1000
-  while (!(await condition())) {
-    if (Date.now() > deadline) throw new Error(`${what} did not come within ${seconds} s`)
-    await new Promise(resolve => setTimeout(resolve, 20))
-  }
-}
-
 async function withAdmin(use, options = {}) {
   const admin = kafka.admin(options)
   await admin.connect()
@@ -99,13 +91,13 @@ async function makeTopic(stem, partitions = 1, configs = {}) {
   await withAdmin(async admin => {
     await admin.createTopics({ topics: [{ topic, numPartitions: partitions, replicationFactor: BROKERS.length, configEntries }] })
     // Creation is acknowledged before the broker leads the partitions.
-    await eventually(async () => {
+    await awaitState(`the topic ${topic}`, async () => {
       try {
         return (await admin.fetchTopicOffsets(topic)).length === partitions
       } catch (error) {
         return false
       }
-    }, `the topic ${topic}`)
+    })
   })
   return topic
 }
@@ -148,11 +140,11 @@ async function read(topic, count, offset = 0) {
   })
   const wanted = () => reader.received.filter(message => message.partition === 0 && Number(message.offset) >= offset)
   try {
-    await eventually(() => wanted().length >= count, `${count} records of ${topic}`)
+    await awaitState(`${count} records of ${topic}`, () => wanted().length >= count)
     return wanted().slice(0, count)
   } finally {
     await reader.stop()
   }
 }
 
-module.exports = { BROKERS, CODECS, eventually, kafka, makeTopic, member, read, send, unique, withAdmin }
+module.exports = { BROKERS, CODECS, kafka, makeTopic, member, read, send, unique, withAdmin }

@@ -3,7 +3,8 @@
 import pytest
 
 from adapters.base import NODES, BrokerError, Record
-from adapters.waiting import await_partitions, eventually
+from adapters.waiting import WAIT_S, await_partitions
+from runner.common import await_state
 
 
 def code_of(call, *arguments, **named):
@@ -21,14 +22,14 @@ def test_a_topic_is_created_listed_grown_and_deleted(client, name):
     client.send(name, [Record(value=b"v", partition=4)])
     assert client.watermarks(name, 4) == (0, 1)
     client.delete_topic(name)
-    eventually(lambda: name not in client.topics(), what="the deleted topic's absence")
+    await_state("the deleted topic's absence", lambda: name not in client.topics(), WAIT_S)
 
 
 def test_a_topic_made_again_starts_empty(client, topic, name):
     topic()
     client.send(name, [Record(value=b"old", partition=0)])
     client.delete_topic(name)
-    eventually(lambda: name not in client.topics(), what="the deleted topic's absence")
+    await_state("the deleted topic's absence", lambda: name not in client.topics(), WAIT_S)
     client.create_topic(name)
     await_partitions(client, name, 1)
     assert client.watermarks(name) == (0, 0)
@@ -43,7 +44,7 @@ def test_configs_of_a_topic(client, topic):
     assert config["cleanup.policy"] == ("delete", False)
     assert config["max.message.bytes"] == ("1048588", False)
     client.set_config(name, "max.message.bytes", "5000")
-    eventually(lambda: client.config(name)["max.message.bytes"] == ("5000", True), what="the new config")
+    await_state("the new config", lambda: client.config(name)["max.message.bytes"] == ("5000", True), WAIT_S)
     assert code_of(client.send, name, [Record(value=b"x" * 6000, partition=0)]) == 10
 
 

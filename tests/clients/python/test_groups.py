@@ -4,7 +4,8 @@ import pytest
 
 import adapters
 from adapters.base import BrokerError, Record, closing, drive
-from adapters.waiting import eventually
+from adapters.waiting import WAIT_S
+from runner.common import await_state
 
 
 @pytest.fixture(params=list(adapters.ALL_PROTOCOLS))
@@ -35,7 +36,7 @@ def test_two_members_share_the_partitions_and_one_inherits_all(client, topic, na
             assert set(values(seen[first])) | set(values(seen[second])) == wanted
             assert {r.partition for r in seen[first]} == first.assignment()
             assert {r.partition for r in seen[second]} == second.assignment()
-            eventually(lambda: client.group(f"g-{name}") == ("Stable", 2), what="the stable group")
+            await_state("the stable group", lambda: client.group(f"g-{name}") == ("Stable", 2), WAIT_S)
         drive([first], lambda seen: first.assignment() == {0, 1, 2, 3})
         wanted = numbered(client, name, 8, 4, start=100)
         drive([first], lambda seen: wanted <= set(values(seen[first])))
@@ -74,8 +75,8 @@ def test_a_group_is_listed_described_and_deleted(client, clients, topic, name):
         drive([member], lambda seen: len(seen[member]) == 1)
         member.commit()
         assert group in client.groups()
-        eventually(lambda: client.group(group) == ("Stable", 1), what="the stable group")
-    eventually(lambda: client.group(group) == ("Empty", 0), what="the empty group")
+        await_state("the stable group", lambda: client.group(group) == ("Stable", 1), WAIT_S)
+    await_state("the empty group", lambda: client.group(group) == ("Empty", 0), WAIT_S)
     assert group in client.groups()
     # aiokafka has no call to delete a group; librdkafka's stands in.
     deleter = clients["confluent-kafka"] if client.name == "aiokafka" else client

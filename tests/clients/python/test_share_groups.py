@@ -3,8 +3,9 @@
 import pytest
 from adapters import Confluent
 from adapters.base import CALL_TIMEOUT_S, Record
-from adapters.waiting import await_partitions, eventually
+from adapters.waiting import WAIT_S, await_partitions
 from confluent_kafka import AcknowledgeType, ShareConsumer
+from runner.common import await_state
 
 ACCEPT, RELEASE, REJECT = AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE, AcknowledgeType.REJECT
 
@@ -37,7 +38,7 @@ def send(client, topic, value):
 def receive(member):
     """The only record of the next poll that returns any."""
     received = []
-    eventually(lambda: received.extend(member.poll(0.2)) or received, CALL_TIMEOUT_S, "a record")
+    await_state("a record", lambda: received.extend(member.poll(0.2)) or received, CALL_TIMEOUT_S)
     (message,) = received
     assert message.error() is None
     return message
@@ -59,7 +60,7 @@ def test_two_members_hold_different_records_of_one_partition(client, join, name)
     # The end of a member releases the records that it has not acknowledged.
     with join("implicit") as member:
         received = set()
-        eventually(lambda: received.update((one.value(), one.delivery_count()) for one in member.poll(0.2)) or (b"first", 2) in received)
+        await_state("the second delivery", lambda: received.update((one.value(), one.delivery_count()) for one in member.poll(0.2)) or (b"first", 2) in received, WAIT_S)
 
 
 def test_only_released_records_return(client, join, name):

@@ -33,13 +33,28 @@ class NotStarted(Failure):
 
 
 def await_state(what, condition, timeout_s, every_s=0.01):
-    """Returns the first true value of `condition()`."""
+    """Returns the first true value of `condition()`. `what` is a text, or a function that describes the state after the deadline."""
     deadline = time.monotonic() + timeout_s
     while not (value := condition()):
         if time.monotonic() > deadline:
-            raise Late(f"{what}: not within {timeout_s} s")
+            raise Late(f"{what() if callable(what) else what}: not within {timeout_s} s")
         time.sleep(every_s)
     return value
+
+
+def eventually(check, timeout_s=90, every_s=0.25):
+    """Repeats `check()` until it raises no `Failure`. After the deadline, the error has the text of its last failure."""
+    failures = []
+
+    def passes():
+        try:
+            check()
+        except Failure as failure:
+            failures.append(failure)
+            return False
+        return True
+
+    await_state(lambda: failures[-1], passes, timeout_s, every_s)
 
 
 def choose_seed(given: int | None, is_long: bool) -> int:

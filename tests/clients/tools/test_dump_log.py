@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from adapters.base import T0, Record, closing, drive
-from adapters.waiting import eventually
+from adapters.waiting import WAIT_S
+from runner.common import await_state
 
 DUMP = "org.apache.kafka.tools.DumpLogSegments"
 BATCH = re.compile(r"^baseOffset: (\d+) lastOffset: (\d+) count: (\d+) .*", re.M)
@@ -142,7 +143,7 @@ def test_transactions_in_kafkas_schema(topic, producer, name, dump_records):
         return [re.search(r'"transactionStatus":"(\w+)"', line)[1] for line in found]
 
     # The response to the commit does not wait for the last record.
-    eventually(lambda: "CompleteCommit" in states())
+    await_state("the completed commit", lambda: "CompleteCommit" in states(), WAIT_S)
     assert states() == ["Empty", "Ongoing", "PrepareCommit", "CompleteCommit"]
 
 
@@ -163,7 +164,7 @@ def test_compacted_segments_and_their_indexes(client, topic, dump, flushed):
         except FileNotFoundError:  # a segment was replaced
             return False
 
-    eventually(is_compacted, 90, "compaction")
+    await_state("compaction", is_compacted, 90)
     # Ends the compactions soon.
     client.set_config(name, "cleanup.policy", "delete")
 
@@ -187,4 +188,4 @@ def test_compacted_segments_and_their_indexes(client, topic, dump, flushed):
             return not any(error in output for error in ("mismatch", "out of order", "not found"))
 
         # The tool compares the index with the segment, which a compaction can replace in between.
-        eventually(is_valid, what=f"a valid {suffix} file")
+        await_state(f"a valid {suffix} file", is_valid, WAIT_S)

@@ -6,8 +6,9 @@ import os
 import pytest
 from adapters.base import closing, drive
 from adapters.confluent import ConfluentConsumerProtocol
-from adapters.waiting import eventually
+from adapters.waiting import WAIT_S
 from confluent_kafka import ShareConsumer
+from runner.common import await_state
 from test_tools import CONSUMER, GROUPS, events, numbers
 
 ALL_GROUPS = "org.apache.kafka.tools.GroupsCommand"
@@ -46,7 +47,7 @@ def test_share_groups(tool, client, topic):
     assert rows(tool(SHARE_GROUPS, "--describe", *this), name) == [[name, "0", "7", "3"]]
     with ShareConsumer({"bootstrap.servers": client.bootstrap, "group.id": name, "share.acknowledgement.mode": "explicit"}) as member:
         member.subscribe([name])
-        eventually(lambda: len(member.poll(0.2)))
+        await_state("a record", lambda: len(member.poll(0.2)), WAIT_S)
         assert rows(tool(ALL_GROUPS, "--list", "--share"), name) == [["Share", "share"]]
         (described,) = rows(tool(SHARE_GROUPS, "--describe", *this, "--members"), name)
         assert described[-3:] == ["rdkafka", "1", f"{name}:0"]

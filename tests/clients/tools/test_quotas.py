@@ -10,7 +10,8 @@ import pytest
 from confluent_kafka import Producer
 
 from adapters.base import CALL_TIMEOUT_S, NODES, Record
-from adapters.waiting import eventually
+from adapters.waiting import WAIT_S
+from runner.common import await_state
 
 CONFIGS = "org.apache.kafka.tools.ConfigCommand"
 REASSIGN = "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"
@@ -30,7 +31,7 @@ def test_producer_sends_at_the_rate_of_its_quota(tool, client, topic):
         assert producer.flush(CALL_TIMEOUT_S) == 0, "records left in the queue"
         return time.monotonic() - start > 1
 
-    eventually(is_throttled)
+    await_state("a throttled producer", is_throttled, WAIT_S)
 
 
 def test_connections_of_an_address_are_limited(tool, client):
@@ -46,20 +47,20 @@ def test_connections_of_an_address_are_limited(tool, client):
             one.close()
         return bool(readable)
 
-    eventually(is_closed)
+    await_state("a closed connection", is_closed, WAIT_S)
 
 
 @pytest.mark.skipif(NODES == 1, reason="needs another broker")
 def test_reassignment_with_a_throttle(tool, client, name, tmp_path):
     client.create_topic(name, replication=1)
     partition = lambda: client.admin.list_topics(name, timeout=CALL_TIMEOUT_S).topics[name].partitions.get(0)
-    eventually(lambda: partition() and partition().replicas, what="the partition")
+    await_state("the partition", lambda: partition() and partition().replicas, WAIT_S)
     client.send(name, [Record(value=os.urandom(1000))] * 16_000)
     target = [partition().replicas[0] % NODES + 1]
     plan = tmp_path / "plan.json"
     plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": name, "partition": 0, "replicas": target}]}))
     start = time.monotonic()
     tool(REASSIGN, "--execute", "--throttle", 2_000_000, "--reassignment-json-file", plan)
-    eventually(lambda: partition().replicas == target, 60, "the end of the reassignment")
+    await_state("the end of the reassignment", lambda: partition().replicas == target, 60)
     assert time.monotonic() - start > 6, "16 MB at 2 MB per second"
     assert client.read(name, 16_000)[-1].offset == 15_999

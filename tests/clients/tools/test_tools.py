@@ -7,7 +7,8 @@ import re
 import pytest
 
 from adapters.base import NODES, T0, Record, closing, drive
-from adapters.waiting import eventually
+from adapters.waiting import WAIT_S
+from runner.common import await_state
 
 TOPICS = "org.apache.kafka.tools.TopicCommand"
 CONFIGS = "org.apache.kafka.tools.ConfigCommand"
@@ -178,7 +179,7 @@ def test_find_and_abort_a_hanging_transaction(tool, client, topic, producer):
     assert rows(*find) == []
     # The coordinator loses its state.
     client.delete_topic("__transaction_state")
-    eventually(lambda: rows(*find))
+    await_state("the hanging transaction", lambda: rows(*find), WAIT_S)
     ((_, _, hanging_producer, *_, start, _, _),) = rows(*find)
     assert (hanging_producer, start) == (producer_id, "0")
     tool(TRANSACTIONS, "abort", *partition, "--start-offset", 0)

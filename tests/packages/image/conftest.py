@@ -5,11 +5,12 @@ import re
 import shlex
 import signal
 import subprocess
-import time
 import uuid
+from functools import partial
 from pathlib import Path
 
 import pytest
+from runner.common import await_state
 
 ROOT = Path(__file__).resolve().parents[3]
 TIMEOUT_S = 60
@@ -23,13 +24,8 @@ mount --rbind /dev root/dev; mount --rbind /sys root/sys; mount -t proc none roo
 eval "$3"; shift 3; exec "$@"
 """
 
-
-def until(what, condition):
-    deadline = time.monotonic() + TIMEOUT_S
-    while not (value := condition()):
-        assert time.monotonic() < deadline, what() if callable(what) else what
-        time.sleep(0.05)
-    return value
+# Many conditions start processes in a container.
+until = partial(await_state, timeout_s=TIMEOUT_S, every_s=0.2)
 
 
 def in_root(folder, layers, preparation, *command):
@@ -64,7 +60,7 @@ class Container:
         with (self.folder / "out").open("w") as out, (self.folder / "error").open("w") as error:
             self.process = subprocess.Popen(arguments, env=self.environment, stdin=subprocess.PIPE, stdout=out, stderr=error)
         children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
-        self.pid = int(until("the first process", children.read_text))
+        self.pid = int(await_state("the first process", children.read_text, TIMEOUT_S))
 
     def output(self):
         return (self.folder / "out").read_text()
@@ -74,7 +70,7 @@ class Container:
 
     def run(self, script, code=0, timeout=TIMEOUT_S):
         """As `docker exec`. Returns the standard output; with another code than 0, also the errors."""
-        until(self.log, lambda: Path(f"/proc/{self.pid}/root/var/lib/chronik").exists())
+        await_state(self.log, Path(f"/proc/{self.pid}/root/var/lib/chronik").exists, TIMEOUT_S)
         user, group = self.user.split(":")
         enter = ["nsenter", "-t", str(self.pid), "--mount", "--pid", "--root", "--wd", "-S", user, "-G", group]
         done = subprocess.run([*enter, "bash", "-c", script], env=self.environment, capture_output=True, text=True, timeout=timeout, check=False)

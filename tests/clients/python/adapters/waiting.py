@@ -1,14 +1,15 @@
 """Waiting for a state by asking for it, never by time."""
 
-import time
+from runner.common import await_state
 
 from .base import BrokerError
 
+WAIT_S = 15
 # Creation is acknowledged before every broker knows the topic, and metadata names a leader before that one serves.
 NOT_YET = {3: "unknown topic or partition", 5: "no leader", 6: "not the leader"}
 
 
-def await_partitions(client, name, count, seconds=15):
+def await_partitions(client, name, count, seconds=WAIT_S):
     """Waits as an application does, by asking, until all partitions serve."""
 
     def there():
@@ -19,11 +20,4 @@ def await_partitions(client, name, count, seconds=15):
                 return False
             raise
 
-    eventually(there, seconds, f"{count} partitions of {name}")
-
-
-def eventually(condition, seconds=15, what="the condition"):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, f"{what} did not come within {seconds} s"
-        time.sleep(0.02)
+    await_state(f"{count} partitions of {name}", there, seconds)
