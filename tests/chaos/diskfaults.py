@@ -494,8 +494,7 @@ def main():
         try:
             wrong = run(name)
         except SetupError as missing:
-            print(f"{name}: not run: {missing}")
-            continue
+            wrong = f"not run: {missing}"
         failed += wrong is not None
         print(f"{name}: {'passed' if wrong is None else f'FAILED: {wrong}'} ({time.monotonic() - began:.1f} s)", flush=True)
     return 1 if failed else 0

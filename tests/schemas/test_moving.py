@@ -62,7 +62,7 @@ def test_the_default_port_is_left_to_another_registry(single):
     try:
         other = listen()
     except OSError:
-        pytest.skip("port 8081 is in use; a network namespace has free ports")
+        pytest.fail("port 8081 is in use; stop the program that has it, or run the suite in a network namespace")
     with other:
         assert "the schema registry has no listener on this node: schema.registry.listener 127.0.0.1:8081" in restart()
     assert "schema registry at http://127.0.0.1:8081" in restart()
