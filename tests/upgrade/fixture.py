@@ -35,6 +35,13 @@ class Fixture:
         """With a backup, all topics are in the object store. So half of the fixtures with a store have none."""
         return not self.killed
 
+    @property
+    def is_in_quick_run(self) -> bool:
+        """A killed node has segments and a journal to replay. A stopped cluster adds replicas and a backup."""
+        if self.size == 1:
+            return self.killed
+        return not self.killed and self.commit == releases.commits()[-1]
+
     def save(self, cluster: ReleaseCluster, state: Acknowledged) -> None:
         # Without their zeros, the journals of all nodes fit into the window of the compression.
         for path in cluster.folder.glob("**/*.journal"):
