@@ -7,7 +7,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 cd "$top"
 
 server=${CHRONIK_BIN:-$top/target/release/chronik-server}
-python=${PYTHON:-$top/tests/clients/.cache/python/bin/python}
+python=${PYTHON:-${CLIENTS_CACHE:-$top/tests/clients/.cache}/python/bin/python}
 [[ -x $python ]] || python=python3
 bootstrap=127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094
 topic=cluster-check

@@ -1,5 +1,6 @@
 """Paths, errors and subprocess helpers of the runner."""
 
+import fcntl
 import hashlib
 import os
 import random
@@ -88,10 +89,18 @@ def fingerprint(paths):
 
 
 def once(name, paths, install):
-    """Runs `install` unless it succeeded before with the same content of `paths`."""
+    """Runs `install` unless it succeeded before with the same content of `paths`. It first deletes `CACHE / name`."""
     stamp, wanted = CACHE / f"{name}.stamp", fingerprint(paths)
-    if stamp.exists() and stamp.read_text() == wanted:
-        return
-    CACHE.mkdir(parents=True, exist_ok=True)
-    install()
-    stamp.write_text(wanted)
+    stamp.parent.mkdir(parents=True, exist_ok=True)
+
+    # Suites that run in parallel can need the same programs.
+    with stamp.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if stamp.exists() and stamp.read_text() == wanted:
+            return
+
+        # Clones share the cache. No class or library of other sources may remain, also after an interruption.
+        stamp.unlink(missing_ok=True)
+        shutil.rmtree(CACHE / name, ignore_errors=True)
+        install()
+        stamp.write_text(wanted)
