@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [checks, lint, site, sim]
+        stage: [checks, lint, site, build-cache, sim]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container: rust:1-bookworm
@@ -87,7 +87,7 @@ jobs:
         with:
           name: debug-programs
       - run: tar -xf programs.tar
-      - run: cargo xtask ci "$STAGE"
+      - run: cargo xtask ci --no-build "$STAGE"
         env:
           STAGE: ${{ matrix.stage }}
 

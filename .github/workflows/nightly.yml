@@ -58,7 +58,7 @@ jobs:
         with:
           name: release-programs
       - run: tar -xf programs.tar
-      - run: cargo xtask soak "$STAGE"
+      - run: cargo xtask soak --no-build "$STAGE"
         env:
           STAGE: ${{ matrix.stage }}
       - if: failure()

@@ -9,7 +9,7 @@ pub fn faults(root: &Path) -> Vec<String> {
     let mut documents = tracked_texts(root);
     documents.retain(|(name, _)| name.ends_with(".md"));
     if documents.is_empty() {
-        return vec!["no documents found: `git ls-files` must work in the repository".to_owned()];
+        return vec!["no documents found: `git ls-files` lists none".to_owned()];
     }
     documents.iter().flat_map(|(name, text)| document_faults(root, name, text)).collect()
 }

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use crate::sources::{is_test_file, rust_files};
+use crate::test_code;
 
 /// Maximum number of lines of a file.
 const LINES_MAX: usize = 800;
@@ -15,8 +16,7 @@ pub fn faults(root: &Path) -> Vec<String> {
         if is_test_file(&path) {
             continue;
         }
-        let code = text.split("#[cfg(test)]\nmod tests").next().unwrap_or(&text);
-        let lines = code.lines().count();
+        let lines = test_code::lines(&text).iter().filter(|line| !line.is_test).count();
         let limit = EXCEPTIONS
             .iter()
             .find(|(name, _, _)| path.ends_with(name))

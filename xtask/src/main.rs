@@ -8,10 +8,10 @@ mod commands;
 mod deps;
 mod docs;
 mod files;
-mod runner;
 mod sim;
 mod sources;
-mod stage;
+mod test_code;
+mod tree;
 mod vocabulary;
 
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ use std::process::ExitCode;
 
 const USAGE: &str = "usage: cargo xtask <command>
 
-  ci       every check and test; `ci STAGE...` runs some (tests/README.md lists them)
+  ci       every check and test; `ci STAGE...` runs some (`ci --help`, tests/README.md)
   soak     long campaigns and repetitions; `soak STAGE...` runs some
   stages   `stages suites` and `stages soak` print names as JSON, for the jobs of the workflows
   check    formatting, lints, tidy: what must hold before a commit (changes nothing)
@@ -34,8 +34,9 @@ fn main() -> ExitCode {
     let result = match command.as_str() {
         "tidy" => tidy(&root).map(|()| true),
         "check" => tidy(&root).and_then(|()| commands::check(&root)).map(|()| true),
-        "ci" => ci::ci(&root, &arguments),
-        "soak" => ci::soak(&root, &arguments),
+        "ci" => ci::run(&root, ci::Mode::Ci, &arguments),
+        "soak" => ci::run(&root, ci::Mode::Soak, &arguments),
+        "supervise" => ci::supervise(&arguments).map(|()| true).map_err(|error| error.to_string()),
         "stages" => ci::print_names(&arguments).map(|()| true),
         "sim" => sim::run(&root, &arguments).map(|()| true),
         _ => Err(USAGE.to_owned()),
@@ -51,8 +52,10 @@ fn main() -> ExitCode {
     }
 }
 
+/// The repository. Cargo sets the variable also at run time, and the tests set it to a small tree.
 fn root() -> PathBuf {
-    let manifest = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
+    let manifest = std::env::var_os("CARGO_MANIFEST_DIR");
+    let manifest = manifest.map_or_else(|| env!("CARGO_MANIFEST_DIR").into(), PathBuf::from);
     manifest.parent().map(PathBuf::from).unwrap_or(manifest)
 }
 

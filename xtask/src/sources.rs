@@ -1,6 +1,9 @@
 //! Source check: forbidden calls and unfinished work.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
+
+use crate::test_code::{self, Line};
+use crate::tree;
 
 /// Calls that access clocks, files, random numbers or the environment. They are allowed only in `crates/env` and in tools.
 const OUTSIDE: &[&str] = &[
@@ -48,9 +51,8 @@ pub fn faults(root: &Path) -> Vec<String> {
         }
 
         let test_file = is_test_file(&path);
-        let mut in_tests = test_file;
-        for (number, line) in text.lines().enumerate() {
-            in_tests |= line.starts_with("#[cfg(test)]");
+        for (number, Line { text: line, is_test }) in test_code::lines(&text).iter().enumerate() {
+            let in_tests = test_file || *is_test;
             let at = || format!("{path}:{}", number + 1);
             if UNFINISHED.iter().any(|word| line.contains(word)) {
                 faults.push(format!("{}: unfinished: {}", at(), line.trim()));
@@ -145,29 +147,13 @@ pub fn is_test_file(path: &str) -> bool {
 
 /// All Rust files of the repository, with their paths.
 pub fn rust_files(root: &Path) -> Vec<(String, String)> {
-    let mut found = Vec::new();
-    for folder in ["crates", "xtask", "bench", "tests", "fuzz"] {
-        walk(root, &root.join(folder), &mut found);
-    }
-    found.sort();
-    found
-}
-
-fn walk(root: &Path, folder: &Path, found: &mut Vec<(String, String)>) {
-    let Ok(entries) = std::fs::read_dir(folder) else { return };
-    for path in entries.flatten().map(|entry| entry.path()) {
-        let name = path.file_name().map(|n| n.to_string_lossy().into_owned()).unwrap_or_default();
-        if path.is_dir() {
-            if !matches!(name.as_str(), "target" | "node_modules") && !name.starts_with('.') {
-                walk(root, &path, found);
-            }
-        } else if path.extension().is_some_and(|e| e == "rs")
-            && let Ok(text) = std::fs::read_to_string(&path)
-        {
-            let relative: PathBuf = path.strip_prefix(root).map(PathBuf::from).unwrap_or(path);
-            found.push((relative.to_string_lossy().into_owned(), text));
-        }
-    }
+    let folders = ["bench", "crates", "fuzz", "tests", "xtask"];
+    let paths = folders.iter().flat_map(|folder| tree::below(root, folder));
+    let read = |path: String| {
+        let text = std::fs::read_to_string(root.join(&path)).ok()?;
+        Some((path, text))
+    };
+    paths.filter(|path| path.ends_with(".rs")).filter_map(read).collect()
 }
 
 #[cfg(test)]

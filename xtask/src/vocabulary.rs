@@ -4,6 +4,8 @@
 
 use std::path::Path;
 
+use crate::tree;
+
 /// Words in lower case match in any case and inside identifiers (`is_told`, `ToldAgain`); words with a capital
 /// letter match as they are written.
 const WORDS: &[(&str, &str)] = &[
@@ -106,12 +108,6 @@ fn contains(line: &str, word: &str) -> bool {
 
 /// The text files under version control.
 pub fn tracked_texts(root: &Path) -> Vec<(String, String)> {
-    let listed = std::process::Command::new("git")
-        .args(["ls-files", "--cached", "--others", "--exclude-standard"])
-        .current_dir(root)
-        .output()
-        .map(|output| String::from_utf8_lossy(&output.stdout).into_owned())
-        .unwrap_or_default();
     let is_text = |path: &&str| {
         let ending = path.rsplit_once('.').map_or("", |(_, ending)| ending);
         ENDINGS.contains(&ending) || !path.rsplit('/').next().unwrap_or_default().contains('.')
@@ -120,7 +116,7 @@ pub fn tracked_texts(root: &Path) -> Vec<(String, String)> {
         let text = std::fs::read_to_string(root.join(path)).ok()?;
         Some((path.to_owned(), text))
     };
-    listed.lines().filter(is_text).filter_map(read).collect()
+    tree::tracked(root).iter().map(String::as_str).filter(is_text).filter_map(read).collect()
 }
 
 #[cfg(test)]
