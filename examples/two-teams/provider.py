@@ -30,14 +30,17 @@ def create_key(key: Path) -> str:
     return json.dumps({"keys": [public]})
 
 
+def sign(key: Path, content: str) -> bytes:
+    return openssl("dgst", "-sha256", "-sign", key, message=content.encode())
+
+
 def sign_token(key: Path, user: str, groups: list[str]) -> str:
     now = int(time.time())
     header = {"alg": "RS256", "kid": "1"}
     claims = {"iss": "example", "aud": "kafka", "sub": user, "groups": groups, "iat": now, "exp": now + LIFETIME_S}
 
     content = ".".join(encode(json.dumps(part).encode()) for part in (header, claims))
-    signature = openssl("dgst", "-sha256", "-sign", key, message=content.encode())
-    return f"{content}.{encode(signature)}"
+    return f"{content}.{encode(sign(key, content))}"
 
 
 def main() -> None:

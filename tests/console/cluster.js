@@ -73,7 +73,7 @@ export const USER = { name: "admin", password: "secret" };
 const LOGIN_SETTINGS = [
   "listeners=SASL_PLAINTEXT://127.0.0.1:0",
   "sasl.enabled.mechanisms=SCRAM-SHA-512,OAUTHBEARER",
-  "sasl.oauthbearer.expected.audience=kafka",
+  "sasl.oauthbearer.expected.audience=events",
   "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
   `super.users=User:${USER.name}`,
   `bootstrap.scram.credentials=SCRAM-SHA-512=[name=${USER.name},password=${USER.password}]`,

@@ -600,8 +600,9 @@ test("schemas are checked, compared and used for records, and stay text", async 
   await page.context().close();
 });
 
-test("users log in, manage access, and log out", async () => {
+test("users log in, manage access, and log out", async (context) => {
   const provider = await startIdentityProvider(USER.name);
+  context.after(provider.stop);
   const node = await startWithLogin(provider.issuer);
   try {
     const { page } = await openPage(browser, node.url);
@@ -629,7 +630,6 @@ test("users log in, manage access, and log out", async () => {
     await page.getByRole("button", { name: USER.name, exact: true }).waitFor({ timeout: WAIT_MS });
     await page.context().close();
   } finally {
-    provider.stop();
     await node.stop();
   }
 });

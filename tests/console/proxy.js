@@ -26,8 +26,8 @@ export async function startProxy(target, prefix) {
     if (nginx.exitCode !== null) throw new Error("nginx has ended");
     return fetch(url).catch(() => null);
   });
-  function stop() {
-    nginx.kill("SIGKILL");
+  async function stop() {
+    if (nginx.kill("SIGKILL")) await once(nginx, "exit");
     rmSync(folder, { recursive: true });
   }
   return { url, stop };

@@ -6,8 +6,8 @@ from nodes import RegistryCluster, secured
 @pytest.fixture(scope="session")
 def provider(tmp_path_factory):
     provider = IdentityProvider(tmp_path_factory.mktemp("provider"))
-    yield provider
-    provider.stop()
+    with provider:
+        yield provider
 
 
 @pytest.fixture(scope="session")

@@ -51,7 +51,7 @@ def logins(provider):
     yield "password", "ann", {"sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "ann", "sasl.password": password("ann")}
     yield "token", "app", {"sasl.mechanism": "OAUTHBEARER", "sasl.password": provider.token("app")}
     yield "provider", "app", {
-        "sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url": provider.url, "sasl.oauthbearer.scope": SCOPE,
+        "sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url": provider.token_url, "sasl.oauthbearer.scope": SCOPE,
         "sasl.oauthbearer.client.id": "app", "sasl.oauthbearer.client.secret": password("app"),
     }
 

@@ -103,8 +103,8 @@ def provider(tmp_path_factory):
     # Java programs request only these URLs.
     urls = f"{provider.url}/keys,{provider.url}/token"
     os.environ["JAVA_TOOL_OPTIONS"] = f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={urls}"
-    yield provider
-    provider.stop()
+    with provider:
+        yield provider
 
 
 @pytest.fixture(scope="session")

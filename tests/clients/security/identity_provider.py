@@ -1,74 +1,59 @@
-"""A small identity provider on a loopback port: keys, and tokens for any client. `openssl` signs them."""
+"""The identity provider of all Python and JavaScript suites, on a loopback port.
+
+`python3 -m security.identity_provider USER` prints its URL, logs each browser in as USER, and ends with its input.
+"""
 
 import base64
-import hashlib
 import hmac
 import json
-import subprocess
-import threading
+import runpy
+import sys
+import tempfile
 import time
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+import uuid
+from pathlib import Path
+from urllib.parse import parse_qsl, urlencode, urlsplit
+
+from runner.common import REPOSITORY
+from runner.http_server import Server
 
 ISSUER, AUDIENCE = "https://id.example", "events"
-# Exponent 65537, which openssl uses.
-EXPONENT = "AQAB"
+# The example must run without the tests, so it has the functions for keys and signatures.
+EXAMPLE = runpy.run_path(str(REPOSITORY / "examples/two-teams/provider.py"))
 
 
 def encode(data):
-    data = data if isinstance(data, bytes) else json.dumps(data).encode()
-    return base64.urlsafe_b64encode(data).decode().rstrip("=")
+    return EXAMPLE["encode"](data if isinstance(data, bytes) else json.dumps(data).encode())
+
+
+def json_response(content, status=200):
+    return status, {"content-type": "application/json"}, json.dumps(content).encode()
 
 
 class Key:
     def __init__(self, folder, name):
         self.name, self.file = name, folder / f"{name}.pem"
-        subprocess.run(["openssl", "genrsa", "-out", self.file, "2048"], check=True, capture_output=True)
-        modulus = subprocess.run(["openssl", "rsa", "-in", self.file, "-noout", "-modulus"], check=True, capture_output=True, text=True)
-        self.modulus = encode(bytes.fromhex(modulus.stdout.strip().split("=")[1]))
-
-    @property
-    def public(self):
-        return {"kty": "RSA", "use": "sig", "alg": "RS256", "kid": self.name, "n": self.modulus, "e": EXPONENT}
-
-    def sign(self, text):
-        return subprocess.run(["openssl", "dgst", "-sha256", "-sign", self.file], input=text, check=True, capture_output=True).stdout
+        [public] = json.loads(EXAMPLE["create_key"](self.file))["keys"]
+        self.public = public | {"use": "sig", "kid": name}
 
 
-class IdentityProvider:
+class IdentityProvider(Server):
     """`keys` are published. `requests` counts how often they were requested."""
 
-    def __init__(self, folder):
+    lifetime_s = 600
+
+    def __init__(self, folder, browser_user=None):
+        super().__init__()
         self.folder, self.keys, self.requests = folder, [Key(folder, "first")], 0
-        provider = self
-
-        class Handler(BaseHTTPRequestHandler):
-            def do_GET(self):
-                provider.requests += 1
-                self.reply({"keys": [key.public for key in provider.keys]})
-
-            def do_POST(self):
-                """Client credentials grant: the client's name is the subject."""
-                credentials = base64.b64decode(self.headers["Authorization"].split()[1]).decode()
-                self.reply({"access_token": provider.token(credentials.split(":")[0]), "token_type": "Bearer", "expires_in": 600})
-
-            def reply(self, content):
-                self.send_response(200)
-                self.send_header("Content-Type", "application/json")
-                self.end_headers()
-                self.wfile.write(json.dumps(content).encode())
-
-            def log_message(self, *_):
-                pass
-
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server.server_port}"
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.browser_user = browser_user
+        self.logins_by_code = {}
 
     def add_key(self, name):
         self.keys.append(Key(self.folder, name))
         return self.keys[-1]
 
-    def token(self, user, key=None, header=None, secret=None, lifetime_s=600, **claims):
+    def token(self, user, key=None, header=None, secret=None, lifetime_s=lifetime_s, **claims):
         """A valid token, with changed claims or header. `secret` replaces the signature with an HMAC."""
         key, now = key or self.keys[0], time.time()
         header = {"alg": "RS256", "kid": key.name, "typ": "JWT"} | (header or {})
@@ -76,8 +61,58 @@ class IdentityProvider:
         text = f"{encode(header)}.{encode(payload)}"
         if header["alg"] == "none":
             return f"{text}."
-        signature = hmac.new(secret, text.encode(), hashlib.sha256).digest() if secret else key.sign(text.encode())
+        signature = hmac.digest(secret, text.encode(), "sha256") if secret else EXAMPLE["sign"](key.file, text)
         return f"{text}.{encode(signature)}"
 
-    def stop(self):
-        self.server.shutdown()
+    def accepts(self, form):
+        """Whether a client gets a token for the credentials in its form."""
+        return True
+
+    def respond(self, request, body):
+        url = urlsplit(request.path)
+        form = dict(parse_qsl(body.decode() or url.query))
+
+        match url.path:
+            case "/keys":
+                self.requests += 1
+                return json_response({"keys": [key.public for key in self.keys]})
+            case "/.well-known/openid-configuration":
+                paths = {"issuer": "", "authorization_endpoint": "/login", "token_endpoint": "/token", "jwks_uri": "/keys"}
+                return json_response({name: self.url + path for name, path in paths.items()})
+            case "/login":
+                return self.log_in(form)
+            case "/token" if "code" in form:
+                return self.exchange_code(form["code"])
+            case "/token":
+                return self.grant_to_client(form, request.headers.get("authorization", ""))
+        return json_response({}, 404)
+
+    def log_in(self, form):
+        """The first step of the authorization code grant, without a page for the password."""
+        code = uuid.uuid4().hex
+        self.logins_by_code[code] = form
+
+        query = urlencode({"code": code, "state": form["state"]})
+        return 302, {"location": f"{form['redirect_uri']}?{query}"}, b""
+
+    def exchange_code(self, code):
+        login = self.logins_by_code.pop(code)
+        # OpenID Connect requires that the issuer is the URL of the discovery.
+        identity = self.token(self.browser_user, iss=self.url, aud=login["client_id"], nonce=login["nonce"])
+        return json_response({"access_token": self.token(self.browser_user, iss=self.url), "id_token": identity})
+
+    def grant_to_client(self, form, authorization):
+        """Client credentials grant: the client's name is the subject."""
+        scheme, _, encoded = authorization.partition(" ")
+        if scheme == "Basic":
+            form["client_id"], form["client_secret"] = base64.b64decode(encoded).decode().split(":", 1)
+
+        if not self.accepts(form):
+            return json_response({"error": "invalid_client"}, 401)
+        return json_response({"access_token": self.token(form["client_id"]), "token_type": "Bearer", "expires_in": self.lifetime_s})
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary, IdentityProvider(Path(temporary), sys.argv[1]) as provider:
+        print(provider.url, flush=True)
+        sys.stdin.read()
