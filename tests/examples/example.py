@@ -44,6 +44,8 @@ class Example:
 
         # This variable of a user must not lead an example to another cluster.
         self.environment = os.environ | {"CHRONIK_BOOTSTRAP": "127.0.0.1:1", "TMPDIR": str(self.temporary)}
+        # The examples install their libraries without bytecode. With this variable, each process would compile them.
+        self.environment.pop("PYTHONDONTWRITEBYTECODE", None)
         if programs:
             self.environment["PATH"] = f"{programs}:{os.environ['PATH']}"
 
