@@ -28,7 +28,7 @@ from readers import Client, Reading
 from runner.broker import Broker, ChronikNode, KafkaNode
 from runner.common import Failure, Late, await_state
 from runner.process import chronik_command
-from writer import TRANSACTION_TIMEOUT_MS, Writer, flush
+from writer import DAY_MS, TRANSACTION_TIMEOUT_MS, Writer, flush
 
 History = Callable[[Writer], None]
 
@@ -48,6 +48,8 @@ CHRONIK_SETTINGS: Settings = {
     # With fewer threads, a log that is almost clean waits for as long as other histories write.
     "log.cleaner.threads": PARALLEL_HISTORIES,
 }
+# See `end_compaction`.
+COPY_SETTINGS: Settings = {"log.cleaner.enable": "false"}
 READINGS = [Reading(Isolation.READ_COMMITTED, from_middle=False), Reading(Isolation.READ_UNCOMMITTED, from_middle=True)]
 LONG_READINGS = [Reading(isolation, from_middle) for isolation in Isolation for from_middle in (False, True)]
 
@@ -131,6 +133,7 @@ class Run:
 
         topics = self.for_each("writing to Kafka", list(histories), self.kafka, write_one)
         topics = self.for_each("writing to Chronik", topics, self.chronik, write_one)
+        self.for_each("ending compaction", topics, self.chronik, end_compaction)
         self.for_each("reading from Kafka", topics, self.kafka, read_expected)
 
     def await_bounds(self, partition: Partition) -> None:
@@ -165,7 +168,7 @@ class Run:
             list(pool.map(self.results.attempt, checks, checks.values()))
 
     def check_copy(self, place: str, source: Broker) -> None:
-        with stage(place), Broker(ChronikNode, 1, SETTINGS, self.folder / place) as copy:
+        with stage(place), Broker(ChronikNode, 1, SETTINGS | COPY_SETTINGS, self.folder / place) as copy:
             copy.start()
             command = [chronik_command("", {})[0], "-b", copy.bootstrap, "mirror", "create", "source", "--from", source.bootstrap]
             done = subprocess.run(command, env={"HOME": self.folder}, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
@@ -176,9 +179,16 @@ class Run:
             self.results.attempt(f"{place}, log output", partial(check_log_output, copy))
 
 
+def end_compaction(partition: Partition) -> None:
+    """A further compaction can remove a marker between two reads that are compared."""
+    partition.configure({"min.compaction.lag.ms": 100 * 365 * DAY_MS})
+
+
 def check_log_output(cluster: Broker) -> None:
     """No history damages a file, so each report of damage is a false alarm."""
     lines = [line for node in cluster.nodes for line in node.log_path.read_text().splitlines()]
+    # This report is true while all nodes restart, which can last long enough on a busy machine.
+    lines = [line for line in lines if 'kind="partitions_offline"' not in line]
     if alarms := [line for line in lines if " ERROR " in line or (" WARN " in line and "damaged" in line)]:
         raise Failure("\n".join(alarms[:3]))
 
