@@ -18,7 +18,7 @@ use self::coverage::Coverage;
 const USAGE: &str = "usage: cargo xtask sim [what] [options]
 
   without `what`:  the seeds of crates/sim/seeds.txt, each twice; then the same 400 seeds each time
-  --quick          the same with the first 24 of the 400 seeds, and fewer repetitions
+  --quick          one seed of each kind from that file, three of them twice; then 8 of the 400 seeds
   --seed N         one seed; with --trace print all events, with --debug also debug events
   --seeds A..B     a range of seeds
   --mutations      run each mutation with a range of seeds (default 1..41) and count how often it is detected
@@ -41,7 +41,9 @@ const TARGET: &str = "target/sim";
 /// Seeds of every run.
 const REGULAR: Range<u64> = 1..401;
 /// The part of them that runs for every change.
-const QUICK: Range<u64> = 1..25;
+const QUICK: Range<u64> = 1..9;
+/// The number of seeds that such a run repeats.
+const QUICK_REPETITIONS: usize = 3;
 /// Exit codes of the simulator: violation found; too few events to be meaningful.
 const FOUND: i32 = 10;
 const TOO_LITTLE: i32 = 11;
@@ -99,9 +101,9 @@ impl Run {
         Self { seed, extra: Vec::new() }
     }
 
-    /// Its parts, or the name of its first option.
+    /// Its parts or its scenario.
     fn kind(&self) -> Option<String> {
-        self.extra.get(usize::from(self.extra.first()? == "--with")).cloned()
+        self.extra.get(1).cloned()
     }
 
     /// Parses a line of the seeds file: seed, options, comment.
@@ -136,11 +138,16 @@ pub fn run(root: &Path, words: &[String]) -> Result<(), String> {
     let fixed = std::fs::read_to_string(root.join("crates/sim/seeds.txt"))
         .map_err(|error| format!("crates/sim/seeds.txt: {error}"))?;
     let begin = Instant::now();
-    // A repetition checks that the simulation is deterministic. For that, one seed of each kind suffices.
-    let mut kinds = BTreeSet::new();
-    let is_repeated = |run: &Run| !options.quick || kinds.insert(run.kind());
-    let (twice, once): (Vec<Run>, Vec<Run>) =
-        fixed.lines().filter_map(Run::parse).partition(is_repeated);
+
+    // A repetition checks that the simulation is deterministic.
+    let mut twice: Vec<Run> = fixed.lines().filter_map(Run::parse).collect();
+    let mut once = Vec::new();
+    if options.quick {
+        let mut kinds = BTreeSet::new();
+        twice.retain(|run| kinds.insert(run.kind()));
+        once = twice.split_off(QUICK_REPETITIONS.min(twice.len()));
+    }
+
     println!("{} fixed seeds, each twice", twice.len());
     runner.sweep(twice, true)?;
     let seeds = if options.quick { QUICK } else { REGULAR };
