@@ -1,4 +1,4 @@
-//! Document check: every path in backticks, relative link and heading anchor in a Markdown file must exist.
+//! Document check: every path in backticks, relative link, heading anchor and cited function in a Markdown file must exist.
 
 use std::collections::HashSet;
 use std::path::Path;
@@ -26,8 +26,24 @@ fn document_faults(root: &Path, name: &str, text: &str) -> Vec<String> {
                 faults.push(format!("{name}:{number}: links to {link}, {reason}"));
             }
         }
+        for (function, path) in citations(line) {
+            let source = std::fs::read_to_string(root.join(name).with_file_name(path));
+            if source.is_ok_and(|source| !source.contains(&format!("fn {function}("))) {
+                faults.push(format!("{name}:{number}: cites {function}, which {path} lacks"));
+            }
+        }
     }
     faults
+}
+
+/// The links to Rust files whose text is the name of a function in backticks, as names and paths.
+fn citations(line: &str) -> impl Iterator<Item = (&str, &str)> {
+    line.split("[`").skip(1).filter_map(|rest| {
+        let (function, target) = rest.split_once("`](")?;
+        let (path, _) = target.split_once(')')?;
+        let is_function = function.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '_'));
+        (is_function && path.ends_with(".rs")).then_some((function, path))
+    })
 }
 
 /// Checks a link in the document `name` with this `text`. Links to other sites are not checked.
@@ -169,5 +185,12 @@ mod tests {
             "docs/page.md:6: names docs/none, which does not exist",
         ];
         assert_eq!(faults(text), expected);
+    }
+
+    #[test]
+    fn a_cited_function_must_be_in_its_file() {
+        let text = "[`tidy`](xtask/src/main.rs) and [`renamed`](xtask/src/main.rs)";
+        let faults = document_faults(&crate::root(), "README.md", text);
+        assert_eq!(faults, ["README.md:1: cites renamed, which xtask/src/main.rs lacks"]);
     }
 }
