@@ -14,10 +14,11 @@ from cycles import Plan
 from rig import HERE, Failure, LoopDisk, SetupError
 from runner.common import choose_seed
 
-CYCLES = {"quick": len(powercut.PowerCut.KINDS), "default": 20, "full": 100}
+CYCLES = {"quick": 4, "default": 20, "full": 100}
 # The first kinds of faults (a kill, a power cut and a network partition), or each kind once, or three times.
 CLUSTER_CYCLES = {"quick": 3, "default": len(clusterfaults.KINDS), "full": 3 * len(clusterfaults.KINDS)}
 DAMAGES = {"default": 100, "full": 1000}
+QUICK_DISK_FAULTS = ["a_failed_sync_of_any_file_ends_the_broker", "a_disk_without_any_space_refuses_writes_only", "a_damaged_journal_stops_the_start"]
 # The exit code of a test that this machine cannot run.
 CANNOT_RUN = 3
 # Files whose skipped syncs the test must detect.
@@ -96,7 +97,8 @@ def tests(level):
     """(name, function of the options) in the order of the run."""
     cycles = CYCLES[level]
     yield "the checker detects each anomaly", test_checker
-    yield "hostile clients do not affect other clients", hostile_clients
+    if level != "quick":
+        yield "hostile clients do not affect other clients", hostile_clients
     yield "the power cut of this machine loses unsynced data", lambda _: powercut.sample()
     for fs in LoopDisk.OPTIONS if level == "full" else ["ext4"]:
         yield f"{cycles} power cuts on {fs}", lambda options, fs=fs: cut(options, fs, cycles)
@@ -107,7 +109,7 @@ def tests(level):
     yield f"{cluster_cycles} faults of a cluster of three", lambda options: cluster(options, "clusterfaults.py", "--cycles", cluster_cycles)
     if damages := DAMAGES.get(level):
         yield f"{damages} damaged files in a cluster of three", lambda options: cluster(options, "damage.py", "--damages", damages)
-    for name in diskfaults.TESTS:
+    for name in QUICK_DISK_FAULTS if level == "quick" else diskfaults.TESTS:
         if level == "full" or name not in diskfaults.WITH_CLUSTER:
             yield name.replace("_", " "), disk(name)
     if level == "full":
