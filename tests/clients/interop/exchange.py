@@ -16,7 +16,7 @@ SUITES = Path(__file__).resolve().parent.parent
 CACHE = Path(os.environ["CLIENTS_CACHE"])
 PROCESS_TIMEOUT_S = 90
 JAVA = [
-    "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", f"-Dlog4j2.configurationFile={SUITES / 'kafka/log4j2.properties'}",
+    "java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", f"-Dlog4j2.configurationFile={SUITES / 'kafka/log4j2.properties'}",
     "-cp", f"{os.environ['JAVA_CLASSES']}:{CACHE / 'kafka/lib'}/*", "chronik.Interop",
 ]
 PROCESSES = {

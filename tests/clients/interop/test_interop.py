@@ -3,6 +3,7 @@
 import os
 import subprocess
 import uuid
+from itertools import cycle
 
 import pytest
 
@@ -13,8 +14,13 @@ from adapters.waiting import await_partitions
 BOOTSTRAP = os.environ["BOOTSTRAP"]
 # kcat cannot set timestamps or binary keys, so its records are simple ones.
 KCAT_LINES = [f"key-{i}\tvalue-{i}" for i in range(exchange.RECORDS)]
+WRITERS = [*exchange.CLIENTS, "kcat"]
+if os.environ.get("QUICK"):
+    CODECS_BY_WRITER = {writer: [codec] for writer, codec in zip(WRITERS, cycle(exchange.CODECS[1:]))}
+else:
+    CODECS_BY_WRITER = dict.fromkeys(WRITERS, exchange.CODECS)
 SOURCES = [
-    *(f"{client}-{codec}" for client in [*exchange.CLIENTS, "kcat"] for codec in exchange.CODECS),
+    *(f"{client}-{codec}" for client in WRITERS for codec in CODECS_BY_WRITER[client]),
     *(f"broker-{codec}" for codec in exchange.CODECS[1:]),
 ]
 
@@ -34,9 +40,9 @@ def written(tmp_path_factory):
     for topic in topics.values():
         await_partitions(admin, topic, 1)
     for client in exchange.CLIENTS:
-        batches = {topics[f"{client}-{codec}"]: (codec, sent) for codec in exchange.CODECS}
+        batches = {topics[f"{client}-{codec}"]: (codec, sent) for codec in CODECS_BY_WRITER[client]}
         exchange.write(client, batches, tmp_path_factory.mktemp(client), BOOTSTRAP)
-    for codec in exchange.CODECS:
+    for codec in CODECS_BY_WRITER["kcat"]:
         subprocess.run(
             ["kcat", "-b", BOOTSTRAP, "-P", "-t", topics[f"kcat-{codec}"], "-p", "0", "-z", codec, "-K", "\t"],
             input="\n".join(KCAT_LINES).encode(), check=True, timeout=30,

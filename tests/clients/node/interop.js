@@ -37,7 +37,7 @@ async function write(file) {
 
 async function read(count, topics) {
   const got = new Map(topics.map(topic => [topic, []]))
-  const consumer = kafka.consumer({ groupId: unique('interop') })
+  const consumer = kafka.consumer({ groupId: unique('interop'), maxWaitTimeInMs: 200 })
   await consumer.connect()
   await consumer.subscribe({ topics, fromBeginning: true })
   await consumer.run({ autoCommit: false, eachMessage: async ({ topic, message }) => got.get(topic).push(message) })

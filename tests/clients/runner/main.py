@@ -20,7 +20,9 @@ def parse(arguments):
     parser.add_argument("--target", choices=TARGETS, required=True)
     parser.add_argument("--suite", action="append", choices=SUITES, metavar="NAME", help=f"one of {', '.join(SUITES)}; may be repeated (default: all)")
     parser.add_argument("--test", metavar="PATTERN", help="only tests whose name contains it (a pattern of the suite's own test runner)")
-    parser.add_argument("--long", action="store_true", help="also the slow tests, and groups of 10,000 members")
+    length = parser.add_mutually_exclusive_group()
+    length.add_argument("--quick", action="store_true", help="every library, but only some tests of the tools and of security")
+    length.add_argument("--long", action="store_true", help="also the slow tests, and groups of 10,000 members")
     parser.add_argument("--keep", action="store_true", help="keep the broker's data and logs")
     parser.add_argument("--install-only", action="store_true", help="install what the suites need and stop")
     parser.add_argument("--slowest", type=int, default=0, metavar="N", help="list the N slowest tests")
@@ -33,7 +35,7 @@ def environment(target, broker):
         "BOOTSTRAP": broker.bootstrap, "TARGET": target, "DATA_DIR": str(broker.data), "KAFKA_SH": str(KAFKA_SH),
         "CLIENTS_CACHE": str(CACHE), "JAVA_CLASSES": str(JAVA_CLASSES), "NODE_PATH": str(CACHE / "node/node_modules"),
         "PYTHONDONTWRITEBYTECODE": "1",
-        "PYTHONPATH": str(HERE / "python"),
+        "PYTHONPATH": f"{HERE / 'python'}:{HERE}",
         "ADMIN_URLS": " ".join(broker.admin_urls),
     }
 
@@ -74,6 +76,7 @@ def report(table, slowest):
 def main(arguments=None):
     options = parse(arguments)
     os.environ["LONG"] = "1" if options.long else ""
+    os.environ["QUICK"] = "1" if options.quick else ""
     # The security suite starts brokers of its own.
     shared = [name for name in SUITES if name != "security"]
     names = options.suite or (shared if options.target.endswith("cluster") else list(SUITES))

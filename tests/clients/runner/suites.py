@@ -13,7 +13,7 @@ SUITE_TIMEOUT_S = 900
 PYTHON = CACHE / "python/bin/python"
 JAVA_CLASSES = CACHE / "java/classes"
 JAVA = [
-    "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-Dlog.level=ERROR", f"-Dlog4j2.configurationFile={HERE / 'kafka/log4j2.properties'}",
+    "java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog.level=ERROR", f"-Dlog4j2.configurationFile={HERE / 'kafka/log4j2.properties'}",
     "-cp", f"{JAVA_CLASSES}:{CACHE / 'kafka/lib'}/*",
 ]
 
@@ -122,6 +122,8 @@ class Pytest(Suite):
 
     def run(self, env, pattern, results):
         arguments = [PYTHON, "-B", "-m", "pytest", f"--junitxml={results / 'pytest.xml'}"]
+        if env["QUICK"]:
+            arguments += ["-p", "runner.quick"]
         if pattern:
             arguments += ["-k", pattern]
         return outcome(*execute(arguments, HERE / self.name, env), from_junit(results))
