@@ -17,9 +17,14 @@ export async function startProxy(target, prefix) {
   const { port } = /** @type {import("node:net").AddressInfo} */ (free.address());
   await once(free.close(), "close");
   const folder = mkdtempSync(`${tmpdir()}/chronik-nginx-`);
-  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${folder};`).join(" ");
+  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+    .map((name) => `${name}_temp_path ${folder};`)
+    .join(" ");
   const server = `server { listen 127.0.0.1:${port}; ${own} }`;
-  writeFileSync(`${folder}/conf`, `daemon off; master_process off; pid ${folder}/pid; events {} http { access_log off; ${paths} ${server} }`);
+  writeFileSync(
+    `${folder}/conf`,
+    `daemon off; master_process off; pid ${folder}/pid; events {} http { access_log off; ${paths} ${server} }`,
+  );
   const nginx = spawn("nginx", ["-e", "stderr", "-c", `${folder}/conf`], { stdio: "inherit" });
   const url = `http://127.0.0.1:${port}`;
   await awaitState("the start of nginx", () => {

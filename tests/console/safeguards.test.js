@@ -12,7 +12,10 @@ let cluster;
 let browser;
 
 before(async () => {
-  [cluster, browser] = await Promise.all([Cluster.start(["--port", "0", "--topic", "old:1", "--topic", "names:1"], 1), launch()]);
+  [cluster, browser] = await Promise.all([
+    Cluster.start(["--port", "0", "--topic", "old:1", "--topic", "names:1"], 1),
+    launch(),
+  ]);
 });
 after(async () => {
   await Promise.all([browser?.close(), cluster?.stop()]);
@@ -33,7 +36,12 @@ test("a trim has no preset, shows its count, and asks for the name", async () =>
   await position.press("Enter");
   assert.equal(await records(), "a\nb\nc\n");
 
-  await complete(page, { fields: { "Type the name": "old" }, command: /--before 2/, action: "Delete records", name: "trim" });
+  await complete(page, {
+    fields: { "Type the name": "old" },
+    command: /--before 2/,
+    action: "Delete records",
+    name: "trim",
+  });
   await page.getByText("Trimmed old.").waitFor();
   assert.equal(await records(), "c\n");
 

@@ -92,7 +92,10 @@ export class Cluster {
     this.starts += 1;
     for (const id of ids) {
       const flags = Object.entries(settings(id)).flatMap(([key, value]) => ["--override", `${key}=${value}`]);
-      this.nodes.set(id, new Background(`node-${id}-${this.starts}`, binary, ["start", "--data-dir", `data-${id}`, ...flags]));
+      this.nodes.set(
+        id,
+        new Background(`node-${id}-${this.starts}`, binary, ["start", "--data-dir", `data-${id}`, ...flags]),
+      );
     }
     for (const id of ids) await this.nodes.get(id).printed(/chronik ready:/);
     await chronik("admin", "cluster health --nodes 3 --wait 60s");

@@ -40,7 +40,9 @@ function realm(consoleUrl) {
     // Each refresh token works once, so two nodes must not renew the same session.
     revokeRefreshToken: true,
     groups: [{ name: "payments-devs" }, { name: "shipping-devs" }, { name: "contractors" }],
-    roles: { realm: [{ name: "shipper" }, { name: "shipping-lead", composite: true, composites: { realm: ["shipper"] } }] },
+    roles: {
+      realm: [{ name: "shipper" }, { name: "shipping-lead", composite: true, composites: { realm: ["shipper"] } }],
+    },
     users: [
       user("ann", ["/payments-devs"]),
       user("ben", ["/shipping-devs"]),
@@ -51,7 +53,10 @@ function realm(consoleUrl) {
     ],
     clients: [
       client("chronik-console", { publicClient: false, secret: CLIENT_SECRET, redirectUris: [`${consoleUrl}/login`] }),
-      client("chronik-cli", { publicClient: true, attributes: { "oauth2.device.authorization.grant.enabled": "true" } }),
+      client("chronik-cli", {
+        publicClient: true,
+        attributes: { "oauth2.device.authorization.grant.enabled": "true" },
+      }),
       client("application", { publicClient: true, directAccessGrantsEnabled: true }),
     ],
   };
@@ -63,7 +68,10 @@ async function createCertificates() {
     return run("openssl", words.split(" "));
   };
   await create("authority", "-addext keyUsage=keyCertSign");
-  await create("server", "-CA authority.crt -CAkey authority.key -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE");
+  await create(
+    "server",
+    "-CA authority.crt -CAkey authority.key -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE",
+  );
 }
 
 export async function startKeycloak(consoleUrl) {
@@ -76,13 +84,20 @@ export async function startKeycloak(consoleUrl) {
   writeFileSync(`${home}/data/import/company-realm.json`, JSON.stringify(realm(consoleUrl)));
 
   const tls = [`--https-certificate-file=${WORK}/server.crt`, `--https-certificate-key-file=${WORK}/server.key`];
-  const server = new Background("keycloak", `${home}/bin/kc.sh`, ["start-dev", "--http-host=127.0.0.1", "--import-realm", ...tls]);
+  const server = new Background("keycloak", `${home}/bin/kc.sh`, [
+    "start-dev",
+    "--http-host=127.0.0.1",
+    "--import-realm",
+    ...tls,
+  ]);
   await server.printed(/Listening on/);
   await until("the realm", () => request(`${ISSUER}/protocol/openid-connect/certs`, []).catch(() => null));
 }
 
 async function request(url, words) {
-  return JSON.parse((await run("curl", ["--silent", "--show-error", "--fail", "--cacert", AUTHORITY, ...words, url])) || "null");
+  return JSON.parse(
+    (await run("curl", ["--silent", "--show-error", "--fail", "--cacert", AUTHORITY, ...words, url])) || "null",
+  );
 }
 
 export async function tokenOf(name) {
@@ -91,7 +106,12 @@ export async function tokenOf(name) {
 }
 
 async function manage(method, path) {
-  return request(`${ORIGIN}/admin/realms/company${path}`, ["--request", method, "--oauth2-bearer", await tokenOf("manager")]);
+  return request(`${ORIGIN}/admin/realms/company${path}`, [
+    "--request",
+    method,
+    "--oauth2-bearer",
+    await tokenOf("manager"),
+  ]);
 }
 
 async function pathOfUser(name) {

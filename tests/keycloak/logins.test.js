@@ -159,7 +159,9 @@ test("chronik login lasts beyond its first token, and its changes are audited", 
   await chronik("ann", `produce ${PAYMENTS} value`);
   await chronik("ann", `topic trim ${PAYMENTS} --before end --yes`);
   const trim = /User:ann.*delete records of payments\.orders-0/;
-  await until("the audit record", async () => trim.test(await chronik("admin", "consume __chronik_audit --all -f %s\n")));
+  await until("the audit record", async () =>
+    trim.test(await chronik("admin", "consume __chronik_audit --all -f %s\n")),
+  );
   await until("the event", async () => trim.test(await chronik("admin", "events")));
 
   await chronik("ann", "logout");

@@ -54,7 +54,8 @@ export class Background {
   printed(pattern) {
     const find = () => {
       const found = this.output.match(pattern);
-      if (!found && !this.isRunning) throw new Error(`${this.path} ends without ${pattern}:\n${this.output.slice(-3000)}`);
+      if (!found && !this.isRunning)
+        throw new Error(`${this.path} ends without ${pattern}:\n${this.output.slice(-3000)}`);
       return found;
     };
     return until(`${pattern} in ${this.path}`, find, START_MS);

@@ -7,7 +7,9 @@ import { conditions } from "../../../crates/console/web/lib/cutover.js";
 /** @param {...string} kinds */
 function states(...kinds) {
   const obstacles = kinds.map((kind) => ({ kind, topic: null, partition: null, text: "", remedy: "" }));
-  return conditions(obstacles).map(({ state }) => state).join(" ");
+  return conditions(obstacles)
+    .map(({ state }) => state)
+    .join(" ");
 }
 
 test("a condition is met only if it was checked", () => {

@@ -9,7 +9,10 @@ import { Dialog } from "../parts/dialog.js";
 import { Field } from "../parts/field.js";
 
 /** @param {{ transaction: import("../api").HangingTransaction, aborted: () => void }} properties */
-export function AbortTransaction({ transaction: { topic, partition, start_offset: offset, producer_id: producer }, aborted }) {
+export function AbortTransaction({
+  transaction: { topic, partition, start_offset: offset, producer_id: producer },
+  aborted,
+}) {
   const [name, setName] = useState("");
   const run = async () => {
     await send("POST", "/transactions/abort", { topic, partition, start_offset: offset });
@@ -21,7 +24,16 @@ export function AbortTransaction({ transaction: { topic, partition, start_offset
     action: "Abort transaction",
     danger: true,
     ready: name === topic,
-    command: command("transaction", "abort", "--topic", topic, "--partition", String(partition), "--start-offset", String(offset)),
+    command: command(
+      "transaction",
+      "abort",
+      "--topic",
+      topic,
+      "--partition",
+      String(partition),
+      "--start-offset",
+      String(offset),
+    ),
     run,
     children: [
       el(

@@ -12,7 +12,11 @@ import { Field, TextArea } from "../parts/field.js";
 
 /** @typedef {{ role: import("../api").AccessRole, saved: () => void }} Properties */
 
-const MEMBERS = { label: "Members, one in each line", rows: 6, placeholder: "Group:payments-devs\nUser:billing-service" };
+const MEMBERS = {
+  label: "Members, one in each line",
+  rows: 6,
+  placeholder: "Group:payments-devs\nUser:billing-service",
+};
 
 /** @param {{ saved: () => void }} properties */
 export function CreateRole({ saved }) {
@@ -93,6 +97,9 @@ function DeleteRole({ role, saved }) {
     ready: name === role.name && dryRun.value !== null,
     command: command("role", "delete", role.name),
     run,
-    children: [use(Consequences, dryRun), use(Field, { label: "Type the name of the role to delete it", value: name, change: setName })],
+    children: [
+      use(Consequences, dryRun),
+      use(Field, { label: "Type the name of the role to delete it", value: name, change: setName }),
+    ],
   });
 }

@@ -67,13 +67,27 @@ export function DeleteVersions({ detail: { subject, version: shown, versions, de
     action: permanent ? "Delete permanently" : "Delete",
     danger: true,
     ready: name === subject,
-    command: command("schema", "delete", subject, ...(version === null ? [] : ["--version", version]), permanent ? "--permanent" : null),
+    command: command(
+      "schema",
+      "delete",
+      subject,
+      ...(version === null ? [] : ["--version", version]),
+      permanent ? "--permanent" : null,
+    ),
     run,
     children: [
       use(Select, { label: "Delete", value: scope, options: scopes, change: setScope }),
       permanent
-        ? el("p", { class: "warn" }, "This is already soft-deleted. After a permanent deletion, records that use it can no longer be decoded.")
-        : el("p", null, "Existing records stay readable. Producers that do not register their schema can no longer look it up."),
+        ? el(
+            "p",
+            { class: "warn" },
+            "This is already soft-deleted. After a permanent deletion, records that use it can no longer be decoded.",
+          )
+        : el(
+            "p",
+            null,
+            "Existing records stay readable. Producers that do not register their schema can no longer look it up.",
+          ),
       use(Field, { label: "Type the name of the subject to confirm", value: name, change: setName }),
     ],
   });

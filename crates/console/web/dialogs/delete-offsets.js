@@ -27,9 +27,18 @@ export function DeleteOffsets({ detail }) {
     command: command("group", "forget", group, "--topic", topic),
     run,
     children: [
-      el("p", null, `This deletes the ${offsetsName(detail)} of one topic. The group then reads it as a new group does.`),
+      el(
+        "p",
+        null,
+        `This deletes the ${offsetsName(detail)} of one topic. The group then reads it as a new group does.`,
+      ),
       members.length > 0 && el("p", { class: "warn" }, `The group has members. ${condition}`),
-      use(Select, { label: "Topic", value: topic, options: topics.map((row) => [row.topic, row.topic]), change: setTopic }),
+      use(Select, {
+        label: "Topic",
+        value: topic,
+        options: topics.map((row) => [row.topic, row.topic]),
+        change: setTopic,
+      }),
       use(Field, { label: "Type the name of the topic to delete the offsets", value: name, change: setName }),
     ],
   });

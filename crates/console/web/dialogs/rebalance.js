@@ -58,10 +58,15 @@ export function Rebalance() {
 
 /** @param {Plan} plan */
 function summary(plan) {
-  if (plan.obstacle !== null) return el("p", { class: "warn" }, `Not possible now: ${plan.obstacle.replaceAll("`", "")}.`);
+  if (plan.obstacle !== null)
+    return el("p", { class: "warn" }, `Not possible now: ${plan.obstacle.replaceAll("`", "")}.`);
   if (!hasChanges(plan)) return el("p", null, "The cluster is balanced.");
   const copies = `${plural(plan.copies, "replica")} (${bytes(plan.copied_bytes)})`;
-  return el("p", null, `The plan copies ${copies} and changes ${plural(plan.leader_changes, "leader")}. Clients continue to work.`);
+  return el(
+    "p",
+    null,
+    `The plan copies ${copies} and changes ${plural(plan.leader_changes, "leader")}. Clients continue to work.`,
+  );
 }
 
 export function CancelMoves() {
@@ -75,6 +80,10 @@ export function CancelMoves() {
     danger: true,
     command: command("cluster", "rebalance", "--cancel"),
     run,
-    children: el("p", null, "Partitions that are still moving keep their former replicas, and their copies are deleted."),
+    children: el(
+      "p",
+      null,
+      "Partitions that are still moving keep their former replicas, and their copies are deleted.",
+    ),
   });
 }

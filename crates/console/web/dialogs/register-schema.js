@@ -34,7 +34,9 @@ export function RegisterSchema({ detail, saved }) {
       setChecked({ input, result: await send("POST", path("subjects", subject, "check"), body) });
       return null;
     }
-    const { id } = /** @type {import("../api").RegisteredSchema} */ (await send("POST", path("subjects", subject, "versions"), body));
+    const { id } = /** @type {import("../api").RegisteredSchema} */ (
+      await send("POST", path("subjects", subject, "versions"), body)
+    );
     navigate(path("schemas", subject));
     saved?.();
     return `Registered schema ${id} in ${subject}.`;
@@ -45,17 +47,36 @@ export function RegisterSchema({ detail, saved }) {
     action: registers ? "Register" : "Check",
     wide: true,
     ready: subject !== "" && text.trim() !== "",
-    command: command("schema", registers ? "register" : "check", subject || "SUBJECT", FILES[format] ?? "FILE", "--type", format.toLowerCase(), ...options),
+    command: command(
+      "schema",
+      registers ? "register" : "check",
+      subject || "SUBJECT",
+      FILES[format] ?? "FILE",
+      "--type",
+      format.toLowerCase(),
+      ...options,
+    ),
     run,
     children: [
       el(
         "div",
         { class: "pair" },
-        use(Field, { label: "Subject", value: subject, change: setSubject, input: { placeholder: "orders-value", disabled: detail !== null } }),
+        use(Field, {
+          label: "Subject",
+          value: subject,
+          change: setSubject,
+          input: { placeholder: "orders-value", disabled: detail !== null },
+        }),
         use(Select, { label: "Format", value: format, options: FORMATS, change: setFormat }),
       ),
       use(TextArea, { label: "Schema", value: text, change: setText, rows: 12 }),
-      use(TextArea, { label: "References", value: references, change: setReferences, rows: 2, placeholder: "NAME=SUBJECT:VERSION, one on each line" }),
+      use(TextArea, {
+        label: "References",
+        value: references,
+        change: setReferences,
+        rows: 2,
+        placeholder: "NAME=SUBJECT:VERSION, one on each line",
+      }),
       result && verdict(sentenceOf(result), result.reasons),
     ],
   });

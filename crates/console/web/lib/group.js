@@ -20,6 +20,7 @@ export function assignmentText(topics) {
 
 /** Tasks in short form: `0_0,0_1 standby:0_2`. @param {import("../api").Tasks} tasks */
 export function tasksText({ active, standby, warmup }) {
-  const role = (/** @type {string} */ name, /** @type {string[]} */ tasks) => (tasks.length > 0 ? [name + tasks.join(",")] : []);
+  const role = (/** @type {string} */ name, /** @type {string[]} */ tasks) =>
+    tasks.length > 0 ? [name + tasks.join(",")] : [];
   return [...role("", active), ...role("standby:", standby), ...role("warm-up:", warmup)].join(" ") || "none";
 }

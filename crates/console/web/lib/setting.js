@@ -3,11 +3,27 @@
 import { count } from "./units.js";
 
 /** @type {[size: number, name: string][]} */
-const TIMES = [[31_536_000_000, "year"], [86_400_000, "day"], [3_600_000, "h"], [60_000, "min"], [1000, "s"]];
+const TIMES = [
+  [31_536_000_000, "year"],
+  [86_400_000, "day"],
+  [3_600_000, "h"],
+  [60_000, "min"],
+  [1000, "s"],
+];
 /** @type {[size: number, name: string][]} */
-const BINARY = [[2 ** 40, "TiB"], [2 ** 30, "GiB"], [2 ** 20, "MiB"], [2 ** 10, "KiB"]];
+const BINARY = [
+  [2 ** 40, "TiB"],
+  [2 ** 30, "GiB"],
+  [2 ** 20, "MiB"],
+  [2 ** 10, "KiB"],
+];
 /** @type {[size: number, name: string][]} */
-const DECIMAL = [[1e12, "TB"], [1e9, "GB"], [1e6, "MB"], [1e3, "kB"]];
+const DECIMAL = [
+  [1e12, "TB"],
+  [1e9, "GB"],
+  [1e6, "MB"],
+  [1e3, "kB"],
+];
 /** @type {Record<string, number | undefined>} */
 const MILLIS = { ms: 1, seconds: 1000, minutes: 60_000, hours: 3_600_000 };
 const LONG_MAX = "9223372036854775807";

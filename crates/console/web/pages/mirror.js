@@ -43,7 +43,8 @@ export function Mirror({ mirror }) {
 function stateOf({ state, bootstrap, topics, promoted_topics: promoted }) {
   const source = bootstrap.join(", ");
   if (state === "promoted") return `The cutover from ${source} is complete. All topics accept writes.`;
-  if (state === "stopping") return `The cutover from ${source} is running: ${count(promoted)} of ${plural(topics, "topic")} promoted.`;
+  if (state === "stopping")
+    return `The cutover from ${source} is running: ${count(promoted)} of ${plural(topics, "topic")} promoted.`;
   const rest = `${plural(topics - promoted, "topic")} from ${source}${promoted > 0 ? `; ${count(promoted)} promoted` : ""}.`;
   return state === "paused" ? `Paused with ${rest}` : `Copies ${rest}`;
 }
@@ -55,7 +56,11 @@ function progress(summary) {
     el("progress", { class: "copy", "aria-label": "Copied records", value: percent ?? 0, max: 100 }),
     figures("State of the copy", [
       ["Copied", copiedCell(summary), `at ${byteRate(rate)}`],
-      ["Remaining time", duration(remaining), lag && remaining === null ? "the lag does not decrease" : "at the current rate"],
+      [
+        "Remaining time",
+        duration(remaining),
+        lag && remaining === null ? "the lag does not decrease" : "at the current rate",
+      ],
       ["Lag", count(lag), "records that only the source has"],
       ["Behind", duration(behind), "since the copy was last complete"],
     ]),
@@ -86,7 +91,13 @@ function diagnosis(causes) {
 }
 
 /** @param {import("../api").MirrorFailover} failover */
-function losses({ topics, lost_records: lost, unknown_partitions: unknown, aborted_transactions: aborted, lowered_offsets: lowered }) {
+function losses({
+  topics,
+  lost_records: lost,
+  unknown_partitions: unknown,
+  aborted_transactions: aborted,
+  lowered_offsets: lowered,
+}) {
   const gap = unknown > 0 ? `; unknown for ${plural(unknown, "partition")}` : "";
   return section(
     "Lost in the failover",
@@ -107,8 +118,12 @@ function settings(detail) {
     Connection: `${detail.uses_tls ? "TLS" : "No TLS"}, ${detail.mechanism ?? "no SASL"}`,
     Topics: `${include.join(", ") || "All"}${exclude.length > 0 ? ` except ${exclude.join(", ")}` : ""}`,
     "Rate limit": limit === null ? "None" : `${bytes(limit)}/s`,
-    "ACLs and quotas": detail.copies_acls ? `${plural(detail.copied_acls, "ACL")}, ${plural(detail.copied_quotas, "quota")}` : "Not copied",
+    "ACLs and quotas": detail.copies_acls
+      ? `${plural(detail.copied_acls, "ACL")}, ${plural(detail.copied_quotas, "quota")}`
+      : "Not copied",
   };
-  const all = Object.entries(values).map(([name, value]) => el("div", { key: name }, el("dt", null, name), el("dd", null, value)));
+  const all = Object.entries(values).map(([name, value]) =>
+    el("div", { key: name }, el("dt", null, name), el("dd", null, value)),
+  );
   return section("Settings", el("dl", { class: "definition" }, all));
 }

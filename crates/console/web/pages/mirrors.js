@@ -17,7 +17,11 @@ import { copiedCell, stateCell } from "./mirror/cells.js";
 /** @type {import("../parts/table.js").Column<MirrorRow>[]} */
 const COLUMNS = [
   { title: "MIRROR", cell: (row) => use(RowLink, { href: path("mirrors", row.mirror), name: row.mirror }) },
-  { title: "SOURCE", from: 1100, cell: ({ bootstrap }) => el("span", { title: bootstrap.join(", ") }, bootstrap.join(", ")) },
+  {
+    title: "SOURCE",
+    from: 1100,
+    cell: ({ bootstrap }) => el("span", { title: bootstrap.join(", ") }, bootstrap.join(", ")),
+  },
   { title: "STATE", width: 112, cell: (row) => stateCell(row.state, row.fault) },
   { title: "TOPICS", width: 84, number: true, from: 720, cell: (row) => count(row.topics) },
   { title: "COPIED", width: 84, number: true, cell: copiedCell },
@@ -30,10 +34,15 @@ const COLUMNS = [
 export function Mirrors() {
   const data = /** @type {import("../lib/data.js").Data<import("../api").Mirrors>} */ (useLive("/mirrors"));
   return [
-    use(Head, { title: "Mirrors", state: data.value && !data.value.unavailable && plural(data.value.rows.length, "mirror") }),
+    use(Head, {
+      title: "Mirrors",
+      state: data.value && !data.value.unavailable && plural(data.value.rows.length, "mirror"),
+    }),
     whenLoaded(data, ({ rows, unavailable }) => {
       if (unavailable) return el("p", { class: "message quiet" }, `Mirrors are not available: ${unavailable}.`);
-      return rows.length > 0 ? table({ label: "Mirrors", columns: COLUMNS, rows, id: (row) => row.mirror }) : firstMirror();
+      return rows.length > 0
+        ? table({ label: "Mirrors", columns: COLUMNS, rows, id: (row) => row.mirror })
+        : firstMirror();
     }),
   ];
 }

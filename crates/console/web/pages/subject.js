@@ -27,7 +27,11 @@ export function Subject({ subject }) {
   const data = /** @type {import("../lib/data.js").Data<SubjectDetail>} */ (useOnce(source, UPDATE_MS));
   const other = query.get("compare");
   return [
-    use(Head, { title: subject, state: data.value && stateOf(data.value), children: data.value && actions(data.value, data.reload) }),
+    use(Head, {
+      title: subject,
+      state: data.value && stateOf(data.value),
+      children: data.value && actions(data.value, data.reload),
+    }),
     whenLoaded(data, (detail) => [
       toolbar(detail, other),
       other === null ? version(detail) : use(Differences, { subject, versions: [Number(other), detail.version] }),
@@ -74,7 +78,11 @@ function toolbar({ versions, deleted_versions: deleted, version: shown, text }, 
     all.length > 1 &&
       el(
         "select",
-        { "aria-label": "Compare with", value: other ?? "", onChange: (event) => setQuery({ compare: event.currentTarget.value }) },
+        {
+          "aria-label": "Compare with",
+          value: other ?? "",
+          onChange: (event) => setQuery({ compare: event.currentTarget.value }),
+        },
         el("option", { value: "" }, "No comparison"),
         all.filter((one) => one !== shown).map((one) => option("Compare with version", one)),
       ),
@@ -87,7 +95,13 @@ function version({ format, id, guid, text, references }) {
   const property = (/** @type {string} */ name, /** @type {string | number | null} */ value) =>
     el("div", null, el("dt", null, name), el("dd", null, value ?? UNKNOWN));
   return [
-    el("dl", { class: "properties of-schema" }, property("Format", formatTitle(format)), property("ID", id), property("GUID", guid)),
+    el(
+      "dl",
+      { class: "properties of-schema" },
+      property("Format", formatTitle(format)),
+      property("ID", id),
+      property("GUID", guid),
+    ),
     el("pre", { class: "content schema", tabIndex: 0 }, use(Readable, { text })),
     references.length > 0 &&
       section(
@@ -97,7 +111,15 @@ function version({ format, id, guid, text, references }) {
           { class: "headers references" },
           references.map(({ name, subject, version: number }) => [
             el("dt", { class: "code" }, use(Readable, { text: name })),
-            el("dd", null, el("a", { href: withQuery(path("schemas", subject), { version: number }) }, `${subject}, version ${number}`)),
+            el(
+              "dd",
+              null,
+              el(
+                "a",
+                { href: withQuery(path("schemas", subject), { version: number }) },
+                `${subject}, version ${number}`,
+              ),
+            ),
           ]),
         ),
       ),

@@ -41,15 +41,25 @@ export function Subjects() {
       "div",
       { class: "toolbar" },
       use(Filter, { label: "Filter by name", value: search, change: (text) => setQuery({ search: text }) }),
-      use(Check, { label: "Deleted subjects", checked: deleted, change: (on) => setQuery({ deleted: on ? "1" : null }) }),
+      use(Check, {
+        label: "Deleted subjects",
+        checked: deleted,
+        change: (on) => setQuery({ deleted: on ? "1" : null }),
+      }),
     ),
     whenLoaded(data, ({ rows, matched, incomplete }) => [
       use(Incomplete, { text: incomplete }),
       matched > 0
         ? table({ label: "Subjects", columns: COLUMNS, rows, id: (row) => row.subject, ...view })
         : search
-          ? use(Empty, { text: `No subject matches ${search}.`, action: "Clear filter", run: () => setQuery({ search: null }) })
-          : use(Empty, { text: "There is no subject that you may read. Serializers register their schemas with the first record." }),
+          ? use(Empty, {
+              text: `No subject matches ${search}.`,
+              action: "Clear filter",
+              run: () => setQuery({ search: null }),
+            })
+          : use(Empty, {
+              text: "There is no subject that you may read. Serializers register their schemas with the first record.",
+            }),
     ]),
   ];
 }

@@ -43,7 +43,11 @@ function hanging({ hanging: rows, hanging_count: total, idle_ms: idle, time_ms: 
     {
       title: "PARTITION",
       cell: (row) =>
-        el("a", { href: path("topics", row.topic, row.partition, row.start_offset) }, use(Name, { name: `${row.topic}-${row.partition}` })),
+        el(
+          "a",
+          { href: path("topics", row.topic, row.partition, row.start_offset) },
+          use(Name, { name: `${row.topic}-${row.partition}` }),
+        ),
     },
     { title: "START OFFSET", width: 128, number: true, from: 720, cell: (row) => count(row.start_offset) },
     { title: "PRODUCER", width: 176, number: true, from: 720, cell: (row) => String(row.producer_id) },
@@ -55,9 +59,18 @@ function hanging({ hanging: rows, hanging_count: total, idle_ms: idle, time_ms: 
     return el("button", { class: "link", "aria-label": label, onClick }, "Abort");
   };
   if (writable.value) columns.push({ title: "ACTION", width: 80, cell: abort });
-  const list = table({ label: "Hanging transactions", columns, rows, id: (row) => `${row.topic} ${row.partition} ${row.start_offset}` });
+  const list = table({
+    label: "Hanging transactions",
+    columns,
+    rows,
+    id: (row) => `${row.topic} ${row.partition} ${row.start_offset}`,
+  });
   const cause = `They have had no record for ${duration(idle)}, and no coordinator will end them.`;
-  return section("Hanging", list, `${cause} Consumers with read_committed wait at their start offset.${omitted(rows, total)}`);
+  return section(
+    "Hanging",
+    list,
+    `${cause} Consumers with read_committed wait at their start offset.${omitted(rows, total)}`,
+  );
 }
 
 /** @param {Found} found */
@@ -69,7 +82,11 @@ function open({ open: rows, open_count: total, time_ms: now }) {
     columns: [
       { title: "TRANSACTIONAL ID", cell: (row) => use(Name, { name: row.transactional_id }) },
       { title: "STATE", width: 160, from: 720, cell: (row) => row.state },
-      { title: "PARTITIONS", from: 1100, cell: ({ partitions }) => el("span", { title: partitions.join(", ") }, partitions.join(", ")) },
+      {
+        title: "PARTITIONS",
+        from: 1100,
+        cell: ({ partitions }) => el("span", { title: partitions.join(", ") }, partitions.join(", ")),
+      },
       { title: "OPEN FOR", width: 96, number: true, cell: (row) => age(now, row.start_ms) },
       { title: "TIMEOUT", width: 96, number: true, from: 720, cell: (row) => duration(row.timeout_ms) },
     ],

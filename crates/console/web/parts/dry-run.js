@@ -20,7 +20,11 @@ const DELAY_MS = 300;
  */
 export function useDryRun(method, path, body) {
   const request = JSON.stringify([path, body]);
-  const [result, setResult] = useState({ request: "", value: /** @type {unknown} */ (null), failure: /** @type {Failure | null} */ (null) });
+  const [result, setResult] = useState({
+    request: "",
+    value: /** @type {unknown} */ (null),
+    failure: /** @type {Failure | null} */ (null),
+  });
 
   useEffect(() => {
     if (body === null) return;

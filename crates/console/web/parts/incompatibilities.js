@@ -14,7 +14,12 @@ export function verdict(sentence, reasons) {
         "ul",
         null,
         reasons.map(({ path, reason, error_type: type }) =>
-          el("li", { title: type }, path && [el("code", null, use(Readable, { text: path })), ": "], use(Readable, { text: reason })),
+          el(
+            "li",
+            { title: type },
+            path && [el("code", null, use(Readable, { text: path })), ": "],
+            use(Readable, { text: reason }),
+          ),
         ),
       ),
   );

@@ -28,7 +28,16 @@ export function Problems({ problems }) {
 /** The first cause of an outage, for the other pages. @param {{ problems: Problem[] }} properties */
 export function OutageLine({ problems }) {
   const cause = problems.find((problem) => problem.is_outage && problem.severity === "bad");
-  return cause && el("p", { class: "outage line bad" }, el("strong", null, cause.text), " ", el("a", { href: "/" }, "Show the outage"));
+  return (
+    cause &&
+    el(
+      "p",
+      { class: "outage line bad" },
+      el("strong", null, cause.text),
+      " ",
+      el("a", { href: "/" }, "Show the outage"),
+    )
+  );
 }
 
 /** @param {Problem} cause @param {Problem[]} consequences */
@@ -47,7 +56,13 @@ function outage(cause, consequences) {
         { "aria-label": "Consequences" },
         consequences.map((problem) => el("li", { key: problem.text }, problem.text, topicsOf(problem))),
       ),
-    el("p", null, use(WithManualLinks, { text: cause.remedy ?? "" }), " ", cause.page && el("a", { href: cause.page }, "Show details")),
+    el(
+      "p",
+      null,
+      use(WithManualLinks, { text: cause.remedy ?? "" }),
+      " ",
+      cause.page && el("a", { href: cause.page }, "Show details"),
+    ),
     cause.command && use(Command, { text: cause.command }),
   );
 }
@@ -56,7 +71,13 @@ function outage(cause, consequences) {
 function topicsOf({ topics, topic_count: total }) {
   if (topics.length === 0) return null;
   const links = topics.map((name, index) => [index > 0 && ", ", el("a", { href: path("topics", name) }, name)]);
-  return el("p", { class: "affected" }, "Topics: ", links, total > topics.length && ` and ${count(total - topics.length)} more`);
+  return el(
+    "p",
+    { class: "affected" },
+    "Topics: ",
+    links,
+    total > topics.length && ` and ${count(total - topics.length)} more`,
+  );
 }
 
 /** @param {Problem} problem */
@@ -64,7 +85,11 @@ function hint({ severity, text, page, command, remedy }) {
   return el(
     "li",
     { key: text },
-    el("span", { class: `mark ${severity}`, role: "img", "aria-label": severity === "bad" ? "Urgent" : "Warning" }, "!"),
+    el(
+      "span",
+      { class: `mark ${severity}`, role: "img", "aria-label": severity === "bad" ? "Urgent" : "Warning" },
+      "!",
+    ),
     el(
       "div",
       null,

@@ -25,19 +25,36 @@ export function Roles({ head }) {
     useOnce(withQuery("/roles", { search, limit: ROWS_MAX }), REFRESH_MS)
   );
   const roles = data.value;
-  const create = el("button", { class: "main", onClick: () => openDialog(CreateRole, { saved: data.reload }) }, "Create role");
+  const create = el(
+    "button",
+    { class: "main", onClick: () => openDialog(CreateRole, { saved: data.reload }) },
+    "Create role",
+  );
 
   return [
     head(roles?.enabled && `${plural(roles.total, "role")}.`, roles?.enabled && writable.value && create),
     whenLoaded(data, ({ enabled, total, matched, rows }) => {
-      if (!enabled) return use(Empty, { text: "Roles need an authorizer, Chronik Stream 0.12.0 or later, and a finished upgrade." });
-      if (total === 0) return use(Empty, { text: "No role exists. A role gives the same rights to several users and groups." });
+      if (!enabled)
+        return use(Empty, {
+          text: "Roles need an authorizer, Chronik Stream 0.12.0 or later, and a finished upgrade.",
+        });
+      if (total === 0)
+        return use(Empty, { text: "No role exists. A role gives the same rights to several users and groups." });
 
       return [
-        el("div", { class: "toolbar" }, use(Filter, { label: "Role or member", value: search, change: (text) => setQuery({ search: text }) })),
-        matched > rows.length && el("p", { class: "quiet" }, `The first ${count(rows.length)} roles. The filter finds the others.`),
+        el(
+          "div",
+          { class: "toolbar" },
+          use(Filter, { label: "Role or member", value: search, change: (text) => setQuery({ search: text }) }),
+        ),
+        matched > rows.length &&
+          el("p", { class: "quiet" }, `The first ${count(rows.length)} roles. The filter finds the others.`),
         matched === 0
-          ? use(Empty, { text: `No role or member contains ${search}.`, action: "Clear filter", run: () => setQuery({ search: null }) })
+          ? use(Empty, {
+              text: `No role or member contains ${search}.`,
+              action: "Clear filter",
+              run: () => setQuery({ search: null }),
+            })
           : roleTable(rows, data.reload),
       ];
     }),
@@ -56,7 +73,12 @@ function roleTable(rows, saved) {
       {
         title: "RIGHTS",
         width: 96,
-        cell: ({ name }) => el("a", { href: withQuery("/access", { search: `Role:${name}` }), "aria-label": `Rights of ${name}` }, "Show"),
+        cell: ({ name }) =>
+          el(
+            "a",
+            { href: withQuery("/access", { search: `Role:${name}` }), "aria-label": `Rights of ${name}` },
+            "Show",
+          ),
       },
     ],
   });

@@ -45,7 +45,12 @@ const EPOCH = {
   cell: (row) => ((row.epoch ?? 0) < 0 ? el("span", { class: "warn" }, "! away") : count(row.epoch)),
 };
 /** @type {Column} */
-const PROTOCOL = { title: "PROTOCOL", width: 104, from: 1100, cell: (row) => (row.is_classic ? "classic" : "consumer") };
+const PROTOCOL = {
+  title: "PROTOCOL",
+  width: 104,
+  from: 1100,
+  cell: (row) => (row.is_classic ? "classic" : "consumer"),
+};
 /** @type {Column} */
 const ASSIGNMENT = { title: "ASSIGNMENT", code: true, cell: (row) => long(current(row)) };
 /** @type {Column} */
@@ -56,7 +61,15 @@ function columns({ kind, members }) {
   if (kind === "share") return [CLIENT, SHORT_ADDRESS, EPOCH, ASSIGNMENT];
   if (kind === "streams") return [CLIENT, SHORT_ADDRESS, EPOCH, { ...ASSIGNMENT, title: "TASKS" }, TARGET, LAG];
   if (kind !== "consumer") return [CLIENT, ADDRESS, PARTITIONS, LAG];
-  return [CLIENT, SHORT_ADDRESS, ...(members.some((row) => row.is_classic) ? [PROTOCOL] : []), EPOCH, ASSIGNMENT, TARGET, LAG];
+  return [
+    CLIENT,
+    SHORT_ADDRESS,
+    ...(members.some((row) => row.is_classic) ? [PROTOCOL] : []),
+    EPOCH,
+    ASSIGNMENT,
+    TARGET,
+    LAG,
+  ];
 }
 
 /** Whether the user may not see the members. @param {GroupDetail} detail */
@@ -64,9 +77,14 @@ export const hidesMembers = ({ kind, epoch, state }) => kind !== "classic" && ep
 
 /** @param {GroupDetail} detail */
 export function members(detail) {
-  if (hidesMembers(detail)) return el("p", { class: "quiet" }, "The members are not shown, because you may not describe all their topics.");
+  if (hidesMembers(detail))
+    return el("p", { class: "quiet" }, "The members are not shown, because you may not describe all their topics.");
   if (detail.members.length === 0) {
-    return el("p", { class: "quiet" }, "No consumer is a member now. The group keeps its offsets, and they can be moved.");
+    return el(
+      "p",
+      { class: "quiet" },
+      "No consumer is a member now. The group keeps its offsets, and they can be moved.",
+    );
   }
   return table({ label: "Members", rows: detail.members, id: (row) => row.member, columns: columns(detail) });
 }
@@ -74,7 +92,8 @@ export function members(detail) {
 /** The epochs and the assignor. @param {GroupDetail} detail */
 export function protocolOf({ epoch, target_epoch: targetEpoch, assignor, members: { length } }) {
   const parts = [
-    epoch !== null && `The group has epoch ${epoch}${targetEpoch === epoch || length === 0 ? "" : `, its target assignment epoch ${targetEpoch}`}.`,
+    epoch !== null &&
+      `The group has epoch ${epoch}${targetEpoch === epoch || length === 0 ? "" : `, its target assignment epoch ${targetEpoch}`}.`,
     assignor && `The assignor is ${assignor}.`,
   ];
   return parts.filter(Boolean).join(" ");

@@ -53,8 +53,17 @@ export function partitions(detail) {
     rows: detail.partitions,
     id: nameOf,
     columns: [
-      { title: "PARTITION", cell: (row) => use(RowLink, { href: path("topics", row.topic, row.partition), name: nameOf(row) }) },
-      { title: share ? "START OFFSET" : "COMMITTED", width: 128, number: true, from: 720, cell: (row) => count(row.committed) },
+      {
+        title: "PARTITION",
+        cell: (row) => use(RowLink, { href: path("topics", row.topic, row.partition), name: nameOf(row) }),
+      },
+      {
+        title: share ? "START OFFSET" : "COMMITTED",
+        width: 128,
+        number: true,
+        from: 720,
+        cell: (row) => count(row.committed),
+      },
       { title: "END OFFSET", width: 128, number: true, from: 720, cell: (row) => count(row.end) },
       { title: "LAG", width: 120, number: true, cell: (row) => count(row.lag) },
       { title: "BEHIND", width: 96, number: true, cell: behindCell },

@@ -25,18 +25,23 @@ const MARKS = {
 export function Cutover({ mirror }) {
   const [isDenied, setDenied] = useState(false);
   const source = isDenied ? null : path("mirrors", mirror, "cutover");
-  const data = /** @type {import("../../lib/data.js").Data<import("../../api").MirrorCutover>} */ (useOnce(source, REFRESH_MS));
+  const data = /** @type {import("../../lib/data.js").Data<import("../../api").MirrorCutover>} */ (
+    useOnce(source, REFRESH_MS)
+  );
   useEffect(() => {
     if (data.failure?.status === FORBIDDEN) setDenied(true);
   }, [data.failure]);
-  if (isDenied) return section("Cutover", null, "Checking the conditions for the cutover requires the right to alter the cluster.");
+  if (isDenied)
+    return section("Cutover", null, "Checking the conditions for the cutover requires the right to alter the cluster.");
   // An earlier result must not look like a current one.
   const current = data.failure || data.pending ? { ...data, value: null } : data;
   const isReady = current.value?.obstacles.length === 0;
   return section(
     "Cutover",
     [
-      whenLoaded(current, ({ obstacles }) => el("ul", { class: "problems causes", "aria-label": "Conditions" }, conditions(obstacles).map(item))),
+      whenLoaded(current, ({ obstacles }) =>
+        el("ul", { class: "problems causes", "aria-label": "Conditions" }, conditions(obstacles).map(item)),
+      ),
       el("div", { class: "message" }, use(Command, { text: command("mirror", "promote", mirror) })),
     ],
     [

@@ -23,10 +23,19 @@ const COLUMNS = [
     title: "STATE",
     width: 112,
     sort: "state",
-    cell: ({ state, is_failover: isFailover, fault }) => stateCell(isFailover && state === "promoted" ? "failed over" : state, fault),
+    cell: ({ state, is_failover: isFailover, fault }) =>
+      stateCell(isFailover && state === "promoted" ? "failed over" : state, fault),
   },
   { title: "PARTITIONS", width: 104, number: true, from: 1100, cell: (row) => count(row.partitions) },
-  { title: "COPIED", width: 92, number: true, from: 720, sort: "copied_percent", largestFirst: false, cell: copiedCell },
+  {
+    title: "COPIED",
+    width: 92,
+    number: true,
+    from: 720,
+    sort: "copied_percent",
+    largestFirst: false,
+    cell: copiedCell,
+  },
   { title: "LAG", width: 120, number: true, sort: "lag", cell: (row) => count(row.lag) },
   { title: "BEHIND", width: 92, number: true, from: 720, sort: "lag_ms", cell: (row) => duration(row.lag_ms) },
 ];
@@ -41,7 +50,12 @@ export function MirrorTopics({ mirror, hasFailover }) {
   const { query } = place.value;
   const [search, withLag] = [query.get("search") ?? "", query.has("lag")];
   const filters = { search, with_lag: withLag };
-  const { data, view } = useList(path("mirrors", mirror, "topics"), filters, { by: "topic", descending: false }, REFRESH_MS);
+  const { data, view } = useList(
+    path("mirrors", mirror, "topics"),
+    filters,
+    { by: "topic", descending: false },
+    REFRESH_MS,
+  );
   const filtered = search !== "" || withLag;
   const columns = hasFailover ? [...COLUMNS, ...FAILOVER_COLUMNS] : COLUMNS;
   const empty = filtered

@@ -11,7 +11,9 @@ import { section } from "../../parts/page.js";
 const REFRESH_MS = 2000;
 
 export function Moves() {
-  const { value } = /** @type {import("../../lib/data.js").Data<import("../../api").Transfer>} */ (useOnce("/moves", REFRESH_MS));
+  const { value } = /** @type {import("../../lib/data.js").Data<import("../../api").Transfer>} */ (
+    useOnce("/moves", REFRESH_MS)
+  );
   if (!value || value.partitions === 0) return null;
   const { partitions, copied_bytes: copied, total_bytes: total } = value;
   return section(

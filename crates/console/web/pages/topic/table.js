@@ -23,12 +23,17 @@ import { Name } from "../../parts/text.js";
 /** Each update asks the leaders, the writer and the object store. */
 const REFRESH_MS = 5000;
 const KEY = "table.enable";
-const ABSENT = "This topic has no table. A table keeps its records in the Iceberg format, which ClickHouse, DuckDB, polars, pyiceberg, Spark and Trino can query.";
+const ABSENT =
+  "This topic has no table. A table keeps its records in the Iceberg format, which ClickHouse, DuckDB, polars, pyiceberg, Spark and Trino can query.";
 
 /** @type {Record<string, string | undefined>} */
 const STATES = { running: "Running", paused: "Paused", "no-topic": "No topic" };
 /** @type {Record<string, string | undefined>} */
-const MODES = { append: "a row for each record", latest: "the last record of each key", debezium: "the last change of each key" };
+const MODES = {
+  append: "a row for each record",
+  latest: "the last record of each key",
+  debezium: "the last change of each key",
+};
 /** @type {Record<string, string | undefined>} */
 const READERS = { clickhouse: "ClickHouse", duckdb: "DuckDB", spark: "Spark", trino: "Trino" };
 
@@ -40,7 +45,13 @@ export function TopicTable({ detail: { topic, settings } }) {
   const data = /** @type {import("../../lib/data.js").Data<Described>} */ (useOnce(address, REFRESH_MS));
   // A user who may not read the settings may not change them either.
   const setting = writable.value ? settings.find(({ key }) => key === KEY) : undefined;
-  const change = { target: `topic/${topic}`, source: `${source}/settings`, own: false, proposed: "true", saved: data.reload };
+  const change = {
+    target: `topic/${topic}`,
+    source: `${source}/settings`,
+    own: false,
+    proposed: "true",
+    saved: data.reload,
+  };
   const offer = (/** @type {string} */ text, /** @type {string} */ action) =>
     use(Empty, setting ? { text, action, run: () => openDialog(EditSetting, { setting, ...change }) } : { text });
   return whenLoaded(data, ({ table: status, unavailable, readers, login_hint }) => {
@@ -57,7 +68,18 @@ export function TopicTable({ detail: { topic, settings } }) {
 }
 
 /** @param {TableStatus} status */
-function figuresOf({ state, writer, mode, lag, committed_ms: committed, rows, error_rows: errors, lost_offsets: lost, files, bytes: size }) {
+function figuresOf({
+  state,
+  writer,
+  mode,
+  lag,
+  committed_ms: committed,
+  rows,
+  error_rows: errors,
+  lost_offsets: lost,
+  files,
+  bytes: size,
+}) {
   return [
     figures("State of the table", [
       ["State", STATES[state] ?? state, writer === null ? "" : `on node ${writer}`],
@@ -78,7 +100,8 @@ function figuresOf({ state, writer, mode, lag, committed_ms: committed, rows, er
 function findingsOf({ name, state, cause, divergences }) {
   const findings = /** @type {import("../../api").Finding[]} */ ([]);
   if (cause !== null) findings.push({ text: `The table does not advance: ${cause}.`, evidence: null, command: null });
-  if (divergences > 0) findings.push({ text: "The table has rows that its topic has lost.", evidence: null, command: null });
+  if (divergences > 0)
+    findings.push({ text: "The table has rows that its topic has lost.", evidence: null, command: null });
   if (state === "no-topic")
     findings.push({
       text: "This is the table of a deleted topic with the same name.",
@@ -92,9 +115,17 @@ function findingsOf({ name, state, cause, divergences }) {
 function Connect({ topic, readers, login_hint: loginHint }) {
   const [chosen, setChosen] = useState("duckdb");
   const text = readers.find(({ reader }) => reader === chosen)?.settings;
-  if (text === undefined) return section("Connect", el("p", { class: "quiet" }, "The broker has no admin listener, which serves the catalog."));
+  if (text === undefined)
+    return section(
+      "Connect",
+      el("p", { class: "quiet" }, "The broker has no admin listener, which serves the catalog."),
+    );
   const button = (/** @type {import("../../api").TableReader} */ { reader }) =>
-    el("button", { key: reader, "aria-pressed": reader === chosen, onClick: () => setChosen(reader) }, READERS[reader] ?? reader);
+    el(
+      "button",
+      { key: reader, "aria-pressed": reader === chosen, onClick: () => setChosen(reader) },
+      READERS[reader] ?? reader,
+    );
   return section(
     "Connect",
     [
@@ -117,7 +148,10 @@ function Connect({ topic, readers, login_hint: loginHint }) {
 /** @param {TableStatus} status */
 function columnsOf({ columns, committed_ms: committed }) {
   if (columns === null) {
-    const reason = committed === null ? "before the first commit" : "without the right to read the topic, and while the object store does not respond";
+    const reason =
+      committed === null
+        ? "before the first commit"
+        : "without the right to read the topic, and while the object store does not respond";
     return el("p", { class: "quiet" }, `The columns are unknown ${reason}.`);
   }
   return table({
