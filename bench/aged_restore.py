@@ -82,7 +82,11 @@ class Client:
         await_state(f"a commit of {group}", is_accepted, TIMEOUT_S)
 
     def committed(self, group: str, partitions: int) -> list[int]:
-        request = wire.string(group) + ONE_TOPIC + wire.array([struct.pack(">i", partition) for partition in range(partitions)])
+        request = (
+            wire.string(group)
+            + ONE_TOPIC
+            + wire.array([struct.pack(">i", partition) for partition in range(partitions)])
+        )
 
         def loaded_offsets() -> list[int]:
             response = self.connection.ask(OFFSET_FETCH, 1, request)
@@ -111,7 +115,17 @@ class Source:
         # A limit in bytes is independent of the speed of the rounds.
         retained_batches = math.ceil(retention_days * ROUNDS_PER_DAY * self.active / len(self.ends))
         retention_bytes = retained_batches * len(BATCH) if retention_days > 0 else -1
-        rig.client(self.node, "topic", "create", TOPIC, "-p", len(self.ends), "-c", f"retention.bytes={retention_bytes}", "--yes")
+        rig.client(
+            self.node,
+            "topic",
+            "create",
+            TOPIC,
+            "-p",
+            len(self.ends),
+            "-c",
+            f"retention.bytes={retention_bytes}",
+            "--yes",
+        )
 
         # The search for a coordinator creates the topic of the groups, and reading offsets waits for it.
         with wire.Connection(self.node.port) as connection:
@@ -163,7 +177,12 @@ class Source:
             client.commit(group, self.ends)
 
         # Asking the node for its pending bytes would take as long as the uploads.
-        await_state("the uploads", lambda: all(modified_ns(folder) != before[folder] for folder in folders), TIMEOUT_S, every_s=0.005)
+        await_state(
+            "the uploads",
+            lambda: all(modified_ns(folder) != before[folder] for folder in folders),
+            TIMEOUT_S,
+            every_s=0.005,
+        )
         self.rounds += 1
 
     def run_round_in_new_segments(self, client: Client) -> None:
@@ -287,14 +306,24 @@ def ages(text: str) -> list[int]:
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--days", type=ages, default="7,30,365", help="the ages at which to restore (default: %(default)s)")
+    parser.add_argument(
+        "--days", type=ages, default="7,30,365", help="the ages at which to restore (default: %(default)s)"
+    )
     parser.add_argument("--runs", type=int, default=3, help="restores at each age (default: %(default)s)")
     parser.add_argument("--partitions", type=int, default=100, help="default: %(default)s")
-    parser.add_argument("--active", type=int, default=10, help="partitions that get a record in a round, in turn (default: %(default)s)")
+    parser.add_argument(
+        "--active", type=int, default=10, help="partitions that get a record in a round, in turn (default: %(default)s)"
+    )
     parser.add_argument("--groups", type=int, default=3, help="default: %(default)s")
-    parser.add_argument("--retention-days", type=int, default=7, help="of the topic; -1 means unlimited (default: %(default)s)")
-    parser.add_argument("--latency-ms", type=int, default=70, help="of each request of a restore (default: %(default)s)")
-    parser.add_argument("--dir", type=Path, default="/dev/shm", help="for the old node and its store (default: %(default)s)")
+    parser.add_argument(
+        "--retention-days", type=int, default=7, help="of the topic; -1 means unlimited (default: %(default)s)"
+    )
+    parser.add_argument(
+        "--latency-ms", type=int, default=70, help="of each request of a restore (default: %(default)s)"
+    )
+    parser.add_argument(
+        "--dir", type=Path, default="/dev/shm", help="for the old node and its store (default: %(default)s)"
+    )
     options = parser.parse_args()
 
     if min(*options.days, options.runs, options.groups) < 1:

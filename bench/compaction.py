@@ -14,7 +14,11 @@ SECONDS = 2
 
 def measure_producer(table: rig.Table, directory: str, buffer_kib: int) -> None:
     # Records are flushed early, because only flushed segments are compacted.
-    settings = ["log.cleaner.backoff.ms=100", f"log.cleaner.io.buffer.size={buffer_kib << 10}", f"memory.unflushed.bytes={64 << 20}"]
+    settings = [
+        "log.cleaner.backoff.ms=100",
+        f"log.cleaner.io.buffer.size={buffer_kib << 10}",
+        f"memory.unflushed.bytes={64 << 20}",
+    ]
     broker = rig.Broker(Path(directory), settings)
     broker.start()
     rig.bench("keyed", "--bootstrap", broker.address, "compacted", "--keys", 2_000_000)

@@ -78,7 +78,12 @@ NEW_NODES = [
 ]
 HEADLINES = {
     "fast": [JAVA, Row("transactions per second, four clients", "transactions", "per_s")],
-    "cloud": [LATENCY, Row("Java, 24 partitions, sustained MB/s", JAVA.load), Row("librdkafka, 6 partitions, sustained MB/s", "librdkafka-6"), BURST],
+    "cloud": [
+        LATENCY,
+        Row("Java, 24 partitions, sustained MB/s", JAVA.load),
+        Row("librdkafka, 6 partitions, sustained MB/s", "librdkafka-6"),
+        BURST,
+    ],
     "small": [KEYED, Row("that p99 without the first 36 s of the new topic, ms", "java-keyed", "later_p99_ms")],
 }
 KILLS = {"kill-leader": "a leader", "kill-controller": "a leader and controller"}
@@ -125,7 +130,11 @@ class Results:
         disks = [self.cells(setup, Row("", "sustained"))[0] for setup in ("one-disk", "two-disks")]
         tables["disks"] = table(["", "one disk", "two disks"], [["Chronik, MB/s", *disks]])
 
-        kills = [[what, name, *self.cells("failover", Row("", load, client))] for load, what in KILLS.items() for client, name in PRODUCERS.items()]
+        kills = [
+            [what, name, *self.cells("failover", Row("", load, client))]
+            for load, what in KILLS.items()
+            for client, name in PRODUCERS.items()
+        ]
         tables["failover"] = table(["seconds without writes after `kill -9` of", "client", *titles("failover")], kills)
         return tables
 
@@ -133,5 +142,15 @@ class Results:
         """The table of the README, with the default settings of both systems."""
         defaults = SETUPS["fast"].targets
         rows = [(f"{setup} disk: {row.text}", setup, row) for setup, chosen in HEADLINES.items() for row in chosen]
-        rows += [(MEMORY.text, "fast", MEMORY), ("three nodes: seconds without writes after `kill -9` of a leader", "failover", Row("", "kill-leader", "java"))]
-        return table(["", "Chronik, on disk", "Kafka, page cache"], [[text, *self.cells(setup, row, defaults)] for text, setup, row in rows])
+        rows += [
+            (MEMORY.text, "fast", MEMORY),
+            (
+                "three nodes: seconds without writes after `kill -9` of a leader",
+                "failover",
+                Row("", "kill-leader", "java"),
+            ),
+        ]
+        return table(
+            ["", "Chronik, on disk", "Kafka, page cache"],
+            [[text, *self.cells(setup, row, defaults)] for text, setup, row in rows],
+        )

@@ -43,7 +43,18 @@ def value(number: int) -> str:
 
 
 def load_keys(broker: rig.Broker, count: int) -> None:
-    command = [str(rig.SERVER), "-b", broker.address, "produce", TOPIC, "--key-separator", "=", "--compression", "lz4", "--quiet"]
+    command = [
+        str(rig.SERVER),
+        "-b",
+        broker.address,
+        "produce",
+        TOPIC,
+        "--key-separator",
+        "=",
+        "--compression",
+        "lz4",
+        "--quiet",
+    ]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True) as producer:
         assert producer.stdin
         producer.stdin.writelines(f"{key(number)}={value(number)}\n" for number in range(count))
@@ -58,11 +69,16 @@ def cpu_seconds(broker: rig.Broker) -> float:
 
 
 def total_cost(broker: rig.Broker) -> Cost:
-    return Cost(cpu_seconds(broker), broker.metric("chronik_tier_downloaded_bytes") / 1000, broker.metric("chronik_tier_uploaded_bytes") / 1000)
+    return Cost(
+        cpu_seconds(broker),
+        broker.metric("chronik_tier_downloaded_bytes") / 1000,
+        broker.metric("chronik_tier_uploaded_bytes") / 1000,
+    )
 
 
 def await_idle(broker: rig.Broker) -> None:
     """Waits for the end of the merges that follow a commit."""
+
     def is_idle() -> bool:
         before = cpu_seconds(broker)
         time.sleep(IDLE_WINDOW_S)
@@ -171,10 +187,14 @@ def history(table: rig.Table, folder: Path, commits: int) -> None:
 
 
 def report_metadata(table: rig.Table, name: str, broker: rig.Broker) -> None:
-    with urllib.request.urlopen(f"http://{broker.admin_address}/iceberg/v1/namespaces/topics/tables/{TOPIC}", timeout=TIMEOUT_S) as response:
+    with urllib.request.urlopen(
+        f"http://{broker.admin_address}/iceberg/v1/namespaces/topics/tables/{TOPIC}", timeout=TIMEOUT_S
+    ) as response:
         body = response.read()
     loaded = json.loads(body)
-    sizes = {path.name: path.stat().st_size for path in (broker.dir / "data/remote/tables").rglob("*") if path.is_file()}
+    sizes = {
+        path.name: path.stat().st_size for path in (broker.dir / "data/remote/tables").rglob("*") if path.is_file()
+    }
 
     table.add(f"{name}: snapshots", "", len(loaded["metadata"]["snapshots"]))
     table.add(f"{name}: metadata file", "kB", sizes[Path(loaded["metadata-location"]).name] / 1000)

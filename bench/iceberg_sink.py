@@ -18,21 +18,41 @@ class Sink:
         folder.mkdir()
         self.metadata, self.log = folder / "warehouse/bench/sink/metadata", folder / "log"
         worker = {
-            "bootstrap.servers": bootstrap, "listeners": f"http://127.0.0.1:{rig.free_port()}", "plugin.discovery": "service_load",
-            "offset.storage.file.filename": folder / "offsets", "offset.flush.interval.ms": 1000, "consumer.isolation.level": "read_committed",
+            "bootstrap.servers": bootstrap,
+            "listeners": f"http://127.0.0.1:{rig.free_port()}",
+            "plugin.discovery": "service_load",
+            "offset.storage.file.filename": folder / "offsets",
+            "offset.flush.interval.ms": 1000,
+            "consumer.isolation.level": "read_committed",
             "key.converter": "org.apache.kafka.connect.converters.ByteArrayConverter",
-            "value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false",
+            "value.converter": "org.apache.kafka.connect.json.JsonConverter",
+            "value.converter.schemas.enable": "false",
         }
         connector = {
-            "name": "sink", "connector.class": "org.apache.iceberg.connect.IcebergSinkConnector", "topics": topic,
-            "iceberg.tables": "bench.sink", "iceberg.tables.auto-create-enabled": "true", "iceberg.control.commit.interval-ms": 5000,
-            "iceberg.catalog.type": "hadoop", "iceberg.catalog.warehouse": (folder / "warehouse").as_uri(),
+            "name": "sink",
+            "connector.class": "org.apache.iceberg.connect.IcebergSinkConnector",
+            "topics": topic,
+            "iceberg.tables": "bench.sink",
+            "iceberg.tables.auto-create-enabled": "true",
+            "iceberg.control.commit.interval-ms": 5000,
+            "iceberg.catalog.type": "hadoop",
+            "iceberg.catalog.warehouse": (folder / "warehouse").as_uri(),
         }
         for name, settings in ("worker", worker), ("connector", connector):
             (folder / f"{name}.properties").write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
         command = [
-            "java", "-Xms256M", "-Xmx2G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", "-XX:MaxInlineLevel=15",
-            "-cp", f"{libraries}/*", "org.apache.kafka.connect.cli.ConnectStandalone", "worker.properties", "connector.properties",
+            "java",
+            "-Xms256M",
+            "-Xmx2G",
+            "-XX:+UseG1GC",
+            "-XX:MaxGCPauseMillis=20",
+            "-XX:InitiatingHeapOccupancyPercent=35",
+            "-XX:MaxInlineLevel=15",
+            "-cp",
+            f"{libraries}/*",
+            "org.apache.kafka.connect.cli.ConnectStandalone",
+            "worker.properties",
+            "connector.properties",
         ]
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(command, cwd=folder, stdout=log, stderr=log)

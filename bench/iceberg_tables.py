@@ -29,19 +29,29 @@ def orders(count: int) -> Iterator[tuple[str, str]]:
     """Keys, and JSON of about 180 bytes."""
     draw = random.Random(count)
     for number in range(count):
-        yield str(number), (
-            f'{{"id":{number},"customer":"customer-{draw.getrandbits(16)}","product":"product-{draw.getrandbits(10)}",'
-            f'"country":"c{draw.getrandbits(5)}","quantity":{draw.getrandbits(3)},"amount":{draw.getrandbits(17) / 100},"paid":true,'
-            f'"status":"confirmed","note":"{draw.getrandbits(128):032x}"}}'
+        yield (
+            str(number),
+            (
+                f'{{"id":{number},"customer":"customer-{draw.getrandbits(16)}","product":"product-{draw.getrandbits(10)}",'
+                f'"country":"c{draw.getrandbits(5)}","quantity":{draw.getrandbits(3)},"amount":{draw.getrandbits(17) / 100},"paid":true,'
+                f'"status":"confirmed","note":"{draw.getrandbits(128):032x}"}}'
+            ),
         )
 
 
-def fill(broker: rig.Broker, topic: str, count: int = RECORDS, before_commit: Callable[[], object] = lambda: None) -> None:
+def fill(
+    broker: rig.Broker, topic: str, count: int = RECORDS, before_commit: Callable[[], object] = lambda: None
+) -> None:
     """In one transaction, so that a running reader finds a backlog."""
-    producer = Producer({
-        "bootstrap.servers": broker.address, "linger.ms": 100, "log_level": 0,
-        "transactional.id": "fill", "transaction.timeout.ms": 600_000,
-    })
+    producer = Producer(
+        {
+            "bootstrap.servers": broker.address,
+            "linger.ms": 100,
+            "log_level": 0,
+            "transactional.id": "fill",
+            "transaction.timeout.ms": 600_000,
+        }
+    )
     producer.init_transactions()
     producer.begin_transaction()
     for number, (key, value) in enumerate(orders(count), 1):
@@ -69,7 +79,9 @@ def enable(broker: rig.Broker, topic: str, is_enabled: bool = True) -> None:
 def sync(broker: rig.Broker, topic: str, rows: int) -> dict[str, int]:
     """Returns the status of the table."""
     rig.client(broker, "table", "sync", topic, "--wait", "10m")
-    status: dict[str, int] = next(table for table in json.loads(rig.client(broker, "table", "status")) if table["name"] == topic)
+    status: dict[str, int] = next(
+        table for table in json.loads(rig.client(broker, "table", "status")) if table["name"] == topic
+    )
     if (status["rows"], status["error_rows"]) != (rows, 0):
         sys.exit(f"the table must have {rows} rows without errors: {status}")
     return status
@@ -100,14 +112,18 @@ def baseline(table: rig.Table, folder: Path, libraries: Path) -> None:
         cpu = []
         fill(broker, "orders", before_commit=lambda: cpu.append(rig.cpu_seconds(sink.process.pid)))
         sink.await_rows(RECORDS // 2 + RECORDS)
-        table.add("Connect's sink: speed", "records per CPU second", RECORDS / (rig.cpu_seconds(sink.process.pid) - cpu[0]))
+        table.add(
+            "Connect's sink: speed", "records per CPU second", RECORDS / (rig.cpu_seconds(sink.process.pid) - cpu[0])
+        )
         table.add("Connect's sink: memory, peak", "MB", rig.resident_mb(sink.process.pid, "VmHWM"))
         sink.process.kill()
 
 
 def producer_latency(table: rig.Table, folder: Path) -> None:
     def p99() -> float:
-        output = rig.client(broker, "bench", "produce", "other", "--rate", 1000, "--for", "10s", "--warm-up", "500ms", "-y")
+        output = rig.client(
+            broker, "bench", "produce", "other", "--rate", 1000, "--for", "10s", "--warm-up", "500ms", "-y"
+        )
         return float(json.loads(output)["latency_ms"]["p99"])
 
     with store.Store(folder / "minio") as minio, store.Proxy(minio) as proxy:

@@ -29,7 +29,9 @@ class Run:
     seconds: int
 
     def java(self, task: str, amount: int = 0, settings: Sequence[str] = ()) -> list[float]:
-        return real_clients.in_warm_jvm(task, self.topic, self.seconds, amount, f"bootstrap.servers={self.nodes.bootstrap}", *settings)
+        return real_clients.in_warm_jvm(
+            task, self.topic, self.seconds, amount, f"bootstrap.servers={self.nodes.bootstrap}", *settings
+        )
 
     def bench(self, command: str, *options: object, unmeasured_s: int = 0) -> Figures:
         times = ["--warm-up", f"{unmeasured_s}s", "--for", f"{self.seconds - unmeasured_s}s"]
@@ -68,7 +70,7 @@ def percentiles(times_ms: list[float]) -> Figures:
 
 def print_course(times_ms: list[float], rate: int, every_s: int) -> None:
     count = rate * every_s
-    course = [percentiles(times_ms[first:first + count])["p99_ms"] for first in range(0, len(times_ms), count)]
+    course = [percentiles(times_ms[first : first + count])["p99_ms"] for first in range(0, len(times_ms), count)]
     print(f"    p99 of each {every_s} s, ms:", *(f"{ms:.1f}" for ms in course), file=sys.stderr)
 
 
@@ -76,11 +78,17 @@ def rates(output: list[float]) -> Figures:
     """From the number of all records, and the acknowledged records of each second. The first third fills the buffers."""
     course = [megabytes(records) for records in output[1:]]
     print("    MB in each second:", *(f"{mb:.0f}" for mb in course), file=sys.stderr)
-    return {"mb_per_s": mean(course[len(course) // 3:]), "burst_mb_per_s": mean(course[:BURST_S]), "records": output[0]}
+    return {
+        "mb_per_s": mean(course[len(course) // 3 :]),
+        "burst_mb_per_s": mean(course[:BURST_S]),
+        "records": output[0],
+    }
 
 
 def latency(run: Run) -> Figures:
-    producer = real_clients.Producer("librdkafka", run.nodes.bootstrap, run.topic, LOW_RATE, run.seconds, ["linger.ms=0"])
+    producer = real_clients.Producer(
+        "librdkafka", run.nodes.bootstrap, run.topic, LOW_RATE, run.seconds, ["linger.ms=0"]
+    )
     # In the first second, the client connects and the broker adapts to the disk.
     return percentiles([ms for _, ms in producer.samples()[LOW_RATE:]])
 
@@ -94,7 +102,7 @@ def keyed(run: Run) -> Figures:
     print_course(times_ms, KEYED_RATE, DIAGNOSIS_S)
 
     # The file system writes the metadata of the new files within the first 30 s.
-    later = percentiles(times_ms[len(times_ms) * 2 // 5:])
+    later = percentiles(times_ms[len(times_ms) * 2 // 5 :])
     measured = times_ms[KEYED_RATE:]
     return percentiles(measured) | {"later_p99_ms": later["p99_ms"], "max_ms": max(measured), "records": len(times_ms)}
 

@@ -57,7 +57,9 @@ class Nodes(LoadedCluster):
         self.idle_sync_times_ms: list[float] = []
 
         # By default, Kafka keeps the files of a deleted topic for a minute.
-        settings = {"log.segment.delete.delay.ms": "100", "log.initial.task.delay.ms": "1000"} if system == "kafka" else {}
+        settings = (
+            {"log.segment.delete.delay.ms": "100", "log.initial.task.delay.ms": "1000"} if system == "kafka" else {}
+        )
         if len(volumes) > 1:
             settings["log.dirs"] = ",".join(str(volume.directory / "data") for volume in volumes)
         super().__init__(system, count, settings, self.new_node, volumes[0].directory / "nodes")
@@ -79,13 +81,31 @@ class Nodes(LoadedCluster):
         store = self.scratch() / "store.pem"
         certificate = store.with_name("certificate.pem")
         key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", store]
-        command(["openssl", "req", "-x509", *key, "-subj", "/CN=bench", "-addext", f"subjectAltName=IP:{node.host}", "-out", certificate])
+        command(
+            [
+                "openssl",
+                "req",
+                "-x509",
+                *key,
+                "-subj",
+                "/CN=bench",
+                "-addext",
+                f"subjectAltName=IP:{node.host}",
+                "-out",
+                certificate,
+            ]
+        )
         store.write_text(store.read_text() + certificate.read_text())
 
         used = {node.port, node.controller_port, node.admin_port}
         port = next(port for port in free_ports(len(used) + 1) if port not in used)
         listeners = f"PLAINTEXT://{node.address},SSL://{node.host}:{port}"
-        node.settings |= {"listeners": listeners, "advertised.listeners": listeners, "ssl.keystore.type": "PEM", "ssl.keystore.location": store}
+        node.settings |= {
+            "listeners": listeners,
+            "advertised.listeners": listeners,
+            "ssl.keystore.type": "PEM",
+            "ssl.keystore.location": store,
+        }
         if self.system == "kafka":
             node.settings["listeners"] += f",CONTROLLER://{node.host}:{node.controller_port}"
             node.settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"

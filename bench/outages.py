@@ -39,7 +39,11 @@ AFTER_FAULT_S = 20
 # By default, Java writes to one partition at a time, and could miss the affected ones.
 SPREAD = {"java": ["partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner"], "librdkafka": []}
 SHORT_TIMEOUTS = {
-    "java": ["request.timeout.ms=5000", "socket.connection.setup.timeout.ms=2000", "socket.connection.setup.timeout.max.ms=2000"],
+    "java": [
+        "request.timeout.ms=5000",
+        "socket.connection.setup.timeout.ms=2000",
+        "socket.connection.setup.timeout.max.ms=2000",
+    ],
     "librdkafka": ["socket.timeout.ms=5000", "socket.connection.setup.timeout.ms=2000", "enable.idempotence=true"],
 }
 
@@ -49,15 +53,21 @@ def measure(name: str) -> dict[tuple[str, str], float]:
     fault, rows = FAULTS[name], {name: SPREAD}
     if name == SILENT:
         rows[f"{name}, short timeouts"] = {client: SPREAD[client] + SHORT_TIMEOUTS[client] for client in SPREAD}
-    with half_faults.Workspace(name) as workspace, half_faults.HalfDeadCluster(workspace, fault.has_second_disk) as cluster:
+    with (
+        half_faults.Workspace(name) as workspace,
+        half_faults.HalfDeadCluster(workspace, fault.has_second_disk) as cluster,
+    ):
         cluster.start()
         cluster.await_health()
         cluster.chronik("topic", "create", "records", "-p", str(PARTITIONS))
         fault.prepare(cluster)
         held, release = os.pipe()
         producers = {
-            (row, client): real_clients.Producer(client, cluster.bootstrap, "records", RATE, BEFORE_FAULT_S + AFTER_FAULT_S, settings, held)
-            for row, clients in rows.items() for client, settings in clients.items()
+            (row, client): real_clients.Producer(
+                client, cluster.bootstrap, "records", RATE, BEFORE_FAULT_S + AFTER_FAULT_S, settings, held
+            )
+            for row, clients in rows.items()
+            for client, settings in clients.items()
         }
         cluster.spread_leaders("records")
         os.close(held)
@@ -74,7 +84,9 @@ def measure(name: str) -> dict[tuple[str, str], float]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", action="append", metavar="FAULT", choices=FAULTS, help=f"may be repeated: {', '.join(FAULTS)}")
+    parser.add_argument(
+        "--only", action="append", metavar="FAULT", choices=FAULTS, help=f"may be repeated: {', '.join(FAULTS)}"
+    )
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     if "CHRONIK_BIN" not in os.environ:
@@ -90,7 +102,9 @@ def main() -> None:
                 results[row][client].append(seconds)
     print(f"\n| seconds without writes | {' | '.join(real_clients.NAMES.values())} |\n|---|---|---|")
     for row, clients in results.items():
-        cells = (f"{statistics.median(values):.1f} ({min(values):.1f} to {max(values):.1f})" for values in clients.values())
+        cells = (
+            f"{statistics.median(values):.1f} ({min(values):.1f} to {max(values):.1f})" for values in clients.values()
+        )
         print(f"| {row} | {' | '.join(cells)} |")
 
 

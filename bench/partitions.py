@@ -28,14 +28,29 @@ IN_SYNC_TIMEOUT_S = 300
 
 def create(cluster: MeasuredCluster, partitions: int, per_topic: int) -> list[str]:
     count, per_request = partitions // per_topic, max(1, PARTITIONS_PER_REQUEST // per_topic)
-    options = ["--topics", count, "--partitions", per_topic, "--per-request", per_request, "--replication-factor", 3, "--prefix", "many"]
+    options = [
+        "--topics",
+        count,
+        "--partitions",
+        per_topic,
+        "--per-request",
+        per_request,
+        "--replication-factor",
+        3,
+        "--prefix",
+        "many",
+    ]
     rig.bench("topics", "--bootstrap", cluster.bootstrap, *options)
     return [f"many-0-{number}" for number in range(count)]
 
 
 def write(node: rig.Broker, topics: list[str], every: int = 1) -> int:
     """Writes a record to each partition, or to some. Returns the lowest of their offsets."""
-    return int(rig.number(rig.bench("each-partition", "--bootstrap", node.address, "--every", every, *topics), r"lowest offset (\d+)"))
+    return int(
+        rig.number(
+            rig.bench("each-partition", "--bootstrap", node.address, "--every", every, *topics), r"lowest offset (\d+)"
+        )
+    )
 
 
 def observe(node: rig.Broker, paths: list[str], times: dict[str, list[float]]) -> None:
@@ -59,7 +74,9 @@ def fail_over(table: rig.Table, cluster: MeasuredCluster, sample: list[str], is_
     number = controller if is_controller else controller % 3 + 1
     node, other = cluster.nodes[number - 1], cluster.nodes[number % 3]
     what = "the controller" if is_controller else "not the controller"
-    print(f"killing node {number}, {what}, with {node.metric('chronik_partitions_led'):,.0f} leaderships", file=sys.stderr)
+    print(
+        f"killing node {number}, {what}, with {node.metric('chronik_partitions_led'):,.0f} leaderships", file=sys.stderr
+    )
     begin = time.monotonic()
     node.kill()
     write(other, sample, every=50)

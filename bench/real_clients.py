@@ -18,11 +18,20 @@ from runner.suites import install_python
 NAMES = {"java": "Java", "librdkafka": "librdkafka"}
 SOURCES = REPOSITORY / "bench/producers"
 CLASSES = CACHE / "bench"
-JAVA = ["java", f"-Dlog4j2.configurationFile={HERE}/kafka/log4j2.properties", "-Dlog.level=OFF", "-cp", f"{CLASSES}:{CACHE}/kafka/lib/*"]
+JAVA = [
+    "java",
+    f"-Dlog4j2.configurationFile={HERE}/kafka/log4j2.properties",
+    "-Dlog.level=OFF",
+    "-cp",
+    f"{CLASSES}:{CACHE}/kafka/lib/*",
+]
 PYTHON = str(CACHE / "python/bin/python")
 TASK_TIMEOUT_S = 300
 # At a low rate, the optimizing compiler would only take a core from the brokers.
-PROGRAMS = {"java": [*JAVA, "-XX:TieredStopAtLevel=1", "FixedRate"], "librdkafka": [PYTHON, str(SOURCES / "librdkafka.py")]}
+PROGRAMS = {
+    "java": [*JAVA, "-XX:TieredStopAtLevel=1", "FixedRate"],
+    "librdkafka": [PYTHON, str(SOURCES / "librdkafka.py")],
+}
 
 
 def install() -> str:
@@ -36,11 +45,20 @@ class Producer:
     """A producer that has written its first record."""
 
     def __init__(
-        self, client: str, bootstrap: str, topic: str, rate: int, seconds: int, settings: Sequence[str] = (), stdin: int = subprocess.DEVNULL
+        self,
+        client: str,
+        bootstrap: str,
+        topic: str,
+        rate: int,
+        seconds: int,
+        settings: Sequence[str] = (),
+        stdin: int = subprocess.DEVNULL,
     ) -> None:
         self.client = client
         arguments = [*WITH_PARENT, *PROGRAMS[client], bootstrap, topic, str(rate), str(seconds), *settings]
-        self.process = subprocess.Popen(arguments, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(
+            arguments, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+        )
         if not self.process.stdout or self.process.stdout.readline() != "ready\n":
             sys.exit(f"the producer of {client} did not start: {self.output()}")
 
@@ -58,7 +76,9 @@ class Producer:
 @cache
 def warm_jvm() -> subprocess.Popen[str]:
     """One for all measurements. On two cores, a new JVM needs half a minute to compile the producer."""
-    return subprocess.Popen([*WITH_PARENT, *JAVA, "-Xms1g", "Task"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    return subprocess.Popen(
+        [*WITH_PARENT, *JAVA, "-Xms1g", "Task"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+    )
 
 
 def in_warm_jvm(*task: object) -> list[float]:

@@ -75,12 +75,19 @@ def log_in(folder: Path, address: str, user: str, groups: list[str]) -> Login:
     token = run(PROVIDER, folder / "key.pem", "token", user, *groups).strip()
     properties = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=OAUTHBEARER", f"sasl.password={token}"]
     port = int(address.rpartition(":")[2])
-    return Login(user, port, token, ["-b", address, "--registry", "none", *(f"--property={text}" for text in properties)])
+    return Login(
+        user, port, token, ["-b", address, "--registry", "none", *(f"--property={text}" for text in properties)]
+    )
 
 
 def create_topics_and_roles(node: rig.Broker, folder: Path) -> None:
-    topics = [{"name": name, "partitions": 1, "config": {"write.caching": "all"}} for name in ["shared.written", "shared.read"]]
-    roles = [{"name": f"role-{number}", "members": [f"Group:{GROUPS[number % len(GROUPS)]}"]} for number in range(ROLES)]
+    topics = [
+        {"name": name, "partitions": 1, "config": {"write.caching": "all"}}
+        for name in ["shared.written", "shared.read"]
+    ]
+    roles = [
+        {"name": f"role-{number}", "members": [f"Group:{GROUPS[number % len(GROUPS)]}"]} for number in range(ROLES)
+    ]
     setup = folder / "setup.json"
     setup.write_text(json.dumps({"topics": topics, "roles": roles}))
 
@@ -168,7 +175,11 @@ def fetch(login: Login) -> float:
         return records / (time.monotonic() - begin)
 
 
-LOADS: dict[str, Callable[[Login], float]] = {"produce": produce, "fetch": fetch, "login and one fetch": log_in_and_fetch}
+LOADS: dict[str, Callable[[Login], float]] = {
+    "produce": produce,
+    "fetch": fetch,
+    "login and one fetch": log_in_and_fetch,
+}
 
 
 def compare(super_user: Login, member: Login, rounds: int) -> rig.Table:

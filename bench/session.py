@@ -120,7 +120,12 @@ def measure(nodes: Nodes, step: Step) -> Figures:
 
     cpu_s = nodes.cpu_seconds() - cpu_before
     operations, written = (now - earlier for now, earlier in zip(nodes.written(), written_before, strict=True))
-    figures |= {"cpu_s": cpu_s, "cpu_s_per_gb": cpu_s / gigabytes, "operations_per_gb": operations / gigabytes, "bytes_per_byte": written / 1e9 / gigabytes}
+    figures |= {
+        "cpu_s": cpu_s,
+        "cpu_s_per_gb": cpu_s / gigabytes,
+        "operations_per_gb": operations / gigabytes,
+        "bytes_per_byte": written / 1e9 / gigabytes,
+    }
 
     if disk.mb_per_s:
         # A client that is only a little faster than the disk needs minutes to fill the buffers, and the level of full buffers varies.

@@ -60,7 +60,11 @@ class SlowBucket(ThreadingHTTPServer):
 
         first, last = map(int, byte_range.removeprefix("bytes=").split("-"))
         last = min(last, len(content) - 1)
-        return Response(HTTPStatus.PARTIAL_CONTENT, content[first : last + 1], {"Content-Range": f"bytes {first}-{last}/{len(content)}"})
+        return Response(
+            HTTPStatus.PARTIAL_CONTENT,
+            content[first : last + 1],
+            {"Content-Range": f"bytes {first}-{last}/{len(content)}"},
+        )
 
     def list_top_folders(self) -> Response:
         folders = {*os.listdir(self.root), *(name.partition("/")[0] for name in list(self.written))}
@@ -74,7 +78,10 @@ class SlowBucket(ThreadingHTTPServer):
         remaining = sorted(name for name in names if name > after)
         page = remaining[:PAGE_NAMES]
 
-        entries = [f"<Contents><Key>{name}</Key><Size>1</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>" for name in page]
+        entries = [
+            f"<Contents><Key>{name}</Key><Size>1</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>"
+            for name in page
+        ]
         if len(remaining) > len(page):
             entries.append(f"<NextContinuationToken>{page[-1]}</NextContinuationToken>")
         return listing(entries)
@@ -92,7 +99,11 @@ class Handler(BaseHTTPRequestHandler):
         response = self.execute()
         time.sleep(max(0, due - time.monotonic()))
 
-        headers = {"ETag": '"1"', "Last-Modified": formatdate(usegmt=True), "Content-Length": str(len(response.content))}
+        headers = {
+            "ETag": '"1"',
+            "Last-Modified": formatdate(usegmt=True),
+            "Content-Length": str(len(response.content)),
+        }
         self.send_response_only(response.status)
         for name, value in (headers | response.headers).items():
             self.send_header(name, value)

@@ -60,7 +60,9 @@ def write(leader: wire.Connection, topics: list[str]) -> None:
     partitions = wire.array([struct.pack(">ii", 0, len(batch)) + batch])
     deadline = time.monotonic() + TIMEOUT_S
     while topics:
-        request = struct.pack(">hhi", -1, ACKS_ALL, 1000 * TIMEOUT_S) + wire.array([wire.string(topic) + partitions for topic in topics])
+        request = struct.pack(">hhi", -1, ACKS_ALL, 1000 * TIMEOUT_S) + wire.array(
+            [wire.string(topic) + partitions for topic in topics]
+        )
         errors = errors_by_topic(leader.ask(wire.PRODUCE, 7, request), ">8xh24x")
         # The leader can learn of a topic after the node that has created it.
         retried = [wire.UNKNOWN_TOPIC, NOT_LEADER_OR_FOLLOWER] if time.monotonic() < deadline else []
@@ -116,7 +118,9 @@ def main() -> None:
     parser.add_argument("--topics", type=int, default=450_000)
     parser.add_argument("--per-request", type=int, default=100)
     parser.add_argument("--nodes", type=int, choices=[1, 3], default=1)
-    parser.add_argument("--program", type=pathlib.Path, default=rig.SERVER, help="default: CHRONIK_BIN, or a release build")
+    parser.add_argument(
+        "--program", type=pathlib.Path, default=rig.SERVER, help="default: CHRONIK_BIN, or a release build"
+    )
     parser.add_argument("--override", action="append", default=[], metavar="KEY=VALUE", help="a setting of all nodes")
     options, table = parser.parse_args(), rig.Table()
     if not 0 < 2 * options.per_request <= options.topics:

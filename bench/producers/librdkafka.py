@@ -75,7 +75,9 @@ def main(bootstrap: str, topic: str, rate: str, seconds: str, *settings: str) ->
             errors.append(error)
 
     # At the full rate, a call into Python for each record would be the limit.
-    producer = Producer({"bootstrap.servers": bootstrap, "on_delivery": delivered, "delivery.report.only.error": rate == "0", **chosen})
+    producer = Producer(
+        {"bootstrap.servers": bootstrap, "on_delivery": delivered, "delivery.report.only.error": rate == "0", **chosen}
+    )
     producer.produce(topic, os.urandom(VALUE_BYTES))
     producer.flush()
     check(errors)

@@ -17,11 +17,13 @@ class Shop:
         # setup.yaml registers the schema, so a producer cannot change it by accident.
         self._serialize = AvroSerializer(registry, SCHEMA, conf={"auto.register.schemas": False})
 
-        self._producer = Producer({
-            "bootstrap.servers": bootstrap_servers,
-            "enable.idempotence": True,
-            "delivery.timeout.ms": 30_000,
-        })
+        self._producer = Producer(
+            {
+                "bootstrap.servers": bootstrap_servers,
+                "enable.idempotence": True,
+                "delivery.timeout.ms": 30_000,
+            }
+        )
 
     def place(self, orders: Iterable[Order]) -> None:
         """Returns when the broker has acknowledged all orders."""

@@ -32,11 +32,20 @@ REPAIR_TIMEOUT_S = 120
 # The time in which only clients and the scrubber find damage. The scrubber has a low priority, so on a busy machine it can take minutes.
 VERIFY_AFTER_S = 2
 SETTINGS = SMALL_JOURNAL | {
-    "default.replication.factor": "3", "min.insync.replicas": "2", "offsets.topic.replication.factor": "3", "offsets.topic.num.partitions": "1",
-    "transaction.state.log.replication.factor": "3", "transaction.state.log.num.partitions": "1", "broker.session.timeout.ms": "9000",
+    "default.replication.factor": "3",
+    "min.insync.replicas": "2",
+    "offsets.topic.replication.factor": "3",
+    "offsets.topic.num.partitions": "1",
+    "transaction.state.log.replication.factor": "3",
+    "transaction.state.log.num.partitions": "1",
+    "broker.session.timeout.ms": "9000",
     # Consumers read from the files, and retention, compaction and scrubbing use them all the time. No record is old enough to be deleted.
-    "memory.cached.bytes": "0", "log.roll.ms": "1500", "log.index.interval.bytes": "512", "log.retention.check.interval.ms": "1000",
-    "log.cleaner.backoff.ms": "500", "log.scrub.interval.ms": "10000",
+    "memory.cached.bytes": "0",
+    "log.roll.ms": "1500",
+    "log.index.interval.bytes": "512",
+    "log.retention.check.interval.ms": "1000",
+    "log.cleaner.backoff.ms": "500",
+    "log.scrub.interval.ms": "10000",
 }
 LOGS = {f"{topic}-{number}": topic == COMPACTED for topic, number in PARTITIONS} | {"__transaction_state-0": True}
 
@@ -50,7 +59,9 @@ class DamagedCluster(Cluster):
         for number, port in ports.items():
             node = Chronik(folder / f"node{number}", folder / f"data{number}", SETTINGS)
             node.overrides |= {
-                "node.id": str(number), "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
+                "node.id": str(number),
+                "process.roles": "broker,controller",
+                "controller.listener.names": "CONTROLLER",
                 "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
                 "listeners": f"PLAINTEXT://{node.bootstrap},CONTROLLER://127.0.0.1:{port}",
                 "controller.quorum.voters": ",".join(f"{n}@127.0.0.1:{p}" for n, p in ports.items()),
@@ -59,10 +70,14 @@ class DamagedCluster(Cluster):
 
     def start(self) -> None:
         from confluent_kafka.admin import AdminClient, NewTopic
+
         super().start()
         self.admin = AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0})
         await_state("three brokers", lambda: len(self.admin.list_topics(timeout=30).brokers) == 3, 60, every_s=0.1)
-        topics = [NewTopic(name, count, 3, config={"cleanup.policy": "compact"} if name == COMPACTED else {}) for name, count in TOPICS.items()]
+        topics = [
+            NewTopic(name, count, 3, config={"cleanup.policy": "compact"} if name == COMPACTED else {})
+            for name, count in TOPICS.items()
+        ]
         for created in self.admin.create_topics(topics, operation_timeout=60).values():
             created.result(timeout=60)
 
@@ -86,7 +101,12 @@ class DamagedCluster(Cluster):
 
     def out_of_sync(self) -> list[str]:
         topics = self.admin.list_topics(timeout=30).topics.values()
-        return [f"{t.topic}-{p.id} has the in-sync replicas {p.isrs}" for t in topics for p in t.partitions.values() if len(p.isrs) < 3]
+        return [
+            f"{t.topic}-{p.id} has the in-sync replicas {p.isrs}"
+            for t in topics
+            for p in t.partitions.values()
+            if len(p.isrs) < 3
+        ]
 
 
 def await_repair(cluster: DamagedCluster, load: Load, damages: Damages) -> None:
@@ -100,20 +120,29 @@ def await_repair(cluster: DamagedCluster, load: Load, damages: Damages) -> None:
         if time.monotonic() > began + VERIFY_AFTER_S:
             cluster.verify()
         cluster.flush()
-        left[:] = damages.remaining() + [why for log in cluster.logs() for why in log.differences(ends[log.name])] + cluster.out_of_sync()
+        left[:] = (
+            damages.remaining()
+            + [why for log in cluster.logs() for why in log.differences(ends[log.name])]
+            + cluster.out_of_sync()
+        )
         return not left
+
     try:
         await_state("the repair", is_repaired, REPAIR_TIMEOUT_S, every_s=0.5)
     except Late as late:
         raise Failure("\n".join([str(late), *left, "after these damages:", *map(str, damages.done)])) from None
 
 
-def run(cluster: DamagedCluster, load: Load, count: int, kinds: list[str], rng: random.Random) -> Counter[tuple[str, str]]:
+def run(
+    cluster: DamagedCluster, load: Load, count: int, kinds: list[str], rng: random.Random
+) -> Counter[tuple[str, str]]:
     """Returns the number of damages by kind of file and of damage."""
+
     def has_segments() -> bool:
         load.check()
         cluster.flush()
         return all(log.has_closed_segments() for log in cluster.logs())
+
     await_state("closed segments of each log", has_segments, 60, every_s=0.5)
     done: Counter[tuple[str, str]] = Counter()
     rounds = 0
@@ -135,7 +164,10 @@ def run(cluster: DamagedCluster, load: Load, count: int, kinds: list[str], rng: 
         repaired = time.monotonic()
         load.await_complete_read()
         rounds += 1
-        print(f"{done.total()} damages; repaired in {repaired - began:.1f} s, read in {time.monotonic() - repaired:.1f} s", flush=True)
+        print(
+            f"{done.total()} damages; repaired in {repaired - began:.1f} s, read in {time.monotonic() - repaired:.1f} s",
+            flush=True,
+        )
     records = load.finish()
     await_repair(cluster, load, Damages(cluster.logs(), rng))
     if panics := [line for node in cluster.nodes for line in node.panics()]:
@@ -157,7 +189,9 @@ def run_cluster(count: int, kinds: list[str], rng: random.Random, keep: bool) ->
 def main() -> int:
     parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     parser.add_argument("--damages", type=int, default=1000)
-    parser.add_argument("--only", action="append", metavar="KIND", choices=KINDS, help="only this kind of file; may be repeated")
+    parser.add_argument(
+        "--only", action="append", metavar="KIND", choices=KINDS, help="only this kind of file; may be repeated"
+    )
     parser.add_argument("--seed", type=int, default=time.time_ns() % 10**6)
     parser.add_argument("--keep", action="store_true", help="keep logs and data")
     options = parser.parse_args()

@@ -11,7 +11,16 @@ from pathlib import Path
 
 from wire import COVERED_FROM, crc32c
 
-KINDS = [".log", ".index", ".timeindex", ".txnindex", ".producers", ".snapshot", "leader-epoch-checkpoint", "partition.metadata"]
+KINDS = [
+    ".log",
+    ".index",
+    ".timeindex",
+    ".txnindex",
+    ".producers",
+    ".snapshot",
+    "leader-epoch-checkpoint",
+    "partition.metadata",
+]
 HOW = ["wrong bit", "zeroed sector", "truncated", "missing"]
 SECTOR = 512
 ATTEMPTS = 50
@@ -46,8 +55,14 @@ def batches(content: bytes, offset: int) -> list[Batch]:
     found, position = [], 0
     while position + HEADER_BYTES <= len(content):
         base, rest, _, magic, _, _, delta = HEAD.unpack_from(content, position)
-        batch = content[position:position + 12 + rest]
-        if base != offset or magic != 2 or len(batch) != 12 + rest or len(batch) < HEADER_BYTES or not has_checksum(batch):
+        batch = content[position : position + 12 + rest]
+        if (
+            base != offset
+            or magic != 2
+            or len(batch) != 12 + rest
+            or len(batch) < HEADER_BYTES
+            or not has_checksum(batch)
+        ):
             break
         offset += delta + 1
         found.append(Batch(position, range(base, offset), batch))
@@ -140,7 +155,7 @@ class Damages:
                 elif how == "truncated":
                     file.truncate(position)
                 else:
-                    os.pwrite(file.fileno(), content[position:position + SECTOR], position)
+                    os.pwrite(file.fileno(), content[position : position + SECTOR], position)
         except FileNotFoundError:
             return
         self.done.append(Damage(kind, how, path, position, content))
@@ -152,16 +167,22 @@ class Damages:
             # No checksum covers the first fields of a batch, and a file that ends between batches looks complete.
             position = self.rng.choice(valid).position + (0 if how == "truncated" else self.rng.randrange(COVERED_FROM))
         if how == "wrong bit":
-            return position, before[:position] + bytes([before[position] ^ 1 << self.rng.randrange(8)]) + before[position + 1:]
+            return position, before[:position] + bytes([before[position] ^ 1 << self.rng.randrange(8)]) + before[
+                position + 1 :
+            ]
         if how == "zeroed sector":
             position -= position % SECTOR
-            return position, (before[:position] + bytes(SECTOR) + before[position + SECTOR:])[:len(before)]
+            return position, (before[:position] + bytes(SECTOR) + before[position + SECTOR :])[: len(before)]
         return (position, before[:position]) if how == "truncated" else (0, None)
 
     def may_damage(self, log: Log, path: Path, before: bytes, content: bytes | None) -> bool:
         """Whether the records stay intact on another replica. If so, notes them as damaged."""
         folder, after = path.parent, content or b""
-        hit = [b.offsets for b in batches(before, int(path.stem)) if after[b.position:b.position + len(b.content)] != b.content]
+        hit = [
+            b.offsets
+            for b in batches(before, int(path.stem))
+            if after[b.position : b.position + len(b.content)] != b.content
+        ]
         if not hit or hit[-1].stop > self.ends[log.name]:
             return False
         offsets = range(hit[0].start, hit[-1].stop)
@@ -172,6 +193,7 @@ class Damages:
 
         def is_damaged(other: Path) -> bool:
             return any(damaged.start < offsets.stop and offsets.start < damaged.stop for damaged in self.ranges[other])
+
         if all(is_damaged(other) for other in log.folders if other != folder):
             return False
         self.ranges[folder].append(offsets)
@@ -188,6 +210,9 @@ class Damages:
             if damage.kind in (".producers", ".snapshot") and damage.path.with_suffix(".log") in missing:
                 return False
             is_compacted = any(log.is_compacted and damage.path.parent in log.folders for log in self.logs)
-            is_needed = not damage.kind.startswith(".") or (not is_compacted and damage.path.with_suffix(".log").exists())
+            is_needed = not damage.kind.startswith(".") or (
+                not is_compacted and damage.path.with_suffix(".log").exists()
+            )
             return is_needed and not damage.path.exists()
+
         return [f"not rebuilt: {damage}" for damage in self.done if damage.kind != ".log" and remains(damage)]

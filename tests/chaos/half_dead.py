@@ -51,10 +51,16 @@ def check_reports(cluster: "HalfDeadCluster", struck: "Struck") -> None:
 
     def names_problem() -> bool:
         code, problems = places.health(sound[0])
-        return code == 10 and any(re.fullmatch(struck.problem, problem["kind"]) and named.search(problem["text"]) for problem in problems)
+        return code == 10 and any(
+            re.fullmatch(struck.problem, problem["kind"]) and named.search(problem["text"]) for problem in problems
+        )
 
     def has_true_readiness() -> bool:
-        active = AdminClient({"bootstrap.servers": sound[0].bootstrap, "log_level": 0}).list_topics(timeout=DEADLINE_S).brokers
+        active = (
+            AdminClient({"bootstrap.servers": sound[0].bootstrap, "log_level": 0})
+            .list_topics(timeout=DEADLINE_S)
+            .brokers
+        )
         unready = [node for node in struck.nodes if struck.is_unready or node.host.number not in active]
         return all(map(is_ready, sound)) and not any(map(is_ready, unready))
 
@@ -149,9 +155,17 @@ def run_case(name: str, keep: bool) -> str:
 def run_cases(names: list[str], options: argparse.Namespace) -> int:
     def in_own_process(name: str) -> bool:
         began = time.monotonic()
-        done = subprocess.run([sys.executable, "-B", __file__, "--case", name, *["--keep"] * options.keep],
-                              check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        print(f"{'FAILED' if done.returncode else 'passed'}  {name} ({time.monotonic() - began:.0f} s): {done.stdout.strip()}", flush=True)
+        done = subprocess.run(
+            [sys.executable, "-B", __file__, "--case", name, *["--keep"] * options.keep],
+            check=False,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
+        print(
+            f"{'FAILED' if done.returncode else 'passed'}  {name} ({time.monotonic() - began:.0f} s): {done.stdout.strip()}",
+            flush=True,
+        )
         return done.returncode == 0
 
     with ThreadPoolExecutor(options.at_once) as pool:
@@ -163,7 +177,9 @@ def run_cases(names: list[str], options: argparse.Namespace) -> int:
 def main() -> int:
     names = list(cases())
     parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    parser.add_argument("--only", action="append", metavar="CASE", choices=names, help="only this case; may be repeated")
+    parser.add_argument(
+        "--only", action="append", metavar="CASE", choices=names, help="only this case; may be repeated"
+    )
     parser.add_argument("--at-once", type=int, default=3, metavar="N", help="the number of cases that run side by side")
     parser.add_argument("--list", action="store_true")
     parser.add_argument("--keep", action="store_true", help="keep logs and data")

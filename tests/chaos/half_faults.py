@@ -14,17 +14,30 @@ from rig import LoopDisk, Workspace, await_state
 from runner.broker import REPLICATED
 
 SETTINGS = {
-    **REPLICATED, **SMALL_JOURNAL, "min.insync.replicas": "2", "transaction.state.log.num.partitions": "3", "console.public": "true", "worker.threads": "2",
+    **REPLICATED,
+    **SMALL_JOURNAL,
+    "min.insync.replicas": "2",
+    "transaction.state.log.num.partitions": "3",
+    "console.public": "true",
+    "worker.threads": "2",
 }
 
 
 class HalfDeadCluster(OutageCluster):
     """Each node has a filesystem of its own. With `has_second_disk`, it has another one for a second data directory."""
 
-    def __init__(self, workspace: Workspace, has_second_disk: bool = False, settings: dict[str, str] | None = None) -> None:
+    def __init__(
+        self, workspace: Workspace, has_second_disk: bool = False, settings: dict[str, str] | None = None
+    ) -> None:
         self.folder, self.nodes, self.second_disks = workspace.dir, [], {}
         for number in NODES:
-            node = Node(Host(number), LoopDisk(self.folder, f"disk{number}", DISK_MB), self.folder / f"node{number}", SETTINGS | (settings or {}), {})
+            node = Node(
+                Host(number),
+                LoopDisk(self.folder, f"disk{number}", DISK_MB),
+                self.folder / f"node{number}",
+                SETTINGS | (settings or {}),
+                {},
+            )
             if has_second_disk:
                 self.second_disks[node] = LoopDisk(self.folder, f"second{number}", DISK_MB)
                 node.data = f"{node.data},{self.second_disks[node].path}/data"
@@ -38,9 +51,12 @@ class HalfDeadCluster(OutageCluster):
 
     def spread_leaders(self, *topics: str) -> None:
         """Afterwards each node leads a partition of each topic."""
+
         def is_spread(topic: str) -> bool:
             self.chronik("partition", "elect", topic)
-            return len({one["leader"] for one in json.loads(self.chronik("partition", "list", topic, "-f", "json"))}) == len(self.nodes)
+            return len(
+                {one["leader"] for one in json.loads(self.chronik("partition", "list", topic, "-f", "json"))}
+            ) == len(self.nodes)
 
         self.await_health()
         for topic in topics:
@@ -103,7 +119,19 @@ def deaf_controller(cluster: HalfDeadCluster) -> Struck:
     controller = cluster.controller()
     for other in cluster.nodes:
         if other is not controller:
-            controller.host.inside("iptables", "-A", "INPUT", "-s", other.host.address, "-p", "tcp", "--dport", CONTROLLER_PORT, "-j", "DROP")
+            controller.host.inside(
+                "iptables",
+                "-A",
+                "INPUT",
+                "-s",
+                other.host.address,
+                "-p",
+                "tcp",
+                "--dport",
+                CONTROLLER_PORT,
+                "-j",
+                "DROP",
+            )
     # The other nodes cannot tell this from a node that does not respond.
     return Struck([controller], "network_partition|node_down", controller.host.heal)
 

@@ -55,7 +55,9 @@ class Writer(threading.Thread):
     def send(self, value: str) -> list[KafkaError]:
         errors: list[KafkaError | None] = []
         for partition in self.partitions:
-            self.producer.produce(self.topic, value, partition=partition, on_delivery=lambda error, _: errors.append(error))
+            self.producer.produce(
+                self.topic, value, partition=partition, on_delivery=lambda error, _: errors.append(error)
+            )
         while len(errors) < len(self.partitions):
             self.producer.poll(PAUSE_S)
         return [error for error in errors if error]
@@ -127,27 +129,48 @@ class Load:
             time.sleep(PAUSE_S)
 
     def longest_waits(self) -> str:
-        return ", ".join(f"{topic} {max(writer.longest_wait_s for writer in self.writers if writer.topic == topic):.0f} s" for topic in TOPICS)
+        return ", ".join(
+            f"{topic} {max(writer.longest_wait_s for writer in self.writers if writer.topic == topic):.0f} s"
+            for topic in TOPICS
+        )
 
     def finish(self, stable_from: float, stable_until: float) -> None:
         """Ends the writers, and compares the partitions with what was acknowledged. Of `acks=1`, only the records of the stable time count."""
         self.__exit__()
-        await_state("the end of the writers", lambda: not any(writer.is_alive() for writer in self.writers), TIMEOUT_S, PAUSE_S)
+        await_state(
+            "the end of the writers", lambda: not any(writer.is_alive() for writer in self.writers), TIMEOUT_S, PAUSE_S
+        )
         self.check()
         stored = self.read()
         for writer in self.writers:
             for partition in writer.partitions:
                 found = [value for value in stored[writer.topic, partition] if value.startswith(f"{writer.name}:")]
-                expected = [value for value, sent in writer.acknowledged.items() if writer.topic != LEADER or stable_from < sent < stable_until]
+                expected = [
+                    value
+                    for value, sent in writer.acknowledged.items()
+                    if writer.topic != LEADER or stable_from < sent < stable_until
+                ]
                 if lost := [value for value in expected if value not in found]:
-                    raise Failure(f"{writer.topic}-{partition} has lost {len(lost)} of {len(expected)} records: {lost[0]} to {lost[-1]}")
+                    raise Failure(
+                        f"{writer.topic}-{partition} has lost {len(lost)} of {len(expected)} records: {lost[0]} to {lost[-1]}"
+                    )
                 if writer.topic != LEADER and found != expected:
-                    raise Failure(f"{writer.topic}-{partition} has repeated, aborted or reordered records: {found} instead of {expected}")
+                    raise Failure(
+                        f"{writer.topic}-{partition} has repeated, aborted or reordered records: {found} instead of {expected}"
+                    )
 
     def read(self) -> dict[tuple[str, int], list[str]]:
         """Reads up to the high watermarks, so it waits for the markers of all transactions."""
-        stored: dict[tuple[str, int], list[str]] = {(topic, partition): [] for topic in TOPICS for partition in PARTITIONS}
-        settings = {**self.settings, "log_level": 0, "group.id": "unused", "enable.auto.commit": False, "enable.partition.eof": True}
+        stored: dict[tuple[str, int], list[str]] = {
+            (topic, partition): [] for topic in TOPICS for partition in PARTITIONS
+        }
+        settings = {
+            **self.settings,
+            "log_level": 0,
+            "group.id": "unused",
+            "enable.auto.commit": False,
+            "enable.partition.eof": True,
+        }
         with closing(Consumer({**settings, "isolation.level": "read_uncommitted"})) as consumer:
             ends = {where: consumer.get_watermark_offsets(TopicPartition(*where), TIMEOUT_S)[1] for where in stored}
         with closing(Consumer({**settings, "isolation.level": "read_committed", "check.crcs": True})) as consumer:

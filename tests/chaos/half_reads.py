@@ -70,7 +70,13 @@ def read_to_end(cluster: HalfDeadCluster, acknowledged: list[int]) -> str:
     """A new consumer gets all acknowledged records, and then the end of each partition."""
     counts = [0] * len(acknowledged)
     unfinished = set(range(len(acknowledged)))
-    settings = {"bootstrap.servers": cluster.bootstrap, "log_level": 0, "group.id": "unused", "enable.auto.commit": False, "enable.partition.eof": True}
+    settings = {
+        "bootstrap.servers": cluster.bootstrap,
+        "log_level": 0,
+        "group.id": "unused",
+        "enable.auto.commit": False,
+        "enable.partition.eof": True,
+    }
 
     def is_read() -> bool:
         for message in consumer.consume(10_000, POLL_S):
@@ -89,7 +95,9 @@ def read_to_end(cluster: HalfDeadCluster, acknowledged: list[int]) -> str:
             await_state("the end of all partitions", is_read, READ_TIMEOUT_S)
         except Late:
             partitions = places.run(cluster.first, "partition", "list", TOPIC).stdout
-            raise Failure(f"no end of the partitions {sorted(unfinished)}; read {counts}, acknowledged {acknowledged}\n{partitions}") from None
+            raise Failure(
+                f"no end of the partitions {sorted(unfinished)}; read {counts}, acknowledged {acknowledged}\n{partitions}"
+            ) from None
     return f"read {sum(counts)} records"
 
 
@@ -125,7 +133,9 @@ def read_hung_leader(cluster: HalfDeadCluster, is_second_disk: bool) -> str:
     _, leader, follower = cluster.leader_and_followers()
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
     replicas = [leader.host.number, follower.host.number]
-    admin.create_topics([NewTopic(TOPIC, partitions, replica_assignment=[replicas] * partitions)])[TOPIC].result(DEADLINE_S)
+    admin.create_topics([NewTopic(TOPIC, partitions, replica_assignment=[replicas] * partitions)])[TOPIC].result(
+        DEADLINE_S
+    )
     disk = cluster.second_disks[leader] if is_second_disk else leader.disk
     writer = Writer(cluster.bootstrap, partitions)
 

@@ -44,6 +44,7 @@ class Load:
                 work(*arguments)
             except Exception as error:  # noqa: BLE001 - `check` reports it in the main thread
                 self.failures.append(f"{work.__name__}{arguments}: {error!r}")
+
         thread = threading.Thread(target=run, daemon=True)
         thread.start()
         return thread
@@ -59,6 +60,7 @@ class Load:
         def is_read() -> bool:
             self.check()
             return all(self.reads[partition] >= before[partition] + 2 for partition in PARTITIONS)
+
         try:
             await_state("a complete read", is_read, TIMEOUT_S, every_s=0.1)
         except Late as late:
@@ -73,19 +75,29 @@ class Load:
 
     def produce(self) -> None:
         from confluent_kafka import Producer
+
         client = Producer({**self.config, "enable.idempotence": True, "message.timeout.ms": 0})
 
         def delivered(error: Any, message: Any) -> None:
             partition = (message.topic(), message.partition())
             if error or message.offset() not in (None, self.acknowledged[partition]):
-                self.failures.append(f"record {self.acknowledged[partition]} of {partition}: {error}, offset {message.offset()}")
+                self.failures.append(
+                    f"record {self.acknowledged[partition]} of {partition}: {error}, offset {message.offset()}"
+                )
             self.acknowledged[partition] += 1
+
         number = 0
         while self.is_writing:
             for _ in range(3):
                 for topic, index in PARTITIONS:
                     if topic != TRANSACTIONAL:
-                        client.produce(topic, pack(number, f"{topic}-{index}", 100), str(number % KEYS), index, on_delivery=delivered)
+                        client.produce(
+                            topic,
+                            pack(number, f"{topic}-{index}", 100),
+                            str(number % KEYS),
+                            index,
+                            on_delivery=delivered,
+                        )
                 number += 1
             time.sleep(PAUSE_S)
             client.poll(0)
@@ -95,6 +107,7 @@ class Load:
     def transact(self) -> None:
         """Aborts every second transaction."""
         from confluent_kafka import KafkaException, Producer
+
         client = Producer({**self.config, "transactional.id": "numbered", "transaction.timeout.ms": 600_000})
 
         def repeat(call: Callable[[float], None]) -> bool:
@@ -108,13 +121,18 @@ class Load:
                         return False
                     if not error.args[0].retriable():
                         raise
+
         repeat(client.init_transactions)
         partition, commits = (TRANSACTIONAL, 0), False
         while self.is_writing:
             commits = not commits
             client.begin_transaction()
             for n in range(2):
-                client.produce(TRANSACTIONAL, pack(self.acknowledged[partition] + n if commits else ABORTED, f"{TRANSACTIONAL}-0", 200), partition=0)
+                client.produce(
+                    TRANSACTIONAL,
+                    pack(self.acknowledged[partition] + n if commits else ABORTED, f"{TRANSACTIONAL}-0", 200),
+                    partition=0,
+                )
                 client.flush(TIMEOUT_S)
                 time.sleep(PAUSE_S / 2)
             if commits and repeat(client.commit_transaction):
@@ -124,8 +142,19 @@ class Load:
 
     def consume(self, partition: tuple[str, int]) -> None:
         from confluent_kafka import Consumer, TopicPartition
-        client = Consumer({**self.config, "group.id": "numbered", "enable.auto.commit": False, "check.crcs": True, "auto.offset.reset": "error",
-                           "isolation.level": "read_committed", "max.partition.fetch.bytes": 16384, "fetch.wait.max.ms": 100})
+
+        client = Consumer(
+            {
+                **self.config,
+                "group.id": "numbered",
+                "enable.auto.commit": False,
+                "check.crcs": True,
+                "auto.offset.reset": "error",
+                "isolation.level": "read_committed",
+                "max.partition.fetch.bytes": 16384,
+                "fetch.wait.max.ms": 100,
+            }
+        )
         try:
             while self.is_reading:
                 client.assign([TopicPartition(*partition, 0)])
@@ -148,7 +177,9 @@ class Load:
             number = unpack(message.value(), f"{topic}-{index}")
             is_next = number >= expected if topic == COMPACTED else number == expected
             if not is_next or (topic != TRANSACTIONAL and message.offset() != number):
-                raise Failure(f"record {'of an aborted transaction' if number == ABORTED else number} at offset {message.offset()} instead of {expected}")
+                raise Failure(
+                    f"record {'of an aborted transaction' if number == ABORTED else number} at offset {message.offset()} instead of {expected}"
+                )
             if number >= end - KEYS:
                 keys.add(message.key())
             self.positions[partition] = expected = number + 1

@@ -18,13 +18,19 @@ OUTAGE_HOURS = 7
 
 def run(node: Node, *arguments: str) -> subprocess.CompletedProcess[str]:
     """With a short timeout, because parts of some commands wait for failed nodes."""
-    return subprocess.run([cli(), "-b", node.bootstrap, "--timeout", "5s", *arguments], check=False, capture_output=True, text=True)
+    return subprocess.run(
+        [cli(), "-b", node.bootstrap, "--timeout", "5s", *arguments], check=False, capture_output=True, text=True
+    )
 
 
 def shows(node: Node, sentence: str, *arguments: str) -> bool:
     """Whether the command prints the sentence. It is ended at that line, as a user stops reading."""
-    with subprocess.Popen([cli(), "-b", node.bootstrap, "--timeout", "5s", *arguments],
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+    with subprocess.Popen(
+        [cli(), "-b", node.bootstrap, "--timeout", "5s", *arguments],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+    ) as process:
         found = any(sentence in line for line in process.stdout or [])
         process.kill()
     return found
@@ -47,13 +53,22 @@ def console(node: Node) -> list[str]:
 
 def scrape(node: Node) -> dict[str, float]:
     """The series of `chronik_problems`."""
-    return {name: float(value) for name, value in re.findall(r"^(chronik_problems\{.*\}) (\S+)$", get(node, "/metrics"), re.MULTILINE)}
+    return {
+        name: float(value)
+        for name, value in re.findall(r"^(chronik_problems\{.*\}) (\S+)$", get(node, "/metrics"), re.MULTILINE)
+    }
 
 
 def check_metrics_page(node: Node) -> None:
     """promtool reads the page. Its only remarks are about two names that have been released, and so must stay."""
-    done = subprocess.run(["promtool", "check", "metrics"], input=get(node, "/metrics"), capture_output=True, text=True, check=False)
-    remarks = [line for line in done.stderr.splitlines() if not line.startswith(("metadata_wal_write_latency_ms ", "metadata_replication_lag_ms "))]
+    done = subprocess.run(
+        ["promtool", "check", "metrics"], input=get(node, "/metrics"), capture_output=True, text=True, check=False
+    )
+    remarks = [
+        line
+        for line in done.stderr.splitlines()
+        if not line.startswith(("metadata_wal_write_latency_ms ", "metadata_replication_lag_ms "))
+    ]
     if remarks:
         raise Failure(f"promtool objects to /metrics: {remarks}")
 
@@ -66,7 +81,8 @@ def check_alert(alert: str, during: dict[str, float], after: dict[str, float], f
     """The alert fires while the scrape `during` lasts, and ends with the scrape `after`."""
     firing = f'count(ALERTS{{alertname="{alert}",alertstate="firing"}})'
     series = [
-        {"series": name.replace("{", '{job="chronik",', 1), "values": f"{value:g}x{OUTAGE_HOURS} {after[name]:g}"} for name, value in during.items()
+        {"series": name.replace("{", '{job="chronik",', 1), "values": f"{value:g}x{OUTAGE_HOURS} {after[name]:g}"}
+        for name, value in during.items()
     ]
     checks = [
         {"expr": firing, "eval_time": f"{OUTAGE_HOURS}h", "exp_samples": [{"labels": "{}", "value": 1}]},

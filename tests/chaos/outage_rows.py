@@ -48,7 +48,12 @@ class OutageNode(Node):
             keys = {"listeners": f",SSL://{self.host.address}:{TLS_PORT}", "listener.security.protocol.map": ",SSL:SSL"}
             for key, more in keys.items():
                 arguments[arguments.index(f"{key}={self.overrides[key]}")] += more
-            arguments += ["--override", "ssl.keystore.type=PEM", "--override", f"ssl.keystore.location={self.key_store}"]
+            arguments += [
+                "--override",
+                "ssl.keystore.type=PEM",
+                "--override",
+                f"ssl.keystore.location={self.key_store}",
+            ]
         return arguments
 
 
@@ -61,8 +66,18 @@ class OutageCluster(NamespaceCluster):
         for number in NODES:
             name = f"disk{number}"
             disk = LoopDisk(self.folder, name, DISK_MB) if number == 3 else SimpleNamespace(path=self.folder / name)
-            overrides = {**SETTINGS, **SMALL_JOURNAL, "console.public": "true", "journal.free.bytes.floor": str(FLOOR_BYTES), **settings}
-            self.nodes.append(OutageNode(Host(number), disk, self.folder / f"node{number}", overrides, self.stall.env if number == 3 else {}))
+            overrides = {
+                **SETTINGS,
+                **SMALL_JOURNAL,
+                "console.public": "true",
+                "journal.free.bytes.floor": str(FLOOR_BYTES),
+                **settings,
+            }
+            self.nodes.append(
+                OutageNode(
+                    Host(number), disk, self.folder / f"node{number}", overrides, self.stall.env if number == 3 else {}
+                )
+            )
         self.first, self.second, self.third = self.nodes
 
     def chronik(self, *arguments: str) -> str:
@@ -71,7 +86,12 @@ class OutageCluster(NamespaceCluster):
     def create_event_log(self, topic: str) -> None:
         """A rebalance is the first event. The topic must have a record."""
         self.chronik("consume", topic, "-g", "billing", "--from", "start", "-n", "1")
-        await_state("the event log", lambda: "group/billing" in command(cli(), "-b", self.first.bootstrap, "events", check=False), 60, 0.3)
+        await_state(
+            "the event log",
+            lambda: "group/billing" in command(cli(), "-b", self.first.bootstrap, "events", check=False),
+            60,
+            0.3,
+        )
 
     def leader_and_followers(self) -> tuple[Node, Node, Node]:
         leader = self.controller()
@@ -80,7 +100,9 @@ class OutageCluster(NamespaceCluster):
 
 
 def cli() -> Path:
-    return Path(os.environ.get("CHRONIK_BIN", Path(__file__).resolve().parents[2] / "target/release/chronik-server")).with_name("chronik")
+    return Path(
+        os.environ.get("CHRONIK_BIN", Path(__file__).resolve().parents[2] / "target/release/chronik-server")
+    ).with_name("chronik")
 
 
 Steps = Iterator[Outage]
@@ -137,7 +159,9 @@ def filled_disk(cluster: OutageCluster, free_bytes: int, state: str, kind: str, 
     disk = cluster.third.disk.path
     space = os.statvfs(disk)
     command("fallocate", "--length", space.f_bavail * space.f_frsize - free_bytes, disk / "filler")
-    yield Outage(cluster.first, f"The disk of node 3 ({disk}/data) {state}", kind, alert, is_healthy=free_bytes > FLOOR_BYTES)
+    yield Outage(
+        cluster.first, f"The disk of node 3 ({disk}/data) {state}", kind, alert, is_healthy=free_bytes > FLOOR_BYTES
+    )
     (disk / "filler").unlink()
 
 
@@ -145,7 +169,13 @@ def stalled_disk(cluster: OutageCluster) -> Steps:
     cluster.stall.arm()
     # Each node writes a change of the metadata to its journal.
     command(cli(), "-b", cluster.first.bootstrap, "--timeout", "1s", "topic", "create", "new", check=False)
-    yield Outage(cluster.first, "The disk of node 3 does not complete writes.", "disk_stalled", "ChronikFlushStalled", has_event_log=False)
+    yield Outage(
+        cluster.first,
+        "The disk of node 3 does not complete writes.",
+        "disk_stalled",
+        "ChronikFlushStalled",
+        has_event_log=False,
+    )
     cluster.stall.disarm()
 
 
@@ -169,7 +199,14 @@ def hanging_transaction(cluster: OutageCluster) -> Steps:
     """A coordinator aborts each transaction in time, so the only coordinator must fail."""
     from confluent_kafka import Producer
 
-    producer = Producer({"bootstrap.servers": cluster.first.bootstrap, "transactional.id": "late", "transaction.timeout.ms": 3000, "log_level": 0})
+    producer = Producer(
+        {
+            "bootstrap.servers": cluster.first.bootstrap,
+            "transactional.id": "late",
+            "transaction.timeout.ms": 3000,
+            "log_level": 0,
+        }
+    )
     producer.init_transactions(60)
     cluster.chronik("partition", "move", "__transaction_state:0", "--to", "3", "--yes")
     cluster.chronik("partition", "move", "orders:0", "--to", "1,2", "--yes")
@@ -179,7 +216,9 @@ def hanging_transaction(cluster: OutageCluster) -> Steps:
     producer.flush(60)
     cluster.third.kill()
     cause = f"A hanging transaction stops read_committed consumers in 1 partition of node {leader}."
-    yield Outage(cluster.first, cause, "hanging_transaction", "ChronikLateTransactions", topic="orders", is_consequence=True)
+    yield Outage(
+        cluster.first, cause, "hanging_transaction", "ChronikLateTransactions", topic="orders", is_consequence=True
+    )
     cluster.third.start()
 
 
@@ -193,11 +232,48 @@ def write_certificate(cluster: OutageCluster, days_left: int) -> None:
         "default_md=sha256\npolicy=any\n[any]\ncommonName=supplied\n[leaf]\nbasicConstraints=CA:FALSE\n"
     )
     key, request, certificate = folder / "key", folder / "request", folder / "certificate"
-    start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + days * 86_400)) for days in (-100, days_left + 0.5))
-    command("openssl", "req", "-new", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=node3", "-addext", "subjectAltName=DNS:node3",
-            "-keyout", key, "-out", request)
-    command("openssl", "ca", "-batch", "-notext", "-config", folder / "ca.cnf", "-selfsign", "-keyfile", key, "-in", request,
-            "-startdate", start, "-enddate", end, "-extfile", folder / "ca.cnf", "-extensions", "leaf", "-out", certificate)
+    start, end = (
+        time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + days * 86_400)) for days in (-100, days_left + 0.5)
+    )
+    command(
+        "openssl",
+        "req",
+        "-new",
+        "-newkey",
+        "rsa:2048",
+        "-nodes",
+        "-subj",
+        "/CN=node3",
+        "-addext",
+        "subjectAltName=DNS:node3",
+        "-keyout",
+        key,
+        "-out",
+        request,
+    )
+    command(
+        "openssl",
+        "ca",
+        "-batch",
+        "-notext",
+        "-config",
+        folder / "ca.cnf",
+        "-selfsign",
+        "-keyfile",
+        key,
+        "-in",
+        request,
+        "-startdate",
+        start,
+        "-enddate",
+        end,
+        "-extfile",
+        folder / "ca.cnf",
+        "-extensions",
+        "leaf",
+        "-out",
+        certificate,
+    )
     (folder / "store").write_text(key.read_text() + certificate.read_text())
     cluster.third.key_store = (folder / "store").replace(cluster.folder / "store.pem")
 
@@ -238,16 +314,33 @@ ROWS = {
     "lost-quorum-at-leader": Row(lambda cluster: lost_quorum(cluster, cluster.leader_and_followers()[0])),
     "lost-quorum-at-follower": Row(lambda cluster: lost_quorum(cluster, cluster.leader_and_followers()[1])),
     "one-way-partition": Row(one_way_partition),
-    "offline-partition": Row(lambda cluster: without_third(cluster, "3", "partitions_offline", "ChronikPartitionsOffline")),
+    "offline-partition": Row(
+        lambda cluster: without_third(cluster, "3", "partitions_offline", "ChronikPartitionsOffline")
+    ),
     "below-min-isr": Row(lambda cluster: without_third(cluster, "1,3", "below_min_isr", "ChronikWritesRejected")),
     "disk-nearly-full": Row(
-        lambda cluster: filled_disk(cluster, FLOOR_BYTES + (25 << 20), "has less than 10 % of its space left.", "disk_nearly_full", "ChronikDiskNearlyFull")
+        lambda cluster: filled_disk(
+            cluster,
+            FLOOR_BYTES + (25 << 20),
+            "has less than 10 % of its space left.",
+            "disk_nearly_full",
+            "ChronikDiskNearlyFull",
+        )
     ),
-    "disk-full": Row(lambda cluster: filled_disk(cluster, FLOOR_BYTES // 2, "is full, so the node accepts no records.", "disk_full", "ChronikDiskFull")),
+    "disk-full": Row(
+        lambda cluster: filled_disk(
+            cluster, FLOOR_BYTES // 2, "is full, so the node accepts no records.", "disk_full", "ChronikDiskFull"
+        )
+    ),
     "stalled-disk": Row(stalled_disk),
     "damaged-log": Row(damaged_log),
     "hanging-transaction": Row(
-        hanging_transaction, {"transaction.max.timeout.ms": "3000", "transaction.state.log.num.partitions": "1", "transaction.state.log.min.isr": "1"}
+        hanging_transaction,
+        {
+            "transaction.max.timeout.ms": "3000",
+            "transaction.state.log.num.partitions": "1",
+            "transaction.state.log.min.isr": "1",
+        },
     ),
     "expiring-certificate": Row(expiring_certificate),
     "mixed-versions": Row(mixed_versions, prepare=start_with_previous_release, only_full=True),

@@ -46,14 +46,20 @@ def check_outage(outage: "Outage") -> dict[str, float]:
 
     def in_health() -> bool:
         code, problems = places.health(node)
-        named = [one for one in problems if cause in one["text"] and one["since_ms"] and bool(one["cause"]) == outage.is_consequence]
+        named = [
+            one
+            for one in problems
+            if cause in one["text"] and one["since_ms"] and bool(one["cause"]) == outage.is_consequence
+        ]
         causes = [one["cause"] or one["id"] for one in named]
         found = [one for one in problems if one["kind"] == outage.kind and (one["cause"] or one["id"]) in causes]
         has_topic = outage.topic is None or any(f"topic/{outage.topic}" in problem["objects"] for problem in found)
         return bool(found) and has_topic and code == (0 if outage.is_healthy else 10)
 
     def in_events() -> bool:
-        return cause in places.run(node, "events").stdout if outage.has_event_log else places.shows(node, cause, "events")
+        return (
+            cause in places.run(node, "events").stdout if outage.has_event_log else places.shows(node, cause, "events")
+        )
 
     checks = {
         "health": in_health,
@@ -125,8 +131,13 @@ def run_row(name: str, options: argparse.Namespace) -> str:
 def run_table(names: list[str], options: argparse.Namespace) -> int:
     def in_own_process(name: str) -> bool:
         flags = ["--full"] * options.full + ["--keep"] * options.keep
-        done = subprocess.run([sys.executable, "-B", __file__, "--row", name, *flags],
-                              check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        done = subprocess.run(
+            [sys.executable, "-B", __file__, "--row", name, *flags],
+            check=False,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
         print(f"{'FAILED' if done.returncode else 'passed'}  {name}: {done.stdout.strip()}", flush=True)
         return done.returncode == 0
 
@@ -155,7 +166,9 @@ def main() -> int:
         if options.list or options.row:
             print(run_row(options.row, options) if options.row else "\n".join(ROWS))
             return 0
-        return run_table(options.only or [name for name, row in ROWS.items() if options.full or not row.only_full], options)
+        return run_table(
+            options.only or [name for name, row in ROWS.items() if options.full or not row.only_full], options
+        )
     except (Failure, SetupError) as failure:
         print(failure)
         return 1

@@ -50,7 +50,15 @@ def read_from_host(copy: Path) -> str | None:
 
     programs = Path(os.environ["CHRONIK_BIN"]).parent
     environment = {"PATH": f"{programs}:{os.environ['PATH']}", "HOME": str(copy)}
-    result = subprocess.run(["bash", "-ec", script], cwd=copy, env=environment, stdout=subprocess.PIPE, text=True, timeout=TIMEOUT_S, check=False)
+    result = subprocess.run(
+        ["bash", "-ec", script],
+        cwd=copy,
+        env=environment,
+        stdout=subprocess.PIPE,
+        text=True,
+        timeout=TIMEOUT_S,
+        check=False,
+    )
     if result.returncode == EXIT_INCOMPLETE:
         return None
 

@@ -21,7 +21,18 @@ COMPOSE = TOOLS / "compose/bin/docker-compose"
 CLONE_NEWNET = 0x40000000
 SUBNET = "10.77.0"
 # Another key would have no effect here, so it fails the test.
-KNOWN_KEYS = {"command", "depends_on", "environment", "healthcheck", "image", "networks", "ports", "profiles", "pull_policy", "volumes"}
+KNOWN_KEYS = {
+    "command",
+    "depends_on",
+    "environment",
+    "healthcheck",
+    "image",
+    "networks",
+    "ports",
+    "profiles",
+    "pull_policy",
+    "volumes",
+}
 
 
 def shell(script: str) -> None:
@@ -99,7 +110,9 @@ class Project(ExitStack):
 
         for port in service.get("ports", []):
             target = f"{self.addresses[name]}:{port['target']}"
-            shell(f"iptables -t nat -A OUTPUT -p tcp -d {port['host_ip']} --dport {port['published']} -j DNAT --to {target}")
+            shell(
+                f"iptables -t nat -A OUTPUT -p tcp -d {port['host_ip']} --dport {port['published']} -j DNAT --to {target}"
+            )
 
         # An engine takes HOME from the user of the image.
         variables = {"HOME": "/var/lib/chronik"} | service["environment"]
@@ -113,7 +126,9 @@ class Project(ExitStack):
                 ip address add {self.addresses[name]}/24 dev eth0
                 ip link set eth0 up
             """)
-            container = IMAGE["Container"](self.store, *(service["command"] or []), variables=variables, before="; ".join(steps))
+            container = IMAGE["Container"](
+                self.store, *(service["command"] or []), variables=variables, before="; ".join(steps)
+            )
 
         self.callback(container.remove)
         self.containers[name] = container

@@ -72,8 +72,13 @@ class Example:
         with self.output.open("w") as output, self.errors.open("w") as errors:
             # A suite in the background would pass on that it ignores SIGINT.
             process = subprocess.Popen(
-                ["env", "--default-signal", self.command], cwd=self.root, env=self.environment,
-                stdin=subprocess.DEVNULL, stdout=output, stderr=errors, start_new_session=True,
+                ["env", "--default-signal", self.command],
+                cwd=self.root,
+                env=self.environment,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=errors,
+                start_new_session=True,
             )
 
         if interrupt_at:
@@ -102,6 +107,8 @@ def processes() -> set[str]:
 
 
 def expect_text(found: str, expected: str) -> None:
-    difference = difflib.unified_diff(expected.strip().splitlines(), found.strip().splitlines(), "expected", "found", lineterm="")
+    difference = difflib.unified_diff(
+        expected.strip().splitlines(), found.strip().splitlines(), "expected", "found", lineterm=""
+    )
     if lines := list(difference):
         raise Failure("the output differs:\n" + "\n".join(lines))

@@ -20,6 +20,7 @@ def run(folder: Path) -> None:
 
 def normalized(output: str) -> str:
     """Removes the duration of the test, the padding, and the sequence of invoices of different customers."""
+
     def by_customer(invoices: re.Match[str]) -> str:
         lines = invoices[0].splitlines(keepends=True)
         return "".join(sorted(lines, key=lambda line: line.split()[4]))

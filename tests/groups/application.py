@@ -18,7 +18,11 @@ from runner.suites import JAVA, PYTHON
 PARTITIONS = 6
 # Includes the start of a Java program on a busy machine.
 TIMEOUT_S = 180
-COMMANDS = {"java": [*JAVA, "chronik.Member"], "python": [PYTHON, "-B", Path(__file__).with_name("member.py")], "go": programs.go("member")}
+COMMANDS = {
+    "java": [*JAVA, "chronik.Member"],
+    "python": [PYTHON, "-B", Path(__file__).with_name("member.py")],
+    "go": programs.go("member"),
+}
 
 
 class Application:
@@ -26,12 +30,19 @@ class Application:
 
     def __init__(self, environment, topic, kinds):
         self.bootstrap, self.folder, self.topic = environment.broker.bootstrap, environment.dir, topic
-        self.histories = {group: (ShareHistory if kind == "share" else ConsumerHistory)(self.folder / group) for group, kind in kinds.items()}
+        self.histories = {
+            group: (ShareHistory if kind == "share" else ConsumerHistory)(self.folder / group)
+            for group, kind in kinds.items()
+        }
         self.programs = {}
         clients.create_topics(self.bootstrap, [topic], PARTITIONS)
         for group in kinds:
             timeouts = {f"{kind}.session.timeout.ms": SESSION_TIMEOUT_S * 1000 for kind in ("consumer", "share")}
-            clients.configure_group(self.bootstrap, group, timeouts | {"consumer.heartbeat.interval.ms": 2000, "share.auto.offset.reset": "earliest"})
+            clients.configure_group(
+                self.bootstrap,
+                group,
+                timeouts | {"consumer.heartbeat.interval.ms": 2000, "share.auto.offset.reset": "earliest"},
+            )
         self.writer = Writer(self.bootstrap, topic, every_s=0.02 if environment.long else 0.2)
 
     def __enter__(self):
@@ -45,7 +56,9 @@ class Application:
 
     def start(self, name, kinds):
         groups = (f"{group}={kind}" for group, kind in kinds.items())
-        self.programs[name] = programs.Program(self.folder / name, [*COMMANDS[name], self.bootstrap, self.topic, self.folder, name, *groups])
+        self.programs[name] = programs.Program(
+            self.folder / name, [*COMMANDS[name], self.bootstrap, self.topic, self.folder, name, *groups]
+        )
         self.programs[name].launch()
 
     def kill(self, name):
@@ -63,6 +76,7 @@ class Application:
 
     def await_all(self, what, condition):
         """Waits until the condition is true for the histories of all groups."""
+
         def reached():
             for program in self.programs.values():
                 program.check_alive()
@@ -70,20 +84,26 @@ class Application:
                 history.update()
             self.writer.check()
             return all(map(condition, self.histories.values()))
+
         try:
             await_state(what, reached, TIMEOUT_S, every_s=0.05)
         except Late as late:
-            raise Failure(f"{late}: " + "; ".join(str(one) for one in self.histories.values() if not condition(one))) from None
+            raise Failure(
+                f"{late}: " + "; ".join(str(one) for one in self.histories.values() if not condition(one))
+            ) from None
 
     def await_work(self):
         """Waits until all members have their part of the partitions, and have read new records. No written record is left out."""
         self.await_all("a balanced assignment", lambda history: history.is_balanced(self.programs, PARTITIONS))
         reads = {history: history.reads.copy() for history in self.histories.values()}
         ends = self.writer.ends.copy()
-        self.await_all("new records at all members", lambda history: (
-            all(history.reads[name] > reads[history][name] for name in self.programs)
-            and all(history.next_offsets[partition] > ends[partition] for partition in range(PARTITIONS))
-        ))
+        self.await_all(
+            "new records at all members",
+            lambda history: (
+                all(history.reads[name] > reads[history][name] for name in self.programs)
+                and all(history.next_offsets[partition] > ends[partition] for partition in range(PARTITIONS))
+            ),
+        )
 
     def finish(self):
         """Ends the writes, and waits until all groups have processed all records."""
@@ -99,7 +119,14 @@ class Writer(threading.Thread):
         super().__init__(daemon=True)
         self.every_s = every_s
         self.topic, self.ends, self.errors, self.stopping = topic, Counter(), [], threading.Event()
-        self.producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "reconnect.backoff.max.ms": 200, "log_level": 0})
+        self.producer = Producer(
+            {
+                "bootstrap.servers": bootstrap,
+                "enable.idempotence": True,
+                "reconnect.backoff.max.ms": 200,
+                "log_level": 0,
+            }
+        )
 
     def run(self):
         while not self.stopping.wait(self.every_s):

@@ -28,7 +28,10 @@ def run(environment):
                 began = time.monotonic()
                 kinds[name] = new
                 restart(application, name, kinds)
-                print(f"  {name} has the {protocol} protocol: all members work after {time.monotonic() - began:.1f} s", flush=True)
+                print(
+                    f"  {name} has the {protocol} protocol: all members work after {time.monotonic() - began:.1f} s",
+                    flush=True,
+                )
                 if environment.long and environment.random.random() < 0.5:
                     application.announce("-", "fault")
                     print(f"  {environment.kill_node()}", flush=True)
@@ -39,7 +42,12 @@ def run(environment):
 def restart(application, name, kinds):
     """Restarts the members of one program with their new kinds."""
     # When a group becomes classic again, a member that has not yet joined the last rebalance loses its partitions.
-    await_state("stable groups", lambda: all(clients.is_stable(application.bootstrap, group) for group in CLASSIC), TIMEOUT_S, every_s=0.1)
+    await_state(
+        "stable groups",
+        lambda: all(clients.is_stable(application.bootstrap, group) for group in CLASSIC),
+        TIMEOUT_S,
+        every_s=0.1,
+    )
     application.announce("-", "fault")
     releases = {group: history.releases.copy() for group, history in application.histories.items()}
     application.stop(name)

@@ -20,9 +20,15 @@ INTERNAL_PARTITIONS = 8
 def run(environment):
     bootstrap, random = environment.broker.bootstrap, environment.random
     clients.create_topics(bootstrap, [LETTERS], 1, {"errors.deadletterqueue.group.enable": "true"})
-    clients.configure_group(bootstrap, SHARE_GROUP, {
-        "errors.deadletterqueue.topic.name": LETTERS, "share.delivery.count.limit": 10, "share.record.lock.duration.ms": 10_000,
-    })
+    clients.configure_group(
+        bootstrap,
+        SHARE_GROUP,
+        {
+            "errors.deadletterqueue.topic.name": LETTERS,
+            "share.delivery.count.limit": 10,
+            "share.record.lock.duration.ms": 10_000,
+        },
+    )
 
     def kill_member():
         name = random.choice(list(COMMANDS))
@@ -31,10 +37,16 @@ def run(environment):
         return f"killed the {name} members"
 
     def kill_coordinator():
-        return environment.kill_leader("__consumer_offsets", clients.partition_of(SHARE_GROUP, INTERNAL_PARTITIONS)) + ", the group coordinator"
+        return (
+            environment.kill_leader("__consumer_offsets", clients.partition_of(SHARE_GROUP, INTERNAL_PARTITIONS))
+            + ", the group coordinator"
+        )
 
     def kill_share_coordinator():
-        return environment.kill_leader("__share_group_state", random.randrange(INTERNAL_PARTITIONS)) + ", a leader of share state"
+        return (
+            environment.kill_leader("__share_group_state", random.randrange(INTERNAL_PARTITIONS))
+            + ", a leader of share state"
+        )
 
     def kill_leader():
         return environment.kill_leader(TOPIC, random.randrange(PARTITIONS)) + ", a partition leader"
@@ -44,7 +56,9 @@ def run(environment):
 
     faults = [kill_member_and_coordinator, kill_leader]
     if environment.long:
-        faults = random.choices([*faults, kill_member, kill_coordinator, kill_share_coordinator, environment.kill_all_nodes], k=60)
+        faults = random.choices(
+            [*faults, kill_member, kill_coordinator, kill_share_coordinator, environment.kill_all_nodes], k=60
+        )
     with Application(environment, TOPIC, KINDS) as application:
         for name in COMMANDS:
             application.start(name, KINDS)
@@ -64,16 +78,29 @@ def run(environment):
 
 def await_empty_queue(application):
     """A record whose acknowledgement has failed is completed later."""
+
     def lags():
-        tool = [KAFKA_SH, "tool", "org.apache.kafka.tools.consumer.group.ShareGroupCommand", "--bootstrap-server", application.bootstrap]
-        output = subprocess.run([*tool, "--describe", "--group", SHARE_GROUP], capture_output=True, text=True, check=False).stdout
+        tool = [
+            KAFKA_SH,
+            "tool",
+            "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
+            "--bootstrap-server",
+            application.bootstrap,
+        ]
+        output = subprocess.run(
+            [*tool, "--describe", "--group", SHARE_GROUP], capture_output=True, text=True, check=False
+        ).stdout
         return [line.split()[-1] for line in output.splitlines() if line.startswith(SHARE_GROUP)]
 
     try:
         await_state("an empty queue", lambda: lags() == ["0"] * PARTITIONS, TIMEOUT_S, every_s=1)
     except Late as late:
         raise Failure(f"{late}: the partitions have the lags {lags()}") from None
-    history, reader, letters = application.histories[SHARE_GROUP], clients.Reader(application.bootstrap, [LETTERS], 1), set()
+    history, reader, letters = (
+        application.histories[SHARE_GROUP],
+        clients.Reader(application.bootstrap, [LETTERS], 1),
+        set(),
+    )
 
     def has_all_letters(_):
         for letter in reader.read():
@@ -82,4 +109,7 @@ def await_empty_queue(application):
         return letters and not history.missing_letters(letters)
 
     application.await_all("the dead letters of all rejected records", has_all_letters)
-    print(f"  {len(history.completions)} confirmed completions, {history.redeliveries} redeliveries, {len(letters)} dead letters", flush=True)
+    print(
+        f"  {len(history.completions)} confirmed completions, {history.redeliveries} redeliveries, {len(letters)} dead letters",
+        flush=True,
+    )

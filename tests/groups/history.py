@@ -59,10 +59,10 @@ class ConsumerHistory(History):
     def __init__(self, path, clock=time.monotonic):
         super().__init__(path)
         self.clock, self.fault_at = clock, clock()
-        self.owners = defaultdict(dict)     # partition: {member: ownership}
-        self.overlaps = defaultdict(list)   # partition: (earlier, later, whether a session can have expired)
+        self.owners = defaultdict(dict)  # partition: {member: ownership}
+        self.overlaps = defaultdict(list)  # partition: (earlier, later, whether a session can have expired)
         self.commits = Counter()
-        self.releases = Counter()           # of each member: how often it gave up its last partition
+        self.releases = Counter()  # of each member: how often it gave up its last partition
         self.reads = Counter()
 
     def on_fault(self, _):
@@ -72,7 +72,9 @@ class ConsumerHistory(History):
         can_have_expired = self.clock() - self.fault_at >= SESSION_TIMEOUT_S
         for partition in set(partitions) - self.partitions(member):
             new = Ownership(member, self.commits[partition])
-            self.overlaps[partition] += [(earlier, new, can_have_expired) for earlier in self.owners[partition].values()]
+            self.overlaps[partition] += [
+                (earlier, new, can_have_expired) for earlier in self.owners[partition].values()
+            ]
             self.owners[partition][member] = new
 
     def on_revoked(self, member, *partitions, end="revoked"):
@@ -129,9 +131,9 @@ class ShareHistory(History):
 
     def __init__(self, path):
         super().__init__(path)
-        self.delivered = defaultdict(set)       # partition: offsets
-        self.completions = {}                   # (partition, offset): (event, member)
-        self.late = set()                       # (member, partition, offset): deliveries after the completion
+        self.delivered = defaultdict(set)  # partition: offsets
+        self.completions = {}  # (partition, offset): (event, member)
+        self.late = set()  # (member, partition, offset): deliveries after the completion
         self.reads = Counter()
         self.redeliveries = 0
 

@@ -35,6 +35,7 @@ def consume(settings, topic, report):
             for one in partitions:
                 positions.pop(one.partition, None)
             report(event, *(one.partition for one in partitions))
+
         return changed
 
     consumer.subscribe([topic], on_assign=listener("assigned"), on_revoke=listener("revoked"), on_lost=listener("lost"))
@@ -48,7 +49,9 @@ def consume(settings, topic, report):
         elif positions:
             time.sleep(WORK_S)
             try:
-                for one in consumer.commit(offsets=[TopicPartition(topic, *position) for position in positions.items()], asynchronous=False):
+                for one in consumer.commit(
+                    offsets=[TopicPartition(topic, *position) for position in positions.items()], asynchronous=False
+                ):
                     if not one.error:
                         report("committed", one.partition, one.offset)
             except KafkaException as error:
@@ -60,7 +63,11 @@ def consume(settings, topic, report):
 def answer(message):
     if message.offset() % 25 == 7:
         return AcknowledgeType.REJECT
-    return AcknowledgeType.RELEASE if message.offset() % 10 == 3 and message.delivery_count() == 1 else AcknowledgeType.ACCEPT
+    return (
+        AcknowledgeType.RELEASE
+        if message.offset() % 10 == 3 and message.delivery_count() == 1
+        else AcknowledgeType.ACCEPT
+    )
 
 
 def share(settings, topic, report):
@@ -86,7 +93,13 @@ def member(bootstrap, topic, folder, name, group, kind):
     def report(*words):
         os.write(history, (" ".join(map(str, [name, *words])) + "\n").encode())
 
-    settings = {"bootstrap.servers": bootstrap, "group.id": group, "reconnect.backoff.max.ms": 200, "fetch.wait.max.ms": 100, "log_level": 4}
+    settings = {
+        "bootstrap.servers": bootstrap,
+        "group.id": group,
+        "reconnect.backoff.max.ms": 200,
+        "fetch.wait.max.ms": 100,
+        "log_level": 4,
+    }
     if kind == "share":
         share(settings, topic, report)
     else:

@@ -59,7 +59,9 @@ class Batch:
         return bool(self.attributes & CONTROL)
 
     def __repr__(self) -> str:
-        return f"{'' if self.records else 'empty '}{'marker' if self.is_control else 'batch'} {self.base}..{self.end - 1}"
+        return (
+            f"{'' if self.records else 'empty '}{'marker' if self.is_control else 'batch'} {self.base}..{self.end - 1}"
+        )
 
 
 def sized(content: bytes | None) -> bytes:
@@ -74,7 +76,9 @@ def encode(records: list[Record], attributes: int, max_timestamp: int, producer:
         body += sized(b"\0" + deltas + sized(record.key) + sized(record.value) + record.headers)
 
     count = len(records)
-    covered = COVERED.pack(attributes, count - 1, first.timestamp, max_timestamp, producer.id, producer.epoch, producer.sequence, count)
+    covered = COVERED.pack(
+        attributes, count - 1, first.timestamp, max_timestamp, producer.id, producer.epoch, producer.sequence, count
+    )
     covered += ENCODERS[attributes & CODEC_MASK](body)
     return PREFIX.pack(0, PREFIX.size - FRAME.size + len(covered), -1, 2, calc_crc32c(covered)) + covered
 
@@ -98,19 +102,23 @@ def read_sized(source: BytesIO) -> bytes | None:
 def decode(raw: bytes) -> Batch:
     base, _, leader_epoch, _, checksum = PREFIX.unpack_from(raw)
     attributes, last_delta, base_timestamp, max_timestamp, *producer, count = COVERED.unpack_from(raw, PREFIX.size)
-    if checksum != calc_crc32c(raw[PREFIX.size:]):
+    if checksum != calc_crc32c(raw[PREFIX.size :]):
         raise Failure(f"the batch at offset {base} has a wrong checksum")
     if count == 0 and attributes & CODEC_MASK:
         raise Failure(f"the batch at offset {base} is compressed, but has no records")
 
-    body = BytesIO(DECODERS[attributes & CODEC_MASK](raw[PREFIX.size + COVERED.size:]))
+    body = BytesIO(DECODERS[attributes & CODEC_MASK](raw[PREFIX.size + COVERED.size :]))
     records = []
     for _ in range(count):
         fields = BytesIO(read_sized(body)[1:])
         create_time = base_timestamp + read_varint(fields)
         timestamp = max_timestamp if attributes & LOG_APPEND_TIME else create_time
-        records.append(Record(base + read_varint(fields), timestamp, read_sized(fields), read_sized(fields), fields.read()))
-    return Batch(base, base + last_delta + 1, leader_epoch, attributes, max_timestamp, ProducerState(*producer), records)
+        records.append(
+            Record(base + read_varint(fields), timestamp, read_sized(fields), read_sized(fields), fields.read())
+        )
+    return Batch(
+        base, base + last_delta + 1, leader_epoch, attributes, max_timestamp, ProducerState(*producer), records
+    )
 
 
 def decode_all(raw: bytes) -> list[Batch]:

@@ -45,7 +45,9 @@ def comparable(records: list[Record]) -> list[Record]:
 def records(ours: Log, kafka: Log) -> None:
     expect("bounds", ours.contents.bounds, kafka.contents.bounds)
     for isolation in Isolation:
-        expect(isolation.name, comparable(ours.contents.records[isolation]), comparable(kafka.contents.records[isolation]))
+        expect(
+            isolation.name, comparable(ours.contents.records[isolation]), comparable(kafka.contents.records[isolation])
+        )
 
 
 def attributes(batch: Batch) -> int:
@@ -65,12 +67,14 @@ def headers(ours: Log, kafka: Log) -> None:
             f"producer of {producers[batch.producer.id]}, epoch {batch.producer.epoch}, sequence {batch.producer.sequence}"
             for batch in data
         ]
+
     expect("header", described(ours.contents), described(kafka.contents))
 
 
 def markers(ours: Log, kafka: Log) -> None:
     def described(found: list[Record]) -> list[str]:
         return [f"{'abort' if marker.key == ABORT_KEY else 'commit'} at {marker.offset}" for marker in found]
+
     retained = differences.retained_markers(ours.contents, kafka.contents)
     shared = [marker for marker in ours.contents.markers() if marker not in retained]
     expect("marker", described(shared), described(kafka.contents.markers()))
@@ -81,10 +85,16 @@ def expect_offset(what: str, actual: ListedOffset, expected: ListedOffset) -> No
 
 
 def offsets_by_time(ours: Log, kafka: Log) -> None:
-    pairs = list(zip(ours.contents.records[Isolation.READ_UNCOMMITTED], kafka.contents.records[Isolation.READ_UNCOMMITTED], strict=False))
+    pairs = list(
+        zip(
+            ours.contents.records[Isolation.READ_UNCOMMITTED],
+            kafka.contents.records[Isolation.READ_UNCOMMITTED],
+            strict=False,
+        )
+    )
     # With LogAppendTime, the same record has another timestamp in each cluster.
     targets = {(0, 0), (BEGAN_MS, BEGAN_MS)}
-    for our_record, kafka_record in pairs[::-(len(pairs) // SEARCHES + 1)]:
+    for our_record, kafka_record in pairs[:: -(len(pairs) // SEARCHES + 1)]:
         if kafka_record.timestamp >= 0:
             targets |= {(our_record.timestamp + later_ms, kafka_record.timestamp + later_ms) for later_ms in (0, 1)}
 
@@ -92,7 +102,9 @@ def offsets_by_time(ours: Log, kafka: Log) -> None:
         for isolation in Isolation:
             answer = kafka.partition.list_offset(kafka_time, isolation)
             expected = differences.first_match(ours.contents, kafka.contents, our_time, answer, isolation)
-            expect_offset(f"{time_name(our_time)}, {isolation.name}", ours.partition.list_offset(our_time, isolation), expected)
+            expect_offset(
+                f"{time_name(our_time)}, {isolation.name}", ours.partition.list_offset(our_time, isolation), expected
+            )
 
 
 def max_timestamp(ours: Log, kafka: Log) -> None:
@@ -115,13 +127,18 @@ def responses(ours: Log, kafka: Log) -> None:
 
             expect(request, fetched.bounds, bounds)
             covered = range(offset, fetched.batches[-1].end)
-            expect(request, delivered(fetched, offset), [record for record in ours.contents.records[isolation] if record.offset in covered])
+            expect(
+                request,
+                delivered(fetched, offset),
+                [record for record in ours.contents.records[isolation] if record.offset in covered],
+            )
             if fault := shape_fault(fetched.batches, end, kafka.contents):
                 raise Failure(f"{request}: {fault}")
 
 
 def shape_fault(batches: list[Batch], end: int, kafka: Contents) -> str | None:
     """Describes a shape that Kafka does not send for this log, and that stops a client."""
+
     def kafka_has(batch: Batch) -> bool:
         return any(other.base == batch.base and other.end == batch.end and not other.records for other in kafka.batches)
 

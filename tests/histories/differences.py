@@ -13,7 +13,9 @@ def retained_markers(ours: Contents, kafka: Contents) -> list[Record]:
     return [marker for marker in ours.markers() if marker.offset not in in_kafka]
 
 
-def first_match(ours: Contents, kafka: Contents, timestamp: int, kafka_answer: ListedOffset, isolation: Isolation) -> ListedOffset:
+def first_match(
+    ours: Contents, kafka: Contents, timestamp: int, kafka_answer: ListedOffset, isolation: Isolation
+) -> ListedOffset:
     """A search by time also finds the retained markers, and the records that Kafka can miss after a trim."""
     if kafka_answer == NOT_FOUND:
         candidates = [record for record in ours.with_markers() if record.offset < ours.bounds.end_for(isolation)]

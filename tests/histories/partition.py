@@ -85,7 +85,12 @@ class Partition:
         response = connection.read_exactly(int.from_bytes(connection.read_exactly(4)))
         return ResponseClassRegistry.get_response_class(request.header).decode(response, header=True)
 
-    def call(self, request: ApiMessage, select: Callable[[Any], Any] = lambda response: response, error_field: str = "error_code") -> Any:
+    def call(
+        self,
+        request: ApiMessage,
+        select: Callable[[Any], Any] = lambda response: response,
+        error_field: str = "error_code",
+    ) -> Any:
         """Returns the selected part of the response. Tries the nodes in turn, which finds leaders and coordinators."""
         deadline = time.monotonic() + TIMEOUT_S
         while True:
@@ -104,7 +109,9 @@ class Partition:
 
     def create(self, settings: Settings) -> None:
         topic = (self.topic, 1, self.cluster.replicas, [], [(key, str(value)) for key, value in settings.items()])
-        self.call(admin.CreateTopicsRequest[4](topics=[topic], timeout_ms=TIMEOUT_MS), lambda response: response.topics[0])
+        self.call(
+            admin.CreateTopicsRequest[4](topics=[topic], timeout_ms=TIMEOUT_MS), lambda response: response.topics[0]
+        )
         self.await_end(0)
 
     def configure(self, settings: Settings) -> None:
@@ -112,32 +119,46 @@ class Partition:
         self.call(admin.IncrementalAlterConfigsRequest[0](resources=[resource]), lambda response: response.responses[0])
 
     def trim(self, offset: int) -> None:
-        self.call(admin.DeleteRecordsRequest[1](topics=[(self.topic, [(0, offset)])], timeout_ms=TIMEOUT_MS), only_partition)
+        self.call(
+            admin.DeleteRecordsRequest[1](topics=[(self.topic, [(0, offset)])], timeout_ms=TIMEOUT_MS), only_partition
+        )
 
     def leaders(self) -> set[int]:
         """The leader according to each node that knows the topic."""
         request = metadata.MetadataRequest[7](topics=[(self.topic,)], allow_auto_topic_creation=False)
-        return {partition.leader_id for node in self.connections for partition in self.send(node, request).topics[0].partitions}
+        return {
+            partition.leader_id
+            for node in self.connections
+            for partition in self.send(node, request).topics[0].partitions
+        }
 
     def change_leader(self) -> None:
         nodes = list(self.connections)
         leader = self.leaders().pop()
         replicas = nodes[leader:] + nodes[:leader]
-        request = admin.AlterPartitionReassignmentsRequest[0](topics=[(self.topic, [(0, replicas)])], timeout_ms=TIMEOUT_MS)
+        request = admin.AlterPartitionReassignmentsRequest[0](
+            topics=[(self.topic, [(0, replicas)])], timeout_ms=TIMEOUT_MS
+        )
         self.call(request, lambda response: response.responses[0].partitions[0])
 
         def is_elected() -> bool:
             self.send(leader, admin.ElectLeadersRequest[1](topic_partitions=[(self.topic, [0])], timeout_ms=TIMEOUT_MS))
             return self.leaders() == {replicas[0]}
+
         await_state("the change of the leader", is_elected, TIMEOUT_S, POLL_S)
 
         # Kafka publishes metadata before it applies it, and a batch that the old leader takes could be written twice.
         def has_resigned() -> bool:
-            return only_partition(self.send(leader, self.list_request(LATEST, Isolation.READ_UNCOMMITTED))).error_code != 0
+            return (
+                only_partition(self.send(leader, self.list_request(LATEST, Isolation.READ_UNCOMMITTED))).error_code != 0
+            )
+
         await_state("the end of the old leadership", has_resigned, TIMEOUT_S, POLL_S)
 
     def list_request(self, timestamp: int, isolation: Isolation) -> ApiMessage:
-        return consumer.ListOffsetsRequest[9](replica_id=-1, isolation_level=isolation, topics=[(self.topic, [(0, -1, timestamp)])])
+        return consumer.ListOffsetsRequest[9](
+            replica_id=-1, isolation_level=isolation, topics=[(self.topic, [(0, -1, timestamp)])]
+        )
 
     def list_offset(self, timestamp: int, isolation: Isolation = Isolation.READ_UNCOMMITTED) -> ListedOffset:
         found = self.call(self.list_request(timestamp, isolation), only_partition)
@@ -150,11 +171,18 @@ class Partition:
     def await_end(self, end: int) -> None:
         await_state(f"the end offset {end}", lambda: self.list_offset(LATEST).offset >= end, TIMEOUT_S)
 
-    def fetch(self, offset: int, isolation: Isolation = Isolation.READ_UNCOMMITTED, max_bytes: int = FETCH_BYTES) -> Fetched:
+    def fetch(
+        self, offset: int, isolation: Isolation = Isolation.READ_UNCOMMITTED, max_bytes: int = FETCH_BYTES
+    ) -> Fetched:
         """`offset` must be below the end. Followers refuse version 10, so the response is that of the leader."""
         request = consumer.FetchRequest[10](
-            replica_id=-1, max_wait_ms=TIMEOUT_MS, min_bytes=1, max_bytes=max_bytes, isolation_level=isolation,
-            topics=[(self.topic, [(0, -1, offset, -1, max_bytes)])], forgotten_topics_data=[],
+            replica_id=-1,
+            max_wait_ms=TIMEOUT_MS,
+            min_bytes=1,
+            max_bytes=max_bytes,
+            isolation_level=isolation,
+            topics=[(self.topic, [(0, -1, offset, -1, max_bytes)])],
+            forgotten_topics_data=[],
         )
         found = self.call(request, lambda response: response.responses[0].partitions[0])
         batches = decode_all(bytes(found.records or b""))

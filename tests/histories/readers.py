@@ -31,7 +31,10 @@ class Client:
 
 CLIENTS = [
     Client("java", [*JAVA, "chronik.Ranges"], has_position=True),
-    *(Client(name, [PYTHON, "-B", HERE / "python/ranges.py", name], has_position=True) for name in ("confluent-kafka", "kafka-python", "aiokafka")),
+    *(
+        Client(name, [PYTHON, "-B", HERE / "python/ranges.py", name], has_position=True)
+        for name in ("confluent-kafka", "kafka-python", "aiokafka")
+    ),
     Client("kcat", [HERE / "kcat/ranges.sh"], has_position=True),
     Client("kafkajs", ["node", HERE / "node/ranges.js"]),
     Client("franz-go", [CACHE / "go/ranges", "franz"]),

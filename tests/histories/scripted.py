@@ -97,7 +97,13 @@ def compaction_without_timestamps(writer: Writer) -> None:
 
 
 HISTORIES = [
-    replaced_batches_of_one_producer, segments_without_records, open_transaction_after_removed_records, trim_inside_a_batch,
-    trim_inside_transactions, compaction_after_trimmed_abort, producer_continues_after_all_expired,
-    expiry_without_timestamps, compaction_without_timestamps,
+    replaced_batches_of_one_producer,
+    segments_without_records,
+    open_transaction_after_removed_records,
+    trim_inside_a_batch,
+    trim_inside_transactions,
+    compaction_after_trimmed_abort,
+    producer_continues_after_all_expired,
+    expiry_without_timestamps,
+    compaction_without_timestamps,
 ]

@@ -47,7 +47,9 @@ class SeededHistory:
         return self.random.random() < probability
 
     def begin(self, settings: Settings) -> None:
-        compression = self.random.choice(["uncompressed", "gzip", "snappy", "lz4", "zstd"]) if self.chance(0.3) else "producer"
+        compression = (
+            self.random.choice(["uncompressed", "gzip", "snappy", "lz4", "zstd"]) if self.chance(0.3) else "producer"
+        )
         self.writer.create({"compression.type": compression} | settings)
 
         # The first segment is older than all others, so each retention has something to remove.
@@ -61,7 +63,9 @@ class SeededHistory:
             case Timestamps.EQUAL:
                 return day(self.today)
             case Timestamps.OUT_OF_ORDER:
-                return day(self.today + self.random.randint(-DISORDER_DAYS, DISORDER_DAYS)) + self.random.randrange(1000)
+                return day(self.today + self.random.randint(-DISORDER_DAYS, DISORDER_DAYS)) + self.random.randrange(
+                    1000
+                )
             case Timestamps.MISSING:
                 return NO_TIMESTAMP
             case Timestamps.ZERO:
@@ -75,9 +79,13 @@ class SeededHistory:
         for offset in range(self.writer.end, self.writer.end + self.random.choice([1, 1, 2, 5])):
             timestamp = self.timestamp(self.random.choice(kinds), offset)
             value = self.random.choice([None, b"", b"value-%d" % offset, b"%d-" % offset * 30])
-            records.append(Record(offset, timestamp, self.random.choice(self.keys), value, self.random.choice([b"\0", HEADERS])))
+            records.append(
+                Record(offset, timestamp, self.random.choice(self.keys), value, self.random.choice([b"\0", HEADERS]))
+            )
 
-        wrong_maximum = self.random.choice([NO_TIMESTAMP, 0, records[0].timestamp, day(5000)]) if self.chance(0.2) else None
+        wrong_maximum = (
+            self.random.choice([NO_TIMESTAMP, 0, records[0].timestamp, day(5000)]) if self.chance(0.2) else None
+        )
         self.writer.send(producer, records, self.random.randrange(len(ENCODERS)), wrong_maximum)
 
     def steps(self, kinds: list[Kind]) -> None:
@@ -156,12 +164,22 @@ class SeededHistory:
         self.compacted({"delete.retention.ms": 0})
 
     def compacted_with_append_time(self) -> None:
-        self.compacted({"message.timestamp.type": "LogAppendTime", "segment.ms": 1, "delete.retention.ms": self.random.choice([0, DAY_MS])})
+        self.compacted(
+            {
+                "message.timestamp.type": "LogAppendTime",
+                "segment.ms": 1,
+                "delete.retention.ms": self.random.choice([0, DAY_MS]),
+            }
+        )
 
 
 CLEANUPS = [
-    SeededHistory.trimmed, SeededHistory.expired_by_time, SeededHistory.expired_by_size,
-    SeededHistory.compacted, SeededHistory.purged, SeededHistory.compacted_with_append_time,
+    SeededHistory.trimmed,
+    SeededHistory.expired_by_time,
+    SeededHistory.expired_by_size,
+    SeededHistory.compacted,
+    SeededHistory.purged,
+    SeededHistory.compacted_with_append_time,
 ]
 
 

@@ -36,15 +36,22 @@ History = Callable[[Writer], None]
 PARALLEL_HISTORIES = 8
 PARALLEL_CLIENTS = 3
 SETTINGS: Settings = {
-    "auto.create.topics.enable": "false", "log.retention.check.interval.ms": 300, "log.cleaner.backoff.ms": 100,
-    "log.cleaner.dedupe.buffer.size": 4 << 20, "transaction.max.timeout.ms": TRANSACTION_TIMEOUT_MS,
-    "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 2,
+    "auto.create.topics.enable": "false",
+    "log.retention.check.interval.ms": 300,
+    "log.cleaner.backoff.ms": 100,
+    "log.cleaner.dedupe.buffer.size": 4 << 20,
+    "transaction.max.timeout.ms": TRANSACTION_TIMEOUT_MS,
+    "offsets.topic.num.partitions": 1,
+    "transaction.state.log.num.partitions": 2,
     # Only the histories change leaders, also on a busy machine.
-    "broker.session.timeout.ms": TIMEOUT_MS, "auto.leader.rebalance.enable": "false",
+    "broker.session.timeout.ms": TIMEOUT_MS,
+    "auto.leader.rebalance.enable": "false",
 }
 KAFKA_SETTINGS: Settings = {"log.initial.task.delay.ms": 0}
 CHRONIK_SETTINGS: Settings = {
-    "remote.log.upload.interval.ms": 500, "remote.log.local.delete.delay.ms": 0, "remote.log.catalog.interval.ms": 1000,
+    "remote.log.upload.interval.ms": 500,
+    "remote.log.local.delete.delay.ms": 0,
+    "remote.log.catalog.interval.ms": 1000,
     # With fewer threads, a log that is almost clean waits for as long as other histories write.
     "log.cleaner.threads": PARALLEL_HISTORIES,
 }
@@ -89,7 +96,12 @@ class Run:
 
         store = folder / "store"
         store.mkdir()
-        self.chronik = Broker(ChronikNode, nodes, SETTINGS | CHRONIK_SETTINGS | {"remote.log.storage.url": store.as_uri()}, folder / "chronik")
+        self.chronik = Broker(
+            ChronikNode,
+            nodes,
+            SETTINGS | CHRONIK_SETTINGS | {"remote.log.storage.url": store.as_uri()},
+            folder / "chronik",
+        )
         # Kafka's logs, for the histories that both brokers have completed.
         self.expected: dict[str, Contents] = {}
 
@@ -113,11 +125,15 @@ class Run:
                 self.read("tier", self.chronik, self.compare("tier", self.chronik, move_to_tier))
             self.results.attempt("original, log output", partial(check_log_output, self.chronik))
 
-    def for_each(self, place: str, topics: list[str], cluster: Broker, action: Callable[[Partition], None]) -> list[str]:
+    def for_each(
+        self, place: str, topics: list[str], cluster: Broker, action: Callable[[Partition], None]
+    ) -> list[str]:
         """Returns the topics for which the action succeeded."""
+
         def attempt(topic: str) -> bool:
             with Partition(cluster, topic) as partition:
                 return self.results.attempt(f"{place}, {topic}", partial(action, partition))
+
         with ThreadPoolExecutor(PARALLEL_HISTORIES) as pool:
             return [topic for topic, succeeded in zip(topics, pool.map(attempt, topics), strict=True) if succeeded]
 
@@ -139,7 +155,9 @@ class Run:
     def await_bounds(self, partition: Partition) -> None:
         """A copy can reach its end before it has its start. If the bounds stay different, the comparison shows them."""
         with suppress(Late):
-            await_state("Kafka's bounds", lambda: partition.bounds() == self.expected[partition.topic].bounds, TIMEOUT_S, POLL_S)
+            await_state(
+                "Kafka's bounds", lambda: partition.bounds() == self.expected[partition.topic].bounds, TIMEOUT_S, POLL_S
+            )
 
     def compare(self, place: str, cluster: Broker, prepare: Callable[[Partition], None]) -> dict[str, Contents]:
         """Returns the logs that could be read."""
@@ -162,7 +180,8 @@ class Run:
     def read(self, place: str, cluster: Broker, logs: dict[str, Contents]) -> None:
         checks = {
             f"{place}, {client.name}, {reading}": partial(readers.check, client, reading, cluster, logs)
-            for reading in self.readings for client in self.clients
+            for reading in self.readings
+            for client in self.clients
         }
         with ThreadPoolExecutor(PARALLEL_CLIENTS) as pool:
             list(pool.map(self.results.attempt, checks, checks.values()))
@@ -170,8 +189,19 @@ class Run:
     def check_copy(self, place: str, source: Broker) -> None:
         with stage(place), Broker(ChronikNode, 1, SETTINGS | COPY_SETTINGS, self.folder / place) as copy:
             copy.start()
-            command = [chronik_command("", {})[0], "-b", copy.bootstrap, "mirror", "create", "source", "--from", source.bootstrap]
-            done = subprocess.run(command, env={"HOME": self.folder}, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+            command = [
+                chronik_command("", {})[0],
+                "-b",
+                copy.bootstrap,
+                "mirror",
+                "create",
+                "source",
+                "--from",
+                source.bootstrap,
+            ]
+            done = subprocess.run(
+                command, env={"HOME": self.folder}, capture_output=True, text=True, timeout=TIMEOUT_S, check=False
+            )
             if done.returncode:
                 raise Failure(f"the mirror was not created:\n{done.stdout}{done.stderr}")
 
@@ -201,6 +231,13 @@ def move_to_tier(partition: Partition) -> None:
 
     # The segment with the start of an open transaction stays on the disk.
     if bounds.stable_end == bounds.end:
-        await_state("the local retention", lambda: partition.list_offset(EARLIEST_LOCAL).offset == bounds.end, TIMEOUT_S, POLL_S)
+        await_state(
+            "the local retention", lambda: partition.list_offset(EARLIEST_LOCAL).offset == bounds.end, TIMEOUT_S, POLL_S
+        )
     elif bounds.stable_end > bounds.start:
-        await_state("the upload", lambda: partition.list_offset(LATEST_TIERED).offset >= bounds.stable_end - 1, TIMEOUT_S, POLL_S)
+        await_state(
+            "the upload",
+            lambda: partition.list_offset(LATEST_TIERED).offset >= bounds.stable_end - 1,
+            TIMEOUT_S,
+            POLL_S,
+        )

@@ -20,7 +20,10 @@ DAY_MS = 24 * HOUR_MS
 BEGAN_MS = int(time.time()) * 1000
 # No comparison with `segment.ms` is close, so the speed of a run does not affect the segments.
 TOPIC_DEFAULTS: Settings = {
-    "segment.ms": 12 * HOUR_MS, "retention.ms": -1, "min.cleanable.dirty.ratio": 0, "index.interval.bytes": 200,
+    "segment.ms": 12 * HOUR_MS,
+    "retention.ms": -1,
+    "min.cleanable.dirty.ratio": 0,
+    "index.interval.bytes": 200,
     "message.timestamp.after.max.ms": 2**63 - 1,
 }
 TRANSACTION_TIMEOUT_MS = 6 * HOUR_MS
@@ -81,7 +84,9 @@ class Writer:
         return producer
 
     def initialize(self, producer: Producer) -> None:
-        request = requests.InitProducerIdRequest[1](transactional_id=producer.transactional_id, transaction_timeout_ms=TRANSACTION_TIMEOUT_MS)
+        request = requests.InitProducerIdRequest[1](
+            transactional_id=producer.transactional_id, transaction_timeout_ms=TRANSACTION_TIMEOUT_MS
+        )
         response = self.partition.call(request)
         producer.state = ProducerState(response.producer_id, response.producer_epoch, 0)
 
@@ -104,7 +109,10 @@ class Writer:
         batch = batches.encode(records, attributes, max_timestamp, producer.state)
 
         request = requests.ProduceRequest[12 if producer.kind is Kind.TRANSACTIONAL_V2 else 8](
-            transactional_id=producer.transactional_id, acks=-1, timeout_ms=TIMEOUT_MS, topic_data=[(self.partition.topic, [(0, batch)])],
+            transactional_id=producer.transactional_id,
+            acks=-1,
+            timeout_ms=TIMEOUT_MS,
+            topic_data=[(self.partition.topic, [(0, batch)])],
         )
         written = self.partition.call(request, lambda response: response.responses[0].partition_responses[0])
         if written.base_offset != self.end:
@@ -116,20 +124,29 @@ class Writer:
 
     def put(self, keys: str, timestamp: int, producer: Producer = PLAIN, value: bytes | None = b"value") -> None:
         """Writes one batch, with a record for each word of `keys`."""
-        self.send(producer, [Record(offset, timestamp, key.encode(), value) for offset, key in enumerate(keys.split(), self.end)])
+        self.send(
+            producer,
+            [Record(offset, timestamp, key.encode(), value) for offset, key in enumerate(keys.split(), self.end)],
+        )
 
     def begin_transaction(self, producer: Producer) -> None:
         if producer.kind is Kind.TRANSACTIONAL:
             topics = [(self.partition.topic, [0])]
-            request = requests.AddPartitionsToTxnRequest[2](producer.transactional_id, producer.state.id, producer.state.epoch, topics)
+            request = requests.AddPartitionsToTxnRequest[2](
+                producer.transactional_id, producer.state.id, producer.state.epoch, topics
+            )
             self.partition.call(
-                request, lambda response: response.results_by_topic_v3_and_below[0].results_by_partition[0], "partition_error_code",
+                request,
+                lambda response: response.results_by_topic_v3_and_below[0].results_by_partition[0],
+                "partition_error_code",
             )
         producer.in_transaction = True
 
     def end_transaction(self, producer: Producer, *, commit: bool) -> None:
         is_v2 = producer.kind is Kind.TRANSACTIONAL_V2
-        request = requests.EndTxnRequest[5 if is_v2 else 2](producer.transactional_id, producer.state.id, producer.state.epoch, commit)
+        request = requests.EndTxnRequest[5 if is_v2 else 2](
+            producer.transactional_id, producer.state.id, producer.state.epoch, commit
+        )
         response = self.partition.call(request)
         if is_v2:
             producer.state = ProducerState(response.producer_id, response.producer_epoch, 0)
@@ -141,6 +158,7 @@ class Writer:
             request = admin.DescribeTransactionsRequest[0](transactional_ids=[producer.transactional_id])
             described = self.partition.call(request, lambda response: response.transaction_states[0])
             return not described.transaction_state.startswith("Prepare")
+
         self.partition.await_end(self.end + 1)
         await_state("the end of the transaction", is_complete, TIMEOUT_S)
 
@@ -157,7 +175,10 @@ class Writer:
 
     def await_compacted(self, offset: int) -> None:
         def is_removed() -> bool:
-            return all(record.offset != offset for record in self.partition.fetch(offset, max_bytes=1).batches[0].records)
+            return all(
+                record.offset != offset for record in self.partition.fetch(offset, max_bytes=1).batches[0].records
+            )
+
         self.flush()
         await_state(f"the compaction of offset {offset}", is_removed, COMPACTION_TIMEOUT_S, POLL_S)
 
@@ -175,7 +196,12 @@ class Writer:
         start = self.partition.list_offset(EARLIEST).offset
         self.flush()
         self.partition.configure({key: limit})
-        await_state(f"the expiry of offset {start}", lambda: self.partition.list_offset(EARLIEST).offset > start, TIMEOUT_S, POLL_S)
+        await_state(
+            f"the expiry of offset {start}",
+            lambda: self.partition.list_offset(EARLIEST).offset > start,
+            TIMEOUT_S,
+            POLL_S,
+        )
 
         # Kafka advances the start for each segment. A trim without an effect waits for the lock of that deletion.
         self.partition.trim(start)

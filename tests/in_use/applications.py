@@ -147,5 +147,15 @@ def install() -> None:
     install_python(HERE.parent / "schemas/requirements.txt", "schemas/python")
 
     sources = sorted((HERE / "java").glob("*.java"))
-    options = ["--release", "17", "-Xlint:all,-processing,-classfile", "-Werror", "-proc:none", "-d", CLASSES, "-cp", f"{LIBRARIES}/*"]
+    options = [
+        "--release",
+        "17",
+        "-Xlint:all,-processing,-classfile",
+        "-Werror",
+        "-proc:none",
+        "-d",
+        CLASSES,
+        "-cp",
+        f"{LIBRARIES}/*",
+    ]
     once("in_use", [*sources, KAFKA_SH.parent / "kafka/pom.xml"], lambda: command(["javac", *options, *sources]))

@@ -25,7 +25,11 @@ NODE_DOWN_KINDS = ["node_down", "node_inactive", "under_replicated", "partitions
 FROM_START = {"auto.offset.reset": "earliest"}
 COMMITTED = FROM_START | {"isolation.level": "read_committed"}
 # On busy cores, a transaction can take longer than the default of 10 s.
-EXACTLY_ONCE = {"processing.guarantee": "exactly_once_v2", "transaction.timeout.ms": "60000", "repartition.purge.interval.ms": "5000"}
+EXACTLY_ONCE = {
+    "processing.guarantee": "exactly_once_v2",
+    "transaction.timeout.ms": "60000",
+    "repartition.purge.interval.ms": "5000",
+}
 # These are defaults of Java. Without them, librdkafka can reorder records, and notices a new topic late.
 ORDERED = {"enable.idempotence": "true"}
 CREATING = FROM_START | {"allow.auto.create.topics": "true"}
@@ -166,7 +170,9 @@ class Fixture(ExitStack):
     def await_commits(self, site: Site) -> None:
         """After `drain`, waits until the consumers would repeat nothing if they were killed."""
         for consumer in self.consumers:
-            site.await_output(f"the commit of {consumer.name}", ["group", "describe", consumer.group], lambda group: group["lag"] == 0)
+            site.await_output(
+                f"the commit of {consumer.name}", ["group", "describe", consumer.group], lambda group: group["lag"] == 0
+            )
 
     def finish(self, site: Site) -> None:
         """The last step of a test: all applications work on this cluster, their results are exact, and the cluster is healthy."""
@@ -177,9 +183,11 @@ class Fixture(ExitStack):
 
     def wait_for(self, what: str, condition: Callable[[], object]) -> None:
         """A failed application or a false problem ends the wait at once."""
+
         def is_reached() -> object:
             self.check_running()
             return condition()
+
         await_state(what, is_reached, TIMEOUT_S, POLL_S)
 
     def check_running(self) -> None:

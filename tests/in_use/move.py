@@ -81,7 +81,9 @@ class Move:
         self.fixture.stop(self.fixture.tracker)
         self.fixture.stop(self.fixture.analytics)
 
-        self.fixture.wait_for("a refusal that names the detached group", lambda: "analytics" in self.refusal_of_promotion())
+        self.fixture.wait_for(
+            "a refusal that names the detached group", lambda: "analytics" in self.refusal_of_promotion()
+        )
         self.chronik.run("mirror", "follow", "old", "analytics", "--yes")
         self.fixture.wait_for("a status without detached groups", lambda: not self.detached_groups())
 

@@ -20,7 +20,10 @@ def run(plan: Plan) -> None:
         fixture.open(lost)
         lost_id = lost.id
 
-        fixture.wait_for("the first upload", lambda: any(one["tier_end"] > 0 for one in partitions(lost.json("tier", "status"), "orders")))
+        fixture.wait_for(
+            "the first upload",
+            lambda: any(one["tier_end"] > 0 for one in partitions(lost.json("tier", "status"), "orders")),
+        )
         fixture.age(lost)
 
         # The consumers are members of their groups in the backup.

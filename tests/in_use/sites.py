@@ -80,7 +80,12 @@ class Site(OperatedCluster):
 
     def add_profile(self, name: str, other: "Site", user: str) -> None:
         """Lets the commands of this cluster log in to the other cluster."""
-        login = ["security.protocol=SASL_PLAINTEXT", f"sasl.mechanism={MECHANISM}", f"sasl.username={user}", f"sasl.password={PASSWORD}"]
+        login = [
+            "security.protocol=SASL_PLAINTEXT",
+            f"sasl.mechanism={MECHANISM}",
+            f"sasl.username={user}",
+            f"sasl.password={PASSWORD}",
+        ]
         self.run("profile", "set", name, "-b", ",".join(other.login_addresses), *(f"--set={pair}" for pair in login))
 
 
@@ -105,12 +110,17 @@ class KafkaSite(Site):
     """Kafka has no schema registry, so `registry` is the URL of a separate one."""
 
     def __init__(self, folder: Path, size: int, users: Sequence[str], registry: str) -> None:
-        super().__init__(folder, KafkaNode, size, {
-            "listener.name.login.scram-sha-512.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
-            "log.cleaner.dedupe.buffer.size": 4 << 20,
-            # Busy cores must not fence a broker of the source.
-            "broker.session.timeout.ms": 60_000,
-        })
+        super().__init__(
+            folder,
+            KafkaNode,
+            size,
+            {
+                "listener.name.login.scram-sha-512.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
+                "log.cleaner.dedupe.buffer.size": 4 << 20,
+                # Busy cores must not fence a broker of the source.
+                "broker.session.timeout.ms": 60_000,
+            },
+        )
 
         for node, login_address in zip(self.nodes, self.login_addresses):
             listeners = f"PLAINTEXT://{node.address},LOGIN://{login_address}"

@@ -40,7 +40,9 @@ def miss_purge(fixture: Fixture, primary: Site, standby: Site) -> None:
     with fixture.watches[standby].expecting(*NODE_DOWN_KINDS):
         standby.kill()
         ends = offsets(primary, "end")
-        fixture.wait_for("a purge beyond the end of the copy", lambda: all(map(operator.gt, offsets(primary, "start"), ends)))
+        fixture.wait_for(
+            "a purge beyond the end of the copy", lambda: all(map(operator.gt, offsets(primary, "start"), ends))
+        )
 
         standby.start()
         await_copy(fixture, primary, standby)
@@ -56,7 +58,9 @@ def fail_over(fixture: Fixture, primary: Site, standby: Site) -> None:
     fixture.drain()
     fixture.await_commits(primary)
     await_copy(fixture, primary, standby)
-    fixture.wait_for("the copied offsets of the groups", lambda: positions(fixture, standby) == positions(fixture, primary))
+    fixture.wait_for(
+        "the copied offsets of the groups", lambda: positions(fixture, standby) == positions(fixture, primary)
+    )
     standby.await_output("a copy without lag", ["mirror", "status", "standby"], lambda status: status["lag"] == 0)
     standby.run("mirror", "verify", "standby", "--from", "primary")
 
@@ -73,7 +77,9 @@ def fail_over(fixture: Fixture, primary: Site, standby: Site) -> None:
 def await_copy(fixture: Fixture, primary: Site, standby: Site) -> None:
     """Waits until the repartition topic of the standby has the records that the primary has now."""
     ends = offsets(primary, "end")
-    fixture.wait_for("the repartition topic", lambda: standby.attempt("topic", "describe", REPARTITION_TOPIC).returncode == 0)
+    fixture.wait_for(
+        "the repartition topic", lambda: standby.attempt("topic", "describe", REPARTITION_TOPIC).returncode == 0
+    )
     fixture.wait_for("the copy of the repartition topic", lambda: all(map(operator.ge, offsets(standby, "end"), ends)))
 
 

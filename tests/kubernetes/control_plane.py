@@ -45,7 +45,9 @@ class Api:
     """A connection of the administrator, for one thread."""
 
     def __init__(self, folder):
-        self.connection = http.client.HTTPSConnection(ADDRESS, context=ssl.create_default_context(cafile=folder / "crt"))
+        self.connection = http.client.HTTPSConnection(
+            ADDRESS, context=ssl.create_default_context(cafile=folder / "crt")
+        )
 
     def call(self, method, path, body=None):
         """Raises LookupError if the object is missing or has been replaced."""

@@ -22,7 +22,9 @@ class Load:
         consumer.subscribe(["orders"])
 
         while not self.stopped.wait(0.1):
-            producer.produce("orders", "x" * 1000, str(self.sent), on_delivery=lambda error, _: error and self.errors.append(error))
+            producer.produce(
+                "orders", "x" * 1000, str(self.sent), on_delivery=lambda error, _: error and self.errors.append(error)
+            )
             producer.poll(0)
             self.sent += 1
             self.received |= {int(record.key()) for record in consumer.consume(1000, 0) if not record.error()}

@@ -55,7 +55,11 @@ class Machine:
                 self.api.call("DELETE", path, {"gracePeriodSeconds": 0, "preconditions": {"uid": uid}})
         elif "nodeName" not in manifest["spec"]:
             if self.fits(manifest):
-                self.api.call("POST", f"{path}/binding", {"metadata": {"name": metadata["name"], "uid": uid}, "target": {"name": NAME}})
+                self.api.call(
+                    "POST",
+                    f"{path}/binding",
+                    {"metadata": {"name": metadata["name"], "uid": uid}, "target": {"name": NAME}},
+                )
         else:
             if uid not in self.pods:
                 self.pods[uid] = Pod(self, manifest, next(self.numbers))
@@ -73,7 +77,13 @@ class Machine:
         if ready != is_ready(manifest):
             pod.readiness_changed_at = now()
         condition = {"type": "Ready", "status": str(ready), "lastTransitionTime": pod.readiness_changed_at}
-        status = {"phase": pod.phase, "podIP": pod.address, "podIPs": [{"ip": pod.address}], "conditions": [condition], "containerStatuses": containers}
+        status = {
+            "phase": pod.phase,
+            "podIP": pod.address,
+            "podIPs": [{"ip": pod.address}],
+            "conditions": [condition],
+            "containerStatuses": containers,
+        }
         version = {"resourceVersion": manifest["metadata"]["resourceVersion"]}
         self.api.call("PATCH", f"{path}/status", {"metadata": version, "status": status})
 
@@ -81,7 +91,9 @@ class Machine:
         """The name of a Service leads directly to its ready pods, because no proxy runs."""
         lines = ["127.0.0.1 localhost", f"{ADDRESS} kubernetes.default.svc"]
         for group in self.api.get("/apis/discovery.k8s.io/v1/endpointslices")["items"]:
-            service = f"{group['metadata']['labels']['kubernetes.io/service-name']}.{group['metadata']['namespace']}.svc"
+            service = (
+                f"{group['metadata']['labels']['kubernetes.io/service-name']}.{group['metadata']['namespace']}.svc"
+            )
             for endpoint in group["endpoints"] or []:
                 if endpoint["conditions"]["ready"]:
                     name = f"{endpoint['hostname']}.{service}" if "hostname" in endpoint else service

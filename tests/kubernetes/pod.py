@@ -111,19 +111,35 @@ class Pod:
         script = "\n".join([MOUNT_ROOT, *steps, "mount -o remount,bind,ro root", 'exec "$@"'])
 
         variables = self.variables(container)
-        command = [expand(word, variables) for word in container.get("command", ["chronik"]) + container.get("args", [])]
+        command = [
+            expand(word, variables) for word in container.get("command", ["chronik"]) + container.get("args", [])
+        ]
         user = self.spec["securityContext"]["runAsUser"]
         isolate = ["nsenter", f"--net=/run/netns/{self.network}", "unshare", "--mount", "--pid", "--kill-child"]
         # A change of the user would otherwise clear the signal of --kill-child.
-        enter = ["chroot", "root", "setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", "--pdeathsig=keep"]
+        enter = [
+            "chroot",
+            "root",
+            "setpriv",
+            f"--reuid={user}",
+            f"--regid={user}",
+            "--clear-groups",
+            "--pdeathsig=keep",
+        ]
 
         with (self.folder / "log").open("a") as log:
             arguments = [*isolate, "sh", "-ec", script, "sh", *enter, *command]
-            self.process = subprocess.Popen(arguments, env=variables, cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(
+                arguments, env=variables, cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+            )
 
     def variables(self, container):
         fields = {f"metadata.labels['{name}']": value for name, value in self.metadata["labels"].items()}
-        fields |= {"metadata.name": self.metadata["name"], "spec.nodeName": self.spec["nodeName"], "status.hostIP": ADDRESS}
+        fields |= {
+            "metadata.name": self.metadata["name"],
+            "spec.nodeName": self.spec["nodeName"],
+            "status.hostIP": ADDRESS,
+        }
 
         variables = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "CHRONIK_IMAGE": "true"}
         for variable in container["env"]:

@@ -60,7 +60,9 @@ class Release:
         def is_settled():
             nodes = self.api.get(f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets/{self.name}")
             counts = {nodes["status"].get(field) for field in ("replicas", "readyReplicas", "updatedReplicas")}
-            return nodes["status"].get("observedGeneration") == nodes["metadata"]["generation"] and counts == {nodes["spec"]["replicas"]}
+            return nodes["status"].get("observedGeneration") == nodes["metadata"]["generation"] and counts == {
+                nodes["spec"]["replicas"]
+            }
 
         until("all pods are current and ready", is_settled)
         until("the name of the Service", lambda: f" {self.name}.{self.namespace}.svc" in Path("/etc/hosts").read_text())

@@ -104,7 +104,13 @@ def test_an_upgrade_waits_for_replicas_although_all_pods_are_ready(release):
             until("the copy begins", lambda: "growing" in release.chronik("partition", "list", "--under-replicated"))
             assert "would have no leader" in release.refusal(podLabels={"version": "a"})
         finally:
-            release.chronik("config", "unset", "topic/growing", "leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
+            release.chronik(
+                "config",
+                "unset",
+                "topic/growing",
+                "leader.replication.throttled.replicas",
+                "follower.replication.throttled.replicas",
+            )
         copy.result()
 
     release.upgrade(podLabels={"version": "a"})

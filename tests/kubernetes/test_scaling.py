@@ -9,12 +9,21 @@ from load import in_use
 from release import CHART, PROGRAM
 
 BALANCE = "auto.partition.rebalance.delay.ms=1000"
-LOGINS = "sasl.enabled.mechanisms=SCRAM-SHA-512\nbootstrap.scram.credentials=SCRAM-SHA-512=[name=admin,password=change-me]"
-CLIENT = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=SCRAM-SHA-512", "sasl.username=admin", "sasl.password=change-me"]
+LOGINS = (
+    "sasl.enabled.mechanisms=SCRAM-SHA-512\nbootstrap.scram.credentials=SCRAM-SHA-512=[name=admin,password=change-me]"
+)
+CLIENT = [
+    "security.protocol=SASL_PLAINTEXT",
+    "sasl.mechanism=SCRAM-SHA-512",
+    "sasl.username=admin",
+    "sasl.password=change-me",
+]
 
 
 def replicas(release, topic):
-    return [partition["replicas"] for partition in json.loads(release.chronik("partition", "list", topic, "-f", "json"))]
+    return [
+        partition["replicas"] for partition in json.loads(release.chronik("partition", "list", topic, "-f", "json"))
+    ]
 
 
 def test_one_node_grows_to_three_which_survive_a_restart_of_all(release):
@@ -106,7 +115,15 @@ def test_with_logins_only_a_drain_needs_a_user(release):
 
     for number, port in [(1, 9092), (1, 9093), (4, 9092), (4, 9093)]:
         with pytest.raises(ChildProcessError):
-            run(PROGRAM, "-b", f"kafka-{number}.kafka-nodes.{release.namespace}.svc:{port}", "--timeout", "1s", "topic", "list")
+            run(
+                PROGRAM,
+                "-b",
+                f"kafka-{number}.kafka-nodes.{release.namespace}.svc:{port}",
+                "--timeout",
+                "1s",
+                "topic",
+                "list",
+            )
 
     assert "adminProperties" in release.refusal(**values)
     release.upgrade(**values, adminProperties="admin.properties")

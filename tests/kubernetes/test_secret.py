@@ -27,10 +27,17 @@ def test_a_rotation_takes_two_complete_steps(release):
     assert release.secret() == NEW
 
 
-@pytest.mark.parametrize(("mode", "first"), [("--server-side=false", ""), ("--server-side=false", NEW), ("--server-side", NEW)])
+@pytest.mark.parametrize(
+    ("mode", "first"), [("--server-side=false", ""), ("--server-side=false", NEW), ("--server-side", NEW)]
+)
 def test_rendering_without_the_cluster_keeps_the_secret(release, mode, first):
     def synchronize(setting):
-        release.kubectl("apply", mode, "--filename=-", input=release.helm("template", "kafka", CHART, "--no-hooks", "--set", setting))
+        release.kubectl(
+            "apply",
+            mode,
+            "--filename=-",
+            input=release.helm("template", "kafka", CHART, "--no-hooks", "--set", setting),
+        )
         release.settle()
 
     synchronize(f"replicaCount=1,clusterSecret={first}")
@@ -45,7 +52,9 @@ def test_an_existing_secret_must_match_the_running_nodes(release):
     release.upgrade()
     assert "no Secret own" in release.refusal(existingSecret="own")
 
-    release.kubectl("create", "secret", "generic", "own", f"--from-literal=secret={NEW}", f"--from-literal=same={release.secret()}")
+    release.kubectl(
+        "create", "secret", "generic", "own", f"--from-literal=secret={NEW}", f"--from-literal=same={release.secret()}"
+    )
     assert "NEW,OLD" in release.refusal(existingSecret="own")
 
     with in_use(release):
@@ -68,6 +77,8 @@ def test_an_existing_secret_is_neither_swapped_nor_dropped(release):
 def test_manifests_with_an_existing_secret_can_be_replaced(release):
     release.kubectl("create", "secret", "generic", "own", f"--from-literal=secret={NEW}")
     for verb in ("create", "replace"):
-        manifests = release.helm("template", "kafka", CHART, "--no-hooks", f"--set=replicaCount=1,existingSecret=own,podLabels.verb={verb}")
+        manifests = release.helm(
+            "template", "kafka", CHART, "--no-hooks", f"--set=replicaCount=1,existingSecret=own,podLabels.verb={verb}"
+        )
         release.kubectl(verb, "--filename=-", input=manifests)
         release.settle()

@@ -18,7 +18,10 @@ def test_a_pending_pod_stops_an_upgrade_but_not_its_repair(release, machine):
     smaller = {"requests": {"cpu": "100m"}}
 
     with in_use(release) as load:
-        machine.fits = lambda pod: pod["metadata"]["name"] != "kafka-1" or pod["spec"]["containers"][0]["resources"]["requests"]["cpu"] == "100m"
+        machine.fits = lambda pod: (
+            pod["metadata"]["name"] != "kafka-1"
+            or pod["spec"]["containers"][0]["resources"]["requests"]["cpu"] == "100m"
+        )
         release.kubectl("delete", "pod", "kafka-1", "--wait=false")
         others = release.ready()
         reason = release.refusal(resources=smaller, jobs={"waitSeconds": 1})
@@ -33,10 +36,14 @@ def test_a_pending_pod_stops_an_upgrade_but_not_its_repair(release, machine):
         release.upgrade(resources=smaller)
 
 
-@pytest.mark.parametrize("mistake", [{"properties": "num.partitions=many"}, {"image": {"tag": "missing"}}], ids=["key", "image"])
+@pytest.mark.parametrize(
+    "mistake", [{"properties": "num.partitions=many"}, {"image": {"tag": "missing"}}], ids=["key", "image"]
+)
 def test_corrected_first_values_make_all_pods_ready(release, mistake):
     release.submit(**mistake)
-    until("the pods exist", lambda: all(release.api.has(f"{release.objects}/pods/kafka-{number}") for number in (1, 2, 3)))
+    until(
+        "the pods exist", lambda: all(release.api.has(f"{release.objects}/pods/kafka-{number}") for number in (1, 2, 3))
+    )
 
     release.upgrade()
     release.chronik("produce", "orders", "first")
@@ -56,8 +63,13 @@ def test_a_rollback_ends_only_the_pod_that_a_mistake_has_stopped(release):
 
 
 def test_jobs_run_under_a_quota(release):
-    release.kubectl("create", "quota", "limits", "--hard=limits.cpu=4,limits.memory=8Gi,requests.cpu=4,requests.memory=8Gi")
-    until("the quota is in force", lambda: release.api.get(f"{release.objects}/resourcequotas/limits")["status"].get("used"))
+    release.kubectl(
+        "create", "quota", "limits", "--hard=limits.cpu=4,limits.memory=8Gi,requests.cpu=4,requests.memory=8Gi"
+    )
+    until(
+        "the quota is in force",
+        lambda: release.api.get(f"{release.objects}/resourcequotas/limits")["status"].get("used"),
+    )
     values = {"replicaCount": 1, "resources": {"limits": {"cpu": 1}}}
 
     release.upgrade("--wait-for-jobs", **values)

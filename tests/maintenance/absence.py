@@ -7,10 +7,27 @@ from messages import BROKER, PREFERRED, TOPIC, UNCLEAN
 from session import Session
 
 # These topics keep their replicas. Their names give the role of node 3.
-OBSERVED = {"led": [3, 1, 2], "followed": [1, 2, 3], "pair-led": [3, 1], "pair-followed": [1, 3], "alone": [3], "elsewhere": [1, 2]}
+OBSERVED = {
+    "led": [3, 1, 2],
+    "followed": [1, 2, 3],
+    "pair-led": [3, 1],
+    "pair-followed": [1, 3],
+    "alone": [3],
+    "elsewhere": [1, 2],
+}
 CHANGED = {
-    "placed-grown": [1, 2, 3], "grown": [1, 2], "grown-single": [1], "deleted": [3, 1, 2], "deleted-alone": [3], "relaxed": [1, 3],
-    "to-absent": [1, 2], "from-absent": [3, 1], "from-offline": [3], "shrunk": [1, 2, 3], "reordered": [1, 2, 3], "widened": [1, 3],
+    "placed-grown": [1, 2, 3],
+    "grown": [1, 2],
+    "grown-single": [1],
+    "deleted": [3, 1, 2],
+    "deleted-alone": [3],
+    "relaxed": [1, 3],
+    "to-absent": [1, 2],
+    "from-absent": [3, 1],
+    "from-offline": [3],
+    "shrunk": [1, 2, 3],
+    "reordered": [1, 2, 3],
+    "widened": [1, 3],
 }
 BROKER_KEY = "log.cleaner.delete.retention.ms"
 
@@ -79,7 +96,9 @@ def reassign(session: Session) -> None:
 
     session.ask("from the absent node", messages.reassign("from-absent", [2, 1]))
     session.ask("beside the absent node", messages.reassign("widened", [1, 3, 2]))
-    session.reaches("the copies", lambda: all(2 in one["isr_nodes"] for one in session.partitions("from-absent", "widened")))
+    session.reaches(
+        "the copies", lambda: all(2 in one["isr_nodes"] for one in session.partitions("from-absent", "widened"))
+    )
     session.ask("after the copies", messages.describe_topics("from-absent", "widened"))
     session.ask("after the copies", messages.list_reassignments("from-absent", "widened"))
 

@@ -7,9 +7,31 @@ from typing import Any
 from wire import Message
 
 # An element of a list is identified by the first of these fields that it has.
-KEYS = ["name", "topic", "topic_name", "resource_name", "partition_index", "partition_id", "index", "key", "broker_id", "node_id", "replica_id"]
+KEYS = [
+    "name",
+    "topic",
+    "topic_name",
+    "resource_name",
+    "partition_index",
+    "partition_id",
+    "index",
+    "key",
+    "broker_id",
+    "node_id",
+    "replica_id",
+]
 # Only the presence of a value is compared.
-VARIABLE = {"cluster_id", "controller_id", "topic_id", "producer_id", "port", "log_dir", "total_bytes", "usable_bytes", "error_message"}
+VARIABLE = {
+    "cluster_id",
+    "controller_id",
+    "topic_id",
+    "producer_id",
+    "port",
+    "log_dir",
+    "total_bytes",
+    "usable_bytes",
+    "error_message",
+}
 VARIABLE_IN_QUORUM = {"leader_id", "leader_epoch", "high_watermark", "replica_directory_id"}
 # A quorum leader that was elected after a voter had stopped knows nothing of that voter.
 VOTER_PROGRESS = {"log_end_offset", "last_fetch_timestamp", "last_caught_up_timestamp"}

@@ -12,6 +12,7 @@ LIST_TRANSACTIONS = Request("ListTransactions", {})
 
 def await_coordinator(session: Session, kind: int, probe: Request) -> int | None:
     """The node that coordinates `NAME`, when it accepts `probe`."""
+
     def find() -> int:
         return session.send(messages.find_coordinator(kind, NAME))["coordinators"][0]["node_id"]
 

@@ -4,7 +4,13 @@ import messages
 from messages import EARLIEST, LATEST, MAX_TIMESTAMP, TIMESTAMP
 from session import Session
 
-TIMESTAMPS = {"latest": LATEST, "earliest": EARLIEST, "maximum": MAX_TIMESTAMP, "by time": TIMESTAMP + 7, "after all": TIMESTAMP + 99}
+TIMESTAMPS = {
+    "latest": LATEST,
+    "earliest": EARLIEST,
+    "maximum": MAX_TIMESTAMP,
+    "by time": TIMESTAMP + 7,
+    "after all": TIMESTAMP + 99,
+}
 
 
 def describe_cluster(session: Session, *topics: str) -> None:

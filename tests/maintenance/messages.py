@@ -41,7 +41,9 @@ def describe_cluster(with_fenced: bool) -> Request:
 
 
 def describe_quorum() -> Request:
-    return Request("DescribeQuorum", {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]})
+    return Request(
+        "DescribeQuorum", {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]}
+    )
 
 
 def describe_log_dirs(*topics: str) -> Request:
@@ -58,7 +60,12 @@ def create(topic: str, factor: int, validate_only: bool = False) -> Request:
 
 
 def create_on(topic: str, replicas: list[int]) -> Request:
-    entry = {"name": topic, "num_partitions": -1, "replication_factor": -1, "assignments": [{"partition_index": 0, "broker_ids": replicas}]}
+    entry = {
+        "name": topic,
+        "num_partitions": -1,
+        "replication_factor": -1,
+        "assignments": [{"partition_index": 0, "broker_ids": replicas}],
+    }
     return Request("CreateTopics", {"topics": [entry], "timeout_ms": TIMEOUT_MS})
 
 
@@ -73,11 +80,15 @@ def delete(topic: str) -> Request:
 
 def set_config(kind: int, name: str, key: str, value: object) -> Request:
     config = {"name": key, "config_operation": 0, "value": str(value)}
-    return Request("IncrementalAlterConfigs", {"resources": [{"resource_type": kind, "resource_name": name, "configs": [config]}]})
+    return Request(
+        "IncrementalAlterConfigs", {"resources": [{"resource_type": kind, "resource_name": name, "configs": [config]}]}
+    )
 
 
 def describe_config(kind: int, name: str, key: str) -> Request:
-    return Request("DescribeConfigs", {"resources": [{"resource_type": kind, "resource_name": name, "configuration_keys": [key]}]})
+    return Request(
+        "DescribeConfigs", {"resources": [{"resource_type": kind, "resource_name": name, "configuration_keys": [key]}]}
+    )
 
 
 def list_broker_resources() -> Request:
@@ -91,7 +102,9 @@ def elect(kind: int, *topics: str) -> Request:
 
 def reassign(topic: str, replicas: list[int] | None, may_change_factor: bool = True) -> Request:
     topics = [{"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}]
-    return Request("AlterPartitionReassignments", {"topics": topics, "allow_replication_factor_change": may_change_factor})
+    return Request(
+        "AlterPartitionReassignments", {"topics": topics, "allow_replication_factor_change": may_change_factor}
+    )
 
 
 def cancel(topic: str) -> Request:
@@ -100,7 +113,9 @@ def cancel(topic: str) -> Request:
 
 def list_reassignments(*topics: str) -> Request:
     """Without topics, it lists all."""
-    return Request("ListPartitionReassignments", {"topics": [{"name": name, "partition_indexes": [0]} for name in topics] or None})
+    return Request(
+        "ListPartitionReassignments", {"topics": [{"name": name, "partition_indexes": [0]} for name in topics] or None}
+    )
 
 
 def produce(topic: str, acks: int = -1, value_bytes: int = 10) -> Request:
@@ -147,7 +162,9 @@ def fetch_offsets(group: str) -> Request:
 
 
 def delete_offset(group: str, topic: str) -> Request:
-    return Request("OffsetDelete", {"group_id": group, "topics": [{"name": topic, "partitions": [{"partition_index": 0}]}]})
+    return Request(
+        "OffsetDelete", {"group_id": group, "topics": [{"name": topic, "partitions": [{"partition_index": 0}]}]}
+    )
 
 
 def init_producer(transactional_id: str) -> Request:

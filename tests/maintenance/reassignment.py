@@ -7,7 +7,14 @@ from messages import BROKER, PREFERRED, TOPIC, UNCLEAN
 from session import Session
 
 # The new replicas of each topic. All topics begin on the nodes 1 and 2.
-TARGETS = {"follower-moves": [1, 3], "leader-moves": [3, 2], "widened": [3, 1, 2], "narrowed": [3], "changed": [1, 3], "deleted": [1, 3]}
+TARGETS = {
+    "follower-moves": [1, 3],
+    "leader-moves": [3, 2],
+    "widened": [3, 1, 2],
+    "narrowed": [3],
+    "changed": [1, 3],
+    "deleted": [1, 3],
+}
 MOVING = ["follower-moves", "leader-moves", "widened", "narrowed"]
 # A throttle lets a first burst pass, so each log is larger than that burst.
 BATCHES = 8
@@ -17,7 +24,9 @@ VALUE_BYTES = 90_000
 def throttle(session: Session, bytes_per_second: int) -> None:
     for number in session.running():
         for side in ("leader", "follower"):
-            session.prepare(messages.set_config(BROKER, str(number), f"{side}.replication.throttled.rate", bytes_per_second), number)
+            session.prepare(
+                messages.set_config(BROKER, str(number), f"{side}.replication.throttled.rate", bytes_per_second), number
+            )
     session.await_metadata()
 
 
@@ -40,7 +49,9 @@ def while_moving(session: Session) -> None:
     describe_logs(session, 1, *MOVING)
     session.ask("at the new replica", messages.list_offsets(messages.LATEST, *MOVING), at=3)
     session.ask("of the rate", messages.describe_config(BROKER, "1", "leader.replication.throttled.rate"))
-    session.ask("of the replicas", messages.describe_config(TOPIC, "widened", "follower.replication.throttled.replicas"))
+    session.ask(
+        "of the replicas", messages.describe_config(TOPIC, "widened", "follower.replication.throttled.replicas")
+    )
     session.ask("preferred", messages.elect(PREFERRED, *MOVING))
     session.ask("unclean", messages.elect(UNCLEAN, *MOVING))
     for topic in MOVING:
@@ -101,7 +112,9 @@ def lose_coordinators(session: Session) -> None:
     session.phase = "coordinators moved"
     for topic in coordinators.TOPICS:
         session.ask(topic, messages.reassign(topic, [3]))
-    session.reaches("the moves", lambda: all(one["replica_nodes"] == [3] for one in session.partitions(*coordinators.TOPICS)))
+    session.reaches(
+        "the moves", lambda: all(one["replica_nodes"] == [3] for one in session.partitions(*coordinators.TOPICS))
+    )
     coordinators.use_coordinators(session, *MOVING)
 
     session.phase = "coordinators stopped"

@@ -112,7 +112,9 @@ class Session:
             responses = [self.send(messages.fetch(topic), number) for number in topics[topic]]
             return all(response["responses"][0]["partitions"][0]["high_watermark"] == 10 for response in responses)
 
-        await_state("the high watermarks of followers", lambda: all(map(is_committed_everywhere, topics)), DEADLINE_S, POLL_S)
+        await_state(
+            "the high watermarks of followers", lambda: all(map(is_committed_everywhere, topics)), DEADLINE_S, POLL_S
+        )
 
     def await_fenced(self, number: int) -> None:
         def is_fenced() -> bool:
@@ -122,4 +124,7 @@ class Session:
         self.reaches(f"the fencing of node {number}", is_fenced)
 
     def await_in_sync(self) -> None:
-        self.reaches("full in-sync sets", lambda: all(set(one["isr_nodes"]) == set(one["replica_nodes"]) for one in self.partitions()))
+        self.reaches(
+            "full in-sync sets",
+            lambda: all(set(one["isr_nodes"]) == set(one["replica_nodes"]) for one in self.partitions()),
+        )

@@ -69,7 +69,11 @@ def report(scenario: str, kafka: Transcript, chronik: Transcript, accepted: Acce
     results = []
     for step in kafka | chronik:
         found = differences(step, kafka.get(step, ABSENT), chronik.get(step, ABSENT))
-        faults = [f"{one.field or 'step'}: Kafka {one.kafka}, Chronik {one.chronik}" for one in found if not accepted.accepts(scenario, step, one)]
+        faults = [
+            f"{one.field or 'step'}: Kafka {one.kafka}, Chronik {one.chronik}"
+            for one in found
+            if not accepted.accepts(scenario, step, one)
+        ]
         if kafka.get(step) == {"is_reached": False}:
             faults.append("Kafka did not reach this state")
 
@@ -82,7 +86,9 @@ def report(scenario: str, kafka: Transcript, chronik: Transcript, accepted: Acce
 def main(description: str) -> int:
     parser = argparse.ArgumentParser(prog="run", description=description)
     parser.add_argument("--only", action="append", choices=SCENARIOS, help="only this scenario; may be repeated")
-    parser.add_argument("--oracle", type=Path, metavar="DIR", help="use Kafka's responses in DIR, and record missing scenarios there")
+    parser.add_argument(
+        "--oracle", type=Path, metavar="DIR", help="use Kafka's responses in DIR, and record missing scenarios there"
+    )
     parser.add_argument("--keep", action="store_true", help="keep logs, data and responses")
     options = parser.parse_args()
 

@@ -28,7 +28,14 @@ class Faults:
         clients.create_topics(self.source.bootstrap, TOPICS, 1)
         self.write(*TOPICS)
         self.wrong_login()
-        for fault in self.existing_topic, self.consumer_ahead, self.missing_right, self.slow_source, self.damaged_batch, self.recreated_topic:
+        for fault in (
+            self.existing_topic,
+            self.consumer_ahead,
+            self.missing_right,
+            self.slow_source,
+            self.damaged_batch,
+            self.recreated_topic,
+        ):
             fault()
             self.write("healthy")
             records.await_copy(self.source, self.target, ["healthy"])
@@ -80,11 +87,24 @@ class Faults:
         self.commands.await_cause("denied", "denied")
         self.write("denied")
         self.check_unchanged("denied")
-        self.commands.run("-b", self.source.bootstrap, "acl", "revoke", sources.USER, "read", "--on", "topic:denied", "--deny", "--yes")
+        self.commands.run(
+            "-b",
+            self.source.bootstrap,
+            "acl",
+            "revoke",
+            sources.USER,
+            "read",
+            "--on",
+            "topic:denied",
+            "--deny",
+            "--yes",
+        )
         records.await_copy(self.source, self.target, ["denied"])
 
     def slow_source(self):
-        self.commands.run("-b", self.source.bootstrap, "quota", "set", f"user/{sources.USER}", "consumer_byte_rate=100KB")
+        self.commands.run(
+            "-b", self.source.bootstrap, "quota", "set", f"user/{sources.USER}", "consumer_byte_rate=100KB"
+        )
         # Kafka gives no client a batch that is larger than the quota of one window, which is 1 s here.
         records.write(records.producer(self.source, {"batch.size": 10_000}), "healthy", [(None, bytes(1000))] * 1500)
         records.await_copy(self.source, self.target, ["healthy"])

@@ -22,8 +22,14 @@ class Commands:
         """Returns whether the command succeeded, and its output."""
         program = chronik_command(self.folder, {})[0]
         done = subprocess.run(
-            [program, *map(str, arguments)], env={**os.environ, "XDG_CONFIG_HOME": str(self.folder)}, stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=2 * TIMEOUT_S, check=False,
+            [program, *map(str, arguments)],
+            env={**os.environ, "XDG_CONFIG_HOME": str(self.folder)},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            timeout=2 * TIMEOUT_S,
+            check=False,
         )
         with (self.folder / "commands.log").open("a") as log:
             log.write(f"$ chronik {' '.join(map(str, arguments))}\n{done.stdout}? {done.returncode}\n")
@@ -45,13 +51,17 @@ class Commands:
         """The command must fail, and its output must contain the text `naming`."""
         succeeded, output = self.attempt("-b", self.bootstrap, "mirror", action, NAME, *arguments)
         if succeeded or naming not in output:
-            raise Failure(f"`mirror {action}` must fail and name {naming!r}, but {'succeeded' if succeeded else 'failed'}:\n{output}")
+            raise Failure(
+                f"`mirror {action}` must fail and name {naming!r}, but {'succeeded' if succeeded else 'failed'}:\n{output}"
+            )
 
     def await_success(self, action, *arguments):
         self.await_result([action, NAME, *arguments], "success", lambda succeeded, _: succeeded)
 
     def await_cause(self, kind, topic=""):
-        self.await_result(["status", NAME, "-f", "json"], f"the cause {kind}", lambda _, output: has_cause(output, kind, topic))
+        self.await_result(
+            ["status", NAME, "-f", "json"], f"the cause {kind}", lambda _, output: has_cause(output, kind, topic)
+        )
 
     def await_result(self, arguments, what, condition):
         last = ()
@@ -60,6 +70,7 @@ class Commands:
             nonlocal last
             last = self.attempt("-b", self.bootstrap, "mirror", *arguments)
             return condition(*last)
+
         try:
             await_state(f"{what} of `mirror {arguments[0]}`", reached, TIMEOUT_S, every_s=1)
         except Late as late:
@@ -74,6 +85,7 @@ def has_cause(status, kind, topic):
         if item.get("kind") == kind and (item.get("topic") or "") == topic and item.get("text") and item.get("remedy"):
             found.append(item)
         return item
+
     with suppress(json.JSONDecodeError):
         json.JSONDecoder(object_hook=visit).raw_decode(status)
     return bool(found)

@@ -12,7 +12,12 @@ from runner.common import await_state
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 UNCOMPACTED = [*CODECS, "history", "transactions"]
 TOPICS = [*UNCOMPACTED, "compacted"]
-COMPACTION = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "100"}
+COMPACTION = {
+    "cleanup.policy": "compact",
+    "segment.ms": "100",
+    "min.cleanable.dirty.ratio": "0",
+    "delete.retention.ms": "100",
+}
 YEAR_MS = 365 * 86_400_000
 
 
@@ -21,10 +26,14 @@ class Contents:
         self.source, self.random = source, random
         clients.create_topics(source.bootstrap, UNCOMPACTED, 1)
         clients.create_topics(source.bootstrap, ["compacted"], 1, COMPACTION)
-        self.writers = {codec: records.producer(source, {"compression.type": codec, "batch.num.messages": 50}) for codec in CODECS}
+        self.writers = {
+            codec: records.producer(source, {"compression.type": codec, "batch.num.messages": 50}) for codec in CODECS
+        }
         self.replace_teller()
         # Only the broker default of the source keeps these records.
-        records.write(self.writers["none"], "history", [(None, b"old")] * 10, timestamp=int(time.time() * 1000) - YEAR_MS)
+        records.write(
+            self.writers["none"], "history", [(None, b"old")] * 10, timestamp=int(time.time() * 1000) - YEAR_MS
+        )
         self.compact()
 
     def replace_teller(self):
@@ -32,7 +41,12 @@ class Contents:
 
     def write(self, number):
         for codec, writer in self.writers.items():
-            records.write(writer, codec, ((b"%d" % n, self.random.randbytes(100).hex().encode()) for n in range(number)), headers={"codec": codec})
+            records.write(
+                writer,
+                codec,
+                ((b"%d" % n, self.random.randbytes(100).hex().encode()) for n in range(number)),
+                headers={"codec": codec},
+            )
         self.transaction("transactions", b"committed", self.teller.commit_transaction)
         self.transaction("transactions", b"aborted", self.teller.abort_transaction)
 
@@ -59,8 +73,12 @@ class Contents:
                 any(earlier.last + 1 < later.first for earlier, later in pairwise(found))
                 and any(0 < batch.count <= batch.last - batch.first for batch in found)
                 # Kafka 3.0 does not let the markers of its last cleaned segment expire.
-                and (any(batch.is_control and not batch.count for batch in found) or not isinstance(self.source.nodes[0], KafkaNode))
+                and (
+                    any(batch.is_control and not batch.count for batch in found)
+                    or not isinstance(self.source.nodes[0], KafkaNode)
+                )
             )
+
         await_state("the compaction of the source", is_cleaned, records.TIMEOUT_S, every_s=0.3)
         # A mirror that is behind for longer than this time would be stale.
         admin = clients.admin(self.source.bootstrap)

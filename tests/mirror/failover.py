@@ -41,9 +41,13 @@ def run(environment):
         for node in source.nodes:
             node.await_ready()
         for topic in TOPICS:
-            copy, original = (records.read(cluster, topic, isolation="read_uncommitted") for cluster in (target, source))
-            if not copy or copy != original[:len(copy)]:
-                raise Failure(f"the {len(copy)} records of {topic} are not a prefix of the {len(original)} of the source")
+            copy, original = (
+                records.read(cluster, topic, isolation="read_uncommitted") for cluster in (target, source)
+            )
+            if not copy or copy != original[: len(copy)]:
+                raise Failure(
+                    f"the {len(copy)} records of {topic} are not a prefix of the {len(original)} of the source"
+                )
     check_usable(target)
 
 
@@ -52,7 +56,9 @@ def check_usable(target):
     ends = records.ends(target, topics)
     if (stable := records.ends(target, topics, isolation="read_committed")) != ends:
         raise Failure(f"a transaction hangs: the last stable offsets are {stable}, and the ends {ends}")
-    if records.read(target, "open") or any(value.startswith(b"aborted") for _, _, value in records.read(target, "transactions")):
+    if records.read(target, "open") or any(
+        value.startswith(b"aborted") for _, _, value in records.read(target, "transactions")
+    ):
         raise Failure("records of an aborted transaction are visible")
     if (offset := records.committed(target, GROUP, "plain")) != ends["plain", 0]:
         raise Failure(f"the group has the offset {offset}, but new records begin at {ends['plain', 0]}")
@@ -74,7 +80,11 @@ class Load(threading.Thread):
         number = 0
         while not self.stopping.wait(0.01):
             number += 1
-            outcome, end = (b"committed", self.teller.commit_transaction) if number % 3 else (b"aborted", self.teller.abort_transaction)
+            outcome, end = (
+                (b"committed", self.teller.commit_transaction)
+                if number % 3
+                else (b"aborted", self.teller.abort_transaction)
+            )
             try:
                 self.teller.begin_transaction()
                 for _ in range(10):

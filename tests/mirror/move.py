@@ -18,7 +18,9 @@ def run(environment):
 def move(environment, source):
     target, commands, contents = environment.broker, Commands(environment), Contents(source, environment.random)
     contents.write(2000)
-    sources.add_acls(source, sources.acl("ann", "WRITE", "TOPIC", "lz4"), sources.acl("*", "WRITE", "TOPIC", "gzip", "DENY"))
+    sources.add_acls(
+        source, sources.acl("ann", "WRITE", "TOPIC", "lz4"), sources.acl("*", "WRITE", "TOPIC", "gzip", "DENY")
+    )
     commands.run("-b", source.bootstrap, "quota", "set", "user/ann", "producer_byte_rate=1234567")
     records.commit(source, "billing", "lz4", 7)
     commands.run("profile", "set", "kafka", *sources.login(source))
@@ -65,9 +67,13 @@ def check_open_transaction(commands, contents, target):
 
 def check_bytes(source, target):
     """Each replica of the copy has the bytes of the source."""
+
     def is_equal(node):
         records.flush(node)
-        return all(records.stored(node, topic) == records.stored(source.nodes[0], topic) != b"" for topic in UNCOMPACTED)
+        return all(
+            records.stored(node, topic) == records.stored(source.nodes[0], topic) != b"" for topic in UNCOMPACTED
+        )
+
     await_state("equal segments", lambda: all(map(is_equal, target.nodes)), TIMEOUT_S, 0.5)
 
 

@@ -13,6 +13,7 @@ VALUES = [(None, b"value")] * 10
 def run(environment):
     target, commands = environment.broker, Commands(environment)
     with sources.kafka4(environment) as source:
+
         def copy(topic):
             records.write(records.producer(source), topic, VALUES)
             records.await_copy(source, target, [topic])

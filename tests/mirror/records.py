@@ -20,7 +20,9 @@ Batch = namedtuple("Batch", "first last count is_control")
 
 
 def producer(cluster, settings=None):
-    new = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, "log_level": 0, **(settings or {})})
+    new = Producer(
+        {"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, "log_level": 0, **(settings or {})}
+    )
     if "transactional.id" in (settings or {}):
         new.init_transactions(TIMEOUT_S)
     return new
@@ -36,10 +38,17 @@ def write(writer, topic, pairs, **options):
 
 
 def consumer(cluster, settings=None):
-    return Consumer({
-        "bootstrap.servers": cluster.bootstrap, "group.id": "unused", "enable.auto.commit": False, "auto.offset.reset": "error",
-        "fetch.wait.max.ms": 50, "log_level": 0, **(settings or {}),
-    })
+    return Consumer(
+        {
+            "bootstrap.servers": cluster.bootstrap,
+            "group.id": "unused",
+            "enable.auto.commit": False,
+            "auto.offset.reset": "error",
+            "fetch.wait.max.ms": 50,
+            "log_level": 0,
+            **(settings or {}),
+        }
+    )
 
 
 def read(cluster, topic, partition=0, isolation="read_committed"):
@@ -58,6 +67,7 @@ def read(cluster, topic, partition=0, isolation="read_committed"):
             elif not message.error().retriable():
                 raise Failure(f"reading {topic}-{partition}: {message.error()}")
         return found and 0 <= end <= found[-1][0]
+
     await_state(f"the end of {topic}-{partition}", has_ended, TIMEOUT_S)
     reader.close()
     return found
@@ -72,6 +82,7 @@ def ends(cluster, topics, partitions=1, isolation="read_uncommitted"):
             return reader.get_watermark_offsets(TopicPartition(topic, partition), 5)[1]
         except KafkaException:
             return -1
+
     found = {(topic, partition): end(topic, partition) for topic in topics for partition in range(partitions)}
     reader.close()
     return found
@@ -81,6 +92,7 @@ def await_copy(source, target, topics, partitions=1):
     def is_equal():
         expected = ends(source, topics, partitions)
         return -1 not in expected.values() and ends(target, topics, partitions) == expected
+
     await_state(f"the copy of {', '.join(topics)}", is_equal, TIMEOUT_S, every_s=0.5)
 
 
@@ -92,6 +104,7 @@ def commit(cluster, group, topic, offset):
             return not member.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)[0].error
         except KafkaException:
             return False
+
     await_state(f"a commit of the group {group}", is_accepted, TIMEOUT_S, every_s=0.1)
     member.close()
 
@@ -118,7 +131,9 @@ def stored(node, topic):
 
 def flush(node):
     """Makes Chronik write all records to segments."""
-    urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{node.admin_port}/flush", method="POST"), timeout=TIMEOUT_S).close()
+    urllib.request.urlopen(
+        urllib.request.Request(f"http://127.0.0.1:{node.admin_port}/flush", method="POST"), timeout=TIMEOUT_S
+    ).close()
 
 
 def batches(data):

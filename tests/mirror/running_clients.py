@@ -46,13 +46,20 @@ def run(environment):
     target, commands, folder = environment.broker, Commands(environment), environment.dir
     named, advertised, listening = free_ports(3)
     with sources.kafka4(environment, proxied=(listening, advertised)) as source, ExitStack() as stack:
-        name, listener = (stack.enter_context(Proxy(folder / f"proxy{port}", port, listening)) for port in (named, advertised))
+        name, listener = (
+            stack.enter_context(Proxy(folder / f"proxy{port}", port, listening)) for port in (named, advertised)
+        )
         clients.create_topics(source.bootstrap, [TOPIC], 1)
         applications = Applications(stack, folder, f"127.0.0.1:{named}")
         commands.run("profile", "set", "kafka", *sources.login(source))
         commands.mirror("create", "--from", "kafka")
         applications.await_work(source)
-        await_state("the copied offsets", lambda: all(records.committed(target, group, TOPIC) >= 0 for group in GROUPS), TIMEOUT_S, 0.2)
+        await_state(
+            "the copied offsets",
+            lambda: all(records.committed(target, group, TOPIC) >= 0 for group in GROUPS),
+            TIMEOUT_S,
+            0.2,
+        )
         commands.refused("promote", "--dry-run", naming=TOPIC)
         for group, history in zip(GROUPS, applications.histories):
             history.update()
@@ -71,13 +78,26 @@ class Applications:
     def __init__(self, stack, folder, bootstrap):
         settings = folder / "producer.properties"
         settings.write_text("enable.idempotence=true\nretries=2147483647\n")
-        self.java = programs.Program(folder / "producer", programs.java(
-            "org.apache.kafka.tools.VerifiableProducer", "--bootstrap-server", bootstrap, "--topic", TOPIC, "--throughput", 50,
-            "--command-config", settings,
-        ))
+        self.java = programs.Program(
+            folder / "producer",
+            programs.java(
+                "org.apache.kafka.tools.VerifiableProducer",
+                "--bootstrap-server",
+                bootstrap,
+                "--topic",
+                TOPIC,
+                "--throughput",
+                50,
+                "--command-config",
+                settings,
+            ),
+        )
         self.histories = [MovingHistory(folder / group) for group in GROUPS]
         self.members = [
-            programs.Program(folder / name, [*COMMANDS[name], bootstrap, TOPIC, folder, name, *(f"{name}-{kind}={kind}" for kind in KINDS)])
+            programs.Program(
+                folder / name,
+                [*COMMANDS[name], bootstrap, TOPIC, folder, name, *(f"{name}-{kind}={kind}" for kind in KINDS)],
+            )
             for name in LIBRARIES
         ]
         for program in self.java, *self.members:
@@ -90,7 +110,9 @@ class Applications:
 
     def write(self):
         while not self.stopping.wait(0.02):
-            self.producer.produce(TOPIC, b"%d" % self.written, b"python", on_delivery=lambda error, _: error and self.errors.append(error))
+            self.producer.produce(
+                TOPIC, b"%d" % self.written, b"python", on_delivery=lambda error, _: error and self.errors.append(error)
+            )
             self.written += 1
             self.producer.poll(0)
 
@@ -101,12 +123,18 @@ class Applications:
             for history in self.histories:
                 history.update()
             return all(history.commits[0] >= offset for history in self.histories)
+
         await_state(f"commits of offset {offset} by all groups", reached, TIMEOUT_S, 0.1)
 
     def await_work(self, cluster):
         """Waits until both producers have written new records, and all groups have committed them."""
         before = len(records.read(cluster, TOPIC))
-        await_state("records of both producers", lambda: len({key for _, key, _ in records.read(cluster, TOPIC)[before:]}) == 2, TIMEOUT_S, 0.5)
+        await_state(
+            "records of both producers",
+            lambda: len({key for _, key, _ in records.read(cluster, TOPIC)[before:]}) == 2,
+            TIMEOUT_S,
+            0.5,
+        )
         self.await_reads(records.ends(cluster, [TOPIC])[TOPIC, 0])
 
     def finish(self, cluster):
@@ -117,7 +145,12 @@ class Applications:
         if self.producer.flush(TIMEOUT_S) or self.errors:
             raise Failure(f"records were not acknowledged: {self.errors[:3]}")
         stored = records.read(cluster, TOPIC)
-        for key, written in (b"python", self.written), (None, sum("producer_send_success" in line for line in self.java.output())):
+        for key, written in (
+            (b"python", self.written),
+            (None, sum("producer_send_success" in line for line in self.java.output())),
+        ):
             if (numbers := [int(value) for _, other, value in stored if other == key]) != list(range(written)):
-                raise Failure(f"key {key}: {written} records were acknowledged, {len(numbers)} are stored, {len(set(numbers))} are different")
+                raise Failure(
+                    f"key {key}: {written} records were acknowledged, {len(numbers)} are stored, {len(set(numbers))} are different"
+                )
         self.await_reads(len(stored))

@@ -25,20 +25,39 @@ from suite import SETTINGS as SUITE_SETTINGS
 
 STORES = REPOSITORY / "crates/net/src/tls/tests/stores"
 USER, PASSWORD = "mirror", "password-of-the-mirror"
-AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
+AUTHORIZER = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": "User:ANONYMOUS",
+}
 # librdkafka needs a longer heartbeat interval than the other suites have as their default.
 HEARTBEATS = {"group.consumer.heartbeat.interval.ms": 2000}
-TARGET_SETTINGS = AUTHORIZER | HEARTBEATS | {"cluster.secret": "the-secret-of-a-cluster-in-a-test-run", "log.retention.check.interval.ms": "1000"}
-SETTINGS = SUITE_SETTINGS | AUTHORIZER | HEARTBEATS | {
-    "broker.session.timeout.ms": "9000", "log.retention.ms": "-1", "auto.create.topics.enable": "false",
-    "log.cleaner.dedupe.buffer.size": 4 << 20, "offsets.topic.num.partitions": 2, "transaction.state.log.num.partitions": 2,
-    "inter.broker.listener.name": "PLAINTEXT", "group.consumer.session.timeout.ms": 6000,
-    "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,PROXIED:PLAINTEXT,CONTROLLER:PLAINTEXT,MIRROR:SASL_SSL",
-    "sasl.enabled.mechanisms": "SCRAM-SHA-512", "ssl.keystore.location": STORES / "server.jks", "ssl.keystore.password": "secret",
-    "listener.name.mirror.scram-sha-512.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
-    # Logins expire several times during a test.
-    "listener.name.mirror.scram-sha-512.connections.max.reauth.ms": 15_000,
-}
+TARGET_SETTINGS = (
+    AUTHORIZER
+    | HEARTBEATS
+    | {"cluster.secret": "the-secret-of-a-cluster-in-a-test-run", "log.retention.check.interval.ms": "1000"}
+)
+SETTINGS = (
+    SUITE_SETTINGS
+    | AUTHORIZER
+    | HEARTBEATS
+    | {
+        "broker.session.timeout.ms": "9000",
+        "log.retention.ms": "-1",
+        "auto.create.topics.enable": "false",
+        "log.cleaner.dedupe.buffer.size": 4 << 20,
+        "offsets.topic.num.partitions": 2,
+        "transaction.state.log.num.partitions": 2,
+        "inter.broker.listener.name": "PLAINTEXT",
+        "group.consumer.session.timeout.ms": 6000,
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,PROXIED:PLAINTEXT,CONTROLLER:PLAINTEXT,MIRROR:SASL_SSL",
+        "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+        "ssl.keystore.location": STORES / "server.jks",
+        "ssl.keystore.password": "secret",
+        "listener.name.mirror.scram-sha-512.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
+        # Logins expire several times during a test.
+        "listener.name.mirror.scram-sha-512.connections.max.reauth.ms": 15_000,
+    }
+)
 
 
 def install(tests):
@@ -60,7 +79,10 @@ class Kafka4Node(KafkaNode):
 
     def join(self, nodes):
         self.env["KAFKA_HEAP_OPTS"] = "-Xmx384m -XX:TieredStopAtLevel=1"
-        self.settings |= {"listeners": f"{listeners(self)},CONTROLLER://127.0.0.1:{self.controller_port}", "advertised.listeners": listeners(self)}
+        self.settings |= {
+            "listeners": f"{listeners(self)},CONTROLLER://127.0.0.1:{self.controller_port}",
+            "advertised.listeners": listeners(self),
+        }
         for key, port in zip(("listeners", "advertised.listeners"), self.proxied or ()):
             self.settings[key] += f",PROXIED://127.0.0.1:{port}"
         super().join(nodes)
@@ -72,13 +94,19 @@ class Kafka3Node(Node):
 
     def join(self, _nodes):
         self.settings |= {
-            "broker.id": self.number, "listeners": listeners(self), "log.dirs": self.folder / self.data_folder,
-            "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "zookeeper.session.timeout.ms": 6000,
-            "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
+            "broker.id": self.number,
+            "listeners": listeners(self),
+            "log.dirs": self.folder / self.data_folder,
+            "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
+            "zookeeper.session.timeout.ms": 6000,
+            "transaction.state.log.replication.factor": 1,
+            "transaction.state.log.min.isr": 1,
             # From 3.0 on, the protocol version disables the old message formats.
             "inter.broker.protocol.version": "2.8",
         }
-        (self.folder / "server.properties").write_text("".join(f"{key}={value}\n" for key, value in self.settings.items()))
+        (self.folder / "server.properties").write_text(
+            "".join(f"{key}={value}\n" for key, value in self.settings.items())
+        )
 
     def start(self):
         """The session of a killed broker must expire before it can register again."""
@@ -95,12 +123,24 @@ class ZooKeeper(programs.Program):
     def __init__(self, folder):
         self.port = free_ports(1)[0]
         settings = folder / "zoo.cfg"
-        super().__init__(folder, programs.java_command("128m", [KAFKA3 / "*"], "org.apache.zookeeper.server.ZooKeeperServerMain", [settings]))
-        settings.write_text(f"dataDir={folder}\nclientPort={self.port}\nclientPortAddress=127.0.0.1\ntickTime=1000\nadmin.enableServer=false\n")
+        super().__init__(
+            folder,
+            programs.java_command(
+                "128m", [KAFKA3 / "*"], "org.apache.zookeeper.server.ZooKeeperServerMain", [settings]
+            ),
+        )
+        settings.write_text(
+            f"dataDir={folder}\nclientPort={self.port}\nclientPortAddress=127.0.0.1\ntickTime=1000\nadmin.enableServer=false\n"
+        )
         self.expired = 0
 
     def await_no_broker(self):
-        await_state("the end of the broker's session", lambda: self.log().count("Expiring session") > self.expired, clients.TIMEOUT_S, 0.2)
+        await_state(
+            "the end of the broker's session",
+            lambda: self.log().count("Expiring session") > self.expired,
+            clients.TIMEOUT_S,
+            0.2,
+        )
         self.expired = self.log().count("Expiring session")
 
 
@@ -131,7 +171,9 @@ def kafka4(environment, nodes=1, proxied=None):
 def kafka3(environment):
     with ZooKeeper(environment.dir / "zookeeper") as zookeeper:
         zookeeper.start()
-        with running(Broker(Kafka3Node, 1, SETTINGS | {"zookeeper.connect": f"127.0.0.1:{zookeeper.port}"}), environment) as source:
+        with running(
+            Broker(Kafka3Node, 1, SETTINGS | {"zookeeper.connect": f"127.0.0.1:{zookeeper.port}"}), environment
+        ) as source:
             source.nodes[0].zookeeper = zookeeper
             add_user(source, USER)
             allow_reading(source, USER)
@@ -141,13 +183,21 @@ def kafka3(environment):
 
 def add_user(source, user):
     admin = clients.admin(source.bootstrap)
-    credential = UserScramCredentialUpsertion(user, ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 4096), PASSWORD.encode())
+    credential = UserScramCredentialUpsertion(
+        user, ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 4096), PASSWORD.encode()
+    )
     admin.alter_user_scram_credentials([credential])[user].result(clients.TIMEOUT_S)
 
 
 def acl(user, operation, kind, name, permission="ALLOW"):
     return AclBinding(
-        ResourceType[kind], name, ResourcePatternType.LITERAL, f"User:{user}", "*", AclOperation[operation], AclPermissionType[permission],
+        ResourceType[kind],
+        name,
+        ResourcePatternType.LITERAL,
+        f"User:{user}",
+        "*",
+        AclOperation[operation],
+        AclPermissionType[permission],
     )
 
 
@@ -160,9 +210,14 @@ def add_acls(cluster, *entries):
 def allow_reading(source, user):
     """None of these rights can change anything."""
     add_acls(
-        source, acl(user, "READ", "TOPIC", "*"), acl(user, "DESCRIBE_CONFIGS", "TOPIC", "*"), acl(user, "DESCRIBE", "GROUP", "*"),
-        acl(user, "DESCRIBE_CONFIGS", "GROUP", "*"), acl(user, "DESCRIBE", "TRANSACTIONAL_ID", "*"),
-        acl(user, "DESCRIBE", "BROKER", "kafka-cluster"), acl(user, "DESCRIBE_CONFIGS", "BROKER", "kafka-cluster"),
+        source,
+        acl(user, "READ", "TOPIC", "*"),
+        acl(user, "DESCRIBE_CONFIGS", "TOPIC", "*"),
+        acl(user, "DESCRIBE", "GROUP", "*"),
+        acl(user, "DESCRIBE_CONFIGS", "GROUP", "*"),
+        acl(user, "DESCRIBE", "TRANSACTIONAL_ID", "*"),
+        acl(user, "DESCRIBE", "BROKER", "kafka-cluster"),
+        acl(user, "DESCRIBE_CONFIGS", "BROKER", "kafka-cluster"),
     )
 
 
@@ -177,8 +232,11 @@ def check_not_written(source):
 def login(source, user=USER, password=PASSWORD):
     """Arguments of `chronik profile set`."""
     properties = {
-        "security.protocol": "SASL_SSL", "ssl.truststore.location": STORES / "ca.pem",
-        "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": user, "sasl.password": password,
+        "security.protocol": "SASL_SSL",
+        "ssl.truststore.location": STORES / "ca.pem",
+        "sasl.mechanism": "SCRAM-SHA-512",
+        "sasl.username": user,
+        "sasl.password": password,
     }
     addresses = ",".join(f"127.0.0.1:{node.admin_port}" for node in source.nodes)
     return ["-b", addresses, *(f"--set={key}={value}" for key, value in properties.items())]

@@ -35,16 +35,27 @@ def is_signed(token):
     canonical = "&".join(f"{quote(name, safe='')}={quote(value, safe='')}" for name, value in sorted(query.items()))
     request = f"GET\n/\n{canonical}\nhost:kafka.{REGION}.amazonaws.com\n\nhost\n{hashlib.sha256().hexdigest()}"
     scope, key = f"{query['X-Amz-Date'][:8]}/{REGION}/kafka-cluster/aws4_request", f"AWS4{SECRET}".encode()
-    for part in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{query['X-Amz-Date']}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}"]:
+    for part in [
+        *scope.split("/"),
+        f"AWS4-HMAC-SHA256\n{query['X-Amz-Date']}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}",
+    ]:
         key = hmac.digest(key, part.encode(), "sha256")
-    return (signature, query["Action"], query["X-Amz-Credential"]) == (key.hex(), "kafka-cluster:Connect", f"{KEY_ID}/{scope}")
+    return (signature, query["Action"], query["X-Amz-Credential"]) == (
+        key.hex(),
+        "kafka-cluster:Connect",
+        f"{KEY_ID}/{scope}",
+    )
 
 
 class Gateway(socketserver.StreamRequestHandler):
     """Handles logins itself, and passes the other requests on. A session lasts two seconds."""
 
     def handle(self):
-        with suppress(OSError, struct.error), socket.create_connection(("127.0.0.1", self.server.target)) as broker, broker.makefile("rb") as responses:
+        with (
+            suppress(OSError, struct.error),
+            socket.create_connection(("127.0.0.1", self.server.target)) as broker,
+            broker.makefile("rb") as responses,
+        ):
             while request := frame(self.rfile):
                 api = struct.unpack_from(">h", request)[0]
                 if api in (SASL_HANDSHAKE, SASL_AUTHENTICATE):
@@ -87,11 +98,15 @@ def run(environment):
             super().join(nodes)
             listeners = self.settings["listeners"]
             self.settings |= {
-                "listeners": f"{listeners},GATEWAY://127.0.0.1:{inner}", "advertised.listeners": f"PLAINTEXT://{self.address},GATEWAY://127.0.0.1:{port}",
+                "listeners": f"{listeners},GATEWAY://127.0.0.1:{inner}",
+                "advertised.listeners": f"PLAINTEXT://{self.address},GATEWAY://127.0.0.1:{port}",
                 "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,GATEWAY:PLAINTEXT,CONTROLLER:PLAINTEXT",
             }
 
-    with socketserver.ThreadingTCPServer(("127.0.0.1", port), Gateway) as gateway, sources.running(Broker(Node, 1, SETTINGS), environment) as source:
+    with (
+        socketserver.ThreadingTCPServer(("127.0.0.1", port), Gateway) as gateway,
+        sources.running(Broker(Node, 1, SETTINGS), environment) as source,
+    ):
         gateway.target, gateway.fails_groups, gateway.refusals, gateway.daemon_threads = inner, False, 0, True
         threading.Thread(target=gateway.serve_forever, args=(0.05,), daemon=True).start()
         try:
@@ -104,7 +119,12 @@ def check(source, target, gateway, commands):
     clients.create_topics(source.bootstrap, ["orders"], 1)
     writer = records.producer(source)
     records.write(writer, "orders", [(None, b"first")] * 50)
-    login = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=AWS_MSK_IAM", f"sasl.aws.region={REGION}", f"sasl.username={KEY_ID}"]
+    login = [
+        "security.protocol=SASL_PLAINTEXT",
+        "sasl.mechanism=AWS_MSK_IAM",
+        f"sasl.aws.region={REGION}",
+        f"sasl.username={KEY_ID}",
+    ]
     for profile, secret in ("wrong", "another"), ("msk", SECRET):
         settings = [word for setting in [*login, f"sasl.password={secret}"] for word in ("--set", setting)]
         commands.run("profile", "set", profile, "-b", f"127.0.0.1:{gateway.server_address[1]}", *settings)
@@ -119,10 +139,15 @@ def check(source, target, gateway, commands):
         raise Failure("the mirror has not received OFFSET_OUT_OF_RANGE")
 
     # The next transaction adds its offset directly after the commit of the last one.
-    application, member = records.producer(source, {"transactional.id": "application"}), records.consumer(source, {"group.id": GROUP})
+    application, member = (
+        records.producer(source, {"transactional.id": "application"}),
+        records.consumer(source, {"group.id": GROUP}),
+    )
     for offset in 39, 40:
         application.begin_transaction()
-        application.send_offsets_to_transaction([TopicPartition("orders", 0, offset)], member.consumer_group_metadata(), TIMEOUT_S)
+        application.send_offsets_to_transaction(
+            [TopicPartition("orders", 0, offset)], member.consumer_group_metadata(), TIMEOUT_S
+        )
         if offset == 39:
             application.commit_transaction(TIMEOUT_S)
     await_state("the last committed offset", lambda: records.committed(target, GROUP, "orders") == 39, 50, 0.2)
@@ -132,7 +157,12 @@ def check(source, target, gateway, commands):
 
     gateway.fails_groups, began = True, time.monotonic()
     commands.await_cause("group_offsets")
-    await_state("the problem", lambda: "group_offsets" in commands.attempt("-b", target.bootstrap, "cluster", "health")[1], TIMEOUT_S, 0.5)
+    await_state(
+        "the problem",
+        lambda: "group_offsets" in commands.attempt("-b", target.bootstrap, "cluster", "health")[1],
+        TIMEOUT_S,
+        0.5,
+    )
     commands.refused("promote", "--dry-run", naming="groups")
     print(f"stale offsets were a problem after {time.monotonic() - began:.0f} s", flush=True)
     gateway.fails_groups = False

@@ -28,50 +28,68 @@ def render(values="", *options, chart=CHART):
     return [manifest for manifest in yaml.load_all(text, yaml.CSafeLoader) if manifest]
 
 
-@pytest.mark.parametrize(("values", "expected"), [
-    ("image: a/b:1", '"image": "a/b:1"'),
-    ("image: {tag: 20261230}", '"image": "chronik:20261230"'),
-    ("storage: {size: 1Gi}", '"storage": "1Gi"'),
-    ("persistence: {size: 2Gi}", '"storage": "2Gi"'),
-    ("nodeSelector: {disk: ssd}", '"nodeSelector": {"disk": "ssd"}'),
-    ("imagePullSecrets: [{name: a}]", '"imagePullSecrets": [{"name": "a"}]'),
-    ("podSecurityContext: {runAsUser: 7}", '"runAsUser": 7'),
-    ("external: {type: NodePort}", '"nodePort": 31094'),
-    ("external: {type: LoadBalancer, domain: a.example}", '"kafka-3.a.example"'),
-    ("rackLabel: zone", '"serviceAccountName": "kafka"'),
-    ("{serviceMonitor: {enabled: true}, prometheusRule: {enabled: true}}", '"alert": "ChronikUnreachable"'),
-    ("existingSecret: own", '{"key": "secret", "name": "own"}'),
-    ("setup: {x-week: &week {retention.ms: 6.048e+08}, topics: [{name: a, config: *week}]}", "604800000"),
-    ("setup: {x-unused: 1.0e+30, topics: [{name: a, config: {retention.ms: 9007199254740991}}]}", ":9007199254740991}"),
-    ("setup: {topics: [{name: a, config: {min.cleanable.dirty.ratio: 0.1}}]}", ":0.1}"),
-    ("setup: {users: , topics: [{name: a, partitions: '3', replicas: -1, config: }]}", "setup.file"),
-])
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [
+        ("image: a/b:1", '"image": "a/b:1"'),
+        ("image: {tag: 20261230}", '"image": "chronik:20261230"'),
+        ("storage: {size: 1Gi}", '"storage": "1Gi"'),
+        ("persistence: {size: 2Gi}", '"storage": "2Gi"'),
+        ("nodeSelector: {disk: ssd}", '"nodeSelector": {"disk": "ssd"}'),
+        ("imagePullSecrets: [{name: a}]", '"imagePullSecrets": [{"name": "a"}]'),
+        ("podSecurityContext: {runAsUser: 7}", '"runAsUser": 7'),
+        ("external: {type: NodePort}", '"nodePort": 31094'),
+        ("external: {type: LoadBalancer, domain: a.example}", '"kafka-3.a.example"'),
+        ("rackLabel: zone", '"serviceAccountName": "kafka"'),
+        ("{serviceMonitor: {enabled: true}, prometheusRule: {enabled: true}}", '"alert": "ChronikUnreachable"'),
+        ("existingSecret: own", '{"key": "secret", "name": "own"}'),
+        ("setup: {x-week: &week {retention.ms: 6.048e+08}, topics: [{name: a, config: *week}]}", "604800000"),
+        (
+            "setup: {x-unused: 1.0e+30, topics: [{name: a, config: {retention.ms: 9007199254740991}}]}",
+            ":9007199254740991}",
+        ),
+        ("setup: {topics: [{name: a, config: {min.cleanable.dirty.ratio: 0.1}}]}", ":0.1}"),
+        ("setup: {users: , topics: [{name: a, partitions: '3', replicas: -1, config: }]}", "setup.file"),
+    ],
+)
 def test_a_value_has_its_effect(values, expected):
     assert expected in json.dumps(render(values))
 
 
-@pytest.mark.parametrize(("values", "reason"), [
-    ("replicas: 4", "replicas"),
-    ("replicaCount:", "replicaCount"),
-    ("persistence: {sise: 1}", "sise"),
-    ("external: {type: LoadBalancer}", "external.domain"),
-    ("setup: {topics: [{name: a, partitons: 1}]}", "partitons"),
-    ("setup: {acls: [{user: a, operations: [read]}]}", "resource"),
-    ("{clusterSecret: a, existingSecret: b}", "either"),
-    (f"clusterSecret: short,{SECRET}", "32 characters"),
-])
+@pytest.mark.parametrize(
+    ("values", "reason"),
+    [
+        ("replicas: 4", "replicas"),
+        ("replicaCount:", "replicaCount"),
+        ("persistence: {sise: 1}", "sise"),
+        ("external: {type: LoadBalancer}", "external.domain"),
+        ("setup: {topics: [{name: a, partitons: 1}]}", "partitons"),
+        ("setup: {acls: [{user: a, operations: [read]}]}", "resource"),
+        ("{clusterSecret: a, existingSecret: b}", "either"),
+        (f"clusterSecret: short,{SECRET}", "32 characters"),
+    ],
+)
 def test_a_mistake_is_refused(values, reason):
     with pytest.raises(ValueError, match=reason):
         render(values)
 
 
 @pytest.mark.parametrize("number", ["9223372036854775807", "9007199254740993", "-9007199254740993", "1.0e+30"])
-@pytest.mark.parametrize(("values", "path"), [
-    ("setup: {topics: [{name: a}, {name: b, config: {retention.ms: NUMBER}}]}", "setup.topics[1].config.retention.ms"),
-    ("setup: {x-a: &a {producer_byte_rate: NUMBER}, quotas: [{entity: user/a, limits: *a}]}", "setup.quotas[0].limits.producer_byte_rate"),
-    ("setup: {groups: [{name: a, config: {b: [1, NUMBER]}}]}", "setup.groups[0].config.b[1]"),
-    ("extraEnv: [{name: KAFKA_LOG_RETENTION_MS, value: NUMBER}]", "extraEnv[0].value"),
-])
+@pytest.mark.parametrize(
+    ("values", "path"),
+    [
+        (
+            "setup: {topics: [{name: a}, {name: b, config: {retention.ms: NUMBER}}]}",
+            "setup.topics[1].config.retention.ms",
+        ),
+        (
+            "setup: {x-a: &a {producer_byte_rate: NUMBER}, quotas: [{entity: user/a, limits: *a}]}",
+            "setup.quotas[0].limits.producer_byte_rate",
+        ),
+        ("setup: {groups: [{name: a, config: {b: [1, NUMBER]}}]}", "setup.groups[0].config.b[1]"),
+        ("extraEnv: [{name: KAFKA_LOG_RETENTION_MS, value: NUMBER}]", "extraEnv[0].value"),
+    ],
+)
 def test_a_number_that_helm_rounds_needs_quotes(values: str, path: str, number: str) -> None:
     with pytest.raises(ValueError, match=rf" {re.escape(path)} .* in quotes"):
         render(values.replace("NUMBER", number))
@@ -95,7 +113,16 @@ def test_the_program_gets_each_digit_of_a_quoted_number(tmp_path: Path) -> None:
     setup.write_text(secret["stringData"]["setup.yaml"])
 
     with Broker(config={"setup.file": setup}) as broker:
-        described = run(find_program().with_name("chronik"), "-b", broker.bootstrap_servers, "config", "show", "topic/a", "--format", "json")
+        described = run(
+            find_program().with_name("chronik"),
+            "-b",
+            broker.bootstrap_servers,
+            "config",
+            "show",
+            "topic/a",
+            "--format",
+            "json",
+        )
 
     stored = {setting["key"]: setting["value"] for setting in json.loads(described)}
     assert config.items() <= stored.items()
@@ -113,7 +140,9 @@ def test_a_tag_does_not_drop_the_registry_of_a_file():
 
 
 def test_all_jobs_get_their_settings():
-    manifests = render("jobs: {annotations: {a: b}, podAnnotations: {c: d}, podLabels: {e: f}, resources: {limits: {cpu: 2}}}")
+    manifests = render(
+        "jobs: {annotations: {a: b}, podAnnotations: {c: d}, podLabels: {e: f}, resources: {limits: {cpu: 2}}}"
+    )
     jobs = [manifest for manifest in manifests if manifest["kind"] == "Job"]
     assert len(jobs) == 5
     for job in jobs:
@@ -131,7 +160,9 @@ def test_with_a_secret_nothing_needs_rights_or_an_account(values):
 
 
 def test_another_name_reaches_all_objects():
-    manifests = render("{fullnameOverride: events, rackLabel: zone, external: {type: NodePort}, serviceMonitor: {enabled: true}}")
+    manifests = render(
+        "{fullnameOverride: events, rackLabel: zone, external: {type: NodePort}, serviceMonitor: {enabled: true}}"
+    )
     assert all("events" in manifest["metadata"]["name"] for manifest in manifests)
     assert "kafka-" not in json.dumps(manifests)
 
@@ -162,7 +193,9 @@ def test_check_starts_the_values_of_an_earlier_release(commit):
 
 
 def test_check_needs_nothing_from_a_cluster():
-    assert "4 nodes are ready" in run("packaging/helm/check", "--set", "replicaCount=4,existingSecret=own,rackLabel=zone,fullnameOverride=a")
+    assert "4 nodes are ready" in run(
+        "packaging/helm/check", "--set", "replicaCount=4,existingSecret=own,rackLabel=zone,fullnameOverride=a"
+    )
 
 
 def test_check_shows_why_a_node_has_ended(tmp_path):

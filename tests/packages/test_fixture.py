@@ -41,7 +41,10 @@ def refuses(address):
 def test_each_broker_has_its_own_schema_registry(chronik):
     urllib.request.urlopen(f"{chronik.schema_registry_url}/subjects/a/versions", rb'{"schema": "\"int\""}', TIMEOUT_S)
     with Broker() as other, Broker(config={"schema.registry.listener": ""}) as disabled:
-        subjects = [urllib.request.urlopen(f"{one.schema_registry_url}/subjects", timeout=TIMEOUT_S).read() for one in (chronik, other)]
+        subjects = [
+            urllib.request.urlopen(f"{one.schema_registry_url}/subjects", timeout=TIMEOUT_S).read()
+            for one in (chronik, other)
+        ]
         assert subjects == [b'["a"]', b"[]"] and disabled.schema_registry_url == ""
 
 
@@ -125,9 +128,14 @@ def test_the_report_of_a_failed_test_contains_the_log(tmp_path, folder):
 
 def test_a_file_is_applied(tmp_path):
     (tmp_path / "order.avsc").write_text('"string"')
-    (tmp_path / "setup.yaml").write_text("{topics: [{name: orders, partitions: 3}], schemas: [{subject: orders-value, file: order.avsc}]}")
+    (tmp_path / "setup.yaml").write_text(
+        "{topics: [{name: orders, partitions: 3}], schemas: [{subject: orders-value, file: order.avsc}]}"
+    )
     with Broker(apply=tmp_path / "setup.yaml") as broker:
         assert topics_of(broker)["orders"] == 3
-        assert b"orders-value" in urllib.request.urlopen(f"{broker.schema_registry_url}/subjects", timeout=TIMEOUT_S).read()
+        assert (
+            b"orders-value"
+            in urllib.request.urlopen(f"{broker.schema_registry_url}/subjects", timeout=TIMEOUT_S).read()
+        )
     with pytest.raises(StartError, match="missing.yaml"):
         Broker(apply=tmp_path / "missing.yaml")

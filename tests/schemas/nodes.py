@@ -80,16 +80,24 @@ def secured(provider):
     user, password = ADMIN.split(":")
     plain = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_{}="{}";'.format(*GUEST.split(":"))
     return {
-        "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT", "cluster.secret": secrets.token_hex(32),
-        "ssl.keystore.location": STORES / "server.pem", "ssl.truststore.location": STORES / "ca.pem",
-        "listener.name.registry.ssl.client.auth": "requested", "ssl.principal.mapping.rules": "RULE:^.*CN=([a-z]+).*$/$1/",
+        "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT",
+        "cluster.secret": secrets.token_hex(32),
+        "ssl.keystore.location": STORES / "server.pem",
+        "ssl.truststore.location": STORES / "ca.pem",
+        "listener.name.registry.ssl.client.auth": "requested",
+        "ssl.principal.mapping.rules": "RULE:^.*CN=([a-z]+).*$/$1/",
         "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN,OAUTHBEARER",
         "listener.name.plaintext.plain.sasl.jaas.config": plain,
         "bootstrap.scram.credentials": f"SCRAM-SHA-512=[name={user},password={password}]",
         "sasl.oauthbearer.jwks.endpoint.url": f"{provider.url}/keys",
-        "sasl.oauthbearer.expected.issuer": ISSUER, "sasl.oauthbearer.expected.audience": AUDIENCE,
-        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": f"User:{user}",
-        "audit.enable": "true", "min.insync.replicas": 2, "broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 500,
+        "sasl.oauthbearer.expected.issuer": ISSUER,
+        "sasl.oauthbearer.expected.audience": AUDIENCE,
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users": f"User:{user}",
+        "audit.enable": "true",
+        "min.insync.replicas": 2,
+        "broker.session.timeout.ms": 3000,
+        "broker.heartbeat.interval.ms": 500,
     }
 
 
@@ -100,14 +108,25 @@ class RegistryCluster(Broker):
         super().__init__(RegistryNode, replicas, {"journal.file.bytes": 16 << 20, **(settings or {})})
         self.start()
         user, password = ADMIN.split(":")
-        self.security = {} if self.nodes[0].url.startswith("http:") else {
-            "security.protocol": "SASL_SSL", "ssl.ca.location": str(STORES / "ca.pem"),
-            "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": user, "sasl.password": password,
-        }
+        self.security = (
+            {}
+            if self.nodes[0].url.startswith("http:")
+            else {
+                "security.protocol": "SASL_SSL",
+                "ssl.ca.location": str(STORES / "ca.pem"),
+                "sasl.mechanism": "SCRAM-SHA-512",
+                "sasl.username": user,
+                "sasl.password": password,
+            }
+        )
         self.client = {"bootstrap.servers": self.bootstrap, "enable.metrics.push": False, **self.security}
         self.administrator, self.producer = AdminClient(self.client), Producer(self.client | {"linger.ms": 0})
-        self.consumer = Consumer(self.client | {"group.id": "unused", "enable.auto.commit": False, "fetch.wait.max.ms": 20})
-        await_state("all nodes", lambda: len(self.administrator.list_topics(timeout=TIMEOUT_S).brokers) == replicas, TIMEOUT_S)
+        self.consumer = Consumer(
+            self.client | {"group.id": "unused", "enable.auto.commit": False, "fetch.wait.max.ms": 20}
+        )
+        await_state(
+            "all nodes", lambda: len(self.administrator.list_topics(timeout=TIMEOUT_S).brokers) == replicas, TIMEOUT_S
+        )
 
     def __exit__(self, *_):
         self.consumer.close()
@@ -126,6 +145,7 @@ class RegistryCluster(Broker):
         def is_known():
             topics = self.administrator.list_topics(timeout=TIMEOUT_S).topics
             return name in topics and topics[name].partitions[0].leader > 0
+
         await_state(f"a leader of {name}", is_known, TIMEOUT_S)
 
     def produce(self, topic, value, key=None, headers=None):
@@ -147,10 +167,21 @@ class RegistryCluster(Broker):
         if settings:
             settings |= {"basic.auth.user.info": ADMIN, "schema.registry.ssl.ca.location": STORES / "ca.pem"}
         options = [word for key, value in settings.items() for word in ("-X", f"{key}={value}")]
-        variables = {"HOME": self.dir, "CHRONIK_BOOTSTRAP": self.bootstrap, "CHRONIK_REGISTRY": self.nodes[node].url, **(variables or {})}
+        variables = {
+            "HOME": self.dir,
+            "CHRONIK_BOOTSTRAP": self.bootstrap,
+            "CHRONIK_REGISTRY": self.nodes[node].url,
+            **(variables or {}),
+        }
         done = subprocess.run(
             [chronik_command("", {})[0], *arguments, *options],
-            env=variables, check=False, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", timeout=TIMEOUT_S,
+            env=variables,
+            check=False,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            timeout=TIMEOUT_S,
         )
         assert (done.returncode == 0) == succeeds, done.stdout + done.stderr
         return done.stdout if succeeds else done.stderr

@@ -37,7 +37,11 @@ from runner.common import CACHE, command
 HERE = Path(__file__).resolve().parent
 HEADER = "__value_schema_id"
 # The extension of the files of each format, and the name of the reference in the schema of an order.
-FORMATS = {"AVRO": ("avsc", "shop.Customer"), "PROTOBUF": ("proto", "shop/customer.proto"), "JSON": ("json", "customer.json")}
+FORMATS = {
+    "AVRO": ("avsc", "shop.Customer"),
+    "PROTOBUF": ("proto", "shop/customer.proto"),
+    "JSON": ("json", "customer.json"),
+}
 ORDER = {"id": 70_001, "amount": 950.5, "tags": ["new", "Grüße ☃"], "customer": {"name": "Zoë", "loyalty_level": 3}}
 
 
@@ -60,7 +64,10 @@ def to_bytes(text):
 def compile_protobuf(folder):
     """Writes the classes for Python and the descriptors for JavaScript."""
     outputs = [f"--python_out={folder}", f"--descriptor_set_out={folder}/descriptors", "--include_imports"]
-    command([sys.executable, "-m", "grpc_tools.protoc", "-I.", *outputs, "shop/order.proto", "shop/customer.proto"], cwd=HERE / "files")
+    command(
+        [sys.executable, "-m", "grpc_tools.protoc", "-I.", *outputs, "shop/order.proto", "shop/customer.proto"],
+        cwd=HERE / "files",
+    )
 
 
 class Python:
@@ -72,21 +79,32 @@ class Python:
         settings = {"url": job["url"], "ssl.ca.location": str(STORES / "ca.pem"), "basic.auth.user.info": ADMIN}
         headers = {HEADER: to_bytes(job["header"])} if job.get("header") else {}
         try:
-            return getattr(self, job["action"])(SchemaRegistryClient(settings), SerializationContext(job["topic"], MessageField.VALUE, headers), job)
+            return getattr(self, job["action"])(
+                SchemaRegistryClient(settings), SerializationContext(job["topic"], MessageField.VALUE, headers), job
+            )
         except SchemaRegistryError as error:
             return {"error": str(error), "code": error.error_code}
 
     def encode(self, client, context, job):
         kind, record = job["format"], job["record"]
-        settings = {"auto.register.schemas": job["register"]} | ({"schema.id.serializer": header_schema_id_serializer} if job["in_header"] else {})
+        settings = {"auto.register.schemas": job["register"]} | (
+            {"schema.id.serializer": header_schema_id_serializer} if job["in_header"] else {}
+        )
         if kind == "PROTOBUF":
-            serializer, record = ProtobufSerializer(self.order, client, settings), json_format.ParseDict(record, self.order())
+            serializer, record = (
+                ProtobufSerializer(self.order, client, settings),
+                json_format.ParseDict(record, self.order()),
+            )
         else:
             [reference] = job["schema"]["references"]
             if job["register"]:
                 client.register_schema(reference["subject"], Schema(job["referenced"]["schema"], kind))
             schema = Schema(job["schema"]["schema"], kind, [SchemaReference(**reference)])
-            serializer = AvroSerializer(client, schema, conf=settings) if kind == "AVRO" else JSONSerializer(schema, client, conf=settings)
+            serializer = (
+                AvroSerializer(client, schema, conf=settings)
+                if kind == "AVRO"
+                else JSONSerializer(schema, client, conf=settings)
+            )
         return {"value": to_text(serializer(record, context)), "header": to_text(context.headers.get(HEADER))}
 
     def decode(self, client, context, job):
@@ -94,14 +112,23 @@ class Python:
         if kind == "PROTOBUF":
             message = ProtobufDeserializer(self.order, None, client)(value, context)
             return {"record": json_format.MessageToDict(message, preserving_proto_field_name=True)}
-        deserializer = AvroDeserializer(client) if kind == "AVRO" else JSONDeserializer(None, schema_registry_client=client)
+        deserializer = (
+            AvroDeserializer(client) if kind == "AVRO" else JSONDeserializer(None, schema_registry_client=client)
+        )
         return {"record": deserializer(value, context)}
 
 
 class Program:
     def __init__(self, folder, *arguments):
-        variables = {"TRUSTED": STORES / "ca.pem", "LOGIN": ADMIN, "DESCRIPTORS": folder / "descriptors", "NODE_PATH": CACHE / "schemas/node/node_modules"}
-        self.process = subprocess.Popen(arguments, env=os.environ | variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8")
+        variables = {
+            "TRUSTED": STORES / "ca.pem",
+            "LOGIN": ADMIN,
+            "DESCRIPTORS": folder / "descriptors",
+            "NODE_PATH": CACHE / "schemas/node/node_modules",
+        }
+        self.process = subprocess.Popen(
+            arguments, env=os.environ | variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8"
+        )
 
     def __call__(self, job):
         print(json.dumps(job), file=self.process.stdin, flush=True)

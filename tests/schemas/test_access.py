@@ -25,7 +25,9 @@ def await_code(registry, expected, *request):
 
 
 def grant(cluster, user, operation, topic):
-    entry = AclBinding(ResourceType.TOPIC, topic, ResourcePatternType.LITERAL, f"User:{user}", "*", operation, AclPermissionType.ALLOW)
+    entry = AclBinding(
+        ResourceType.TOPIC, topic, ResourcePatternType.LITERAL, f"User:{user}", "*", operation, AclPermissionType.ALLOW
+    )
     cluster.administrator.create_acls([entry])[entry].result(TIMEOUT_S)
 
 
@@ -35,27 +37,42 @@ def await_audit(cluster, event, principal, text):
             return False
         events = map(json.loads, cluster.chronik("consume", "__chronik_audit", "--all", "-f", "%s\n").splitlines())
         return any((one["event"], one["principal"]) == (event, principal) and text in one["action"] for one in events)
+
     await_state(f"{event} of {text} in the audit log", is_recorded, TIMEOUT_S, every_s=0.3)
 
 
 @pytest.mark.parametrize("user", ["guest", "service", "alice"])
 def test_each_kind_of_login_has_the_rights_of_its_user(cluster, provider, user):
-    login = {"guest": {"login": GUEST}, "service": {"token": provider.token(user)}, "alice": {"login": None, "certificate": STORES / "alice.pem"}}
+    login = {
+        "guest": {"login": GUEST},
+        "service": {"token": provider.token(user)},
+        "alice": {"login": None, "certificate": STORES / "alice.pem"},
+    }
     registry, subject = cluster.registry(1, **login[user]), f"of-{user}-value"
     hidden = cluster.registry().register("hidden-value", fixed("hidden"))["id"]
     assert registry.code("POST", versions(subject), fixed(user)) == 40301
     grant(cluster, user, AclOperation.WRITE, f"of-{user}")
     await_code(registry, 200, "POST", versions(subject), fixed(user))
     assert registry.ok("GET", "/subjects") == [subject]
-    for request in [("GET", f"/schemas/ids/{hidden}"), ("DELETE", f"/subjects/{subject}"), ("PUT", "/config", {"compatibility": "NONE"})]:
+    for request in [
+        ("GET", f"/schemas/ids/{hidden}"),
+        ("DELETE", f"/subjects/{subject}"),
+        ("PUT", "/config", {"compatibility": "NONE"}),
+    ]:
         assert registry.code(*request) in (40301, 40403), request
 
 
 def test_wrong_logins_are_rejected(cluster, provider):
     wrong = [
-        {"login": None}, {"login": "admin:wrong"}, {"login": "unknown:admin-secret"}, {"login": "guest:"}, {"login": "admin"},
-        {"token": provider.token("admin", lifetime_s=-3600)}, {"token": provider.token("admin", aud="other")},
-        {"token": provider.token("admin", header={"alg": "none"})}, {"login": "admin:wrong", "certificate": STORES / "alice.pem"},
+        {"login": None},
+        {"login": "admin:wrong"},
+        {"login": "unknown:admin-secret"},
+        {"login": "guest:"},
+        {"login": "admin"},
+        {"token": provider.token("admin", lifetime_s=-3600)},
+        {"token": provider.token("admin", aud="other")},
+        {"token": provider.token("admin", header={"alg": "none"})},
+        {"login": "admin:wrong", "certificate": STORES / "alice.pem"},
     ]
     assert cluster.registry().code("GET", "/subjects") == 200
     for login in wrong:

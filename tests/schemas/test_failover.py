@@ -40,10 +40,12 @@ def test_acknowledged_versions_keep_their_ids():
 
     def await_writes(nodes):
         before = [len(written) for written in acknowledged]
+
         def have_written():
             for writer in writers:
                 assert not writer.done(), writer.result()
             return all(len(acknowledged[node]) >= before[node] + (20 if LONG else 4) for node in nodes)
+
         await_state(f"registrations at the nodes {nodes}", have_written, TIMEOUT_S)
 
     with RegistryCluster(3, SETTINGS) as cluster, ThreadPoolExecutor(3) as pool:
@@ -52,7 +54,9 @@ def test_acknowledged_versions_keep_their_ids():
             await_writes([0, 1, 2])
             for _ in range(KILLS):
                 cluster.chronik("cluster", "health", "--wait", f"{TIMEOUT_S - 10}s")
-                leader = cluster.administrator.list_topics("_schemas", TIMEOUT_S).topics["_schemas"].partitions[0].leader - 1
+                leader = (
+                    cluster.administrator.list_topics("_schemas", TIMEOUT_S).topics["_schemas"].partitions[0].leader - 1
+                )
                 cluster.nodes[leader].kill()
                 await_writes([node for node in range(3) if node != leader])
                 cluster.nodes[leader].start()
@@ -64,4 +68,6 @@ def test_acknowledged_versions_keep_their_ids():
         for node in range(3):
             stored = {(one["subject"], one["id"], one["schema"]) for one in all_versions(cluster.registry(node))}
             assert stored >= set(itertools.chain(*acknowledged))
-            assert len({one[1] for one in stored}) == len({one[2] for one in stored}) == len({one[1:] for one in stored})
+            assert (
+                len({one[1] for one in stored}) == len({one[2] for one in stored}) == len({one[1:] for one in stored})
+            )

@@ -24,20 +24,30 @@ def test_large_and_deep_requests_are_refused(single):
     registry.register("first", fixed("first"))
     resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (memory(node, "VmData") + MEMORY_BYTES,) * 2)
     deep = [
-        ("AVRO", '{"type":"array","items":' * DEPTH + '"int"' + "}" * DEPTH), ("AVRO", "[" * 10 * DEPTH),
-        ("JSON", '{"not":' * DEPTH + "{}" + "}" * DEPTH), ("PROTOBUF", 'syntax="proto3";' + "message A{" * DEPTH + "}" * DEPTH),
+        ("AVRO", '{"type":"array","items":' * DEPTH + '"int"' + "}" * DEPTH),
+        ("AVRO", "[" * 10 * DEPTH),
+        ("JSON", '{"not":' * DEPTH + "{}" + "}" * DEPTH),
+        ("PROTOBUF", 'syntax="proto3";' + "message A{" * DEPTH + "}" * DEPTH),
         ("PROTOBUF", "option (a)=" + "{a:" * DEPTH + "1" + "}" * DEPTH + ";"),
     ]
     for kind, text in deep:
-        assert registry.code("POST", versions("deep"), {"schemaType": kind, "schema": text}) in (42201, 42209), text[:40]
+        assert registry.code("POST", versions("deep"), {"schemaType": kind, "schema": text}) in (42201, 42209), text[
+            :40
+        ]
     for body in (b"[" * 10 * DEPTH, b'{"schema":"\\"int\\"","metadata":' + b'{"tags":' * DEPTH, b"\xff\xfe{"):
         assert registry.code("POST", versions("deep"), body) == 400
     # The first is larger than a record, the second than a request.
     for length in (2 << 20, 5 << 20):
-        assert registry.code("POST", versions("large"), {"schema": json.dumps({"type": "int", "a": "x" * length})}) == 42209
+        assert (
+            registry.code("POST", versions("large"), {"schema": json.dumps({"type": "int", "a": "x" * length})})
+            == 42209
+        )
     body = b" " * (32 << 20)
     with ThreadPoolExecutor(24) as pool:
-        assert set(pool.map(lambda _: single.registry().code("POST", versions("large"), body), range(24))) <= {42209, 503}
+        assert set(pool.map(lambda _: single.registry().code("POST", versions("large"), body), range(24))) <= {
+            42209,
+            503,
+        }
     assert registry.ok("GET", "/subjects") == ["first"]
     assert memory(node, "VmHWM") < RESIDENT_BYTES
 
@@ -48,8 +58,15 @@ def test_a_schema_causes_no_request_and_reads_no_file(single, tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.setblocking(False)
         targets = [f"http://127.0.0.1:{server.getsockname()[1]}/a.json", f"file://{tmp_path}/a.json"]
-        bodies = [{"schemaType": "JSON", "schema": json.dumps({"properties": {"a": {"$ref": target}}})} for target in targets]
-        bodies.append({"schemaType": "PROTOBUF", "schema": f'syntax="proto3"; import "{tmp_path}/a.proto"; message B {{ A a = 1; }}'})
+        bodies = [
+            {"schemaType": "JSON", "schema": json.dumps({"properties": {"a": {"$ref": target}}})} for target in targets
+        ]
+        bodies.append(
+            {
+                "schemaType": "PROTOBUF",
+                "schema": f'syntax="proto3"; import "{tmp_path}/a.proto"; message B {{ A a = 1; }}',
+            }
+        )
         for body in bodies:
             assert single.registry().code("POST", versions("foreign"), body) == 42201, body
         try:

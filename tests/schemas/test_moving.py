@@ -29,11 +29,15 @@ def test_a_copied_topic_keeps_its_ids_and_is_adopted(single):
     registry, number = single.registry(), {"schema": '"long"'}
     single.create_topic("_schemas", {"cleanup.policy": "compact"})
     mirror(single, [record("aborted", 1, 900, fixed("aborted"))], commits=False)
-    mirror(single, [
-        ({"keytype": "NOOP", "magic": 0}, None), record("orders-value", 1, 17, {"schema": '"int"'}, deleted=True),
-        record("orders-value", 2, 100_041, number),
-        ({"keytype": "CONFIG", "subject": "orders-value", "magic": 0}, {"compatibilityLevel": "FULL"}),
-    ])
+    mirror(
+        single,
+        [
+            ({"keytype": "NOOP", "magic": 0}, None),
+            record("orders-value", 1, 17, {"schema": '"int"'}, deleted=True),
+            record("orders-value", 2, 100_041, number),
+            ({"keytype": "CONFIG", "subject": "orders-value", "magic": 0}, {"compatibilityLevel": "FULL"}),
+        ],
+    )
     await_state("the copy", lambda: registry.ok("GET", "/subjects") == ["orders-value"], TIMEOUT_S)
     assert single.produce("orders", b"\0" + (100_041).to_bytes(4) + b"\x54") is None
     assert single.chronik("consume", "orders", "--all", "-f", "%s\n") == "42\n"

@@ -39,7 +39,11 @@ def assert_all_decode(clients, cluster, kind, topic, encoded):
 
 
 def produce(cluster, topic, encoded):
-    return cluster.produce(topic, to_bytes(encoded["value"]), headers={HEADER: to_bytes(encoded["header"])} if encoded.get("header") else None)
+    return cluster.produce(
+        topic,
+        to_bytes(encoded["value"]),
+        headers={HEADER: to_bytes(encoded["header"])} if encoded.get("header") else None,
+    )
 
 
 @pytest.mark.parametrize("kind", FORMATS)
@@ -66,7 +70,14 @@ def test_clients_read_the_records_of_the_command_line(clients, cluster, kind):
     topic = f"command-{kind}"
     cluster.create_topic(topic, VALIDATED)
     register_files(cluster, kind, topic)
-    cluster.chronik("produce", topic, json.dumps(ORDER), "--schema", "latest", *(["--message", "shop.Order"] if kind == "PROTOBUF" else []))
+    cluster.chronik(
+        "produce",
+        topic,
+        json.dumps(ORDER),
+        "--schema",
+        "latest",
+        *(["--message", "shop.Order"] if kind == "PROTOBUF" else []),
+    )
     [message] = cluster.read(topic, 0)
     assert_all_decode(clients, cluster, kind, topic, {"value": to_text(message.value())})
 
@@ -79,7 +90,9 @@ def test_the_broker_rejects_other_records(clients, cluster, kind):
     value = to_bytes(encode(clients["python"], cluster, kind, topic, False)["value"])
     other = cluster.registry().register("other-value", {"schema": '"string"'})["id"]
     wrong = {
-        "no ID": json.dumps(ORDER).encode(), "unknown ID": b"\0\x7f\0\0\0" + value[5:], "truncated": value[:-3],
+        "no ID": json.dumps(ORDER).encode(),
+        "unknown ID": b"\0\x7f\0\0\0" + value[5:],
+        "truncated": value[:-3],
         "ID of another subject": b"\0" + other.to_bytes(4) + b"\x02a",
     }
     for name, record in wrong.items():
@@ -94,7 +107,9 @@ def test_franz_go_manages_a_subject(clients, cluster):
     found = clients["go"]({"action": "manage", "url": cluster.nodes[1].url, "topic": "managed"})
     assert "error" not in found, found
     assert (found["level"], found["mode"], found["compatible"], found["deleted"]) == ("FULL", "READONLY", False, [1])
-    assert sorted(found["types"]) == sorted(FORMATS) and "." in found["contexts"] and "managed-value" in found["subjects"]
+    assert (
+        sorted(found["types"]) == sorted(FORMATS) and "." in found["contexts"] and "managed-value" in found["subjects"]
+    )
     assert registered["id"] in [referrer["id"] for referrer in found["referrers"]]
     assert {"context": ".", "id": registered["id"]} in found["ids"]
     assert cluster.registry().code("GET", "/subjects/managed-value/versions?deleted=true") == 40401

@@ -27,10 +27,17 @@ def test_texts_guids_and_verdicts(registry, kind):
         registered = registry.register(subject, body)
         assert registered["guid"] == schema["guid"], schema
         assert registry.ok("GET", f"/schemas/ids/{registered['id']}")["schema"] == schema["canonical"]
-        assert registry.ok("POST", f"{versions(subject + '-normalized')}?normalize=true", body)["schema"] == schema["normalized"]
+        assert (
+            registry.ok("POST", f"{versions(subject + '-normalized')}?normalize=true", body)["schema"]
+            == schema["normalized"]
+        )
         for new in range(old % STEP, len(schemas), STEP):
             expected = VECTORS[kind]["backward"][old][new]
             verdict = registry.ok("POST", f"/compatibility{versions(subject)}/latest?verbose=true", bodies[new])
             assert verdict["is_compatible"] == (expected is True), (old, new, verdict)
             if expected and expected is not True:
-                assert set(re.findall(r"errorType: ?['\"](\w+)", " ".join(verdict["messages"]))) == set(expected), (old, new, verdict)
+                assert set(re.findall(r"errorType: ?['\"](\w+)", " ".join(verdict["messages"]))) == set(expected), (
+                    old,
+                    new,
+                    verdict,
+                )

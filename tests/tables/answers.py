@@ -27,16 +27,33 @@ message ResourceLogs { repeated LogRecord log_records = 2; }
 message LogsData { repeated ResourceLogs resource_logs = 1; }
 """
 ORDER = struct(
-    "Order", id=scalar("int32", 1), price=decimal("12.50", 10, 2), day=scalar("int32", 19_782, "org.apache.kafka.connect.data.Date"),
-    created=scalar("int64", 1_709_164_800_123, "org.apache.kafka.connect.data.Timestamp"), raw=scalar("bytes", "/wA="),
+    "Order",
+    id=scalar("int32", 1),
+    price=decimal("12.50", 10, 2),
+    day=scalar("int32", 19_782, "org.apache.kafka.connect.data.Date"),
+    created=scalar("int64", 1_709_164_800_123, "org.apache.kafka.connect.data.Timestamp"),
+    raw=scalar("bytes", "/wA="),
 )
 
 
 def run(environment):
-    run_cases(environment, [
-        protobuf_decimals, envelope, envelope_alone, protobuf_without_id, protobuf_before_its_schema, text, binary,
-        backlog, backlog_without_partitions, backlog_by_value, day_of_field, hour_of_field,
-    ])
+    run_cases(
+        environment,
+        [
+            protobuf_decimals,
+            envelope,
+            envelope_alone,
+            protobuf_without_id,
+            protobuf_before_its_schema,
+            text,
+            binary,
+            backlog,
+            backlog_without_partitions,
+            backlog_by_value,
+            day_of_field,
+            hour_of_field,
+        ],
+    )
 
 
 def protobuf_decimals(topic):
@@ -45,7 +62,9 @@ def protobuf_decimals(topic):
 
     for price in "10", "10.5", "10.99":
         scale = connect_json.scale_of(price)
-        field = decimal_pb2.Decimal(value=connect_json.unscaled(price, scale), precision=2 + scale, scale=scale).SerializeToString()
+        field = decimal_pb2.Decimal(
+            value=connect_json.unscaled(price, scale), precision=2 + scale, scale=scale
+        ).SerializeToString()
         # The index of the message, and the tag and length of its field.
         topic.add([{"value": header + bytes([0, 0x0A, len(field)]) + field}])
 
@@ -94,7 +113,9 @@ def protobuf_before_its_schema(topic):
     """The table waits for the schema. A message with only defaults has no bytes."""
     topic.create({"table.value.format": "protobuf"})
     topic.cluster.write(topic.name, [{"value": b""}, {"value": b"\x08\x07"}])
-    topic.cluster.await_table("the cause of the wait", topic.name, lambda status: f"{topic.name}-value" in (status["cause"] or ""))
+    topic.cluster.await_table(
+        "the cause of the wait", topic.name, lambda status: f"{topic.name}-value" in (status["cause"] or "")
+    )
 
     topic.register("PROTOBUF", 'syntax = "proto3"; message Count { int32 number = 1; }')
     topic.cluster.sync(topic.name)

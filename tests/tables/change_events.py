@@ -28,22 +28,49 @@ NUMERIC = {
 
 
 def run(environment):
-    run_cases(environment, [wider_scale, all_type_changes, numeric_without_scale, wider_key, renamed_key, late_partition, truncation, mongodb])
+    run_cases(
+        environment,
+        [
+            wider_scale,
+            all_type_changes,
+            numeric_without_scale,
+            wider_key,
+            renamed_key,
+            late_partition,
+            truncation,
+            mongodb,
+        ],
+    )
 
 
 def event(operation, row, partition=0):
     """The next change in PostgreSQL. The first field of the row is its key."""
     position = next(POSITIONS)
     source = struct(
-        "io.debezium.connector.postgresql.Source", connector=scalar("string", "postgresql"), name=scalar("string", "shop"), ts_ms=TIME,
-        snapshot=scalar("string", "false"), db=scalar("string", "postgres"), sequence=scalar("string", f'["{position - 4}","{position}"]'),
-        schema=scalar("string", "public"), table=scalar("string", "items"), txId=scalar("int64", position // 8), lsn=scalar("int64", position),
+        "io.debezium.connector.postgresql.Source",
+        connector=scalar("string", "postgresql"),
+        name=scalar("string", "shop"),
+        ts_ms=TIME,
+        snapshot=scalar("string", "false"),
+        db=scalar("string", "postgres"),
+        sequence=scalar("string", f'["{position - 4}","{position}"]'),
+        schema=scalar("string", "public"),
+        table=scalar("string", "items"),
+        txId=scalar("int64", position // 8),
+        lsn=scalar("int64", position),
     )
 
     value = struct("shop.public.items.Value", **row)
     before = value if operation == "d" else value.as_null()
     after = value.as_null() if operation in ("d", "t") else value
-    envelope = struct("shop.public.items.Envelope", before=before, after=after, source=source, op=scalar("string", operation), ts_ms=TIME)
+    envelope = struct(
+        "shop.public.items.Envelope",
+        before=before,
+        after=after,
+        source=source,
+        op=scalar("string", operation),
+        ts_ms=TIME,
+    )
 
     key_field = next(iter(row))
     key = struct("shop.public.items.Key", **{key_field: row[key_field]})
@@ -94,7 +121,11 @@ def all_type_changes(topic):
         for reader in topic.readers:
             rows = reader.rows(topic.name)
             for column, pair in changes.items():
-                expect(f"{column} in {reader.name}", [Decimal(str(row[column])) for row in rows], [Decimal(NUMERIC[kind][1]) for kind in pair])
+                expect(
+                    f"{column} in {reader.name}",
+                    [Decimal(str(row[column])) for row in rows],
+                    [Decimal(NUMERIC[kind][1]) for kind in pair],
+                )
 
     check()
     topic.rebuild()
@@ -103,7 +134,9 @@ def all_type_changes(topic):
 
 def numeric_without_scale(topic):
     topic.create(DEBEZIUM)
-    topic.add([event("c", item(number, price=plain_numeric(price))) for number, price in enumerate(["9.5", "100", "25.25"])])
+    topic.add(
+        [event("c", item(number, price=plain_numeric(price))) for number, price in enumerate(["9.5", "100", "25.25"])]
+    )
 
     topic.check_answer("min(price), max(price)", Decimal("9.5"), 100)
     topic.check_answer("sum(price)", Decimal("134.75"))
@@ -116,7 +149,9 @@ def wider_key(topic):
 
     moved = [number // PARTITIONS % PARTITIONS for number in range(30)]
     topic.add([event("u", noted(number, "new", "int64"), moved[number]) for number in range(25)])
-    topic.add([message for number in range(20, 30) for message in deletion(noted(number, None, "int64"), moved[number])])
+    topic.add(
+        [message for number in range(20, 30) for message in deletion(noted(number, None, "int64"), moved[number])]
+    )
 
     check_also_as_backlog(topic, [{"id": number, "note": "new"} for number in range(20)])
 
@@ -134,7 +169,11 @@ def late_partition(topic):
     topic.create(DEBEZIUM, PARTITIONS)
     older = [event("c", noted(number, "old"), 2) for number in range(4)]
     older += deletion(noted(2, None), 2)
-    newer = [event("u", noted(0, "new", "int64")), *deletion(noted(1, None, "int64"), 0), event("c", noted(2, "new", "int64"))]
+    newer = [
+        event("u", noted(0, "new", "int64")),
+        *deletion(noted(1, None, "int64"), 0),
+        event("c", noted(2, "new", "int64")),
+    ]
 
     topic.add(newer)
     topic.cluster.restart()
@@ -160,17 +199,33 @@ def truncation(topic):
 def mongodb_event(operation, number, stock=None):
     identifier = {"$oid": f"{number:024x}"}
     document = {
-        "_id": identifier, "name": f"item {number}", "stock": {"$numberLong": str(stock)}, "price": {"$numberDecimal": "12.50"},
-        "created": {"$date": 1_709_164_800_000}, "size": {"width": 3},
+        "_id": identifier,
+        "name": f"item {number}",
+        "stock": {"$numberLong": str(stock)},
+        "price": {"$numberDecimal": "12.50"},
+        "created": {"$date": 1_709_164_800_000},
+        "size": {"width": 3},
     }
     after = scalar("string", None if operation == "d" else json.dumps(document), "io.debezium.data.Json")
     source = struct(
-        "io.debezium.connector.mongo.Source", connector=scalar("string", "mongodb"), name=scalar("string", "shop"), ts_ms=TIME,
-        db=scalar("string", "shop"), collection=scalar("string", "items"), ord=scalar("int32", next(POSITIONS)),
+        "io.debezium.connector.mongo.Source",
+        connector=scalar("string", "mongodb"),
+        name=scalar("string", "shop"),
+        ts_ms=TIME,
+        db=scalar("string", "shop"),
+        collection=scalar("string", "items"),
+        ord=scalar("int32", next(POSITIONS)),
     )
 
     key = struct("shop.shop.items.Key", id=scalar("string", json.dumps(identifier)))
-    value = struct("shop.shop.items.Envelope", before=after.as_null(), after=after, source=source, op=scalar("string", operation), ts_ms=TIME)
+    value = struct(
+        "shop.shop.items.Envelope",
+        before=after.as_null(),
+        after=after,
+        source=source,
+        op=scalar("string", operation),
+        ts_ms=TIME,
+    )
     return {"key": key.encode(), "value": value.encode()}
 
 
@@ -180,5 +235,10 @@ def mongodb(topic):
     topic.add([mongodb_event("u", 1, 2**53 + 1), mongodb_event("d", 2)])
 
     common = {"price": Decimal("12.50"), "created": datetime(2024, 2, 29, tzinfo=UTC)}
-    topic.check_rows([{"_id": f"{number:024x}", "name": f"item {number}", "stock": stock} | common for number, stock in enumerate([5, 2**53 + 1])])
+    topic.check_rows(
+        [
+            {"_id": f"{number:024x}", "name": f"item {number}", "stock": stock} | common
+            for number, stock in enumerate([5, 2**53 + 1])
+        ]
+    )
     topic.check_answer("sum((size ->> 'width')::INT)", 6)

@@ -14,18 +14,31 @@ from tables import TableCluster, project
 
 START_TIMEOUT_S = 300
 # The columns, and their values for the number n. Without its schema, Debezium's JSON has numbers for times, and base64 for decimals.
-COMMON = {"name text": "'Zoë ''' || n", "stock bigint": "n * 1000003", "sold boolean": "nullif(n % 3, 2) = 1", "weight float8": "n / 8.0"}
+COMMON = {
+    "name text": "'Zoë ''' || n",
+    "stock bigint": "n * 1000003",
+    "sold boolean": "nullif(n % 3, 2) = 1",
+    "weight float8": "n / 8.0",
+}
 COLUMNS = {
     "plain": COMMON,
-    "typed": COMMON | {
-        "price numeric(12, 2)": "n * 1.25 - 100", "day date": "date '1969-06-01' + n", "wall timestamp": "timestamp '2024-02-29' + n * interval '1.000001 s'",
-        "created timestamptz": "timestamptz '2024-02-29 +02' + n * interval '1.000001 s'", "sizes int[]": "array[n, null, -n]",
-        "uid uuid": "md5(n::text)::uuid", "raw bytea": "decode(md5(n::text), 'hex')",
+    "typed": COMMON
+    | {
+        "price numeric(12, 2)": "n * 1.25 - 100",
+        "day date": "date '1969-06-01' + n",
+        "wall timestamp": "timestamp '2024-02-29' + n * interval '1.000001 s'",
+        "created timestamptz": "timestamptz '2024-02-29 +02' + n * interval '1.000001 s'",
+        "sizes int[]": "array[n, null, -n]",
+        "uid uuid": "md5(n::text)::uuid",
+        "raw bytea": "decode(md5(n::text), 'hex')",
     },
 }
 CONNECTORS = {"plain": {"key.converter.schemas.enable": False, "value.converter.schemas.enable": False}, "typed": {}}
 PARSERS = {
-    "price": lambda number: Decimal(str(number)), "day": date.fromisoformat, "wall": datetime.fromisoformat, "created": datetime.fromisoformat,
+    "price": lambda number: Decimal(str(number)),
+    "day": date.fromisoformat,
+    "wall": datetime.fromisoformat,
+    "created": datetime.fromisoformat,
     "raw": lambda text: bytes.fromhex(text[2:]),
 }
 
@@ -38,21 +51,68 @@ class Database(programs.Program):
     def __init__(self, folder):
         (self.port,) = free_ports(1)
         user = ["unshare", "--map-user=1000", "--map-group=1000", "--ipc"]
-        options = ["-D", "data", "-p", self.port, "-k", "", "-h", "127.0.0.1", "--wal_level=logical", "--dynamic_shared_memory_type=mmap"]
+        options = [
+            "-D",
+            "data",
+            "-p",
+            self.port,
+            "-k",
+            "",
+            "-h",
+            "127.0.0.1",
+            "--wal_level=logical",
+            "--dynamic_shared_memory_type=mmap",
+        ]
         super().__init__(folder, [*user, tools.postgres("postgres"), *options])
-        command([*user, tools.postgres("initdb"), "-D", "data", "-U", "test", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync"], cwd=folder)
+        command(
+            [
+                *user,
+                tools.postgres("initdb"),
+                "-D",
+                "data",
+                "-U",
+                "test",
+                "-A",
+                "trust",
+                "-E",
+                "UTF8",
+                "--no-locale",
+                "--no-sync",
+            ],
+            cwd=folder,
+        )
 
     def __enter__(self):
         self.start()
         return self
 
     def sql(self, text):
-        arguments = ["psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-h", "127.0.0.1", "-p", str(self.port), "-U", "test", "postgres", "-c", text]
+        arguments = [
+            "psql",
+            "-XAtq",
+            "-v",
+            "ON_ERROR_STOP=1",
+            "-h",
+            "127.0.0.1",
+            "-p",
+            str(self.port),
+            "-U",
+            "test",
+            "postgres",
+            "-c",
+            text,
+        ]
         return subprocess.run(arguments, stdout=subprocess.PIPE, encoding="utf-8", timeout=TIMEOUT_S, check=True).stdout
 
     def rows(self, table):
         found = json.loads(self.sql(f"SELECT json_agg({table} ORDER BY id) FROM {table}"))
-        return [{name: PARSERS[name](value) if name in PARSERS and value is not None else value for name, value in row.items()} for row in found]
+        return [
+            {
+                name: PARSERS[name](value) if name in PARSERS and value is not None else value
+                for name, value in row.items()
+            }
+            for row in found
+        ]
 
 
 def topic(table):
@@ -65,8 +125,10 @@ def insert(table, first, last):
 
 def changes(table, random):
     """Statements, after each of which the table is compared. The first comparison is that of Debezium's snapshot."""
+
     def some():
         return f"id % 7 = {random.randrange(7)}"
+
     return [
         "SELECT",
         f"{insert(table, 301, 600)}; UPDATE {table} SET stock = -stock, name = NULL WHERE {some()}; DELETE FROM {table} WHERE {some()}",
@@ -100,6 +162,7 @@ def await_equal(cluster, connect, readers, table, expected):
     def is_equal():
         connect.check_alive()
         return cluster.status(topic(table))["rows"] == len(expected) and read(readers[1]) == expected
+
     cluster.sync(topic(table))
     await_first_event(cluster, connect, table)
     try:
@@ -112,7 +175,12 @@ def await_equal(cluster, connect, readers, table, expected):
 
 def await_first_event(cluster, connect, table):
     try:
-        await_state(f"the first event of {table}", lambda: connect.check_alive() or cluster.status(topic(table))["rows"], START_TIMEOUT_S, every_s=1)
+        await_state(
+            f"the first event of {table}",
+            lambda: connect.check_alive() or cluster.status(topic(table))["rows"],
+            START_TIMEOUT_S,
+            every_s=1,
+        )
     except Late as late:
         raise Failure(f"{late}:\n{connect.tail()}") from None
 
@@ -120,16 +188,35 @@ def await_first_event(cluster, connect, table):
 def worker(folder, cluster, database, connectors):
     """Kafka Connect with one connector for each table. `connectors` has their further settings, by table."""
     converters = {f"{part}.converter": "org.apache.kafka.connect.json.JsonConverter" for part in ("key", "value")}
-    files = {"worker": converters | {
-        "bootstrap.servers": cluster.bootstrap, "offset.storage.file.filename": folder / "offsets", "plugin.discovery": "service_load",
-        "listeners": f"http://127.0.0.1:{free_ports(1)[0]}",
-    }}
-    for table, settings in connectors.items():
-        files[table] = converters | settings | {
-            "name": table, "connector.class": "io.debezium.connector.postgresql.PostgresConnector", "topic.prefix": table,
-            "database.hostname": "127.0.0.1", "database.port": database.port, "database.user": "test", "database.dbname": "postgres",
-            "plugin.name": "pgoutput", "slot.name": table, "publication.name": table, "table.include.list": f"public.{table}",
+    files = {
+        "worker": converters
+        | {
+            "bootstrap.servers": cluster.bootstrap,
+            "offset.storage.file.filename": folder / "offsets",
+            "plugin.discovery": "service_load",
+            "listeners": f"http://127.0.0.1:{free_ports(1)[0]}",
         }
+    }
+    for table, settings in connectors.items():
+        files[table] = (
+            converters
+            | settings
+            | {
+                "name": table,
+                "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
+                "topic.prefix": table,
+                "database.hostname": "127.0.0.1",
+                "database.port": database.port,
+                "database.user": "test",
+                "database.dbname": "postgres",
+                "plugin.name": "pgoutput",
+                "slot.name": table,
+                "publication.name": table,
+                "table.include.list": f"public.{table}",
+            }
+        )
     paths = [tools.properties(folder / f"{name}.properties", settings) for name, settings in files.items()]
     main = "org.apache.kafka.connect.cli.ConnectStandalone"
-    return programs.Program(folder / "connect", programs.java_command("512m", [tools.FOLDER / "connect/*"], main, paths))
+    return programs.Program(
+        folder / "connect", programs.java_command("512m", [tools.FOLDER / "connect/*"], main, paths)
+    )

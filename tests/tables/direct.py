@@ -9,20 +9,34 @@ from tables import TableCluster, check, consumed, objects, request
 
 def run(environment):
     with (
-        Store(environment.dir / "minio") as store, Proxy(store) as proxy,
+        Store(environment.dir / "minio") as store,
+        Proxy(store) as proxy,
         TableCluster(environment.dir / "cluster", 1, proxy, {"table.access": "direct"}) as cluster,
     ):
         readers = duckdb, pyiceberg = cluster.readers()
         duckdb.add_keys(store)
         pyiceberg.catalog.properties |= {
-            "s3.access-key-id": ACCESS_KEY, "s3.secret-access-key": SECRET_KEY, "s3.region": REGION, "s3.endpoint": f"http://{store.address}",
+            "s3.access-key-id": ACCESS_KEY,
+            "s3.secret-access-key": SECRET_KEY,
+            "s3.region": REGION,
+            "s3.endpoint": f"http://{store.address}",
         }
         url = pyiceberg.catalog.uri
         for mode in "append", "latest":
             cluster.create(mode, 1, {"table.mode": mode})
             for numbers in range(100), range(95, 105):
-                cluster.write(mode, objects(({"number": number} for number in numbers), lambda value: str(value["number"])))
+                cluster.write(
+                    mode, objects(({"number": number} for number in numbers), lambda value: str(value["number"]))
+                )
                 cluster.sync(mode)
             check(readers, mode, consumed(cluster, mode, is_latest=mode == "latest"))
-            expect("the settings of a loaded table", json.loads(request("GET", f"{url}/v1/namespaces/topics/tables/{mode}")[1])["config"], {})
-        expect("the files at the broker", {request("GET", f"{url}/files/{BUCKET}/{name}")[0] for name in store.names("tables/")}, {403})
+            expect(
+                "the settings of a loaded table",
+                json.loads(request("GET", f"{url}/v1/namespaces/topics/tables/{mode}")[1])["config"],
+                {},
+            )
+        expect(
+            "the files at the broker",
+            {request("GET", f"{url}/files/{BUCKET}/{name}")[0] for name in store.names("tables/")},
+            {403},
+        )

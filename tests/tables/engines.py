@@ -22,15 +22,23 @@ TRUST_STORE = "-Djavax.net.ssl.trustStore=trusted.jks"
 
 def run(environment):
     with (
-        TableCluster(environment.dir / "open") as cluster, Provider(environment.dir) as provider,
-        LoginCluster(environment.dir / "closed", settings=provider.settings) as closed, Gateway(closed.nodes[0], environment.dir) as gateway,
+        TableCluster(environment.dir / "open") as cluster,
+        Provider(environment.dir) as provider,
+        LoginCluster(environment.dir / "closed", settings=provider.settings) as closed,
+        Gateway(closed.nodes[0], environment.dir) as gateway,
     ):
         written = histories.write(cluster, environment.random)
-        results = {"c": fill(cluster, environment.random)} | dict.fromkeys(["ann", "by_token", "by_provider"], fill_closed(closed))
+        results = {"c": fill(cluster, environment.random)} | dict.fromkeys(
+            ["ann", "by_token", "by_provider"], fill_closed(closed)
+        )
 
         for engine, files in (spark, f"{APPEND}.data_files"), (trino, f'"{APPEND.lower()}$files"'):
             name = engine.__name__
-            settings = {"c": cluster.connect(name), "ann": closed.connect(name, "ann"), "bob": closed.connect(name, "bob")}
+            settings = {
+                "c": cluster.connect(name),
+                "ann": closed.connect(name, "ann"),
+                "bob": closed.connect(name, "bob"),
+            }
             for login in "token", "provider":
                 printed = closed.run("table", "connect", name, "--login", login, "--console", gateway.url)
                 settings[f"by_{login}"] = provider.fill_in(printed, "ann")
@@ -41,7 +49,9 @@ def run(environment):
             for catalog in "c", "ann":
                 queries[f"SELECT sum(record_count) FROM {catalog}.topics.{files}"] = [[len(results[catalog][APPEND])]]
 
-            for (query, expected), found in zip(queries.items(), engine(environment.dir / name, settings, list(queries)), strict=True):
+            for (query, expected), found in zip(
+                queries.items(), engine(environment.dir / name, settings, list(queries)), strict=True
+            ):
                 if expected is not None:
                     expect(f"{name}: {query}", found, expected)
                 elif not isinstance(found, str) or "may not read" not in found:
@@ -54,8 +64,14 @@ def catalog_queries(results):
             select = f"SELECT {', '.join(COLUMNS)} FROM {catalog}.topics.{topic}"
             matching = [row for row in rows if row["number"] >= 2 and "added" not in row]
             yield f"{select} ORDER BY 1, 2", [[row.get(name) for name in COLUMNS] for row in rows]
-            yield f"{select} WHERE number >= 2 AND added IS NULL ORDER BY 1, 2", [[row.get(name) for name in COLUMNS] for row in matching]
-            yield f"SELECT count(*), count(_kafka_timestamp), count(_kafka_error) FROM {catalog}.topics.{topic}", [[len(rows), len(rows), 0]]
+            yield (
+                f"{select} WHERE number >= 2 AND added IS NULL ORDER BY 1, 2",
+                [[row.get(name) for name in COLUMNS] for row in matching],
+            )
+            yield (
+                f"SELECT count(*), count(_kafka_timestamp), count(_kafka_error) FROM {catalog}.topics.{topic}",
+                [[len(rows), len(rows), 0]],
+            )
 
 
 def history_queries(written, engine):
@@ -71,14 +87,29 @@ def history_queries(written, engine):
         if "line" in history.rows[0]:
             prices = ["line.price", "element_at(prices, 1)", "by_name['a'].price"]
             sums = ", ".join(f"CAST(sum({price}) * 10000 AS bigint)" for price in prices)
-            yield f"SELECT {sums} FROM {table}", [[sum(row["line"]["price"] for row in history.rows) * 10000] * len(prices)]
+            yield (
+                f"SELECT {sums} FROM {table}",
+                [[sum(row["line"]["price"] for row in history.rows) * 10000] * len(prices)],
+            )
 
 
 def write_trust_store(folder):
-    command([
-        tools.JAVA_25.with_name("keytool"), "-importcert", "-noprompt", "-file", os.environ["SSL_CERT_FILE"],
-        "-keystore", "trusted.jks", "-storetype", "JKS", "-storepass", "unused",
-    ], cwd=folder)
+    command(
+        [
+            tools.JAVA_25.with_name("keytool"),
+            "-importcert",
+            "-noprompt",
+            "-file",
+            os.environ["SSL_CERT_FILE"],
+            "-keystore",
+            "trusted.jks",
+            "-storetype",
+            "JKS",
+            "-storepass",
+            "unused",
+        ],
+        cwd=folder,
+    )
 
 
 def fill(cluster, random):
@@ -86,7 +117,10 @@ def fill(cluster, random):
     cluster.create(APPEND, PARTITIONS)
     cluster.create(LATEST, PARTITIONS, {"cleanup.policy": "compact"})
     for commit in range(12):
-        values = [{"number": random.randrange(1000), "text": f"Zoë {commit}"} | ({"added": True} if commit > 6 else {}) for _ in range(100)]
+        values = [
+            {"number": random.randrange(1000), "text": f"Zoë {commit}"} | ({"added": True} if commit > 6 else {})
+            for _ in range(100)
+        ]
         messages = objects(values, lambda value: str(value["number"]))
         cluster.write(APPEND, [message | {"timestamp": random.randrange(1, 20 * 86_400_000)} for message in messages])
         cluster.write(LATEST, [*messages, *({"key": str(random.randrange(1000)), "value": None} for _ in range(10))])
@@ -111,12 +145,31 @@ def fill_closed(cluster):
 def spark(folder, settings, queries):
     """The rows or the error of each query."""
     environment = tools.FOLDER / "pyspark"
-    with Program(folder, [
-        environment / "bin/spark-submit", "--master", "local[1]", "--properties-file", "spark.conf", "--driver-class-path", tools.FOLDER / "spark/*",
-        "--driver-java-options", f"-XX:+UseSerialGC -XX:TieredStopAtLevel=1 {TRUST_STORE}",
-        tools.HERE / "spark/query.py", "queries.json", "results.json",
-    ], {"PATH": f"{environment}/bin:{os.environ['PATH']}", "SPARK_LOCAL_IP": "127.0.0.1", "SPARK_LOCAL_HOSTNAME": "localhost"}) as program:
-        catalogs = "".join(text.replace("spark.sql.catalog.c", f"spark.sql.catalog.{name}") for name, text in settings.items())
+    with Program(
+        folder,
+        [
+            environment / "bin/spark-submit",
+            "--master",
+            "local[1]",
+            "--properties-file",
+            "spark.conf",
+            "--driver-class-path",
+            tools.FOLDER / "spark/*",
+            "--driver-java-options",
+            f"-XX:+UseSerialGC -XX:TieredStopAtLevel=1 {TRUST_STORE}",
+            tools.HERE / "spark/query.py",
+            "queries.json",
+            "results.json",
+        ],
+        {
+            "PATH": f"{environment}/bin:{os.environ['PATH']}",
+            "SPARK_LOCAL_IP": "127.0.0.1",
+            "SPARK_LOCAL_HOSTNAME": "localhost",
+        },
+    ) as program:
+        catalogs = "".join(
+            text.replace("spark.sql.catalog.c", f"spark.sql.catalog.{name}") for name, text in settings.items()
+        )
         (folder / "spark.conf").write_text(f"{catalogs}spark.ui.enabled=false\nspark.sql.shuffle.partitions=1\n")
         (folder / "queries.json").write_text(json.dumps(queries))
         write_trust_store(folder)
@@ -140,20 +193,47 @@ def trino(folder, settings, queries):
                 return json.dumps(page["error"]) if "error" in page else rows
             response = request("GET", page["nextUri"], {"X-Trino-User": "test"})
 
-    with Program(folder, [
-        tools.JAVA_25, "-Xmx2g", "-XX:TieredStopAtLevel=1", "-Djdk.attach.allowAttachSelf=true", "-Dconfig=config.properties",
-        TRUST_STORE, "-cp", home / "lib/*", "io.trino.server.TrinoServer",
-    ]) as server:
-        tools.properties(folder / "config.properties", {
-            "node.environment": "test", "node.internal-address": "127.0.0.1", "http-server.http.port": port, "discovery.uri": url,
-            "plugin.dir": home / "plugin", "catalog.config-dir": folder / "catalog",
-        })
+    with Program(
+        folder,
+        [
+            tools.JAVA_25,
+            "-Xmx2g",
+            "-XX:TieredStopAtLevel=1",
+            "-Djdk.attach.allowAttachSelf=true",
+            "-Dconfig=config.properties",
+            TRUST_STORE,
+            "-cp",
+            home / "lib/*",
+            "io.trino.server.TrinoServer",
+        ],
+    ) as server:
+        tools.properties(
+            folder / "config.properties",
+            {
+                "node.environment": "test",
+                "node.internal-address": "127.0.0.1",
+                "http-server.http.port": port,
+                "discovery.uri": url,
+                "plugin.dir": home / "plugin",
+                "catalog.config-dir": folder / "catalog",
+            },
+        )
         (folder / "catalog").mkdir()
         for name, text in settings.items():
             (folder / f"catalog/{name}.properties").write_text(text)
         write_trust_store(folder)
 
         server.launch()
-        await_state("the start of Trino", lambda: server.check_alive() or "SERVER STARTED" in server.log(), TIMEOUT_S, every_s=0.5)
-        await_state("a node of Trino", lambda: result("SELECT count(*) FROM system.runtime.nodes") == [[1]], TIMEOUT_S, every_s=0.5)
+        await_state(
+            "the start of Trino",
+            lambda: server.check_alive() or "SERVER STARTED" in server.log(),
+            TIMEOUT_S,
+            every_s=0.5,
+        )
+        await_state(
+            "a node of Trino",
+            lambda: result("SELECT count(*) FROM system.runtime.nodes") == [[1]],
+            TIMEOUT_S,
+            every_s=0.5,
+        )
         return [result(query) for query in queries]

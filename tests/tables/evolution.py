@@ -57,9 +57,18 @@ def run(environment):
             # Old producers continue after the change.
             for is_new in False, True, False:
                 serializer, pairs = version(environment, registry, is_new)
-                cluster.write(topic, [
-                    {"key": b"\x80key", "value": serializer(value, context), "timestamp": TIMESTAMP_MS, "headers": HEADERS} for value, _ in pairs
-                ])
+                cluster.write(
+                    topic,
+                    [
+                        {
+                            "key": b"\x80key",
+                            "value": serializer(value, context),
+                            "timestamp": TIMESTAMP_MS,
+                            "headers": HEADERS,
+                        }
+                        for value, _ in pairs
+                    ],
+                )
                 cluster.sync(topic)
                 expected += [row | common(offset) for offset, (_, row) in enumerate(pairs, len(expected))]
             check(readers, topic, expected)
@@ -81,33 +90,64 @@ def run(environment):
 
 def renamed(value):
     if isinstance(value, dict):
-        return {{"title": "heading", "item": "article"}.get(name, name): renamed(inner) for name, inner in value.items()}
+        return {
+            {"title": "heading", "item": "article"}.get(name, name): renamed(inner) for name, inner in value.items()
+        }
     return [renamed(inner) for inner in value] if isinstance(value, list) else value
 
 
 def common(offset):
     return {
-        "_kafka_partition": 0, "_kafka_offset": offset, "_kafka_timestamp": TIMESTAMP_MS * 1000, "_kafka_key": b"\x80key", "_kafka_key_json": None,
-        "_kafka_headers": [{"key": key, "value": value} for key, value in HEADERS], "_kafka_value": None, "_kafka_error": None,
+        "_kafka_partition": 0,
+        "_kafka_offset": offset,
+        "_kafka_timestamp": TIMESTAMP_MS * 1000,
+        "_kafka_key": b"\x80key",
+        "_kafka_key_json": None,
+        "_kafka_headers": [{"key": key, "value": value} for key, value in HEADERS],
+        "_kafka_value": None,
+        "_kafka_error": None,
     }
 
 
 def check_parquet(cluster, topic, expected):
     path = cluster.dir / f"{topic}.parquet"
-    arguments = ["consume", topic, "--all", "-f", "parquet", "-q", "-b", cluster.bootstrap, "--registry", cluster.nodes[0].url]
+    arguments = [
+        "consume",
+        topic,
+        "--all",
+        "-f",
+        "parquet",
+        "-q",
+        "-b",
+        cluster.bootstrap,
+        "--registry",
+        cluster.nodes[0].url,
+    ]
     with path.open("wb") as file:
-        subprocess.run([chronik_command("", {})[0], *arguments], stdout=file, env={"HOME": cluster.dir}, timeout=TIMEOUT_S, check=True)
+        subprocess.run(
+            [chronik_command("", {})[0], *arguments],
+            stdout=file,
+            env={"HOME": cluster.dir},
+            timeout=TIMEOUT_S,
+            check=True,
+        )
     expect(f"the rows of {path.name}", project(rows(pq.read_table(path)), expected[0]), expected)
 
 
 def instant(random):
     """In whole milliseconds, also before 1970."""
-    return datetime.fromtimestamp(random.randrange(-10**9, 4 * 10**9), UTC).replace(microsecond=random.randrange(1000) * 1000)
+    return datetime.fromtimestamp(random.randrange(-(10**9), 4 * 10**9), UTC).replace(
+        microsecond=random.randrange(1000) * 1000
+    )
 
 
 def integer(random, n, bits):
     """The first two are the limits."""
-    return [2**(bits - 1) - 1, -2**(bits - 1), 7][n] if n < 3 else random.randrange(-2**(bits - 1), 2**(bits - 1))
+    return (
+        [2 ** (bits - 1) - 1, -(2 ** (bits - 1)), 7][n]
+        if n < 3
+        else random.randrange(-(2 ** (bits - 1)), 2 ** (bits - 1))
+    )
 
 
 def decimal(random, n, precision):
@@ -126,42 +166,90 @@ def avro(environment, registry, is_new):
         return {"type": "record", "name": name, "fields": [{"name": key, "type": kind} for key, kind in fields.items()]}
 
     # Parquet stores up to 9 digits in 32 bits, up to 18 in 64, and more in bytes.
-    precisions = {"d4": 4, "d9": 12 if is_new else 9, "d18": 20 if is_new else 18, "d22": 30 if is_new else 22, "d38": 38}
+    precisions = {
+        "d4": 4,
+        "d9": 12 if is_new else 9,
+        "d18": 20 if is_new else 18,
+        "d22": 30 if is_new else 22,
+        "d38": 38,
+    }
     number, title = ("long", "heading") if is_new else ("int", "title")
-    line = record("Line", {"size": number, "prices": {"type": "map", "values": ["null", {"type": "array", "items": "double"}]}})
-    schema = record("Order", {
-        title: "string", "number": number, "ratio": "double" if is_new else "float", "flag": ["null", "boolean"], "raw": "bytes",
-        "digest": {"type": "fixed", "name": "Digest", "size": 4}, "state": {"type": "enum", "name": "State", "symbols": ["NEW", "PAID"]},
-        "uid": logical("string", "uuid"), "day": logical("int", "date"), "clock": logical("int", "time-millis"),
-        "created": logical("long", "timestamp-millis"), "wall": logical("long", "local-timestamp-micros"),
-        "lines": {"type": "array", "items": line}, "either": ["null", "string", "long"],
-        **{name: logical("bytes", "decimal", precision=precision, scale=2) for name, precision in precisions.items()},
-    })
+    line = record(
+        "Line", {"size": number, "prices": {"type": "map", "values": ["null", {"type": "array", "items": "double"}]}}
+    )
+    schema = record(
+        "Order",
+        {
+            title: "string",
+            "number": number,
+            "ratio": "double" if is_new else "float",
+            "flag": ["null", "boolean"],
+            "raw": "bytes",
+            "digest": {"type": "fixed", "name": "Digest", "size": 4},
+            "state": {"type": "enum", "name": "State", "symbols": ["NEW", "PAID"]},
+            "uid": logical("string", "uuid"),
+            "day": logical("int", "date"),
+            "clock": logical("int", "time-millis"),
+            "created": logical("long", "timestamp-millis"),
+            "wall": logical("long", "local-timestamp-micros"),
+            "lines": {"type": "array", "items": line},
+            "either": ["null", "string", "long"],
+            **{
+                name: logical("bytes", "decimal", precision=precision, scale=2)
+                for name, precision in precisions.items()
+            },
+        },
+    )
     if is_new:
         schema["fields"][0]["aliases"] = ["title"]
         schema["fields"].append({"name": "added", "type": "string", "default": "unused"})
     pairs = []
     for n in range(ROWS):
         same = {
-            "number": integer(random, n, 64 if is_new else 32), "ratio": random.random() if is_new else (n - 4) / 4, "flag": [None, True, False][n % 3],
-            "raw": random.randbytes(n), "digest": random.randbytes(4), "state": ["NEW", "PAID"][n % 2], "day": instant(random).date(),
-            "created": instant(random), "wall": instant(random).replace(tzinfo=None),
-            "lines": [{"size": integer(random, k, 64 if is_new else 32), "prices": {"a": [0.5] * k, "b": None} if k else {}} for k in range(n % 4)],
+            "number": integer(random, n, 64 if is_new else 32),
+            "ratio": random.random() if is_new else (n - 4) / 4,
+            "flag": [None, True, False][n % 3],
+            "raw": random.randbytes(n),
+            "digest": random.randbytes(4),
+            "state": ["NEW", "PAID"][n % 2],
+            "day": instant(random).date(),
+            "created": instant(random),
+            "wall": instant(random).replace(tzinfo=None),
+            "lines": [
+                {"size": integer(random, k, 64 if is_new else 32), "prices": {"a": [0.5] * k, "b": None} if k else {}}
+                for k in range(n % 4)
+            ],
             **{name: decimal(random, n, precision) for name, precision in precisions.items()},
         }
         text, uid, added = f"Grüße ☃ {n} " * n, uuid.UUID(int=random.getrandbits(128)), "new" if is_new else None
         either, branches = [(None, None), ("s", {"string": "s", "long": None}), (n, {"string": None, "long": n})][n % 3]
-        pairs.append((
-            same | {title: text, "uid": uid, "clock": time(23, 59, n, 5000), "either": either} | ({"added": added} if is_new else {}),
-            same | {"title": text, "uid": str(uid), "clock": f"23:59:{n:02}.005", "either": branches, "added": added},
-        ))
+        pairs.append(
+            (
+                same
+                | {title: text, "uid": uid, "clock": time(23, 59, n, 5000), "either": either}
+                | ({"added": added} if is_new else {}),
+                same
+                | {"title": text, "uid": str(uid), "clock": f"23:59:{n:02}.005", "either": branches, "added": added},
+            )
+        )
     return AvroSerializer(registry, json.dumps(schema)), pairs
 
 
 def compiled(folder, text, message):
     """The class of a message, in a pool of its own, because the versions of a schema have the same names."""
     (folder / "order.proto").write_text(text)
-    command([sys.executable, "-m", "grpc_tools.protoc", "-I.", "--descriptor_set_out=descriptors", "--include_imports", "order.proto"], cwd=folder)
+    command(
+        [
+            sys.executable,
+            "-m",
+            "grpc_tools.protoc",
+            "-I.",
+            "--descriptor_set_out=descriptors",
+            "--include_imports",
+            "order.proto",
+        ],
+        cwd=folder,
+    )
     pool = descriptor_pool.DescriptorPool()
     for file in descriptor_pb2.FileDescriptorSet.FromString((folder / "descriptors").read_bytes()).file:
         pool.Add(file)
@@ -170,22 +258,47 @@ def compiled(folder, text, message):
 
 def protobuf(environment, registry, is_new):
     random = environment.random
-    number, title, item, added = ("int64", "heading", "article", "string added = 13;") if is_new else ("int32", "title", "item", "")
-    order = compiled(environment.dir, PROTO % {"number": number, "title": title, "item": item, "added": added}, "shop.Order")
+    number, title, item, added = (
+        ("int64", "heading", "article", "string added = 13;") if is_new else ("int32", "title", "item", "")
+    )
+    order = compiled(
+        environment.dir, PROTO % {"number": number, "title": title, "item": item, "added": added}, "shop.Order"
+    )
     absent = {
-        "number": 0, "title": "", "small": 0, "large": 0, "state": "NEW", "raw": b"", "flag": None, "lines": [], "by_id": {}, "created": None,
-        "card": None, "account": None, "added": "" if is_new else None,
+        "number": 0,
+        "title": "",
+        "small": 0,
+        "large": 0,
+        "state": "NEW",
+        "raw": b"",
+        "flag": None,
+        "lines": [],
+        "by_id": {},
+        "created": None,
+        "card": None,
+        "account": None,
+        "added": "" if is_new else None,
     }
     pairs = [(order(), absent)]
     for n in range(ROWS):
         same = {
-            "number": integer(random, n, 64 if is_new else 32), "small": 2**32 - 1 - n, "large": 2**64 - 1 - n, "state": "PAID",
-            "raw": random.randbytes(n), "flag": n % 2 == 0, **({"card": ""} if n % 2 else {"account": -n}), **({"added": "new"} if is_new else {}),
+            "number": integer(random, n, 64 if is_new else 32),
+            "small": 2**32 - 1 - n,
+            "large": 2**64 - 1 - n,
+            "state": "PAID",
+            "raw": random.randbytes(n),
+            "flag": n % 2 == 0,
+            **({"card": ""} if n % 2 else {"account": -n}),
+            **({"added": "new"} if is_new else {}),
         }
 
         def named(title, item, n=n):
-            lines = [{item: f"item {k}", "sizes": list(range(-k, k)), "prices": {"a": k / 3} if k else {}} for k in range(n % 4)]
+            lines = [
+                {item: f"item {k}", "sizes": list(range(-k, k)), "prices": {"a": k / 3} if k else {}}
+                for k in range(n % 4)
+            ]
             return {title: f"title {n}", "lines": lines, "by_id": {-k: line for k, line in enumerate(lines)}}
+
         created = instant(random)
         message = order(**same, **named(title, item))
         message.created.FromDatetime(created)
@@ -197,25 +310,53 @@ def json_schema(environment, registry, is_new):
     random = environment.random
 
     def of(**properties):
-        return {"type": "object", "properties": {name: {"type": kind} if isinstance(kind, str) else kind for name, kind in properties.items()}}
+        return {
+            "type": "object",
+            "properties": {
+                name: {"type": kind} if isinstance(kind, str) else kind for name, kind in properties.items()
+            },
+        }
 
     more = {"added": "string"} if is_new else {}
     schema = {"title": "Order"} | of(
-        number="integer", ratio="number", flag={"type": ["boolean", "null"]}, Title="string", anything={},
-        day={"type": "string", "format": "date"}, created={"type": "string", "format": "date-time"},
+        number="integer",
+        ratio="number",
+        flag={"type": ["boolean", "null"]},
+        Title="string",
+        anything={},
+        day={"type": "string", "format": "date"},
+        created={"type": "string", "format": "date-time"},
         lines={"type": "array", "items": of(sizes={"type": "array", "items": {"type": "integer"}}, **more)},
-        prices={"type": "object", "additionalProperties": {"type": "number"}}, **more,
+        prices={"type": "object", "additionalProperties": {"type": "number"}},
+        **more,
     )
     pairs = []
     for n in range(ROWS):
-        same = {"number": integer(random, n, 64), "ratio": [n, n / 7][n % 2], "flag": [None, True, False][n % 3], "prices": {"a": n / 2} if n else {}}
+        same = {
+            "number": integer(random, n, 64),
+            "ratio": [n, n / 7][n % 2],
+            "flag": [None, True, False][n % 3],
+            "prices": {"a": n / 2} if n else {},
+        }
         created, day, added = instant(random), date(2024, 2, 29 - n), {"added": "new"} if is_new else {}
         lines, anything = [{"sizes": list(range(k))} | added for k in range(n % 4)], [n, "text", True][n % 3]
-        pairs.append((
-            same | {"Title": f'"{n}"\n', "anything": anything, "day": day.isoformat(), "created": created.isoformat(), "lines": lines} | added,
-            same | {"title": f'"{n}"\n', "anything": json.dumps(anything), "day": day, "created": created, "added": None}
-            | {"lines": [{"added": None} | line for line in lines]} | added,
-        ))
+        pairs.append(
+            (
+                same
+                | {
+                    "Title": f'"{n}"\n',
+                    "anything": anything,
+                    "day": day.isoformat(),
+                    "created": created.isoformat(),
+                    "lines": lines,
+                }
+                | added,
+                same
+                | {"title": f'"{n}"\n', "anything": json.dumps(anything), "day": day, "created": created, "added": None}
+                | {"lines": [{"added": None} | line for line in lines]}
+                | added,
+            )
+        )
     return JSONSerializer(json.dumps(schema), registry), pairs
 
 
@@ -230,15 +371,40 @@ AVRO_FILTERS = NUMBER_FILTERS | {
     "ratio > 0.25": lambda row: row["ratio"] > 0.25,
     "title > 'Grüße ☃ 5'": lambda row: row["title"] > "Grüße ☃ 5",
     "day < '2030-01-01'": lambda row: row["day"] < date(2030, 1, 1),
-    **{f"{name} = 1.25": lambda row, name=name: row[name] == Decimal("1.25") for name in ("d4", "d9", "d18", "d22", "d38")},
+    **{
+        f"{name} = 1.25": lambda row, name=name: row[name] == Decimal("1.25")
+        for name in ("d4", "d9", "d18", "d22", "d38")
+    },
     **{f"{name} < 0.00": lambda row, name=name: row[name] < 0 for name in ("d9", "d18", "d38")},
 }
 # The topic, its versions, filters with their meaning, and the types of some columns.
 FORMATS = [
-    ("avro", avro, AVRO_FILTERS, {
-        "number": "long", "ratio": "double", "lines.element.size": "long", "d9": "decimal(12, 2)", "d18": "decimal(20, 2)", "d22": "decimal(30, 2)",
-        "digest": "binary", "created": "timestamptz", "wall": "timestamp",
-    }),
-    ("protobuf", protobuf, NUMBER_FILTERS, {"number": "long", "small": "long", "large": "decimal(20, 0)", "created": "timestamptz"}),
-    ("json", json_schema, NUMBER_FILTERS, {"number": "long", "ratio": "double", "day": "date", "created": "timestamptz"}),
+    (
+        "avro",
+        avro,
+        AVRO_FILTERS,
+        {
+            "number": "long",
+            "ratio": "double",
+            "lines.element.size": "long",
+            "d9": "decimal(12, 2)",
+            "d18": "decimal(20, 2)",
+            "d22": "decimal(30, 2)",
+            "digest": "binary",
+            "created": "timestamptz",
+            "wall": "timestamp",
+        },
+    ),
+    (
+        "protobuf",
+        protobuf,
+        NUMBER_FILTERS,
+        {"number": "long", "small": "long", "large": "decimal(20, 0)", "created": "timestamptz"},
+    ),
+    (
+        "json",
+        json_schema,
+        NUMBER_FILTERS,
+        {"number": "long", "ratio": "double", "day": "date", "created": "timestamptz"},
+    ),
 ]

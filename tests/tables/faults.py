@@ -15,7 +15,12 @@ PARTITIONS, KEYS = 3, 60
 COMPACTION = {"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0"}
 # The fault of the store, and the table whose writer is killed during it.
 SHORT = [(None, "orders"), ("unanswered", "prices"), ("503", None), ("stopped", None)]
-LONG = [(fault, table) for fault in (None, "unanswered", "503", "stopped", "hanging", "slow") for table in ("orders", "prices", None) if fault or table]
+LONG = [
+    (fault, table)
+    for fault in (None, "unanswered", "503", "stopped", "hanging", "slow")
+    for table in ("orders", "prices", None)
+    if fault or table
+]
 
 
 class Load:
@@ -29,7 +34,10 @@ class Load:
         writer.begin()
         for _ in range(10):
             self.number += 1
-            key, value = b"%d" % self.random.randrange(KEYS), json.dumps({"number": self.number, "text": self.random.randbytes(8).hex()})
+            key, value = (
+                b"%d" % self.random.randrange(KEYS),
+                json.dumps({"number": self.number, "text": self.random.randbytes(8).hex()}),
+            )
             writer.producer.produce("orders", value, key, self.random.randrange(PARTITIONS))
             writer.producer.produce("prices", value if self.random.random() < 0.8 else None, key, int(key) % PARTITIONS)
         writer.flush()
@@ -45,7 +53,11 @@ class Load:
 
 
 def run(environment):
-    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TableCluster(environment.dir / "cluster", 3, proxy) as cluster:
+    with (
+        Store(environment.dir / "minio") as store,
+        Proxy(store) as proxy,
+        TableCluster(environment.dir / "cluster", 3, proxy) as cluster,
+    ):
         cluster.create("orders", PARTITIONS)
         cluster.create("prices", PARTITIONS, COMPACTION)
         plan = LONG * 2 if environment.long else SHORT
@@ -59,6 +71,7 @@ def run(environment):
                 if running.done():
                     running.result()
                 cluster.sync("orders", "prices")
+
             try:
                 await_commits()
                 for fault, table in environment.random.sample(plan, len(plan)):
@@ -72,30 +85,44 @@ def run(environment):
         load.writers[0].end(commits=True)
         orders = compare(cluster)
         if not 0 < len(orders) < load.number:
-            raise Failure(f"{len(orders)} of {load.number} records are committed, so the test proves nothing about aborted ones")
+            raise Failure(
+                f"{len(orders)} of {load.number} records are committed, so the test proves nothing about aborted ones"
+            )
         for found in earlier:
             for partition in range(PARTITIONS):
-                part, whole = ([row for row in rows if row["_kafka_partition"] == partition] for rows in (found, orders))
-                expect(f"an earlier state of orders-{partition}", project(part, orders[0]), whole[:len(part)])
+                part, whole = (
+                    [row for row in rows if row["_kafka_partition"] == partition] for rows in (found, orders)
+                )
+                expect(f"an earlier state of orders-{partition}", project(part, orders[0]), whole[: len(part)])
 
 
 def inject(cluster, proxy, fault, table):
     """The fault lasts until it has affected several requests for the files of tables. The writer dies while tables use the store."""
+
     def requests():
         return sum(proxy.requests[operation, folder] for operation in ("get", "put") for folder in ("data", ""))
-    writer = table and cluster.nodes[cluster.await_table(f"a writer of {table}", table, lambda status: status["writer"])["writer"] - 1]
+
+    writer = (
+        table
+        and cluster.nodes[
+            cluster.await_table(f"a writer of {table}", table, lambda status: status["writer"])["writer"] - 1
+        ]
+    )
     with proxy.failing(fault):
         goal = requests() + (1 if fault == "hanging" else 4)
         await_state(f"requests during the fault {fault}", lambda: requests() >= goal, TIMEOUT_S, every_s=0.002)
         if writer:
             writer.kill()
     if writer:
-        cluster.await_table(f"another writer of {table}", table, lambda status: status["writer"] not in (None, writer.number))
+        cluster.await_table(
+            f"another writer of {table}", table, lambda status: status["writer"] not in (None, writer.number)
+        )
         writer.start()
 
 
 def compare(cluster):
     """Returns the rows of `orders`."""
+
     def committed():
         return consumed(cluster, "orders", PARTITIONS), consumed(cluster, "prices", PARTITIONS, is_latest=True)
 
@@ -104,6 +131,7 @@ def compare(cluster):
         before = committed()
         cluster.sync("orders", "prices")
         return before == committed() and before
+
     orders, prices = await_state("the markers of all ended transactions", stable, TIMEOUT_S)
     readers = cluster.readers()
     for topic, mode, expected in ("orders", "append", orders), ("prices", "latest", prices):

@@ -15,7 +15,11 @@ SCOPE = "tables"
 
 
 def end_to_end(headers):
-    return {name.lower(): value for name, value in headers.items() if name.lower() not in ("connection", "transfer-encoding")}
+    return {
+        name.lower(): value
+        for name, value in headers.items()
+        if name.lower() not in ("connection", "transfer-encoding")
+    }
 
 
 class Gateway(Server):
@@ -57,8 +61,10 @@ class Provider(IdentityProvider):
         super().__init__(folder)
         self.token_url = f"{self.url}/token"
         self.settings = {
-            "sasl.enabled.mechanisms": "SCRAM-SHA-512,OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": f"{self.url}/keys",
-            "sasl.oauthbearer.expected.issuer": ISSUER, "sasl.oauthbearer.expected.audience": AUDIENCE,
+            "sasl.enabled.mechanisms": "SCRAM-SHA-512,OAUTHBEARER",
+            "sasl.oauthbearer.jwks.endpoint.url": f"{self.url}/keys",
+            "sasl.oauthbearer.expected.issuer": ISSUER,
+            "sasl.oauthbearer.expected.audience": AUDIENCE,
         }
 
     def token(self, user):
@@ -68,7 +74,12 @@ class Provider(IdentityProvider):
     def fill_in(self, printed, user):
         """Replaces the placeholders of all logins."""
         values = {
-            "USER": user, "PASSWORD": password(user), "TOKEN_URL": self.token_url, "APP_ID": user, "APP_SECRET": password(user), "APP_SCOPE": SCOPE,
+            "USER": user,
+            "PASSWORD": password(user),
+            "TOKEN_URL": self.token_url,
+            "APP_ID": user,
+            "APP_SECRET": password(user),
+            "APP_SCOPE": SCOPE,
             "ACCESS_TOKEN": self.token(user),
         }
         for placeholder, value in values.items():

@@ -16,8 +16,17 @@ KEPT = [0, 1, 2, 3, 4, 6, 7, 9]
 
 
 def run(environment):
-    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TableCluster(environment.dir / "cluster", 3, proxy) as cluster:
-        for topic, config in {"orders": {}, "prices": CONFIG, "tiered": {}, "single": {"min.insync.replicas": "1"}}.items():
+    with (
+        Store(environment.dir / "minio") as store,
+        Proxy(store) as proxy,
+        TableCluster(environment.dir / "cluster", 3, proxy) as cluster,
+    ):
+        for topic, config in {
+            "orders": {},
+            "prices": CONFIG,
+            "tiered": {},
+            "single": {"min.insync.replicas": "1"},
+        }.items():
             cluster.create(topic, 1, config)
             write(cluster, topic, range(5))
             cluster.sync(topic)
@@ -32,9 +41,16 @@ def run(environment):
         write_transactions(cluster)
         damage(cluster)
         check_transactions(cluster)
-        for topic, numbers, lost in ("orders", KEPT, 2), ("prices", KEPT, 2), ("new", [1, 3, 4, 6, 7, 9], 4), ("checked", range(1, 9), 0):
+        for topic, numbers, lost in (
+            ("orders", KEPT, 2),
+            ("prices", KEPT, 2),
+            ("new", [1, 3, 4, 6, 7, 9], 4),
+            ("checked", range(1, 9), 0),
+        ):
             cluster.run("topic", "alter", topic, "-c", "table.enable=true")
-            cluster.await_table(f"the stop of {topic}", topic, lambda status: "CORRUPT_MESSAGE" in (status["cause"] or ""))
+            cluster.await_table(
+                f"the stop of {topic}", topic, lambda status: "CORRUPT_MESSAGE" in (status["cause"] or "")
+            )
             skip(cluster, topic)
             check_table(cluster, topic, numbers, lost)
         # A repair can hand over the leadership, which adds one.
@@ -72,8 +88,16 @@ def write_transactions(cluster):
 def check_transactions(cluster):
     cluster.attempt("partition", "verify", "transactions")
     done = cluster.attempt("partition", "repair", "transactions:0", "--skip", "--yes", "-f", "json")
-    named = [(one["first_offset"], one["end_offset"]) for replica in json.loads(done.stdout) for one in replica["unproven_transactions"]]
-    expect("the exit code, the unproven transactions and their warning", (done.returncode, named, "offset 3\n" in done.stderr), (0, [(0, 1), (3, 4)], True))
+    named = [
+        (one["first_offset"], one["end_offset"])
+        for replica in json.loads(done.stdout)
+        for one in replica["unproven_transactions"]
+    ]
+    expect(
+        "the exit code, the unproven transactions and their warning",
+        (done.returncode, named, "offset 3\n" in done.stderr),
+        (0, [(0, 1), (3, 4)], True),
+    )
     expect("the committed offsets", [offset for offset, _, _ in records.read(cluster, "transactions")], [3])
 
 

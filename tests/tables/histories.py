@@ -113,9 +113,18 @@ def write(cluster, random):
     for history in orders, *retyped:
         cluster.await_operation(history.topic, "replace")
     for history in expiring:
-        await_state("the expiry of snapshots", lambda topic=history.topic: len(cluster.snapshots(topic)) == 1, TIMEOUT_S, every_s=0.2)
+        await_state(
+            "the expiry of snapshots",
+            lambda topic=history.topic: len(cluster.snapshots(topic)) == 1,
+            TIMEOUT_S,
+            every_s=0.2,
+        )
 
-    expect("the compression of large metadata", cluster.load("wide.gzip")["metadata-location"].endswith(".gz.metadata.json"), True)
+    expect(
+        "the compression of large metadata",
+        cluster.load("wide.gzip")["metadata-location"].endswith(".gz.metadata.json"),
+        True,
+    )
     return histories
 
 
@@ -134,12 +143,16 @@ def write_commits(cluster, histories):
                 producer.produce(history.topic, **message)
         expect("records without an acknowledgement", producer.flush(TIMEOUT_S), 0)
 
-        cluster.await_output("the commits", ["table", "status"], lambda tables: all(table["lag"] == 0 for table in tables))
+        cluster.await_output(
+            "the commits", ["table", "status"], lambda tables: all(table["lag"] == 0 for table in tables)
+        )
 
 
 def appended(random):
     """Merges, a further column, and rows that retention removes."""
-    history = History("shop.eu.Orders", {}, [Filter("number", ">=", 0), Filter("added", "IS NULL"), Filter("text", "=", "Zoë 3")])
+    history = History(
+        "shop.eu.Orders", {}, [Filter("number", ">=", 0), Filter("added", "IS NULL"), Filter("text", "=", "Zoë 3")]
+    )
     now_ms = int(time.time() * 1000)
 
     for commit in range(COMMITS):
@@ -193,14 +206,21 @@ def evolved(random, mode, name, config):
         decimal = {"type": "bytes", "logicalType": "decimal", "precision": 7 + scale, "scale": scale}
         changing = {"number": "long", "added": "string"} if is_wide else {"number": "int"}
         fields = {
-            "price": ["null", decimal], "line": record("Line", {"price": decimal} | changing), "prices": {"type": "array", "items": decimal},
+            "price": ["null", decimal],
+            "line": record("Line", {"price": decimal} | changing),
+            "prices": {"type": "array", "items": decimal},
             "by_name": {"type": "map", "values": record("Part", {"price": decimal} | changing)},
         } | changing
 
         for number in range(12):
-            price = Decimal(random.randrange(10 ** scale) * 10 + 1).scaleb(-scale)
+            price = Decimal(random.randrange(10**scale) * 10 + 1).scaleb(-scale)
             line = {"price": price, "number": number << 32 if is_wide else number, "added": "new" if is_wide else None}
-            row = line | {"price": price if number else None, "line": line, "prices": [price, -price], "by_name": {"a": line}}
+            row = line | {
+                "price": price if number else None,
+                "line": line,
+                "prices": [price, -price],
+                "by_name": {"a": line},
+            }
 
             # Each commit replaces one row of the commit before.
             message = {"key": str(commit * 11 + number)} if history.is_keyed else {}
@@ -217,12 +237,15 @@ def partitioned():
     days = [date(1969, 12, 31), date(2024, 2, 29), date(2024, 3, 1), date(2025, 1, 1)]
 
     def as_json(convert):
-        return lambda _commit, row: json.dumps({"number": row["number"]} | ({} if row["part"] is None else {"part": convert(row["part"])}))
+        return lambda _commit, row: json.dumps(
+            {"number": row["number"]} | ({} if row["part"] is None else {"part": convert(row["part"])})
+        )
 
     def as_avro(kind, wider=None):
         def encode(commit, row):
             part = wider if wider and commit >= WIDENED_FROM else kind
             return AvroValue({"number": "int", "part": ["null", part]}, row)
+
         return encode
 
     for transform, name, values, encode in [
@@ -236,7 +259,11 @@ def partitioned():
     ]:
         # No filter has the first value, because DuckDB 1.5 computes the wrong day for a time before 1970.
         comparisons = ["="] if name == "boolean" else ["<", ">="]
-        filters = [Filter("part", "IS NULL"), *(Filter("part", one, values[2]) for one in comparisons), Filter("part", "=", values[1])]
+        filters = [
+            Filter("part", "IS NULL"),
+            *(Filter("part", one, values[2]) for one in comparisons),
+            Filter("part", "=", values[1]),
+        ]
         history = History(f"{transform}.{name}", {"table.partition.by": f"{transform}(part)"}, filters)
 
         # A table of JSON does not have the column before its second commit.

@@ -17,7 +17,11 @@ CONFIGS = {
 
 
 def run(environment):
-    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TableCluster(environment.dir / "cluster", 1, proxy) as cluster:
+    with (
+        Store(environment.dir / "minio") as store,
+        Proxy(store) as proxy,
+        TableCluster(environment.dir / "cluster", 1, proxy) as cluster,
+    ):
         for topic, config in CONFIGS.items():
             cluster.create(topic, 1, config | {"table.mode": "append"})
             clients.create_topics(cluster.bootstrap, [f"{topic}-alone"], 1, config)
@@ -27,12 +31,14 @@ def run(environment):
 
         def await_first_removed(topics):
             """Further records close the segments."""
+
             def is_removed():
                 written.append({"number": len(written)})
                 for topic in [*CONFIGS, *(f"{topic}-alone" for topic in CONFIGS)]:
                     cluster.write(topic, objects(written[-1:], lambda _: "key"))
                 records.flush(cluster.nodes[0])
                 return all(first_offset(cluster, topic) >= goal for topic in topics)
+
             goal = len(written) + 5
             await_state(f"the removal of records of {' and '.join(topics)}", is_removed, TIMEOUT_S, every_s=0.2)
 
@@ -41,12 +47,20 @@ def run(environment):
             for _ in range(2):
                 await_first_removed([f"{topic}-alone" for topic in CONFIGS])
                 for topic in CONFIGS:
-                    expect(f"the offsets of {topic}", [offset for offset, _, _ in records.read(cluster, topic)], list(range(len(written))))
-                    cluster.await_table(f"the cause of {topic}", topic, lambda status: status["cause"] and status["lag"])
+                    expect(
+                        f"the offsets of {topic}",
+                        [offset for offset, _, _ in records.read(cluster, topic)],
+                        list(range(len(written))),
+                    )
+                    cluster.await_table(
+                        f"the cause of {topic}", topic, lambda status: status["cause"] and status["lag"]
+                    )
                 cluster.restart()
             cluster.run("topic", "trim", "trimmed", "--before", 4, "--yes")
             cluster.restart()
-            cluster.await_table("the loss before a commit counts it", "trimmed", lambda status: status["lost_offsets"] == 4)
+            cluster.await_table(
+                "the loss before a commit counts it", "trimmed", lambda status: status["lost_offsets"] == 4
+            )
             cluster.await_problem("table_gap")
             cluster.await_problem("table_stopped")
         await_first_removed(CONFIGS)
@@ -55,7 +69,9 @@ def run(environment):
         for topic in CONFIGS:
             check(readers, topic, written)
         check(readers, "trimmed", [{"number": number} for number in range(4, 10)])
-        expect("the lost offsets", [cluster.status(topic)["lost_offsets"] for topic in [*CONFIGS, "trimmed"]], [0, 0, 4])
+        expect(
+            "the lost offsets", [cluster.status(topic)["lost_offsets"] for topic in [*CONFIGS, "trimmed"]], [0, 0, 4]
+        )
         cluster.await_problem("table_gap")
         check_deletion(cluster, "Its table stays until `chronik table drop trimmed`.")
         check_open_transaction(cluster)
@@ -66,9 +82,15 @@ def run(environment):
         with proxy.failing("hanging"):
             cluster.write("trimmed", objects([{"number": 11}]))
             # The upload has a longer time limit than the requests that show the fault.
-            cluster.await_table("the cause of a round that hangs", "trimmed", lambda status: "within 10 s" in (status["cause"] or ""))
+            cluster.await_table(
+                "the cause of a round that hangs", "trimmed", lambda status: "within 10 s" in (status["cause"] or "")
+            )
             cluster.write("trimmed", objects([{"number": 12}]))
-            await_state("the lag during that round", lambda: cluster.metric('chronik_table_lag_offsets{topic="trimmed"') == 2, 40)
+            await_state(
+                "the lag during that round",
+                lambda: cluster.metric('chronik_table_lag_offsets{topic="trimmed"') == 2,
+                40,
+            )
             cluster.await_problem("table_stopped")
             check_deletion(cluster, "without the newest records; `chronik table sync trimmed` adds them.")
             cluster.run("topic", "alter", "trimmed", "-c", "table.enable=false")

@@ -20,10 +20,27 @@ FILE_PATH_ID = 2147483546
 POSITION_ID = 2147483545
 MICROSECONDS = {"hour": 3_600_000_000, "day": 86_400_000_000}
 TYPES = {
-    pa.bool_(): "boolean", pa.int32(): "int", pa.int64(): "long", pa.float32(): "float", pa.float64(): "double", pa.date32(): "date",
-    pa.timestamp("us"): "timestamp", pa.timestamp("us", "UTC"): "timestamptz", pa.string(): "string", pa.binary(): "binary",
+    pa.bool_(): "boolean",
+    pa.int32(): "int",
+    pa.int64(): "long",
+    pa.float32(): "float",
+    pa.float64(): "double",
+    pa.date32(): "date",
+    pa.timestamp("us"): "timestamp",
+    pa.timestamp("us", "UTC"): "timestamptz",
+    pa.string(): "string",
+    pa.binary(): "binary",
 }
-LAYOUTS = {"boolean": "?", "int": "<i", "date": "<i", "long": "<q", "timestamp": "<q", "timestamptz": "<q", "float": "<f", "double": "<d"}
+LAYOUTS = {
+    "boolean": "?",
+    "int": "<i",
+    "date": "<i",
+    "long": "<q",
+    "timestamp": "<q",
+    "timestamptz": "<q",
+    "float": "<f",
+    "double": "<d",
+}
 
 
 def decode(bound, kind):
@@ -50,7 +67,10 @@ def check_partition_summaries(summaries, entries, spec, schema):
 
         kind = partition_type(field, schema)
         for value in values - {None}:
-            require("a partition is within its bounds", decode(summary["lower_bound"], kind) <= value <= decode(summary["upper_bound"], kind))
+            require(
+                "a partition is within its bounds",
+                decode(summary["lower_bound"], kind) <= value <= decode(summary["upper_bound"], kind),
+            )
 
 
 def id_of(field):
@@ -82,7 +102,7 @@ def check_leaf(leaf):
     if leaf.precision <= 18:
         expect(f"the physical type of {leaf.path}", leaf.physical_type, "INT32" if leaf.precision <= 9 else "INT64")
     else:
-        expect(f"the bytes of {leaf.path}", leaf.length, (10 ** leaf.precision - 1).bit_length() // 8 + 1)
+        expect(f"the bytes of {leaf.path}", leaf.length, (10**leaf.precision - 1).bit_length() // 8 + 1)
 
 
 class ParquetFile:
@@ -124,7 +144,9 @@ class ParquetFile:
             return
 
         for field_id, kind in descendants(schema):
-            require("a field of a file can become its type in the table", can_become(self.types.get(field_id, kind), kind))
+            require(
+                "a field of a file can become its type in the table", can_become(self.types.get(field_id, kind), kind)
+            )
         for field in spec:
             expect("the partitions of the rows of a file", self.partitions(field), {partition_value(described, field)})
 

@@ -8,8 +8,25 @@ from nodes import expect
 from runner.common import Failure
 
 FIELD_ID_MAX = 2147483447
-PRIMITIVES = {"boolean", "int", "long", "float", "double", "date", "time", "timestamp", "timestamptz", "string", "uuid", "binary"}
-SOURCE_TYPES = {"day": {"date", "timestamp", "timestamptz"}, "hour": {"timestamp", "timestamptz"}, "identity": PRIMITIVES}
+PRIMITIVES = {
+    "boolean",
+    "int",
+    "long",
+    "float",
+    "double",
+    "date",
+    "time",
+    "timestamp",
+    "timestamptz",
+    "string",
+    "uuid",
+    "binary",
+}
+SOURCE_TYPES = {
+    "day": {"date", "timestamp", "timestamptz"},
+    "hour": {"timestamp", "timestamptz"},
+    "identity": PRIMITIVES,
+}
 
 
 class Field(NamedTuple):
@@ -30,34 +47,57 @@ def optional(field_id, kind):
 
 
 def by_column(field_id, key_id, kind):
-    return optional(field_id, Array({"key": Field(key_id, "int"), "value": Field(key_id + 1, kind)}, {"logicalType": "map"}))
+    return optional(
+        field_id, Array({"key": Field(key_id, "int"), "value": Field(key_id + 1, kind)}, {"logicalType": "map"})
+    )
 
 
 FIELD_SUMMARY = {
-    "contains_null": Field(509, "boolean"), "contains_nan": optional(518, "boolean"),
-    "lower_bound": optional(510, "bytes"), "upper_bound": optional(511, "bytes"),
+    "contains_null": Field(509, "boolean"),
+    "contains_nan": optional(518, "boolean"),
+    "lower_bound": optional(510, "bytes"),
+    "upper_bound": optional(511, "bytes"),
 }
 MANIFEST_FILE = {
-    "manifest_path": Field(500, "string"), "manifest_length": Field(501, "long"), "partition_spec_id": Field(502, "int"),
-    "content": Field(517, "int"), "sequence_number": Field(515, "long"), "min_sequence_number": Field(516, "long"),
-    "added_snapshot_id": Field(503, "long"), "partitions": optional(507, Array(FIELD_SUMMARY, {"element-id": 508})),
-    "added_files_count": Field(504, "int"), "existing_files_count": Field(505, "int"), "deleted_files_count": Field(506, "int"),
-    "added_rows_count": Field(512, "long"), "existing_rows_count": Field(513, "long"), "deleted_rows_count": Field(514, "long"),
+    "manifest_path": Field(500, "string"),
+    "manifest_length": Field(501, "long"),
+    "partition_spec_id": Field(502, "int"),
+    "content": Field(517, "int"),
+    "sequence_number": Field(515, "long"),
+    "min_sequence_number": Field(516, "long"),
+    "added_snapshot_id": Field(503, "long"),
+    "partitions": optional(507, Array(FIELD_SUMMARY, {"element-id": 508})),
+    "added_files_count": Field(504, "int"),
+    "existing_files_count": Field(505, "int"),
+    "deleted_files_count": Field(506, "int"),
+    "added_rows_count": Field(512, "long"),
+    "existing_rows_count": Field(513, "long"),
+    "deleted_rows_count": Field(514, "long"),
 }
 
 
 def manifest_entry(spec, schema):
     partition = {field["name"]: optional(field["field-id"], partition_type(field, schema)) for field in spec}
     data_file = {
-        "content": Field(134, "int"), "file_path": Field(100, "string"), "file_format": Field(101, "string"),
-        "partition": Field(102, partition), "record_count": Field(103, "long"), "file_size_in_bytes": Field(104, "long"),
-        "column_sizes": by_column(108, 117, "long"), "value_counts": by_column(109, 119, "long"),
-        "null_value_counts": by_column(110, 121, "long"), "nan_value_counts": by_column(137, 138, "long"),
-        "lower_bounds": by_column(125, 126, "bytes"), "upper_bounds": by_column(128, 129, "bytes"),
+        "content": Field(134, "int"),
+        "file_path": Field(100, "string"),
+        "file_format": Field(101, "string"),
+        "partition": Field(102, partition),
+        "record_count": Field(103, "long"),
+        "file_size_in_bytes": Field(104, "long"),
+        "column_sizes": by_column(108, 117, "long"),
+        "value_counts": by_column(109, 119, "long"),
+        "null_value_counts": by_column(110, 121, "long"),
+        "nan_value_counts": by_column(137, 138, "long"),
+        "lower_bounds": by_column(125, 126, "bytes"),
+        "upper_bounds": by_column(128, 129, "bytes"),
     }
     return {
-        "status": Field(0, "int"), "snapshot_id": optional(1, "long"), "sequence_number": optional(3, "long"),
-        "file_sequence_number": optional(4, "long"), "data_file": Field(2, data_file),
+        "status": Field(0, "int"),
+        "snapshot_id": optional(1, "long"),
+        "sequence_number": optional(3, "long"),
+        "file_sequence_number": optional(4, "long"),
+        "data_file": Field(2, data_file),
     }
 
 
@@ -70,7 +110,9 @@ def check_avro(found, expected):
     """Appendix A, Avro."""
     match expected:
         case Array():
-            expect("the attributes of an array", found, {"type": "array", "items": found["items"]} | expected.attributes)
+            expect(
+                "the attributes of an array", found, {"type": "array", "items": found["items"]} | expected.attributes
+            )
             check_avro(found["items"], expected.items)
         case dict():
             names = {field["name"] for field in found["fields"]}
@@ -123,7 +165,9 @@ def decimal_digits(kind):
 def can_become(old, new):
     """Schema Evolution. Only a struct can get other fields."""
     if isinstance(old, dict) and isinstance(new, dict):
-        return old["type"] == new["type"] and (old["type"] == "struct" or dict(children(old)).keys() == dict(children(new)).keys())
+        return old["type"] == new["type"] and (
+            old["type"] == "struct" or dict(children(old)).keys() == dict(children(new)).keys()
+        )
     if decimal_digits(old) and decimal_digits(new):
         old_precision, old_scale = decimal_digits(old)
         new_precision, new_scale = decimal_digits(new)
@@ -143,7 +187,9 @@ def check_schemas(metadata):
         require("no ID is above the last one", max(dict(fields)) <= metadata["last-column-id"] <= FIELD_ID_MAX)
         for _, kind in fields:
             digits = decimal_digits(kind)
-            require(f"{kind} is a type of format 2", digits[0] <= 38 if digits else children(kind) or kind in PRIMITIVES)
+            require(
+                f"{kind} is a type of format 2", digits[0] <= 38 if digits else children(kind) or kind in PRIMITIVES
+            )
 
     removed = set()
     for old, new in pairwise(dict(descendants(schema)) for schema in schemas):

@@ -11,13 +11,19 @@ SETTINGS = {"remote.log.check.interval.ms": 1000}
 
 
 def run(environment):
-    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TableCluster(environment.dir / "cluster", 1, proxy, SETTINGS) as cluster:
+    with (
+        Store(environment.dir / "minio") as store,
+        Proxy(store) as proxy,
+        TableCluster(environment.dir / "cluster", 1, proxy, SETTINGS) as cluster,
+    ):
         readers = cluster.readers()
 
         def add(topic, numbers):
             """Returns the Parquet files of this commit."""
             before = set(store.names("tables/"))
-            cluster.write(topic, objects(({"number": number} for number in numbers), lambda value: str(value["number"])))
+            cluster.write(
+                topic, objects(({"number": number} for number in numbers), lambda value: str(value["number"]))
+            )
             cluster.sync(topic)
             return [name for name in store.names("tables/") if name.endswith(".parquet") and name not in before]
 
@@ -33,7 +39,12 @@ def run(environment):
 
         def await_intact():
             cluster.run("table", "verify", "--deep")
-            await_state("the end of the problem", lambda: not cluster.metric('chronik_problems{kind="table_damaged"'), TIMEOUT_S, every_s=0.2)
+            await_state(
+                "the end of the problem",
+                lambda: not cluster.metric('chronik_problems{kind="table_damaged"'),
+                TIMEOUT_S,
+                every_s=0.2,
+            )
 
         def without(topic, numbers, is_latest=False):
             return [row for row in consumed(cluster, topic, is_latest=is_latest) if row["number"] not in numbers]

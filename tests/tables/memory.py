@@ -26,8 +26,13 @@ def run(environment):
     class LimitedNode(Node):
         def arguments(self):
             return ["sh", "-c", 'echo 0 >"$0" && exec "$@"', group / "cgroup.procs", *super().arguments()]
+
     try:
-        with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TableCluster(environment.dir / "cluster", 1, proxy, None, LimitedNode) as cluster:
+        with (
+            Store(environment.dir / "minio") as store,
+            Proxy(store) as proxy,
+            TableCluster(environment.dir / "cluster", 1, proxy, None, LimitedNode) as cluster,
+        ):
             node = cluster.nodes[0]
             for topic, (mode, count, value) in loads.items():
                 clients.create_topics(cluster.bootstrap, [topic], PARTITIONS, {"table.mode": mode})
@@ -39,10 +44,16 @@ def run(environment):
                 with cluster.begin("table", "sync", topic, "--wait", "15m") as sync:
                     output = sync.communicate()
                 if sync.returncode or not node.alive():
-                    raise Failure(f"the backlog of {topic}: {output}; exit code of the node: {node.process.poll()}\n{node.tail()}")
+                    raise Failure(
+                        f"the backlog of {topic}: {output}; exit code of the node: {node.process.poll()}\n{node.tail()}"
+                    )
                 numbers = range(count // 4 if mode == "latest" else 0, count)
                 query = f"SELECT count(*), sum(number), count(_kafka_error), count(DISTINCT hash(t)) FROM c.topics.{topic} t"
-                expect(f"the totals of {topic}", reader.connection.sql(query).fetchone(), (len(numbers), sum(numbers), 0, len(numbers)))
+                expect(
+                    f"the totals of {topic}",
+                    reader.connection.sql(query).fetchone(),
+                    (len(numbers), sum(numbers), 0, len(numbers)),
+                )
             cluster.stop()
     finally:
         group.rmdir()

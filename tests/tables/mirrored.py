@@ -8,6 +8,7 @@ from tables import TableCluster, check, consumed, objects
 
 def run(environment):
     with TableCluster(environment.dir / "source") as source, TableCluster(environment.dir / "copy") as copy:
+
         def add(number):
             source.write("orders", objects([{"number": number}]))
             records.await_copy(source, copy, ["orders"])

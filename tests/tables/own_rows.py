@@ -6,14 +6,21 @@ from runner.common import await_state
 from store import Proxy, Store
 from tables import TableCluster, objects
 
-CONFIG = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "100"}
+CONFIG = {
+    "cleanup.policy": "compact",
+    "segment.ms": "100",
+    "min.cleanable.dirty.ratio": "0",
+    "delete.retention.ms": "100",
+}
 
 
 def run(environment):
     with Store(environment.dir / "minio") as store, Proxy(store) as proxy:
         with TableCluster(environment.dir / "lost", 1, proxy) as lost:
             lost.create("prices", 1, CONFIG)
-            lost.write("prices", objects(({"number": number} for number in range(10)), lambda value: str(value["number"])))
+            lost.write(
+                "prices", objects(({"number": number} for number in range(10)), lambda value: str(value["number"]))
+            )
             expect("the keys after a new read", keys_after_missed_tombstone(lost, b"9"), set(range(9)))
             expect("the divergences", lost.status("prices")["divergences"], 0)
             lost.await_catalog()
@@ -36,7 +43,10 @@ def miss_tombstone(cluster, topic, key):
         cluster.write(topic, [{"key": "other", "value": "{}"}])
         for node in cluster.nodes:
             records.flush(node)
-        return not any_replica_has(cluster, topic, tombstone) and all(found != key for _, found, _ in records.read(cluster, topic))
+        return not any_replica_has(cluster, topic, tombstone) and all(
+            found != key for _, found, _ in records.read(cluster, topic)
+        )
+
     await_state("the removal of the tombstone", is_purged, TIMEOUT_S, every_s=0.2)
 
 
@@ -47,7 +57,9 @@ def any_replica_has(cluster, topic, offset):
     except FileNotFoundError:
         # A compaction has just replaced the segment.
         return True
-    return any(first <= offset <= last and count > 0 for data in segments for first, last, count, _ in records.batches(data))
+    return any(
+        first <= offset <= last and count > 0 for data in segments for first, last, count, _ in records.batches(data)
+    )
 
 
 def keys_after_missed_tombstone(cluster, key):

@@ -17,10 +17,29 @@ UUID = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
 INSTANT = datetime(2024, 2, 29, 10, 0, 0, 123_000, UTC)
 # Types whose column has the text of the value.
 TEXTS = {
-    "text": "Zoë", "varchar(9)": "ab", "char(2)": "ab", "citext": "Ab", "mood": "happy", "uuid": UUID, "json": '{"a": 1}', "jsonb": '{"a": 1}',
-    "xml": "<a/>", "ltree": "a.b", "inet": "192.0.2.1", "cidr": "192.0.2.0/24", "macaddr": "08:00:2b:01:02:03", "macaddr8": "08:00:2b:01:02:03:04:05",
-    "int4range": "[1,5)", "int8range": "[1,5)", "numrange": "[1.5,2.5)", "daterange": "[2024-01-01,2024-02-01)",
-    "tsrange": '["2024-01-01 00:00:00",)', "tstzrange": "empty", "tsvector": "'cat' 'fat'", "time(3)": "23:59:01.005", "time": "23:59:01.000005",
+    "text": "Zoë",
+    "varchar(9)": "ab",
+    "char(2)": "ab",
+    "citext": "Ab",
+    "mood": "happy",
+    "uuid": UUID,
+    "json": '{"a": 1}',
+    "jsonb": '{"a": 1}',
+    "xml": "<a/>",
+    "ltree": "a.b",
+    "inet": "192.0.2.1",
+    "cidr": "192.0.2.0/24",
+    "macaddr": "08:00:2b:01:02:03",
+    "macaddr8": "08:00:2b:01:02:03:04:05",
+    "int4range": "[1,5)",
+    "int8range": "[1,5)",
+    "numrange": "[1.5,2.5)",
+    "daterange": "[2024-01-01,2024-02-01)",
+    "tsrange": '["2024-01-01 00:00:00",)',
+    "tstzrange": "empty",
+    "tsvector": "'cat' 'fat'",
+    "time(3)": "23:59:01.005",
+    "time": "23:59:01.000005",
 }
 # For each type, a literal and the value in the table. `numeric(5, -2)` is absent, because Debezium sends it with the scale 2046.
 VALUES = {kind: (text, text) for kind, text in TEXTS.items()} | {
@@ -48,7 +67,10 @@ VALUES = {kind: (text, text) for kind, text in TEXTS.items()} | {
     "timestamptz": ("2024-02-29 12:00:00.123+02", INSTANT),
     "interval": ("1 day 1 second", 86_401_000_000),
     "hstore": ("a=>1", '{"a":"1"}'),
-    "point": ("(1,2)", {"x": 1, "y": 2, "wkb": bytes.fromhex("0101000000000000000000f03f0000000000000040"), "srid": None}),
+    "point": (
+        "(1,2)",
+        {"x": 1, "y": 2, "wkb": bytes.fromhex("0101000000000000000000f03f0000000000000040"), "srid": None},
+    ),
     "int[]": ("{1,NULL}", [1, None]),
     "text[]": ("{a,b}", ["a", "b"]),
     "uuid[]": (f"{{{UUID}}}", [UUID]),
@@ -61,10 +83,15 @@ COLUMNS = {kind: f"c{number}" for number, kind in enumerate(VALUES)}
 
 
 def run(environment):
-    with debezium.Database(environment.dir / "postgres") as database, TableCluster(environment.dir / "cluster") as cluster:
+    with (
+        debezium.Database(environment.dir / "postgres") as database,
+        TableCluster(environment.dir / "cluster") as cluster,
+    ):
         columns = ", ".join(f"{column} {kind}" for kind, column in COLUMNS.items())
         literals = ", ".join(f"$${literal}$$" for literal, _ in VALUES.values())
-        database.sql(f"{DEFINITIONS}; CREATE TABLE {TABLE} (id int PRIMARY KEY, {columns}); INSERT INTO {TABLE} VALUES (1, {literals})")
+        database.sql(
+            f"{DEFINITIONS}; CREATE TABLE {TABLE} (id int PRIMARY KEY, {columns}); INSERT INTO {TABLE} VALUES (1, {literals})"
+        )
 
         topic = Topic(cluster, cluster.readers(), debezium.topic(TABLE))
         topic.create({"table.mode": "debezium"})

@@ -13,7 +13,8 @@ TOPIC = "shop.orders"
 
 def run(environment):
     with (
-        Provider(environment.dir) as provider, LoginCluster(environment.dir / "cluster", settings=provider.settings) as cluster,
+        Provider(environment.dir) as provider,
+        LoginCluster(environment.dir / "cluster", settings=provider.settings) as cluster,
         Gateway(cluster.nodes[0], environment.dir) as gateway,
     ):
         cluster.run("topic", "create", TOPIC, "-p", "1", "-c", "table.enable=true")
@@ -28,7 +29,9 @@ def run(environment):
             cluster.sync(TOPIC)
 
             with cluster.logged_in(properties):
-                printed = {kind.name: cluster.run("table", "connect", kind.name, "--console", gateway.url) for kind in READERS}
+                printed = {
+                    kind.name: cluster.run("table", "connect", kind.name, "--console", gateway.url) for kind in READERS
+                }
             chosen = cluster.run("table", "connect", "duckdb", "--console", f"{gateway.url}/", "--login", login)
             expect(f"the settings with --login {login}", chosen, printed["duckdb"])
 
@@ -41,24 +44,41 @@ def run(environment):
             for kind in READERS:
                 gateway.paths.clear()
                 check([kind(provider.fill_in(printed[kind.name], user))], TOPIC, rows)
-                expect(f"whether {kind.name} gets its files from the proxy", any(".parquet" in path for path in gateway.paths), True)
+                expect(
+                    f"whether {kind.name} gets its files from the proxy",
+                    any(".parquet" in path for path in gateway.paths),
+                    True,
+                )
 
         cluster.refused("table", "connect", "duckdb", "--console", "localhost:9644", naming="http[s]://HOST")
 
 
 def logins(provider):
     """The name of each login, its user, and the properties with which a command has it. The user `app` has no password in the cluster."""
-    yield "password", "ann", {"sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "ann", "sasl.password": password("ann")}
+    yield (
+        "password",
+        "ann",
+        {"sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "ann", "sasl.password": password("ann")},
+    )
     yield "token", "app", {"sasl.mechanism": "OAUTHBEARER", "sasl.password": provider.token("app")}
-    yield "provider", "app", {
-        "sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url": provider.token_url, "sasl.oauthbearer.scope": SCOPE,
-        "sasl.oauthbearer.client.id": "app", "sasl.oauthbearer.client.secret": password("app"),
-    }
+    yield (
+        "provider",
+        "app",
+        {
+            "sasl.mechanism": "OAUTHBEARER",
+            "sasl.oauthbearer.token.endpoint.url": provider.token_url,
+            "sasl.oauthbearer.scope": SCOPE,
+            "sasl.oauthbearer.client.id": "app",
+            "sasl.oauthbearer.client.secret": password("app"),
+        },
+    )
 
 
 def console_settings(gateway, user, secret):
     """Sends the requests of the page."""
-    browser = urllib.request.build_opener(urllib.request.HTTPSHandler(context=ssl.create_default_context()), urllib.request.HTTPCookieProcessor())
+    browser = urllib.request.build_opener(
+        urllib.request.HTTPSHandler(context=ssl.create_default_context()), urllib.request.HTTPCookieProcessor()
+    )
     headers = {"Origin": gateway.origin, "Content-Type": "application/json", "X-Chronik": "1"}
     login = json.dumps({"user": user, "password": secret}).encode()
     expect("the login at the console", request("POST", f"{gateway.url}/api/v1/login", headers, login, browser)[0], 200)

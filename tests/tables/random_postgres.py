@@ -50,8 +50,16 @@ class NumericType(NamedTuple):
 INT = NumericType("int", 9, 0)
 BIGINT = NumericType("bigint", 17, 0)
 TYPES = [
-    NumericType("smallint", 4, 0), INT, BIGINT, NumericType("real", 5, 3), NumericType("float8", 9, 8), NumericType("numeric(10, 2)", 8, 2),
-    NumericType("numeric(12, 4)", 8, 4), NumericType("numeric(20, 0)", 17, 0), NumericType("numeric(30, 10)", 17, 10), NumericType("numeric", 12, 19),
+    NumericType("smallint", 4, 0),
+    INT,
+    BIGINT,
+    NumericType("real", 5, 3),
+    NumericType("float8", 9, 8),
+    NumericType("numeric(10, 2)", 8, 2),
+    NumericType("numeric(12, 4)", 8, 4),
+    NumericType("numeric(20, 0)", 17, 0),
+    NumericType("numeric(30, 10)", 17, 10),
+    NumericType("numeric", 12, 19),
 ]
 
 
@@ -73,14 +81,18 @@ class Source:
         self.database.sql(text)
 
     def select(self, query):
-        return json.loads(self.database.sql(f"SELECT coalesce(json_agg(result), '[]') FROM ({query}) result"), parse_float=Decimal)
+        return json.loads(
+            self.database.sql(f"SELECT coalesce(json_agg(result), '[]') FROM ({query}) result"), parse_float=Decimal
+        )
 
     def rows(self):
         return self.select("SELECT * FROM running ORDER BY id")
 
     def create(self):
         columns = ", ".join(f"{column} {kind.name}" for column, kind in self.types.items())
-        self.execute(f"CREATE TABLE {{0}} (id int PRIMARY KEY, {columns})", *(self.insert(self.new_key()) for _ in range(60)))
+        self.execute(
+            f"CREATE TABLE {{0}} (id int PRIMARY KEY, {columns})", *(self.insert(self.new_key()) for _ in range(60))
+        )
 
     def new_key(self):
         self.next_key += 1
@@ -97,12 +109,14 @@ class Source:
         for row in self.random.sample(rows, len(rows) // 5):
             column = self.random.choice(list(self.types))
             where = f"WHERE id = {row['id']}"
-            statements += self.random.choice([
-                [f"UPDATE {{0}} SET {column} = {self.types[column].draw(self.random)} {where}"],
-                [f"UPDATE {{0}} SET id = {self.new_key()} {where}"],
-                [f"DELETE FROM {{0}} {where}"],
-                [f"DELETE FROM {{0}} {where}", self.insert(row["id"])],
-            ])
+            statements += self.random.choice(
+                [
+                    [f"UPDATE {{0}} SET {column} = {self.types[column].draw(self.random)} {where}"],
+                    [f"UPDATE {{0}} SET id = {self.new_key()} {where}"],
+                    [f"DELETE FROM {{0}} {where}"],
+                    [f"DELETE FROM {{0}} {where}", self.insert(row["id"])],
+                ]
+            )
         self.execute(*statements)
 
     def change_type(self):
@@ -129,7 +143,10 @@ class Source:
 
 
 def run(environment):
-    with debezium.Database(environment.dir / "postgres") as database, TableCluster(environment.dir / "cluster") as cluster:
+    with (
+        debezium.Database(environment.dir / "postgres") as database,
+        TableCluster(environment.dir / "cluster") as cluster,
+    ):
         source = Source(database, environment.random, environment.dir / "statements.sql")
         source.create()
 
@@ -138,7 +155,9 @@ def run(environment):
         for topic in topics:
             topic.create({"table.mode": "debezium"}, partitions=3)
 
-        with debezium.worker(environment.dir, cluster, database, {table: {"skipped.operations": "none"} for table in TABLES}) as connect:
+        with debezium.worker(
+            environment.dir, cluster, database, {table: {"skipped.operations": "none"} for table in TABLES}
+        ) as connect:
             connect.launch()
             for table in TABLES:
                 debezium.await_first_event(cluster, connect, table)
@@ -185,12 +204,18 @@ def compare_rows(source, topic, reader):
 
 def compare_answers(source, topic):
     types = {"id": BIGINT} | source.types
-    answers = topic.select(", ".join(f"{{'count': count({name}), 'sum': sum({name}), 'min': min({name}), 'max': max({name})}}" for name in types))
+    answers = topic.select(
+        ", ".join(
+            f"{{'count': count({name}), 'sum': sum({name}), 'min': min({name}), 'max': max({name})}}" for name in types
+        )
+    )
 
     for (column, kind), found in zip(types.items(), answers):
         what = f"({column}) of {topic.name}, of the type {kind.name}"
         exact = f"{column}::text::numeric"
-        [expected] = source.select(f"SELECT count({column}), sum({exact}), min({column}), max({column}), sum(abs({exact})) size FROM running")
+        [expected] = source.select(
+            f"SELECT count({column}), sum({exact}), min({column}), max({column}), sum(abs({exact})) size FROM running"
+        )
         for function in "count", "min", "max":
             expect(function + what, kind.normalize(found[function]), kind.normalize(expected[function]))
 

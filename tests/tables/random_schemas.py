@@ -35,7 +35,11 @@ def run(environment):
             last = {row["_kafka_key"]: row for row in rows}
             rows = [row for row in rows if mode == "append" or last[row["_kafka_key"]] is row]
             check([duckdb], topic, rows)
-            expect(f"the rows of {topic} in pyiceberg", empty_as_null(project(pyiceberg.rows(topic), rows[0])), empty_as_null(rows))
+            expect(
+                f"the rows of {topic} in pyiceberg",
+                empty_as_null(project(pyiceberg.rows(topic), rows[0])),
+                empty_as_null(rows),
+            )
 
 
 def empty_as_null(value):
@@ -46,27 +50,41 @@ def empty_as_null(value):
 
 
 def any_type(random, depth):
-    schema, draw = random.choice([record, array, mapping])(random, depth - 1) if depth and random.random() < 0.6 else scalar(random)
+    schema, draw = (
+        random.choice([record, array, mapping])(random, depth - 1)
+        if depth and random.random() < 0.6
+        else scalar(random)
+    )
     if random.random() < 0.5:
         return schema, draw
-    return lambda version: ["null", schema(version)], lambda version: draw(version) if random.random() < 0.7 else (None, None)
+    return lambda version: [
+        "null",
+        schema(version),
+    ], lambda version: draw(version) if random.random() < 0.7 else (None, None)
 
 
 def scalar(random):
     def decimals(digits):
-        return {"type": "bytes", "logicalType": "decimal", "precision": digits, "scale": 2}, lambda: decimal(random, random.randrange(9), digits)
+        return {"type": "bytes", "logicalType": "decimal", "precision": digits, "scale": 2}, lambda: decimal(
+            random, random.randrange(9), digits
+        )
 
     # The narrow and the wide form.
-    forms = random.choice([
-        [("int", lambda: integer(random, random.randrange(9), 32)), ("long", lambda: integer(random, random.randrange(9), 64))],
-        [("float", lambda: random.randint(-99, 99) / 4), ("double", random.random)],
-        [decimals(digits) for digits in sorted(random.sample(range(3, 39), 2))],
-        [("boolean", lambda: random.random() < 0.5)],
-        [("string", lambda: "".join(random.choices("a\0é☃\U0010ffff", k=random.randrange(40))))],
-        [("bytes", lambda: random.randbytes(random.randrange(40)))],
-        [({"type": "long", "logicalType": "timestamp-micros"}, lambda: instant(random))],
-        [({"type": "int", "logicalType": "date"}, lambda: instant(random).date())],
-    ])
+    forms = random.choice(
+        [
+            [
+                ("int", lambda: integer(random, random.randrange(9), 32)),
+                ("long", lambda: integer(random, random.randrange(9), 64)),
+            ],
+            [("float", lambda: random.randint(-99, 99) / 4), ("double", random.random)],
+            [decimals(digits) for digits in sorted(random.sample(range(3, 39), 2))],
+            [("boolean", lambda: random.random() < 0.5)],
+            [("string", lambda: "".join(random.choices("a\0é☃\U0010ffff", k=random.randrange(40))))],
+            [("bytes", lambda: random.randbytes(random.randrange(40)))],
+            [({"type": "long", "logicalType": "timestamp-micros"}, lambda: instant(random))],
+            [({"type": "int", "logicalType": "date"}, lambda: instant(random).date())],
+        ]
+    )
     by_version = forms[:1] * random.randrange(4) + forms[-1:] * 3
     return lambda version: by_version[version][0], lambda version: (by_version[version][1](),) * 2
 
@@ -74,15 +92,23 @@ def scalar(random):
 def record(random, depth):
     name = f"R{random.getrandbits(64)}"
     # Each has the version that adds it.
-    fields = [(f"f{n}", n and random.choice([0, 0, 1, 2]), *any_type(random, depth)) for n in range(random.randint(1, 2 + depth))]
+    fields = [
+        (f"f{n}", n and random.choice([0, 0, 1, 2]), *any_type(random, depth))
+        for n in range(random.randint(1, 2 + depth))
+    ]
     random.shuffle(fields)
 
     def schema(version):
-        return {"type": "record", "name": name, "fields": [{"name": key, "type": inner(version)} for key, since, inner, _ in fields if since <= version]}
+        return {
+            "type": "record",
+            "name": name,
+            "fields": [{"name": key, "type": inner(version)} for key, since, inner, _ in fields if since <= version],
+        }
 
     def draw(version):
         value, row = unzip({key: inner(version) for key, since, _, inner in fields if since <= version})
         return value, {key: row.get(key) for key, *_ in fields}
+
     return schema, draw
 
 
@@ -92,12 +118,15 @@ def array(random, depth):
     def items(version):
         pairs = [draw(version) for _ in range(random.randrange(4))]
         return [value for value, _ in pairs], [shown for _, shown in pairs]
+
     return lambda version: {"type": "array", "items": schema(version)}, items
 
 
 def mapping(random, depth):
     schema, draw = any_type(random, depth)
-    return lambda version: {"type": "map", "values": schema(version)}, lambda version: unzip({"k" * n: draw(version) for n in range(random.randrange(4))})
+    return lambda version: {"type": "map", "values": schema(version)}, lambda version: unzip(
+        {"k" * n: draw(version) for n in range(random.randrange(4))}
+    )
 
 
 def unzip(pairs):

@@ -29,4 +29,8 @@ def check_history(reader, history, is_long):
     if (is_long or history.is_keyed) and not isinstance(reader, PyIceberg):
         numbers = [row["number"] for row in history.rows]
         expected = {"total": len(numbers), "lowest": min(numbers), "highest": max(numbers)}
-        expect(f"the summary of {history.topic} in {reader.name}", reader.summary(history.topic, SUMMARY).to_pylist(), [expected])
+        expect(
+            f"the summary of {history.topic} in {reader.name}",
+            reader.summary(history.topic, SUMMARY).to_pylist(),
+            [expected],
+        )

@@ -12,7 +12,16 @@ PARTITION_VALUES_MAX = 1000
 
 
 def run(environment):
-    cases = [record_name_strategy, log_lines, few_errors, accepted_errors, toast, text_among_numbers, corrected_text, no_common_type]
+    cases = [
+        record_name_strategy,
+        log_lines,
+        few_errors,
+        accepted_errors,
+        toast,
+        text_among_numbers,
+        corrected_text,
+        no_common_type,
+    ]
     # Each of these cases writes a thousand files.
     slow_cases = [too_many_values, accepted_values]
     run_cases(environment, cases + slow_cases if environment.long else cases)

@@ -24,7 +24,9 @@ class Session:
         self.url, self.headers = f"https://{cluster.nodes[0].admin_address}/iceberg", {}
         self.opener = urllib.request.build_opener(urllib.request.HTTPSHandler(context=ssl.create_default_context()))
         if user:
-            self.headers = {"Authorization": f"Bearer {json.loads(self.login(user, password(user))[1])['access_token']}"}
+            self.headers = {
+                "Authorization": f"Bearer {json.loads(self.login(user, password(user))[1])['access_token']}"
+            }
 
     def login(self, user, secret):
         form = {"grant_type": "client_credentials", "client_id": user, "client_secret": secret}
@@ -38,21 +40,29 @@ class Session:
 
     def file(self, name, token, method="GET"):
         headers = self.headers | ({"x-amz-security-token": token} if token else {})
-        return request(method, f"{self.url}/files/{BUCKET}/{name}", headers, b"x" if method == "PUT" else None, self.opener)
+        return request(
+            method, f"{self.url}/files/{BUCKET}/{name}", headers, b"x" if method == "PUT" else None, self.opener
+        )
 
 
 def run(environment):
     certificate = Path(os.environ["SSL_CERT_FILE"])
     (environment.dir / "node.pem").write_text(certificate.with_name("key.pem").read_text() + certificate.read_text())
     settings = {"ssl.keystore.location": environment.dir / "node.pem", "remote.log.backup.enable": "true"}
-    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, LoginCluster(environment.dir / "cluster", proxy, settings) as cluster:
+    with (
+        Store(environment.dir / "minio") as store,
+        Proxy(store) as proxy,
+        LoginCluster(environment.dir / "cluster", proxy, settings) as cluster,
+    ):
         for topic in "orders", "salaries":
             cluster.run("topic", "create", topic, "-c", "table.enable=true")
             cluster.run("produce", topic, json.dumps({"source": topic}))
         cluster.add_user("ann", "read", "orders")
         cluster.add_user("bob", "describe", "orders")
         cluster.sync("orders", "salaries")
-        backup = await_state("a backup", lambda: [name for name in store.names() if "/catalogs/" in name], TIMEOUT_S, every_s=0.2)
+        backup = await_state(
+            "a backup", lambda: [name for name in store.names() if "/catalogs/" in name], TIMEOUT_S, every_s=0.2
+        )
 
         readers, ann = cluster.readers("ann"), Session(cluster, "ann")
         check(readers, "orders", [{"source": "orders"}])
@@ -79,9 +89,17 @@ def check_levels(cluster, ann):
     cluster.run("topic", "create", "shop.sales", "-c", "table.enable=true")
     cluster.sync("shop.sales")
 
-    for operation, topic, status in ("read", "sales", 404), ("describe", "shop.sales", 403), ("read", "shop.sales", 200):
+    for operation, topic, status in (
+        ("read", "sales", 404),
+        ("describe", "shop.sales", 403),
+        ("read", "shop.sales", 200),
+    ):
         cluster.run("acl", "grant", "ann", operation, f"topic:{topic}", "--yes")
-        expect(f"a load with {operation} on {topic}", ann.call("GET", "/v1/namespaces/topics%1Fshop/tables/sales")[0], status)
+        expect(
+            f"a load with {operation} on {topic}",
+            ann.call("GET", "/v1/namespaces/topics%1Fshop/tables/sales")[0],
+            status,
+        )
 
 
 def check_no_rows(readers, topic):
@@ -97,7 +115,11 @@ def check_no_rows(readers, topic):
 
 def check_catalog(cluster, ann):
     bob, anonymous = Session(cluster, "bob"), Session(cluster, None)
-    expect("the listed tables", [ann.names(), bob.names(), Session(cluster, "admin").names()], [["orders"], ["orders"], ["orders", "salaries"]])
+    expect(
+        "the listed tables",
+        [ann.names(), bob.names(), Session(cluster, "admin").names()],
+        [["orders"], ["orders"], ["orders", "salaries"]],
+    )
     for session, topic in (ann, "salaries"), (ann, "SALARIES"), (ann, "absent"), (bob, "orders"), (bob, "ORDERS"):
         expect(f"a load of {topic} without the right", session.call("GET", f"{TABLES}/{topic}")[0], 403)
     for path in "/v1/config", TABLES, f"{TABLES}/orders":
@@ -126,8 +148,13 @@ def check_files(cluster, store, ann, token, backup):
     # A token is for one table, also if its user may read all.
     other = json.loads(admin.call("GET", f"{TABLES}/salaries")[1])["config"]["s3.session-token"]
     middle = len(token) // 2
-    changed = token[:middle] + ("A" if token[middle] != "A" else "B") + token[middle + 1:]
-    for what, wrong in {"no": None, "a changed": changed, "another table's": other, "the catalog's": bob.headers["Authorization"][7:]}.items():
+    changed = token[:middle] + ("A" if token[middle] != "A" else "B") + token[middle + 1 :]
+    for what, wrong in {
+        "no": None,
+        "a changed": changed,
+        "another table's": other,
+        "the catalog's": bob.headers["Authorization"][7:],
+    }.items():
         expect(f"a file with {what} token", bob.file(own[0], wrong)[0], 403)
     bob.headers = {"Authorization": f"Bearer {token}"}
     expect("the catalog with the token of files", bob.call("GET", f"{TABLES}/orders")[0], 401)
@@ -136,8 +163,13 @@ def check_files(cluster, store, ann, token, backup):
 def check_writes(cluster, store, ann, token):
     admin, before = Session(cluster, "admin"), store.names("tables/")
     for method, path in [
-        ("POST", "/v1/namespaces"), ("DELETE", "/v1/namespaces/topics"), ("POST", TABLES), ("POST", f"{TABLES}/orders"),
-        ("DELETE", f"{TABLES}/orders"), ("POST", "/v1/tables/rename"), ("POST", "/v1/transactions/commit"),
+        ("POST", "/v1/namespaces"),
+        ("DELETE", "/v1/namespaces/topics"),
+        ("POST", TABLES),
+        ("POST", f"{TABLES}/orders"),
+        ("DELETE", f"{TABLES}/orders"),
+        ("POST", "/v1/tables/rename"),
+        ("POST", "/v1/transactions/commit"),
     ]:
         expect(f"{method} {path}", admin.call(method, path, b"{}")[0], 403)
     for method in "PUT", "POST", "DELETE":

@@ -31,6 +31,7 @@ def transaction(cluster):
     def has_later_snapshot():
         cluster.write("second", objects([{"number": 2}]))
         return cluster.status("second")["committed_ms"] > began_ms + 6000
+
     await_state("a snapshot that is later than the transaction", has_later_snapshot, TIMEOUT_S, every_s=0.5)
     expect("the first row in the transaction", reader.rows("second")[0]["number"], 1)
 
@@ -45,6 +46,7 @@ def downloads(cluster, random):
 
     def status():
         return request("GET", f"http://{node.admin_address}{path}")[0]
+
     with ExitStack() as stack:
         for _ in range(DOWNLOADS):
             connection = stack.enter_context(socket.socket())

@@ -30,7 +30,10 @@ def check_history(environment, cluster):
     cluster.create(TOPIC, 1, {"table.partition.by": "identity(region)", "table.commit.interval.ms": "100"})
     settings = {"c": cluster.connect("spark")}
     # The batches of the second stream end within snapshots.
-    streams = [stream(environment.dir / "whole", {}), stream(environment.dir / "parts", {"streaming-max-files-per-micro-batch": 37})]
+    streams = [
+        stream(environment.dir / "whole", {}),
+        stream(environment.dir / "parts", {"streaming-max-files-per-micro-batch": 37}),
+    ]
 
     first = write(cluster, range(FIRST_COMMITS))
     for found in spark(environment.dir / "first", settings, streams):
@@ -63,7 +66,9 @@ def check_retyped(environment, cluster):
 
     def write_price(text, scale):
         fields = {"price": {"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": scale}}
-        cluster.write("prices", [{"value": encode_avro(registry, "prices", AvroValue(fields, {"price": Decimal(text)}))}])
+        cluster.write(
+            "prices", [{"value": encode_avro(registry, "prices", AvroValue(fields, {"price": Decimal(text)}))}]
+        )
         cluster.sync("prices")
 
     settings = {"c": cluster.connect("spark")}

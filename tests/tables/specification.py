@@ -24,8 +24,19 @@ from tables import TableCluster, request
 EXISTING, ADDED, DELETED = range(3)
 DATA, DELETES = range(2)
 METADATA_KEYS = {
-    "format-version", "table-uuid", "location", "last-sequence-number", "last-updated-ms", "last-column-id", "schemas", "current-schema-id",
-    "partition-specs", "default-spec-id", "last-partition-id", "sort-orders", "default-sort-order-id",
+    "format-version",
+    "table-uuid",
+    "location",
+    "last-sequence-number",
+    "last-updated-ms",
+    "last-column-id",
+    "schemas",
+    "current-schema-id",
+    "partition-specs",
+    "default-spec-id",
+    "last-partition-id",
+    "sort-orders",
+    "default-sort-order-id",
 }
 SNAPSHOT_KEYS = {"snapshot-id", "sequence-number", "timestamp-ms", "manifest-list", "summary"}
 HEADER_KEYS = {"schema", "schema-id", "partition-spec", "partition-spec-id", "format-version", "content"}
@@ -96,10 +107,18 @@ class Table:
                 check_summary(snapshot["summary"], before, live)
             before = live
 
-        expect("the rows of the current snapshot", sorted(self.offsets(live).elements()), [row["_kafka_offset"] for row in history.rows])
+        expect(
+            "the rows of the current snapshot",
+            sorted(self.offsets(live).elements()),
+            [row["_kafka_offset"] for row in history.rows],
+        )
         if "table.partition.by" in history.config:
             unpartitioned = [file for file in files_of(live.values(), DATA) if not file["partition"]]
-            expect("the rows without a partition", row_count(unpartitioned), sum(row["part"] is None for row in history.rows))
+            expect(
+                "the rows without a partition",
+                row_count(unpartitioned),
+                sum(row["part"] is None for row in history.rows),
+            )
 
     def check_metadata_file(self):
         """Metastore Tables; Naming for GZIP compressed Metadata JSON files."""
@@ -125,12 +144,18 @@ class Table:
 
         require("the current schema exists", metadata["current-schema-id"] in self.schemas)
         require("the default spec exists", metadata["default-spec-id"] in self.specs)
-        require("the default order exists", {"order-id": metadata["default-sort-order-id"], "fields": []} in metadata["sort-orders"])
+        require(
+            "the default order exists",
+            {"order-id": metadata["default-sort-order-id"], "fields": []} in metadata["sort-orders"],
+        )
 
         current = self.snapshots[-1]
         expect("the current snapshot", metadata["current-snapshot-id"], current["snapshot-id"])
         expect("the branch main", metadata["refs"]["main"], {"snapshot-id": current["snapshot-id"], "type": "branch"})
-        require("no snapshot is after the last sequence number", current["sequence-number"] <= metadata["last-sequence-number"])
+        require(
+            "no snapshot is after the last sequence number",
+            current["sequence-number"] <= metadata["last-sequence-number"],
+        )
 
     def check_history(self):
         """Snapshots; the logs in Table Metadata Fields."""
@@ -140,7 +165,11 @@ class Table:
             require("a summary has strings", all(isinstance(value, str) for value in snapshot["summary"].values()))
             require("the schema of a snapshot exists", snapshot["schema-id"] in self.schemas)
 
-        expect("distinct IDs of snapshots", len({snapshot["snapshot-id"] for snapshot in self.snapshots}), len(self.snapshots))
+        expect(
+            "distinct IDs of snapshots",
+            len({snapshot["snapshot-id"] for snapshot in self.snapshots}),
+            len(self.snapshots),
+        )
         for parent, child in pairwise(self.snapshots):
             expect("the parent", child["parent-snapshot-id"], parent["snapshot-id"])
             require("sequence numbers increase", parent["sequence-number"] < child["sequence-number"])
@@ -161,8 +190,14 @@ class Table:
             if item["added_snapshot_id"] == snapshot["snapshot-id"]:
                 expect("the sequence number of a new manifest", item["sequence_number"], snapshot["sequence-number"])
             else:
-                require("an earlier manifest has a lower sequence number", item["sequence_number"] < snapshot["sequence-number"])
-                require("an earlier manifest is in an earlier list", snapshot is self.snapshots[0] or item["manifest_path"] in self.manifests)
+                require(
+                    "an earlier manifest has a lower sequence number",
+                    item["sequence_number"] < snapshot["sequence-number"],
+                )
+                require(
+                    "an earlier manifest is in an earlier list",
+                    snapshot is self.snapshots[0] or item["manifest_path"] in self.manifests,
+                )
             self.entries(item)
         return listed
 
@@ -217,24 +252,42 @@ class Table:
             sequence_number = live[file["file_path"]]["sequence_number"]
             for path, position in self.parquet(file["file_path"]).positions:
                 require("a delete file names a live file", path in live)
-                require("a delete file is not older than its data file", live[path]["sequence_number"] <= sequence_number)
+                require(
+                    "a delete file is not older than its data file", live[path]["sequence_number"] <= sequence_number
+                )
                 expect("the partition of a delete file", file["partition"], live[path]["data_file"]["partition"])
                 require("a position is in its file", 0 <= position < live[path]["data_file"]["record_count"])
                 deleted.add((path, position))
 
         paths = [file["file_path"] for file in files_of(live.values(), DATA)]
-        return Counter(offset for path in paths for position, offset in enumerate(self.parquet(path).offsets) if (path, position) not in deleted)
+        return Counter(
+            offset
+            for path in paths
+            for position, offset in enumerate(self.parquet(path).offsets)
+            if (path, position) not in deleted
+        )
 
     def check_changes(self, snapshot, listed, before, live):
         """Manifest Entry Fields. Incremental readers take the changes from the new manifests alone."""
-        new = [entry for item in listed if item["added_snapshot_id"] == snapshot["snapshot-id"] for entry in self.entries(item)]
+        new = [
+            entry
+            for item in listed
+            if item["added_snapshot_id"] == snapshot["snapshot-id"]
+            for entry in self.entries(item)
+        ]
         for status, paths in (ADDED, live.keys() - before.keys()), (DELETED, before.keys() - live.keys()):
-            expect(f"the entries with status {status}", sorted(path_of(entry) for entry in new if entry["status"] == status), sorted(paths))
+            expect(
+                f"the entries with status {status}",
+                sorted(path_of(entry) for entry in new if entry["status"] == status),
+                sorted(paths),
+            )
 
         for entry in new:
             if entry["status"] == ADDED:
                 continue
-            kept = ["sequence_number", "file_sequence_number", "data_file"] + (["snapshot_id"] if entry["status"] == EXISTING else [])
+            kept = ["sequence_number", "file_sequence_number", "data_file"] + (
+                ["snapshot_id"] if entry["status"] == EXISTING else []
+            )
             for key in kept:
                 expect(f"{key} of an earlier file", entry[key], before[path_of(entry)][key])
 
@@ -250,7 +303,9 @@ class Table:
                 require("delete adds no rows", not files_of(added, DATA) and self.offsets(live) <= self.offsets(before))
             case "overwrite":
                 # Incremental readers skip it.
-                require("overwrite adds no rows to an append table", is_keyed or self.offsets(live) <= self.offsets(before))
+                require(
+                    "overwrite adds no rows to an append table", is_keyed or self.offsets(live) <= self.offsets(before)
+                )
             case other:
                 raise Failure(f"the operation {other} does not exist")
 
@@ -261,9 +316,20 @@ def check_entry(item, entry):
     require("an entry has its snapshot and sequence numbers", None not in entry.values())
     expect("the content of a file", entry["data_file"]["content"], item["content"])
 
-    expect("whether an entry has the snapshot of its manifest", entry["snapshot_id"] == item["added_snapshot_id"], entry["status"] != EXISTING)
-    expect("whether a file has the number of its manifest", entry["file_sequence_number"] == item["sequence_number"], entry["status"] == ADDED)
-    require("data are not newer than their file", entry["sequence_number"] <= entry["file_sequence_number"] <= item["sequence_number"])
+    expect(
+        "whether an entry has the snapshot of its manifest",
+        entry["snapshot_id"] == item["added_snapshot_id"],
+        entry["status"] != EXISTING,
+    )
+    expect(
+        "whether a file has the number of its manifest",
+        entry["file_sequence_number"] == item["sequence_number"],
+        entry["status"] == ADDED,
+    )
+    require(
+        "data are not newer than their file",
+        entry["sequence_number"] <= entry["file_sequence_number"] <= item["sequence_number"],
+    )
 
 
 def check_counts(item, entries):
@@ -283,12 +349,18 @@ def check_summary(summary, before, live):
     removed = [entry for path, entry in before.items() if path not in live]
 
     expected = {"operation": summary["operation"], "total-equality-deletes": 0}
-    for of_data, of_others, entries in ("added", "added", added), ("deleted", "removed", removed), ("total", "total", live.values()):
+    for of_data, of_others, entries in (
+        ("added", "added", added),
+        ("deleted", "removed", removed),
+        ("total", "total", live.values()),
+    ):
         data = files_of(entries, DATA)
         deletes = files_of(entries, DELETES)
         expected |= {
-            f"{of_data}-data-files": len(data), f"{of_data}-records": row_count(data),
-            f"{of_others}-delete-files": len(deletes), f"{of_others}-position-deletes": row_count(deletes),
+            f"{of_data}-data-files": len(data),
+            f"{of_data}-records": row_count(data),
+            f"{of_others}-delete-files": len(deletes),
+            f"{of_others}-position-deletes": row_count(deletes),
             f"{of_others}-files-size": sum(file["file_size_in_bytes"] for file in data + deletes),
         }
     expect("the summary", summary, {key: str(expected.get(key)) for key in summary})
@@ -302,5 +374,8 @@ def check_stream_order(snapshot, listed):
     existing = 0
     for item in listed:
         if item["added_snapshot_id"] == snapshot["snapshot-id"] and item["content"] == DATA:
-            require("no new manifest with existing files precedes an added file", not (existing and item["added_files_count"]))
+            require(
+                "no new manifest with existing files precedes an added file",
+                not (existing and item["added_files_count"]),
+            )
             existing += item["existing_files_count"]

@@ -36,11 +36,35 @@ def password(user):
 def key_store(folder):
     """A file with a key and a certificate that `SSL_CERT_FILE` has issued. polars accepts no issuer as a server."""
     issuer = Path(os.environ["SSL_CERT_FILE"])
-    command([
-        "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "1", "-subj", "/CN=server",
-        "-CA", issuer, "-CAkey", issuer.with_name("key.pem"), "-keyout", "server.pem", "-out", "server.pem",
-        "-addext", "subjectAltName=IP:127.0.0.1,DNS:localhost", "-addext", "basicConstraints=CA:FALSE",
-    ], cwd=folder)
+    command(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-days",
+            "1",
+            "-subj",
+            "/CN=server",
+            "-CA",
+            issuer,
+            "-CAkey",
+            issuer.with_name("key.pem"),
+            "-keyout",
+            "server.pem",
+            "-out",
+            "server.pem",
+            "-addext",
+            "subjectAltName=IP:127.0.0.1,DNS:localhost",
+            "-addext",
+            "basicConstraints=CA:FALSE",
+        ],
+        cwd=folder,
+    )
     return folder / "server.pem"
 
 
@@ -66,15 +90,19 @@ class TableCluster(TierCluster):
 
     def await_table(self, what, topic, condition=bool):
         """Returns the status of the table when it meets the condition."""
+
         def matching(status):
             return next((table for table in status if table["name"] == topic and condition(table)), None)
+
         return self.await_output(what, ["table", "status"], matching)
 
     def status(self, topic):
         return self.await_table(f"the status of {topic}", topic)
 
     def await_problem(self, kind):
-        await_state(f"the problem {kind}", lambda: self.metric(f'chronik_problems{{kind="{kind}"'), TIMEOUT_S, every_s=0.2)
+        await_state(
+            f"the problem {kind}", lambda: self.metric(f'chronik_problems{{kind="{kind}"'), TIMEOUT_S, every_s=0.2
+        )
 
     def connect(self, reader, user=None):
         """The printed settings, with the login of the user."""
@@ -102,6 +130,7 @@ class TableCluster(TierCluster):
     def await_operation(self, topic, operation):
         def has_operation():
             return any(snapshot["summary"]["operation"] == operation for snapshot in self.snapshots(topic))
+
         await_state(f"a snapshot of {topic} with {operation}", has_operation, TIMEOUT_S, every_s=0.2)
 
 
@@ -112,18 +141,29 @@ class LoginNode(Node):
         super().join(nodes)
         has_tls = "ssl.keystore.location" in self.settings
         self.protocol = "SASL_SSL" if has_tls else "SASL_PLAINTEXT"
-        self.settings |= {"listeners": f"{self.protocol}://{self.address}", "admin.listener": "https://" * has_tls + self.admin_address}
+        self.settings |= {
+            "listeners": f"{self.protocol}://{self.address}",
+            "admin.listener": "https://" * has_tls + self.admin_address,
+        }
 
 
 class LoginCluster(TableCluster):
     """One node with logins and rights. Commands run as `user`."""
 
     def __init__(self, folder, proxy=NO_STORE, settings=None):
-        super().__init__(folder, 1, proxy, {
-            "sasl.enabled.mechanisms": "SCRAM-SHA-512", "super.users": "User:admin",
-            "bootstrap.scram.credentials": f"SCRAM-SHA-512=[name=admin,password={password('admin')}]",
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        } | (settings or {}), LoginNode)
+        super().__init__(
+            folder,
+            1,
+            proxy,
+            {
+                "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+                "super.users": "User:admin",
+                "bootstrap.scram.credentials": f"SCRAM-SHA-512=[name=admin,password={password('admin')}]",
+                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            }
+            | (settings or {}),
+            LoginNode,
+        )
         self.user = "admin"
         self.sasl = None
 
@@ -135,7 +175,11 @@ class LoginCluster(TableCluster):
         self.sasl = None
 
     def begin(self, *arguments):
-        sasl = self.sasl or {"sasl.mechanism": "SCRAM-SHA-512", "sasl.username": self.user, "sasl.password": password(self.user)}
+        sasl = self.sasl or {
+            "sasl.mechanism": "SCRAM-SHA-512",
+            "sasl.username": self.user,
+            "sasl.password": password(self.user),
+        }
         login = {"security.protocol": self.nodes[0].protocol} | sasl
         if self.nodes[0].protocol == "SASL_SSL":
             login["ssl.truststore.location"] = os.environ["SSL_CERT_FILE"]
@@ -159,7 +203,9 @@ class DuckDb(Reader):
     def __init__(self, statements):
         self.connection = duckdb.connect(config={"autoinstall_known_extensions": "false", "threads": 2})
         for extension in "httpfs", "avro", "iceberg":
-            self.connection.load_extension(str(next(Path(sysconfig.get_path("purelib")).glob(f"duckdb_extension_{extension}/extensions/*/*"))))
+            self.connection.load_extension(
+                str(next(Path(sysconfig.get_path("purelib")).glob(f"duckdb_extension_{extension}/extensions/*/*")))
+            )
         self.connection.execute(f"SET GLOBAL ca_cert_file = '{os.environ['SSL_CERT_FILE']}'; SET TimeZone = 'UTC'")
         self.connection.execute(statements)
 
@@ -222,6 +268,7 @@ class ClickHouse(Reader):
     def session():
         # The import takes a second, and most tests do not need it.
         from chdb.session import Session
+
         return Session()
 
     def query(self, text):
@@ -265,7 +312,10 @@ def consumed(cluster, topic, partitions=1, is_latest=False):
         log = records.read(cluster, topic, partition)
         for offset, key, value in sorted({record[1]: record for record in log}.values()) if is_latest else log:
             if value is not None:
-                found.append({"_kafka_partition": partition, "_kafka_offset": offset, "_kafka_key": key, "_kafka_error": None} | json.loads(value))
+                found.append(
+                    {"_kafka_partition": partition, "_kafka_offset": offset, "_kafka_key": key, "_kafka_error": None}
+                    | json.loads(value)
+                )
     return found
 
 

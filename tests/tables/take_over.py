@@ -21,6 +21,7 @@ def node_at(hours):
         def join(self, nodes):
             super().join(nodes)
             self.env = clock(hours)
+
     return ShiftedNode
 
 
@@ -50,6 +51,7 @@ def run(environment):
                     found = sorted((row["number"], row["_kafka_offset"]) for row in reader.rows("orders"))
                     expect(f"orders in {reader.name}", found, [(row["number"], row["_kafka_offset"]) for row in orders])
                 check(cluster.readers(), "prices", prices)
+
             compare()
             before = set(store.names("tables/"))
             cluster.run("topic", "alter", "dropped", "-c", "table.enable=false")
@@ -66,7 +68,10 @@ def fill(cluster):
         cluster.create(topic, 1, config)
         for first in range(0, 100, 10):
             add(cluster, topic, range(first, first + 10))
-    cluster.await_status("the upload", lambda status: all([one["tier_end"] for one in partitions(status, topic)] == [100] for topic in TOPICS))
+    cluster.await_status(
+        "the upload",
+        lambda status: all([one["tier_end"] for one in partitions(status, topic)] == [100] for topic in TOPICS),
+    )
     cluster.restart({"remote.log.upload.interval.ms": 3_600_000})
     add(cluster, "orders", range(100, 120))
     cluster.await_catalog()
@@ -87,14 +92,26 @@ def check_collector(cluster, store):
         for snapshot in table.snapshots():
             manifests = snapshot.manifests(table.io)
             paths += [snapshot.manifest_list, *(manifest.manifest_path for manifest in manifests)]
-            paths += [entry.data_file.file_path for manifest in manifests for entry in manifest.fetch_manifest_entry(table.io)]
+            paths += [
+                entry.data_file.file_path for manifest in manifests for entry in manifest.fetch_manifest_entry(table.io)
+            ]
         return {path.removeprefix(f"s3://{BUCKET}/") for path in paths}
 
     continue_at(-40)
-    await_state("the rewrite of deleted rows", lambda: not any(task.delete_files for task in reader.load("prices").scan().plan_files()), TIMEOUT_S, 0.3)
+    await_state(
+        "the rewrite of deleted rows",
+        lambda: not any(task.delete_files for task in reader.load("prices").scan().plan_files()),
+        TIMEOUT_S,
+        0.3,
+    )
     continue_at(-4)
     # The rest of a finished day is merged, and the snapshot before that merge stays for a day.
-    await_state("the expiry of snapshots", lambda: all(len(reader.load(topic).snapshots()) == 1 for topic in ("orders", "prices")), TIMEOUT_S, 0.3)
+    await_state(
+        "the expiry of snapshots",
+        lambda: all(len(reader.load(topic).snapshots()) == 1 for topic in ("orders", "prices")),
+        TIMEOUT_S,
+        0.3,
+    )
     cluster.await_catalog()
     continue_at(0)
     live = reached("orders") | reached("prices")
@@ -105,4 +122,8 @@ def check_collector(cluster, store):
     expect("the files in the store", sorted(store.names("tables/")), sorted(live))
     for name in store.names("tables/prices/"):
         if name.endswith(".parquet"):
-            expect(f"whether {name} has the erased key", ERASED in pq.read_table(io.BytesIO(store.object("GET", name)))["_kafka_key"].to_pylist(), False)
+            expect(
+                f"whether {name} has the erased key",
+                ERASED in pq.read_table(io.BytesIO(store.object("GET", name)))["_kafka_key"].to_pylist(),
+                False,
+            )

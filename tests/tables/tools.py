@@ -35,6 +35,7 @@ def install_libraries(name, unpack=lambda _: None, parent=HERE):
         shutil.rmtree(target, ignore_errors=True)
         command(["mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies", f"-DoutputDirectory={target}"])
         unpack(target)
+
     once(f"tables/{name}", [pom], download)
 
 
@@ -46,10 +47,22 @@ def install_debezium():
 def install_engines():
     def unpack(folder):
         (folder / "server").mkdir()
-        command(["tar", "-xf", next(folder.glob("*.tar.gz")), "-C", folder / "server", "--strip-components=1", "--wildcards", "*/lib"])
+        command(
+            [
+                "tar",
+                "-xf",
+                next(folder.glob("*.tar.gz")),
+                "-C",
+                folder / "server",
+                "--strip-components=1",
+                "--wildcards",
+                "*/lib",
+            ]
+        )
         # `shutil.unpack_archive` skips names with two dots.
         with zipfile.ZipFile(next(folder.glob("*.zip"))) as plugin:
             plugin.extractall(folder / "server/plugin")
+
     install("java25")
     install_python(HERE / "spark/requirements.txt", "tables/pyspark")
     install_libraries("spark")
@@ -77,9 +90,30 @@ def trusted_certificate():
     """Names a new certificate in `SSL_CERT_FILE`, with `key.pem` beside it. pyarrow reads the variable only once."""
     need("openssl", "`tests/install programs`")
     with tempfile.TemporaryDirectory(prefix="chronik-tables-") as folder:
-        command([
-            "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2", "-subj", "/CN=tables",
-            "-addext", "subjectAltName=IP:127.0.0.1,DNS:localhost", "-keyout", "key.pem", "-out", "certificate.pem",
-        ], cwd=folder)
-        os.environ |= dict.fromkeys(["SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"], f"{folder}/certificate.pem")
+        command(
+            [
+                "openssl",
+                "req",
+                "-x509",
+                "-newkey",
+                "ec",
+                "-pkeyopt",
+                "ec_paramgen_curve:P-256",
+                "-nodes",
+                "-days",
+                "2",
+                "-subj",
+                "/CN=tables",
+                "-addext",
+                "subjectAltName=IP:127.0.0.1,DNS:localhost",
+                "-keyout",
+                "key.pem",
+                "-out",
+                "certificate.pem",
+            ],
+            cwd=folder,
+        )
+        os.environ |= dict.fromkeys(
+            ["SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"], f"{folder}/certificate.pem"
+        )
         yield

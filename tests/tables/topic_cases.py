@@ -41,7 +41,9 @@ def check_no_problem(cluster, readers):
     marker.await_problem("table_error_rows")
 
     health = json.loads(cluster.attempt("cluster", "health", "-f", "json").stdout)
-    others = [problem for problem in health["details"] if problem["kind"].startswith("table_") and not marker.has(problem)]
+    others = [
+        problem for problem in health["details"] if problem["kind"].startswith("table_") and not marker.has(problem)
+    ]
     expect("the problems of tables", [problem["text"] for problem in others], [])
 
 
@@ -107,6 +109,7 @@ class Topic:
 
     def await_problem(self, kind, *naming):
         """Returns the warning when its text has all these words."""
+
         def find(health):
             for problem in filter(self.has, health["details"]):
                 is_named = all(re.search(rf"\b{re.escape(word)}\b", problem["text"]) for word in naming)
@@ -114,10 +117,16 @@ class Topic:
                     return problem
             return None
 
-        return self.cluster.await_output(f"the warning {kind} of {self.name} with {naming}", ["cluster", "health"], find)
+        return self.cluster.await_output(
+            f"the warning {kind} of {self.name} with {naming}", ["cluster", "health"], find
+        )
 
     def await_no_problem(self):
-        self.cluster.await_output(f"the end of the problems of {self.name}", ["cluster", "health"], lambda health: not any(map(self.has, health["details"])))
+        self.cluster.await_output(
+            f"the end of the problems of {self.name}",
+            ["cluster", "health"],
+            lambda health: not any(map(self.has, health["details"])),
+        )
 
     def cure(self, problem):
         self.follow(problem, accepts=False)
@@ -128,7 +137,9 @@ class Topic:
     def follow(self, problem, accepts):
         """Runs the printed commands in their order, and waits for the end of the problem."""
         printed = f"{problem['text']} {problem['remedy']}"
-        commands = [command for command in re.findall("`chronik (.*?)`", printed) if bool(ACCEPTING.search(command)) == accepts]
+        commands = [
+            command for command in re.findall("`chronik (.*?)`", printed) if bool(ACCEPTING.search(command)) == accepts
+        ]
         if not commands:
             raise Failure(f"no command {'accepts' if accepts else 'cures'} the problem: {printed}")
 

@@ -11,14 +11,21 @@ from writers import Writer, ends
 KEY = ("orders", 0)
 # A setting, its wrong value, the cause, and a word of its text.
 WRONG = [
-    ("url", "s3://missing", "store_failed", "bucket"), ("url", "s3://empty", "no_catalog", ""), ("secret.key", "another-secret", "denied", "signature"),
-    ("access.key", "another-key", "denied", "key"), ("region", "eu-west-1", "store_failed", "region"),
+    ("url", "s3://missing", "store_failed", "bucket"),
+    ("url", "s3://empty", "no_catalog", ""),
+    ("secret.key", "another-secret", "denied", "signature"),
+    ("access.key", "another-key", "denied", "key"),
+    ("region", "eu-west-1", "store_failed", "region"),
 ]
 PERMISSIONS = {"put": "s3:PutObject", "get": "s3:GetObject", "list": "s3:ListBucket", "delete": "s3:DeleteObject"}
 
 
 def run(environment):
-    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TierCluster(environment.dir / "cluster", 1, proxy) as cluster:
+    with (
+        Store(environment.dir / "minio") as store,
+        Proxy(store) as proxy,
+        TierCluster(environment.dir / "cluster", 1, proxy) as cluster,
+    ):
         store.call("PUT", "/empty")
         clients.create_topics(cluster.bootstrap, [KEY[0]], 1, TIERED)
         writer = Writer(cluster, environment.random)
@@ -45,7 +52,12 @@ def check_setting(cluster, proxy, writer, key, value, cause, naming):
     records.flush(cluster.nodes[0])
     cluster.await_cause(cause, "tier_unavailable", naming)
     reader = readers.Reader(cluster, writer.acknowledged)
-    await_state("an upload that is overdue", lambda: reader.poll() or cluster.nodes[0].metric("chronik_tier_pending_seconds") >= 3, TIMEOUT_S, 0.2)
+    await_state(
+        "an upload that is overdue",
+        lambda: reader.poll() or cluster.nodes[0].metric("chronik_tier_pending_seconds") >= 3,
+        TIMEOUT_S,
+        0.2,
+    )
     expect(f"the tier end with {key}={value}", cluster.partitions(KEY[0])[0]["tier_end"], tier_end)
     readers.check(cluster, {KEY: writer.acknowledged[KEY][tier_end:]})
     cluster.restart({key: proxy.settings[key]})
@@ -56,8 +68,8 @@ def check_setting(cluster, proxy, writer, key, value, cause, naming):
 def check_objects(cluster, store, writer, name):
     """A consumer waits at the object, and continues when it is put back."""
     intact = store.object("GET", name)
-    flipped = [intact[:at] + bytes([intact[at] ^ 1]) + intact[at + 1:] for at in (7, len(intact) - 30)]
-    for content in None, intact[:len(intact) // 2], *flipped:
+    flipped = [intact[:at] + bytes([intact[at] ^ 1]) + intact[at + 1 :] for at in (7, len(intact) - 30)]
+    for content in None, intact[: len(intact) // 2], *flipped:
         store.object(*(("DELETE", name) if content is None else ("PUT", name, content)))
         cluster.restart()
         cluster.refused("tier", "verify", "--deep", naming=name.rpartition("/")[2])

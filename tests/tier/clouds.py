@@ -33,7 +33,11 @@ def run(environment):
         folder = environment.dir / name
         folder.mkdir(parents=True)
         with place(folder) as settings:
-            check(environment, folder, SimpleNamespace(settings={f"remote.log.storage.{key}": value for key, value in settings.items()}))
+            check(
+                environment,
+                folder,
+                SimpleNamespace(settings={f"remote.log.storage.{key}": value for key, value in settings.items()}),
+            )
 
 
 def check(environment, folder, place):
@@ -62,17 +66,41 @@ class Azurite(Process):
         self.port = free_ports(1)[0]
 
     def arguments(self):
-        return [AZURITE, "--blobHost", "127.0.0.1", "--blobPort", str(self.port), "--inMemoryPersistence", "--disableTelemetry", "--skipApiVersionCheck"]
+        return [
+            AZURITE,
+            "--blobHost",
+            "127.0.0.1",
+            "--blobPort",
+            str(self.port),
+            "--inMemoryPersistence",
+            "--disableTelemetry",
+            "--skipApiVersionCheck",
+        ]
 
     def await_ready(self):
         await_state("the container in Azurite", self.create_container, TIMEOUT_S, every_s=0.2)
 
     def create_container(self):
-        path, headers = f"/{ACCOUNT}/{store.BUCKET}", {"x-ms-date": formatdate(usegmt=True), "x-ms-version": "2023-11-03"}
-        text = "PUT" + "\n" * 12 + "".join(f"{name}:{value}\n" for name, value in headers.items()) + f"/{ACCOUNT}{path}\nrestype:container"
+        path, headers = (
+            f"/{ACCOUNT}/{store.BUCKET}",
+            {"x-ms-date": formatdate(usegmt=True), "x-ms-version": "2023-11-03"},
+        )
+        text = (
+            "PUT"
+            + "\n" * 12
+            + "".join(f"{name}:{value}\n" for name, value in headers.items())
+            + f"/{ACCOUNT}{path}\nrestype:container"
+        )
         signature = base64.b64encode(hmac.digest(base64.b64decode(ACCOUNT_KEY), text.encode(), "sha256")).decode()
-        with suppress(OSError), closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_S)) as connection:
-            connection.request("PUT", f"{path}?restype=container", headers=headers | {"authorization": f"SharedKey {ACCOUNT}:{signature}"})
+        with (
+            suppress(OSError),
+            closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_S)) as connection,
+        ):
+            connection.request(
+                "PUT",
+                f"{path}?restype=container",
+                headers=headers | {"authorization": f"SharedKey {ACCOUNT}:{signature}"},
+            )
             if (response := connection.getresponse()).status != 201:
                 raise Failure(f"Azurite refuses the container: {response.read()!r}")
             return True
@@ -82,7 +110,12 @@ class Azurite(Process):
 def azure(folder):
     with Azurite(folder / "azurite") as server:
         server.start()
-        yield {"url": f"azure://{store.BUCKET}/prefix", "endpoint": f"http://127.0.0.1:{server.port}/{ACCOUNT}", "account": ACCOUNT, "secret.key": ACCOUNT_KEY}
+        yield {
+            "url": f"azure://{store.BUCKET}/prefix",
+            "endpoint": f"http://127.0.0.1:{server.port}/{ACCOUNT}",
+            "account": ACCOUNT,
+            "secret.key": ACCOUNT_KEY,
+        }
 
 
 class Bucket(BaseHTTPRequestHandler):
@@ -96,7 +129,12 @@ class Bucket(BaseHTTPRequestHandler):
 
     def respond(self, status, content=b"", headers=None):
         self.send_response(status)
-        for name, value in {"ETag": '"1"', "Last-Modified": formatdate(usegmt=True), "Content-Length": len(content), **(headers or {})}.items():
+        for name, value in {
+            "ETag": '"1"',
+            "Last-Modified": formatdate(usegmt=True),
+            "Content-Length": len(content),
+            **(headers or {}),
+        }.items():
             self.send_header(name, str(value))
         self.end_headers()
         self.wfile.write(content)
@@ -105,7 +143,11 @@ class Bucket(BaseHTTPRequestHandler):
         self.respond(status, f"<Error><Code>{code}</Code><Message>{self.command} in a mock</Message></Error>".encode())
 
     def serve(self):
-        body, url, objects = self.rfile.read(int(self.headers.get("content-length", 0))), urlsplit(self.path), self.server.objects
+        body, url, objects = (
+            self.rfile.read(int(self.headers.get("content-length", 0))),
+            urlsplit(self.path),
+            self.server.objects,
+        )
         bucket, _, name = url.path[1:].partition("/")
         if not self.server.accepts(self):
             return self.fail(403, "AccessDenied")
@@ -126,19 +168,21 @@ class Bucket(BaseHTTPRequestHandler):
             return self.respond(200, content)
         first, last = map(int, self.headers["range"].removeprefix("bytes=").split("-"))
         last = min(last, len(content) - 1)
-        return self.respond(206, content[first:last + 1], {"Content-Range": f"bytes {first}-{last}/{len(content)}"})
+        return self.respond(206, content[first : last + 1], {"Content-Range": f"bytes {first}-{last}/{len(content)}"})
 
     do_GET = do_PUT = do_DELETE = serve
 
     def list(self, query):
         prefix, names = query.get("prefix", ""), set()
         for name in [name for name in list(self.server.objects) if name.startswith(prefix)]:
-            folder, slash, _ = name[len(prefix):].partition("/")
+            folder, slash, _ = name[len(prefix) :].partition("/")
             names.add(prefix + folder + slash if "delimiter" in query else name)
         names = sorted(name for name in names if name > query.get("continuation-token", ""))
         entries = [
-            f"<CommonPrefixes><Prefix>{name}</Prefix></CommonPrefixes>" if name.endswith("/") else
-            f"<Contents><Key>{name}</Key><Size>1</Size><LastModified>2026-01-01T00:00:00.000Z</LastModified></Contents>" for name in names[:3]
+            f"<CommonPrefixes><Prefix>{name}</Prefix></CommonPrefixes>"
+            if name.endswith("/")
+            else f"<Contents><Key>{name}</Key><Size>1</Size><LastModified>2026-01-01T00:00:00.000Z</LastModified></Contents>"
+            for name in names[:3]
         ]
         token = f"<NextContinuationToken>{names[2]}</NextContinuationToken>" if len(names) > 3 else ""
         self.respond(200, f"<ListBucketResult>{''.join(entries)}{token}</ListBucketResult>".encode())
@@ -160,22 +204,43 @@ def mock(bucket, accepts, context=None):
 def certificate(folder):
     """Self-signed, and marked as an authority, as `openssl req` does by default."""
     key, public = folder / "key.pem", folder / "certificate.pem"
-    command([
-        "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", public, "-subj", "/CN=store", "-days", "2",
-        "-addext", "subjectAltName=IP:127.0.0.1",
-    ])
+    command(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "rsa:2048",
+            "-nodes",
+            "-keyout",
+            key,
+            "-out",
+            public,
+            "-subj",
+            "/CN=store",
+            "-days",
+            "2",
+            "-addext",
+            "subjectAltName=IP:127.0.0.1",
+        ]
+    )
     return key, public
 
 
 @contextmanager
 def google(folder):
     """No emulator accepts the writes of the client library, so this is a mock."""
-    account = {"private_key": certificate(folder)[0].read_text(), "private_key_id": "1", "client_email": "chronik@example.com"}
+    account = {
+        "private_key": certificate(folder)[0].read_text(),
+        "private_key_id": "1",
+        "client_email": "chronik@example.com",
+    }
     (folder / "key.json").write_text(json.dumps(account))
 
     def accepts(request):
         claims = request.headers["authorization"].removeprefix("Bearer ").split(".")[1]
         return json.loads(base64.urlsafe_b64decode(claims + "=="))["iss"] == account["client_email"]
+
     with mock(store.BUCKET, accepts) as port:
         yield {"url": f"gs://{store.BUCKET}", "endpoint": f"http://127.0.0.1:{port}", "key.file": folder / "key.json"}
 
@@ -185,11 +250,23 @@ def locked_s3(folder):
     """MinIO with Object Lock checks the checksums."""
     with store.Store(folder / "minio") as minio, store.Proxy(minio) as proxy:
         minio.call("DELETE", f"/{store.BUCKET}")
-        headers = store.signed("PUT", f"/{store.BUCKET}", minio.address, b"", {"x-amz-bucket-object-lock-enabled": "true"})
-        expect("the status of a bucket with Object Lock", minio.exchange("PUT", f"/{store.BUCKET}", b"", headers)[0].status, 200)
+        headers = store.signed(
+            "PUT", f"/{store.BUCKET}", minio.address, b"", {"x-amz-bucket-object-lock-enabled": "true"}
+        )
+        expect(
+            "the status of a bucket with Object Lock",
+            minio.exchange("PUT", f"/{store.BUCKET}", b"", headers)[0].status,
+            200,
+        )
         rule = b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>GOVERNANCE</Mode>"
-        minio.call("PUT", f"/{store.BUCKET}?{urlencode({'object-lock': ''})}", rule + b"<Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>")
-        yield {key.removeprefix("remote.log.storage."): value for key, value in proxy.settings.items()} | {"checksum": "sha256"}
+        minio.call(
+            "PUT",
+            f"/{store.BUCKET}?{urlencode({'object-lock': ''})}",
+            rule + b"<Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>",
+        )
+        yield {key.removeprefix("remote.log.storage."): value for key, value in proxy.settings.items()} | {
+            "checksum": "sha256"
+        }
 
 
 @contextmanager
@@ -202,9 +279,19 @@ def tenant_s3(folder):
     def accepts(request):
         encryption = [request.headers[f"x-amz-server-side-encryption{rest}"] for rest in ("", "-aws-kms-key-id")]
         is_escaped = request.path.startswith("/team%3A")
-        return is_escaped and request.headers["x-amz-security-token"] == "session" and (request.command != "PUT" or encryption == ["aws:kms", "alias/k"])
+        return (
+            is_escaped
+            and request.headers["x-amz-security-token"] == "session"
+            and (request.command != "PUT" or encryption == ["aws:kms", "alias/k"])
+        )
+
     with mock(f"team:{store.BUCKET}", accepts, context) as port:
         yield {
-            "url": f"s3://team:{store.BUCKET}", "endpoint": f"https://127.0.0.1:{port}", "ca.location": public, "access.key": "id",
-            "secret.key": "secret", "session.token": "session", "kms.key": "alias/k",
+            "url": f"s3://team:{store.BUCKET}",
+            "endpoint": f"https://127.0.0.1:{port}",
+            "ca.location": public,
+            "access.key": "id",
+            "secret.key": "secret",
+            "session.token": "session",
+            "kms.key": "alias/k",
         }

@@ -30,7 +30,9 @@ class EarlyNode(Node):
 def run(environment):
     folder = environment.dir
     with (
-        Store(folder / "minio") as store, Proxy(store, signs=True) as proxy, Proxy(store) as clone_proxy,
+        Store(folder / "minio") as store,
+        Proxy(store, signs=True) as proxy,
+        Proxy(store) as clone_proxy,
         TierCluster(folder / "first", 1, proxy, SETTINGS, EarlyNode) as first,
     ):
         node, writer, data = first.nodes[0], Writer(first, environment.random), f"{first.id}/data/"
@@ -59,7 +61,9 @@ def run(environment):
         first.await_catalog()
         expect("objects that were deleted before the delay", (needed | unneeded) - set(store.names(data)), set())
         continue_at(0)
-        await_state("the deletion of unneeded objects", lambda: not unneeded & set(store.names(data)), TIMEOUT_S, every_s=0.3)
+        await_state(
+            "the deletion of unneeded objects", lambda: not unneeded & set(store.names(data)), TIMEOUT_S, every_s=0.3
+        )
         expected = {KEPT: writer.acknowledged[KEPT], TRIMMED: writer.acknowledged[TRIMMED][start:]}
         readers.check(first, expected)
         with TierCluster(folder / "clone", 1, clone_proxy, SETTINGS) as clone:
@@ -80,7 +84,9 @@ def check_clone(environment, first, clone, proxy):
     writer = Writer(clone, environment.random)
     writer.write(*TRIMMED, 4 * MIB)
     listings = proxy.requests["list", "catalogs"]
-    await_state("two further listings of the clone", lambda: proxy.requests["list", "catalogs"] >= listings + 2, TIMEOUT_S)
+    await_state(
+        "two further listings of the clone", lambda: proxy.requests["list", "catalogs"] >= listings + 2, TIMEOUT_S
+    )
     if changes := [key for key in proxy.requests if key[0] in ("put", "delete") and key[1] != "probes"]:
         raise Failure(f"the clone has changed the store: {changes}")
     expect("the local start of the clone", clone.partitions(TRIMMED[0])[0]["local_start"], local_start)
@@ -93,5 +99,8 @@ def check_claim(first, clone):
     for owner, other in (clone, first), (first, clone):
         owner.run("tier", "claim", "--yes")
         other.await_cause("foreign_catalog", "tier_foreign_catalog")
-        owner.await_status("the end of the conflict", lambda status: all(cause["kind"] != "foreign_catalog" for cause in status["causes"]))
+        owner.await_status(
+            "the end of the conflict",
+            lambda status: all(cause["kind"] != "foreign_catalog" for cause in status["causes"]),
+        )
         owner.await_catalog()

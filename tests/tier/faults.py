@@ -20,7 +20,11 @@ ROUNDS = [("hanging", True), ("503", False), ("slow", True), ("stopped", False),
 
 
 def run(environment):
-    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TierCluster(environment.dir / "cluster", 3, proxy) as cluster:
+    with (
+        Store(environment.dir / "minio") as store,
+        Proxy(store) as proxy,
+        TierCluster(environment.dir / "cluster", 3, proxy) as cluster,
+    ):
         environment.broker = cluster
         clients.create_topics(cluster.bootstrap, [PLAIN[0], TRANSACTIONS[0]], 1, TIERED)
         load = Load(environment)
@@ -43,7 +47,10 @@ class Load:
 
     def __init__(self, environment):
         cluster, self.random = environment.broker, environment.random
-        self.writer, self.tellers = Writer(cluster, self.random), [Writer(cluster, self.random, f"teller{n}") for n in range(2)]
+        self.writer, self.tellers = (
+            Writer(cluster, self.random),
+            [Writer(cluster, self.random, f"teller{n}") for n in range(2)],
+        )
         self.transactions = 0
         for teller in self.tellers:
             teller.begin()
@@ -106,17 +113,24 @@ def write_with_faults(environment, proxy, load):
 def check_replicas(cluster, java, load):
     """A consumer that names a rack must get all bytes from that node."""
     cluster.run("cluster", "health", "--wait", "60s")
-    for isolation, expected in ("read_committed", load.committed()), ("read_uncommitted", {TRANSACTIONS: load.acknowledged()[TRANSACTIONS]}):
+    for isolation, expected in (
+        ("read_committed", load.committed()),
+        ("read_uncommitted", {TRANSACTIONS: load.acknowledged()[TRANSACTIONS]}),
+    ):
         size = sum(len(record.value) for found in expected.values() for record in found)
         for node in cluster.nodes:
             rack, before = node.settings["broker.rack"], node.metric("chronik_topic_consumed_bytes_total")
             readers.check(cluster, expected, {"client.rack": rack, "isolation.level": isolation})
             java.check(expected, rack, isolation)
             if (sent := node.metric("chronik_topic_consumed_bytes_total") - before) < 2 * size:
-                raise Failure(f"node {node.number} has sent only {sent:.0f} of {2 * size} bytes to the consumers in its rack")
+                raise Failure(
+                    f"node {node.number} has sent only {sent:.0f} of {2 * size} bytes to the consumers in its rack"
+                )
     for node in cluster.nodes:
+
         def is_small(node=node):
             return len(records.stored(node, PLAIN[0])) < 3 * MIB
+
         await_state(f"the local retention of node {node.number}", is_small, TIMEOUT_S, every_s=0.2)
         if not node.metric("chronik_tier_downloaded_bytes_total"):
             raise Failure(f"node {node.number} has not read from the store")
@@ -131,28 +145,41 @@ def check_offsets(environment, java, written):
             expect("librdkafka's offset for a time", found[0].offset, record.offset)
     expect("the offset for a time after all records", java.offset(*PLAIN, written[-1].timestamp + 1), -1)
     local_start = cluster.partitions(PLAIN[0])[0]["local_start"]
-    expect("ListOffsets -1 to -6", [java.offset(*PLAIN, -n) for n in range(1, 7)], [end, 0, end - 1, local_start, end - 1, end])
+    expect(
+        "ListOffsets -1 to -6",
+        [java.offset(*PLAIN, -n) for n in range(1, 7)],
+        [end, 0, end - 1, local_start, end - 1, end],
+    )
 
 
 def check_share_group(cluster, committed):
-    clients.configure_group(cluster.bootstrap, "workers", {"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"})
+    clients.configure_group(
+        cluster.bootstrap, "workers", {"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
+    )
     found = {}
-    with ShareConsumer({"bootstrap.servers": cluster.bootstrap, "group.id": "workers", "fetch.wait.max.ms": 100, "log_level": 0}) as consumer:
+    with ShareConsumer(
+        {"bootstrap.servers": cluster.bootstrap, "group.id": "workers", "fetch.wait.max.ms": 100, "log_level": 0}
+    ) as consumer:
         consumer.subscribe([TRANSACTIONS[0]])
 
         def has_all():
             found.update((message.offset(), message.value()) for message in consumer.poll(0.1) if not message.error())
             return len(found) >= len(committed)
+
         await_state("all records in a share group", has_all, TIMEOUT_S)
-    expect("the records of the share group", sorted(found.items()), [(record.offset, record.value) for record in committed])
+    expect(
+        "the records of the share group", sorted(found.items()), [(record.offset, record.value) for record in committed]
+    )
 
 
 def check_deletion(environment, proxy, java, written):
     """DeleteRecords needs no store, and its result outlasts the leader."""
-    cluster, kept = environment.broker, written[len(written) // 3:]
+    cluster, kept = environment.broker, written[len(written) // 3 :]
     with proxy.failing("503"):
         admin = clients.admin(cluster.bootstrap)
-        for result in admin.delete_records([TopicPartition(*PLAIN, kept[0].offset)], request_timeout=TIMEOUT_S).values():
+        for result in admin.delete_records(
+            [TopicPartition(*PLAIN, kept[0].offset)], request_timeout=TIMEOUT_S
+        ).values():
             expect("the start after DeleteRecords", result.result(TIMEOUT_S).low_watermark, kept[0].offset)
     if environment.long:
         environment.kill_all_nodes()
@@ -161,5 +188,9 @@ def check_deletion(environment, proxy, java, written):
     readers.check(cluster, {PLAIN: kept})
     with closing(records.consumer(cluster)) as consumer:
         consumer.assign([TopicPartition(*PLAIN, 0)])
-        error = await_state("a response for a deleted offset", lambda: [one] if (one := consumer.poll(0.1)) is not None else [], TIMEOUT_S)[0].error()
+        error = await_state(
+            "a response for a deleted offset",
+            lambda: [one] if (one := consumer.poll(0.1)) is not None else [],
+            TIMEOUT_S,
+        )[0].error()
         expect("the error for a deleted offset", error and error.name(), "_AUTO_OFFSET_RESET")

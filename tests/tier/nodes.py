@@ -15,9 +15,15 @@ from suite import SETTINGS
 TIMEOUT_S = 90
 MIB = 1 << 20
 QUICK = {
-    "remote.log.upload.interval.ms": 1000, "remote.log.local.delete.delay.ms": 1000, "remote.log.catalog.interval.ms": 1000,
-    "log.retention.check.interval.ms": 500, "journal.file.bytes": 16 * MIB, "auto.create.topics.enable": "false",
-    "offsets.topic.num.partitions": 2, "transaction.state.log.num.partitions": 2, "share.coordinator.state.topic.num.partitions": 2,
+    "remote.log.upload.interval.ms": 1000,
+    "remote.log.local.delete.delay.ms": 1000,
+    "remote.log.catalog.interval.ms": 1000,
+    "log.retention.check.interval.ms": 500,
+    "journal.file.bytes": 16 * MIB,
+    "auto.create.topics.enable": "false",
+    "offsets.topic.num.partitions": 2,
+    "transaction.state.log.num.partitions": 2,
+    "share.coordinator.state.topic.num.partitions": 2,
     "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
 }
 SMALL_DISK = {"segment.bytes": str(MIB), "local.retention.bytes": str(MIB)}
@@ -28,8 +34,14 @@ def expect(what, actual, expected):
     if actual == expected:
         return
     if isinstance(actual, list) and isinstance(expected, list):
-        at = next((n for n, pair in enumerate(zip(actual, expected)) if pair[0] != pair[1]), min(len(actual), len(expected)))
-        what, actual, expected = f"{what}, item {at} of {len(actual)} (expected {len(expected)})", actual[at:at + 2], expected[at:at + 2]
+        at = next(
+            (n for n, pair in enumerate(zip(actual, expected)) if pair[0] != pair[1]), min(len(actual), len(expected))
+        )
+        what, actual, expected = (
+            f"{what}, item {at} of {len(actual)} (expected {len(expected)})",
+            actual[at : at + 2],
+            expected[at : at + 2],
+        )
     raise Failure(f"{what}: {actual!r:.600} instead of {expected!r:.600}")
 
 
@@ -56,8 +68,12 @@ class OperatedCluster(Broker):
     def begin(self, *arguments):
         variables = {"HOME": self.dir, "CHRONIK_BOOTSTRAP": self.bootstrap, "CHRONIK_REGISTRY": self.nodes[0].url}
         return subprocess.Popen(
-            [chronik_command("", {})[0], *map(str, arguments)], env=variables, text=True,
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+            [chronik_command("", {})[0], *map(str, arguments)],
+            env=variables,
+            text=True,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
         )
 
     def attempt(self, *arguments):
@@ -68,7 +84,9 @@ class OperatedCluster(Broker):
                 command.kill()
         done = subprocess.CompletedProcess(arguments, command.returncode, *output)
         with (self.dir / "commands.log").open("a") as log:
-            log.write(f"{time.strftime('%T')} $ chronik {' '.join(map(str, arguments))}\n{done.stdout}{done.stderr}? {done.returncode}\n")
+            log.write(
+                f"{time.strftime('%T')} $ chronik {' '.join(map(str, arguments))}\n{done.stdout}{done.stderr}? {done.returncode}\n"
+            )
         return done
 
     def run(self, *arguments):
@@ -83,7 +101,9 @@ class OperatedCluster(Broker):
         """The command must fail, and its output must contain the text `naming`."""
         done = self.attempt(*arguments)
         if not done.returncode or naming.lower() not in (done.stdout + done.stderr).lower():
-            raise Failure(f"`chronik {' '.join(arguments)}` must fail and name {naming!r}; exit code {done.returncode}:\n{done.stdout}{done.stderr}")
+            raise Failure(
+                f"`chronik {' '.join(arguments)}` must fail and name {naming!r}; exit code {done.returncode}:\n{done.stdout}{done.stderr}"
+            )
 
     def await_output(self, what, arguments, condition):
         """Returns the first true value of `condition` for the JSON of a command."""
@@ -93,6 +113,7 @@ class OperatedCluster(Broker):
             nonlocal done
             done = self.attempt(*arguments, "-f", "json")
             return done.stdout.startswith(("{", "[")) and condition(json.loads(done.stdout))
+
         try:
             return await_state(what, reached, self.timeout_s, every_s=0.3)
         except Late as late:
@@ -121,22 +142,37 @@ class TierCluster(OperatedCluster):
 
     def await_cause(self, kind, problem, naming=""):
         """The status must explain the cause, and the list of problems must have an entry."""
+
         def has_cause(status):
-            return any(cause["kind"] == kind and naming.lower() in cause["text"].lower() and cause["remedy"] for cause in status["causes"])
+            return any(
+                cause["kind"] == kind and naming.lower() in cause["text"].lower() and cause["remedy"]
+                for cause in status["causes"]
+            )
+
         self.await_status(f"the cause {kind} with {naming!r}", has_cause)
-        await_state(f"the problem {problem}", lambda: self.nodes[0].metric(f'chronik_problems{{kind="{problem}"'), TIMEOUT_S, every_s=0.3)
+        await_state(
+            f"the problem {problem}",
+            lambda: self.nodes[0].metric(f'chronik_problems{{kind="{problem}"'),
+            TIMEOUT_S,
+            every_s=0.3,
+        )
 
     def partitions(self, topic):
         return self.await_status(f"the status of {topic}", lambda status: partitions(status, topic))
 
     def await_tiered(self, ends):
         """Waits until the store has all records up to the ends, by topic and partition, and the leaders' disks only a small part."""
+
         def is_tiered(status):
             found = {(topic, one["index"]): one for topic, _ in ends for one in partitions(status, topic)}
             return not status["causes"] and all(
-                key in found and found[key]["tier_end"] >= end and found[key]["local_start"] > 0 and found[key]["local_bytes"] < 3 * MIB
+                key in found
+                and found[key]["tier_end"] >= end
+                and found[key]["local_start"] > 0
+                and found[key]["local_bytes"] < 3 * MIB
                 for key, end in ends.items()
             )
+
         for node in self.nodes:
             records.flush(node)
         self.await_status("the upload and the local retention", is_tiered)
@@ -145,7 +181,9 @@ class TierCluster(OperatedCluster):
         """Waits for a catalog with everything that the metadata has now. The second one cannot have begun before this call."""
         for _ in range(2):
             newest = self.await_status("the status", lambda status: status)["newest_catalog_ms"] or 0
-            self.await_status("a new catalog", lambda status, newest=newest: (status["newest_catalog_ms"] or 0) > newest)
+            self.await_status(
+                "a new catalog", lambda status, newest=newest: (status["newest_catalog_ms"] or 0) > newest
+            )
 
 
 def partitions(status, topic):

@@ -18,8 +18,25 @@ SOURCE, CLASSES = Path(__file__).resolve().parent / "java/TierReader.java", CACH
 def install():
     need("javac", "a Java 17 JDK (Debian package openjdk-17-jdk-headless)")
     command([KAFKA_SH, "install"])
-    once("tier", [SOURCE], lambda: command(
-        ["javac", "--release", "17", "-Xlint:all,-processing,-classfile", "-Werror", "-proc:none", "-d", CLASSES, "-cp", f"{programs.LIBRARIES}/*", SOURCE]))
+    once(
+        "tier",
+        [SOURCE],
+        lambda: command(
+            [
+                "javac",
+                "--release",
+                "17",
+                "-Xlint:all,-processing,-classfile",
+                "-Werror",
+                "-proc:none",
+                "-d",
+                CLASSES,
+                "-cp",
+                f"{programs.LIBRARIES}/*",
+                SOURCE,
+            ]
+        ),
+    )
 
 
 class Reader:
@@ -27,7 +44,9 @@ class Reader:
 
     def __init__(self, cluster, expected, settings=None):
         self.expected, self.positions = expected, dict.fromkeys(expected, 0)
-        self.consumer = records.consumer(cluster, {"reconnect.backoff.max.ms": 200, "fetch.error.backoff.ms": 100, **(settings or {})})
+        self.consumer = records.consumer(
+            cluster, {"reconnect.backoff.max.ms": 200, "fetch.error.backoff.ms": 100, **(settings or {})}
+        )
         self.consumer.assign([TopicPartition(*key, found[0].offset) for key, found in expected.items()])
 
     def poll(self):
@@ -40,7 +59,11 @@ class Reader:
                 raise Failure(f"a consumer of {message.topic()}-{message.partition()} failed: {error}")
             key = message.topic(), message.partition()
             if (at := self.positions[key]) < len(self.expected[key]):
-                expect(f"a record of {key}", Record(message.offset(), message.key(), message.value(), message.timestamp()[1]), self.expected[key][at])
+                expect(
+                    f"a record of {key}",
+                    Record(message.offset(), message.key(), message.value(), message.timestamp()[1]),
+                    self.expected[key][at],
+                )
                 self.positions[key] += 1
         return all(self.positions[key] == len(found) for key, found in self.expected.items())
 
@@ -57,10 +80,14 @@ class Java:
     """One process that answers the commands of TierReader.java."""
 
     def __init__(self, cluster):
-        arguments = programs.java_command("256m", [CLASSES, programs.LIBRARIES / "*"], "TierReader", [cluster.bootstrap])
+        arguments = programs.java_command(
+            "256m", [CLASSES, programs.LIBRARIES / "*"], "TierReader", [cluster.bootstrap]
+        )
         self.log = cluster.dir / "java.log"
         with self.log.open("ab") as log:
-            self.process = subprocess.Popen(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+            self.process = subprocess.Popen(
+                arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True
+            )
 
     def __enter__(self):
         return self
@@ -79,7 +106,8 @@ class Java:
     def check(self, expected, rack, isolation):
         for (topic, partition), found in expected.items():
             expect(
-                f"{topic}-{partition} for Java in {rack} with {isolation}", self.call("read", topic, partition, found[-1].offset, rack, isolation),
+                f"{topic}-{partition} for Java in {rack} with {isolation}",
+                self.call("read", topic, partition, found[-1].offset, rack, isolation),
                 [f"{record.offset}:{record.timestamp}:{zlib.crc32(record.key + record.value)}" for record in found],
             )
 

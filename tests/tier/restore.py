@@ -23,7 +23,8 @@ from store import Proxy, Store
 from writers import Writer, ends, merged
 
 SETTINGS = {
-    "remote.log.backup.enable": "true", "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "remote.log.backup.enable": "true",
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS",
 }
 COMPACTION = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}
@@ -48,7 +49,11 @@ def run(environment):
         with restored("three", 3) as cluster:
             cluster.run("tier", "restore", lost_id, "--yes")
             contents.check(cluster, state)
-            expect("whether the deleted topic exists", "drafts" in clients.admin(cluster.bootstrap).list_topics(timeout=TIMEOUT_S).topics, False)
+            expect(
+                "whether the deleted topic exists",
+                "drafts" in clients.admin(cluster.bootstrap).list_topics(timeout=TIMEOUT_S).topics,
+                False,
+            )
             continued = contents.check_writes(cluster)
             if environment.long:
                 await_backup(cluster)
@@ -56,7 +61,14 @@ def run(environment):
                 readers.check(cluster, continued)
                 second_id, second_state = cluster.id, describe(cluster)
         with restored("one", 1) as cluster:
-            cluster.run("tier", "restore", lost_id, "--at", datetime.fromtimestamp(before_deletion, UTC).isoformat(timespec="milliseconds"), "--yes")
+            cluster.run(
+                "tier",
+                "restore",
+                lost_id,
+                "--at",
+                datetime.fromtimestamp(before_deletion, UTC).isoformat(timespec="milliseconds"),
+                "--yes",
+            )
             contents.check(cluster, state)
             readers.check(cluster, contents.drafts)
             contents.check_writes(cluster)
@@ -77,7 +89,9 @@ def interrupt_restore(cluster, proxy, cluster_id):
         finally:
             command.kill()
         cluster.restart()
-    cluster.await_status("the end of the restore", lambda status: status["restore"] and status["restore"]["state"] == "done")
+    cluster.await_status(
+        "the end of the restore", lambda status: status["restore"] and status["restore"]["state"] == "done"
+    )
 
 
 def await_backup(cluster):
@@ -87,8 +101,11 @@ def await_backup(cluster):
     def is_uploaded(status):
         return all(partitions(status, topic) for topic in ("payments", "_schemas", "__consumer_offsets")) and all(
             one["tier_end"] >= (stable if topic["name"] == "payments" else one["log_end"])
-            for topic in status["topics"] if not topic["name"].startswith("__chronik") for one in topic["partitions"]
+            for topic in status["topics"]
+            if not topic["name"].startswith("__chronik")
+            for one in topic["partitions"]
         )
+
     cluster.await_status("the upload of all topics", is_uploaded)
     cluster.await_catalog()
 
@@ -96,7 +113,9 @@ def await_backup(cluster):
 def describe(cluster):
     """Everything that must be the same after a restore, except the records of tiered topics."""
     admin = clients.admin(cluster.bootstrap)
-    everything = AclBindingFilter(ResourceType.ANY, None, ResourcePatternType.ANY, None, None, AclOperation.ANY, AclPermissionType.ANY)
+    everything = AclBindingFilter(
+        ResourceType.ANY, None, ResourcePatternType.ANY, None, None, AclOperation.ANY, AclPermissionType.ANY
+    )
     topics = [found.result(TIMEOUT_S) for found in admin.describe_topics(TopicCollection(TOPICS)).values()]
     prices = {key: (offset, value) for offset, key, value in records.read(cluster, "prices")}
     return [
@@ -104,7 +123,10 @@ def describe(cluster):
         ("prices", {key: found for key, found in prices.items() if found[1] is not None}),
         ("offset", records.committed(cluster, "billing", "orders")),
         ("ACLs", sorted(map(str, admin.describe_acls(everything).result(TIMEOUT_S)))),
-        ("schemas", [cluster.json("schema", "show", "orders-value"), cluster.json("schema", "versions", "orders-value")]),
+        (
+            "schemas",
+            [cluster.json("schema", "show", "orders-value"), cluster.json("schema", "versions", "orders-value")],
+        ),
         ("users", cluster.json("user", "list")),
         ("quotas", cluster.json("quota", "list")),
     ]
@@ -118,12 +140,19 @@ class Contents:
         clients.create_topics(cluster.bootstrap, ["prices"], 1, COMPACTION)
         clients.create_topics(cluster.bootstrap, ["scratch"], 1, {"remote.storage.enable": "false"})
         writer, self.teller = Writer(cluster, random), Writer(cluster, random, "teller")
-        for topic, partition, size in ("orders", 0, 4 * MIB), ("orders", 1, MIB // 8), ("drafts", 0, MIB // 8), ("scratch", 0, MIB // 8):
+        for topic, partition, size in (
+            ("orders", 0, 4 * MIB),
+            ("orders", 1, MIB // 8),
+            ("drafts", 0, MIB // 8),
+            ("scratch", 0, MIB // 8),
+        ):
             writer.write(topic, partition, size)
         for number in range(4):
             self.teller.begin()
             self.teller.write("payments", 0, MIB // 16)
-            records.write(self.teller.producer, "prices", [(b"%d" % key, b"version %d" % number) for key in range(20 - number)])
+            records.write(
+                self.teller.producer, "prices", [(b"%d" % key, b"version %d" % number) for key in range(20 - number)]
+            )
             self.teller.end(commits=number % 2 == 0)
         records.write(writer.producer, "prices", [(b"0", None), (b"last", b"value")])
         self.teller.begin()
@@ -132,7 +161,9 @@ class Contents:
         # This group has read the open transaction, which the backup lacks.
         records.commit(cluster, "ahead", "payments", ends(self.teller.acknowledged)["payments", 0])
         self.drafts = {("drafts", 0): writer.acknowledged["drafts", 0]}
-        self.records = merged({key: found for key, found in writer.acknowledged.items() if key[0] == "orders"}, self.teller.committed)
+        self.records = merged(
+            {key: found for key, found in writer.acknowledged.items() if key[0] == "orders"}, self.teller.committed
+        )
         self.add_metadata(cluster)
 
     def add_metadata(self, cluster):
@@ -143,10 +174,28 @@ class Contents:
         cluster.run("user", "create", "alice", "--password-file", cluster.dir / "password", "--yes")
         cluster.run("quota", "set", "user/alice", "producer_byte_rate=1000000", "--yes")
         admin = clients.admin(cluster.bootstrap)
-        for created in admin.create_acls([
-            AclBinding(ResourceType.TOPIC, "orders", ResourcePatternType.LITERAL, "User:alice", "*", AclOperation.READ, AclPermissionType.ALLOW),
-            AclBinding(ResourceType.GROUP, "bill", ResourcePatternType.PREFIXED, "User:bob", "*", AclOperation.ALL, AclPermissionType.DENY),
-        ]).values():
+        for created in admin.create_acls(
+            [
+                AclBinding(
+                    ResourceType.TOPIC,
+                    "orders",
+                    ResourcePatternType.LITERAL,
+                    "User:alice",
+                    "*",
+                    AclOperation.READ,
+                    AclPermissionType.ALLOW,
+                ),
+                AclBinding(
+                    ResourceType.GROUP,
+                    "bill",
+                    ResourcePatternType.PREFIXED,
+                    "User:bob",
+                    "*",
+                    AclOperation.ALL,
+                    AclPermissionType.DENY,
+                ),
+            ]
+        ).values():
             created.result(TIMEOUT_S)
 
     def check(self, cluster, state):
@@ -154,11 +203,23 @@ class Contents:
             readers.check(cluster, self.records, {"client.rack": node.settings["broker.rack"]})
         expect("the restored state", describe(cluster), state)
         found = records.ends(cluster, ["payments", "prices", "scratch"])
-        expect("the last stable offsets", records.ends(cluster, ["payments", "prices", "scratch"], isolation="read_committed"), found)
+        expect(
+            "the last stable offsets",
+            records.ends(cluster, ["payments", "prices", "scratch"], isolation="read_committed"),
+            found,
+        )
         expect("the end of the excluded topic", found["scratch", 0], 0)
-        expect("the offset of a group that was ahead of the backup", records.committed(cluster, "ahead", "payments"), found["payments", 0])
+        expect(
+            "the offset of a group that was ahead of the backup",
+            records.committed(cluster, "ahead", "payments"),
+            found["payments", 0],
+        )
         admin = clients.admin(cluster.bootstrap)
-        expect("the replicas", len(admin.list_topics("orders", TIMEOUT_S).topics["orders"].partitions[0].replicas), len(cluster.nodes))
+        expect(
+            "the replicas",
+            len(admin.list_topics("orders", TIMEOUT_S).topics["orders"].partitions[0].replicas),
+            len(cluster.nodes),
+        )
 
     def check_writes(self, cluster):
         """New records follow the old ones, also with the old transactional ID. Returns all records."""

@@ -39,7 +39,10 @@ def isolate():
             del os.environ[name]
     if not is_isolated():
         os.environ["TIER_ISOLATED"] = "1"
-        os.execvp("unshare", ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-B", *sys.argv])
+        os.execvp(
+            "unshare",
+            ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-B", *sys.argv],
+        )
 
 
 def signed(method, target, host, body, more=None):
@@ -47,23 +50,49 @@ def signed(method, target, host, body, more=None):
     now, url = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), urlsplit(target)
     headers = {"host": host, "x-amz-content-sha256": hashlib.sha256(body).hexdigest(), "x-amz-date": now}
     headers = dict(sorted((headers | (more or {})).items()))
-    query = "&".join(f"{quote(key, safe='')}={quote(value, safe='')}" for key, value in sorted(parse_qsl(url.query, keep_blank_values=True)))
+    query = "&".join(
+        f"{quote(key, safe='')}={quote(value, safe='')}"
+        for key, value in sorted(parse_qsl(url.query, keep_blank_values=True))
+    )
     names, scope = ";".join(headers), f"{now[:8]}/{REGION}/s3/aws4_request"
-    request = "\n".join([method, url.path, query, *(f"{name}:{value}" for name, value in headers.items()), "", names, headers["x-amz-content-sha256"]])
+    request = "\n".join(
+        [
+            method,
+            url.path,
+            query,
+            *(f"{name}:{value}" for name, value in headers.items()),
+            "",
+            names,
+            headers["x-amz-content-sha256"],
+        ]
+    )
     key = f"AWS4{SECRET_KEY}".encode()
-    for part in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}"]:
+    for part in [
+        *scope.split("/"),
+        f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}",
+    ]:
         key = hmac.digest(key, part.encode(), "sha256")
-    return headers | {"authorization": f"AWS4-HMAC-SHA256 Credential={ACCESS_KEY}/{scope}, SignedHeaders={names}, Signature={key.hex()}"}
+    return headers | {
+        "authorization": f"AWS4-HMAC-SHA256 Credential={ACCESS_KEY}/{scope}, SignedHeaders={names}, Signature={key.hex()}"
+    }
 
 
 class Store(Process):
     """A running MinIO with one bucket."""
 
     def __init__(self, folder):
-        super().__init__(folder, {
-            "MINIO_ROOT_USER": ACCESS_KEY, "MINIO_ROOT_PASSWORD": SECRET_KEY, "MINIO_SITE_REGION": REGION,
-            "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off", "HOME": str(folder),
-        })
+        super().__init__(
+            folder,
+            {
+                "MINIO_ROOT_USER": ACCESS_KEY,
+                "MINIO_ROOT_PASSWORD": SECRET_KEY,
+                "MINIO_SITE_REGION": REGION,
+                "MINIO_UPDATE": "off",
+                "MINIO_BROWSER": "off",
+                "MINIO_CALLHOME_ENABLE": "off",
+                "HOME": str(folder),
+            },
+        )
         self.address = f"127.0.0.1:{free_ports(1)[0]}"
 
     def __enter__(self):
@@ -72,7 +101,16 @@ class Store(Process):
         return self
 
     def arguments(self):
-        return [MINIO, "server", self.folder / "data", "--address", self.address, "--certs-dir", self.folder / "certs", "--quiet"]
+        return [
+            MINIO,
+            "server",
+            self.folder / "data",
+            "--address",
+            self.address,
+            "--certs-dir",
+            self.folder / "certs",
+            "--quiet",
+        ]
 
     def await_ready(self):
         def is_ready():
@@ -80,6 +118,7 @@ class Store(Process):
                 raise Failure(f"MinIO has ended:\n{self.tail()}")
             with suppress(OSError, Failure):
                 return self.call("GET", "/")
+
         await_state("the start of MinIO", is_ready, TIMEOUT_S, every_s=0.05)
 
     def exchange(self, method, target, body, headers):
@@ -100,7 +139,9 @@ class Store(Process):
     def names(self, prefix=""):
         found = []
         while True:
-            page = self.call("GET", f"/{BUCKET}?list-type=2&prefix={prefix}&start-after={found[-1] if found else ''}").decode()
+            page = self.call(
+                "GET", f"/{BUCKET}?list-type=2&prefix={prefix}&start-after={found[-1] if found else ''}"
+            ).decode()
             found += re.findall("<Key>(.*?)</Key>", page)
             if "<IsTruncated>true" not in page:
                 return found
@@ -118,8 +159,11 @@ class Proxy(ThreadingHTTPServer):
         self.store, self.signs, self.requests, self.lock = store, signs, Counter(), threading.Lock()
         self.fault, self.affected, self.changed = None, 0, threading.Condition()
         self.settings = {
-            "remote.log.storage.url": f"s3://{BUCKET}", "remote.log.storage.endpoint": f"http://127.0.0.1:{self.server_port}",
-            "remote.log.storage.region": REGION, "remote.log.storage.access.key": ACCESS_KEY, "remote.log.storage.secret.key": SECRET_KEY,
+            "remote.log.storage.url": f"s3://{BUCKET}",
+            "remote.log.storage.endpoint": f"http://127.0.0.1:{self.server_port}",
+            "remote.log.storage.region": REGION,
+            "remote.log.storage.access.key": ACCESS_KEY,
+            "remote.log.storage.secret.key": SECRET_KEY,
         }
 
     def __enter__(self):
@@ -166,14 +210,21 @@ class Forwarder(BaseHTTPRequestHandler):
         if len(body := self.rfile.read(length)) < length:
             return self.disconnect()
         operation = "list" if "list-type" in self.path else "delete" if self.command == "POST" else self.command.lower()
-        folder = re.search(r"\b(data|catalogs|probes)\b", self.path.replace("%2F", "/") + (body.decode() if self.command == "POST" else ""))
+        folder = re.search(
+            r"\b(data|catalogs|probes)\b",
+            self.path.replace("%2F", "/") + (body.decode() if self.command == "POST" else ""),
+        )
         fault = proxy.fault
         with proxy.lock:
             proxy.requests[operation, folder[1] if folder else ""] += 1
             proxy.affected += fault is not None
         if fault in ("503", f"deny {operation}"):
             status = 503 if fault == "503" else 403
-            return self.respond(status, [], f"<Error><Code>{ERRORS[status]}</Code><Message>a fault of the test</Message></Error>".encode())
+            return self.respond(
+                status,
+                [],
+                f"<Error><Code>{ERRORS[status]}</Code><Message>a fault of the test</Message></Error>".encode(),
+            )
         with proxy.changed:
             proxy.changed.wait_for(lambda: proxy.fault != "hanging")
         time.sleep(1 if fault == "slow" else proxy.delay_s)
@@ -181,7 +232,11 @@ class Forwarder(BaseHTTPRequestHandler):
         if proxy.signs:
             headers |= signed(self.command, self.path, headers["host"], body)
         response, content = proxy.store.exchange(self.command, self.path, body, headers)
-        return self.disconnect() if fault == "unanswered" else self.respond(response.status, response.getheaders(), content)
+        return (
+            self.disconnect()
+            if fault == "unanswered"
+            else self.respond(response.status, response.getheaders(), content)
+        )
 
     do_GET = do_PUT = do_POST = do_DELETE = forward
 

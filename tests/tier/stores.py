@@ -87,7 +87,12 @@ def check_refused_login(folder: Path, _: Random) -> None:
     token_file.write_text("the token of a test")
 
     with refusing_entra() as authority, clouds.mock(BUCKET, lambda _: False) as port:
-        storage = {"url": f"azure://{BUCKET}", "endpoint": f"http://127.0.0.1:{port}", "account": clouds.ACCOUNT, "credentials": "web-identity"}
+        storage = {
+            "url": f"azure://{BUCKET}",
+            "endpoint": f"http://127.0.0.1:{port}",
+            "account": clouds.ACCOUNT,
+            "credentials": "web-identity",
+        }
         variables = {
             "AZURE_AUTHORITY_HOST": authority,
             "AZURE_FEDERATED_TOKEN_FILE": str(token_file),
@@ -128,7 +133,9 @@ class Entra(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["content-length"]))
         description = f"{ENTRA_REASON} 'system:serviceaccount:default:chronik'."
-        content = json.dumps({"error": "invalid_client", "error_description": description}, separators=(",", ":")).encode()
+        content = json.dumps(
+            {"error": "invalid_client", "error_description": description}, separators=(",", ":")
+        ).encode()
 
         self.send_response_only(HTTPStatus.UNAUTHORIZED)
         self.send_header("Content-Type", "application/json; charset=utf-8")

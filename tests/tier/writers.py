@@ -19,19 +19,33 @@ class Writer:
         settings = {"batch.size": 64 << 10, "reconnect.backoff.max.ms": 200, "retry.backoff.max.ms": 200}
         if transactional_id:
             settings |= {"transactional.id": transactional_id, "transaction.timeout.ms": 900_000}
-        self.producer, self.random, self.clock = records.producer(cluster, settings), random, int(time.time() - 86_400) * 1000
+        self.producer, self.random, self.clock = (
+            records.producer(cluster, settings),
+            random,
+            int(time.time() - 86_400) * 1000,
+        )
         self.acknowledged, self.committed, self.open, self.errors = defaultdict(list), defaultdict(list), [], []
 
     def send(self, topic, partition, size):
         for _ in range(size // VALUE_BYTES):
             self.clock += 10
-            self.producer.produce(topic, self.random.randbytes(VALUE_BYTES), b"%d" % self.clock, partition, self.delivered, timestamp=self.clock)
+            self.producer.produce(
+                topic,
+                self.random.randbytes(VALUE_BYTES),
+                b"%d" % self.clock,
+                partition,
+                self.delivered,
+                timestamp=self.clock,
+            )
 
     def delivered(self, error, message):
         if error:
             self.errors.append(error)
             return
-        key, record = (message.topic(), message.partition()), Record(message.offset(), message.key(), message.value(), int(message.key()))
+        key, record = (
+            (message.topic(), message.partition()),
+            Record(message.offset(), message.key(), message.value(), int(message.key())),
+        )
         self.acknowledged[key].append(record)
         self.open.append((key, record))
 

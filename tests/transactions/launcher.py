@@ -13,8 +13,12 @@ from runner.suites import PYTHON, install_python
 
 
 def parse(description, tests, targets):
-    parser = argparse.ArgumentParser(prog="run", description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--target", action="append", choices=TARGETS, help=f"may be repeated (default: {' and '.join(targets)})")
+    parser = argparse.ArgumentParser(
+        prog="run", description=description, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument(
+        "--target", action="append", choices=TARGETS, help=f"may be repeated (default: {' and '.join(targets)})"
+    )
     parser.add_argument("--test", action="append", choices=tests, help="may be repeated (default: all)")
     parser.add_argument("--long", action="store_true", help="many faults of each kind")
     parser.add_argument("--seed", type=int, help="of the order of the faults (default: fixed, or random with --long)")
@@ -39,6 +43,7 @@ def launch(description, tests, targets, install):
         enter_python_with_clients()
         install(options)
         from suite import main
+
         sys.exit(main(options))
     except SetupError as error:
         sys.exit(f"run: {error}")

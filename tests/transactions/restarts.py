@@ -70,7 +70,11 @@ class Worker(threading.Thread):
             try:
                 self.producer.begin_transaction()
                 self.producer.produce(TOPIC, b"record", partition=self.partition)
-                self.call(self.producer.send_offsets_to_transaction, [TopicPartition(TOPIC, self.partition, self.commits)], self.group)
+                self.call(
+                    self.producer.send_offsets_to_transaction,
+                    [TopicPartition(TOPIC, self.partition, self.commits)],
+                    self.group,
+                )
                 self.call(self.producer.commit_transaction)
                 self.commits += 1
             except KafkaException as error:

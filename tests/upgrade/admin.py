@@ -31,7 +31,10 @@ class Refused(Failure):
 def call(node: "Node", request: Any, results: str | None = None) -> Any:
     """The response, or its only item in the list `results`. Raises `Refused` for an error code, or `OSError`."""
     request.with_header(1, "upgrade")
-    with socket.create_connection((node.host, node.port), 2 * TIMEOUT_MS / 1000) as connection, connection.makefile("rb") as reader:
+    with (
+        socket.create_connection((node.host, node.port), 2 * TIMEOUT_MS / 1000) as connection,
+        connection.makefile("rb") as reader,
+    ):
         connection.sendall(request.encode(header=True, framed=True))
         length = int.from_bytes(reader.read(4))
         body = reader.read(length)
@@ -59,9 +62,13 @@ def topic_names(node: "Node") -> dict[str, str]:
 
 def fetch(node: "Node", topic: str, partition: int, offset: int) -> Any:
     """Reads from the replica on this node, also if it is a follower."""
-    position = FetchRequest.FetchTopic.FetchPartition(partition=partition, fetch_offset=offset, partition_max_bytes=1 << 24)
+    position = FetchRequest.FetchTopic.FetchPartition(
+        partition=partition, fetch_offset=offset, partition_max_bytes=1 << 24
+    )
     topics = [FetchRequest.FetchTopic(topic=topic, partitions=[position])]
-    request = FetchRequest(version=11, isolation_level=READ_COMMITTED, max_wait_ms=0, topics=topics, forgotten_topics_data=[])
+    request = FetchRequest(
+        version=11, isolation_level=READ_COMMITTED, max_wait_ms=0, topics=topics, forgotten_topics_data=[]
+    )
     return call(node, request).responses[0].partitions[0]
 
 
@@ -84,7 +91,11 @@ def settings(node: "Node", topic: str) -> dict[str, str]:
     """The settings that were changed for a topic, or for the cluster if `topic` is empty."""
     resources = [(TOPIC if topic else BROKER, topic, None)]
     result = call(node, messages.DescribeConfigsRequest(version=2, resources=resources), "results")
-    return {entry.name: entry.value for entry in result.configs if entry.config_source == (TOPIC_CONFIG if topic else CLUSTER_CONFIG)}
+    return {
+        entry.name: entry.value
+        for entry in result.configs
+        if entry.config_source == (TOPIC_CONFIG if topic else CLUSTER_CONFIG)
+    }
 
 
 def grant(node: "Node", name: str, topic: str, principal_type: str = "User") -> None:
@@ -100,7 +111,9 @@ def revoke(node: "Node", user: str, topic: str) -> None:
 def grants(node: "Node") -> dict[str, list[str]]:
     """The topics that each user may read."""
     found: dict[str, list[str]] = {}
-    resources = call(node, messages.DescribeAclsRequest(TOPIC, None, LITERAL, None, "*", READ, ALLOW, version=1)).resources
+    resources = call(
+        node, messages.DescribeAclsRequest(TOPIC, None, LITERAL, None, "*", READ, ALLOW, version=1)
+    ).resources
     for resource in sorted(resources, key=lambda resource: resource.resource_name):
         for entry in resource.acls:
             found.setdefault(entry.principal.removeprefix("User:"), []).append(resource.resource_name)

@@ -26,7 +26,11 @@ def stop_with_backlog(cluster: ReleaseCluster, state: Acknowledged) -> None:
 
     lines = (last.data / FILE).read_text().splitlines()
     state.audit_backlog = [json.loads(line.removeprefix(PREFIX)) for line in lines if line.startswith(PREFIX)]
-    expect("the login is in the backlog", any(record.get("principal") == "User:alice" for record in state.audit_backlog), True)
+    expect(
+        "the login is in the backlog",
+        any(record.get("principal") == "User:alice" for record in state.audit_backlog),
+        True,
+    )
 
 
 def check_backlog_written(cluster: ReleaseCluster, state: Acknowledged) -> None:
@@ -38,7 +42,9 @@ def check_backlog_written(cluster: ReleaseCluster, state: Acknowledged) -> None:
         lines = groups.run(node, "consume", "__chronik_audit", "--all", "-f", r"%s\n").splitlines()
         written = [json.loads(line) for line in lines if line.startswith("{")]
         # A later program can add fields.
-        missing = [saved for saved in state.audit_backlog if not any(saved.items() <= record.items() for record in written)]
+        missing = [
+            saved for saved in state.audit_backlog if not any(saved.items() <= record.items() for record in written)
+        ]
         expect("missing audit records", missing, [])
 
     eventually(check)

@@ -27,4 +27,9 @@ def await_written(cluster: ReleaseCluster, state: Acknowledged) -> None:
         return any(entry.topic == TOPIC and written.match(entry.text) for entry in journal.entries(node, topic_names))
 
     for node in cluster.nodes:
-        await_state(f"the cached records on the disk of node {node.number}", functools.partial(is_written, node), TIMEOUT_S, POLL_S)
+        await_state(
+            f"the cached records on the disk of node {node.number}",
+            functools.partial(is_written, node),
+            TIMEOUT_S,
+            POLL_S,
+        )

@@ -50,9 +50,13 @@ def expect(what: str, found: object, expected: object) -> None:
 
 
 def compare_metadata(node: Node, state: Acknowledged) -> None:
-    topics = {topic.name: len(topic.partitions) for topic in admin.metadata(node).topics if not topic.name.startswith("__")}
+    topics = {
+        topic.name: len(topic.partitions) for topic in admin.metadata(node).topics if not topic.name.startswith("__")
+    }
     topics.pop(schemas.TOPIC, None)
-    expect(f"topics on node {node.number}", topics, {topic: len(partitions) for topic, partitions in state.records.items()})
+    expect(
+        f"topics on node {node.number}", topics, {topic: len(partitions) for topic, partitions in state.records.items()}
+    )
     for topic, expected in state.settings.items():
         found = admin.settings(node, topic)
         found.pop(OBSOLETE_SETTING, None)
@@ -79,24 +83,38 @@ def compare_replica(node: Node, state: Acknowledged, topic: str, partition: int)
     expect(f"start offset of {what}", result.log_start_offset, start)
     expect(f"last stable offset of {what}", result.last_stable_offset, result.high_watermark)
     expected = state.records[topic][partition]
-    missing = [record for record in (compact(expected) if state.is_compacted(topic) else expected) if record not in found]
+    missing = [
+        record for record in (compact(expected) if state.is_compacted(topic) else expected) if record not in found
+    ]
     expect(f"missing records of {what}", missing[:5], [])
 
 
 def compare_committed_records(cluster: ReleaseCluster, state: Acknowledged) -> None:
     """A consumer receives exactly the committed records: no duplicates, and none of aborted transactions."""
-    found = {(topic, partition): [] for topic, partitions in state.records.items() for partition in range(len(partitions))}
+    found = {
+        (topic, partition): [] for topic, partitions in state.records.items() for partition in range(len(partitions))
+    }
     unfinished = set(found)
-    consumer = Consumer({
-        **client_settings(cluster), "group.id": "unused", "enable.auto.commit": False, "isolation.level": "read_committed",
-        "auto.offset.reset": "error", "enable.partition.eof": True, "check.crcs": True, "fetch.wait.max.ms": 50,
-    })
+    consumer = Consumer(
+        {
+            **client_settings(cluster),
+            "group.id": "unused",
+            "enable.auto.commit": False,
+            "isolation.level": "read_committed",
+            "auto.offset.reset": "error",
+            "enable.partition.eof": True,
+            "check.crcs": True,
+            "fetch.wait.max.ms": 50,
+        }
+    )
 
     def finished() -> bool:
         for message in consumer.consume(10_000, POLL_S):
             where = message.topic(), message.partition()
             if not message.error():
-                found[where].append(line(message.offset(), message.timestamp()[1], message.key(), message.value(), message.headers()))
+                found[where].append(
+                    line(message.offset(), message.timestamp()[1], message.key(), message.value(), message.headers())
+                )
             elif message.error().code() == KafkaError._PARTITION_EOF:
                 unfinished.discard(where)
             else:
@@ -114,19 +132,27 @@ def compare_committed_records(cluster: ReleaseCluster, state: Acknowledged) -> N
         if state.is_compacted(topic):
             records, expected = compact(records), compact(expected)
         if records != expected:
-            raise Failure(f"{topic}-{partition} has {len(records)} of {len(expected)} records, or has them in another order")
+            raise Failure(
+                f"{topic}-{partition} has {len(records)} of {len(expected)} records, or has them in another order"
+            )
 
 
 def compare_group_offsets(cluster: ReleaseCluster, state: Acknowledged) -> None:
     for group, expected in state.group_offsets.items():
         with closing(group_client(cluster, group)) as consumer:
             found = consumer.committed([TopicPartition(topic, 0) for topic in state.records], TIMEOUT_S)
-        expect(f"offsets of group {group}", {entry.topic: entry.offset for entry in found if entry.offset >= 0}, expected)
+        expect(
+            f"offsets of group {group}", {entry.topic: entry.offset for entry in found if entry.offset >= 0}, expected
+        )
 
 
 def compare_groups(node: Node, state: Acknowledged) -> None:
     expect("types of groups", groups.types(node), state.group_types)
-    expect("start offsets of queues", {group: groups.queue_start(node, group) for group in state.queue_starts}, state.queue_starts)
+    expect(
+        "start offsets of queues",
+        {group: groups.queue_start(node, group) for group in state.queue_starts},
+        state.queue_starts,
+    )
 
 
 def compare_tables(node: Node, state: Acknowledged) -> None:
@@ -138,7 +164,11 @@ def compare_tables(node: Node, state: Acknowledged) -> None:
     found = tables.read(node, list(state.table_rows))
     for topic, rows in state.table_rows.items():
         expect(f"UUID of {topic}", tables.metadata(node, topic)["table-uuid"], state.table_ids[topic])
-        expect(f"{topic} has at least format {state.table_format}", tables.format_of(node, topic) >= state.table_format, True)
+        expect(
+            f"{topic} has at least format {state.table_format}",
+            tables.format_of(node, topic) >= state.table_format,
+            True,
+        )
         expect(f"missing rows of {topic}", sorted(set(rows) - set(found[topic]))[:5], [])
         expect(f"unexpected rows of {topic}", sorted(set(found[topic]) - set(rows))[:5], [])
         expect(f"number of rows of {topic}", len(found[topic]), len(rows))
@@ -158,7 +188,13 @@ def compare_logins(node: Node, state: Acknowledged) -> None:
 
 def login_client(node: Node, state: Acknowledged, user: str) -> AdminClient:
     mechanism, password = state.logins[user]
-    return AdminClient({
-        "bootstrap.servers": f"{node.host}:{node.sasl_port}", "log_level": 0, "security.protocol": "SASL_PLAINTEXT",
-        "sasl.mechanism": mechanism, "sasl.username": user, "sasl.password": password,
-    })
+    return AdminClient(
+        {
+            "bootstrap.servers": f"{node.host}:{node.sasl_port}",
+            "log_level": 0,
+            "security.protocol": "SASL_PLAINTEXT",
+            "sasl.mechanism": mechanism,
+            "sasl.username": user,
+            "sasl.password": password,
+        }
+    )

@@ -12,6 +12,7 @@ def run(main: Callable[[], int]) -> None:
     """Runs `main` with the clients of tests/clients/python/requirements.txt, and exits with its result."""
     from runner.common import SetupError
     from runner.suites import PYTHON, install_python
+
     try:
         install_python()
         if Path(sys.prefix).resolve() != PYTHON.parent.parent.resolve():
@@ -25,6 +26,7 @@ def isolate_network() -> None:
     """Enters a private network if that is permitted. Downloads must come first."""
     from hosts import enter_private_network
     from runner.common import SetupError
+
     try:
         enter_private_network()
     except SetupError as error:

@@ -36,12 +36,17 @@ from runner.common import Failure, command, eventually
 from writer import TransactionWriter, Writer
 
 # While the nodes start one after the other, the first ones report the problems of an incomplete cluster.
-DAMAGE = re.compile(r"^.*((?i:damaged|corrupt|unreadable)|lossy=true|-stray| ERROR (?!\S+::problems::)).*", re.MULTILINE)
+DAMAGE = re.compile(
+    r"^.*((?i:damaged|corrupt|unreadable)|lossy=true|-stray| ERROR (?!\S+::problems::)).*", re.MULTILINE
+)
 CLUSTER_RANGES_START = 1 << 44
 
 
 def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = True) -> None:
-    with ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster, mirror.source_of(cluster, program) as source:
+    with (
+        ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster,
+        mirror.source_of(cluster, program) as source,
+    ):
         state = fixture.load(cluster)
         if state.placement:
             volumes.connect(cluster)
@@ -63,7 +68,11 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
             tier.connect(cluster, fixture.has_backup)
 
         node = cluster.nodes[0]
-        ends = {(topic, at): offset_of(lines[-1]) + 1 for topic, records in state.records.items() for at, lines in enumerate(records)}
+        ends = {
+            (topic, at): offset_of(lines[-1]) + 1
+            for topic, records in state.records.items()
+            for at, lines in enumerate(records)
+        }
         newest_files = [journal.newest_files(node) for node in cluster.nodes]
         if state.mirrored:
             source.start()
@@ -105,7 +114,9 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         caching.await_written(cluster, state)
         cluster.kill()
         for node, newest in zip(cluster.nodes, newest_files):
-            check_not_refilled(node, [entry for entry in journal.entries(node, topic_names) if entry.file > newest[entry.volume]], ends)
+            check_not_refilled(
+                node, [entry for entry in journal.entries(node, topic_names) if entry.file > newest[entry.volume]], ends
+            )
 
         if state.setup_files:
             setup_file.select(cluster, state.setup_files[0])
@@ -144,7 +155,18 @@ def check_restore(fixture: Fixture, state: Acknowledged, program: Path, folder: 
         shutil.copytree(folder / tier.FOLDER, cluster.folder / tier.FOLDER)
         tier.connect(cluster, has_backup=False)
         cluster.start()
-        command([releases.program_under_test().with_name("chronik"), "-b", cluster.bootstrap, "tier", "restore", "--yes", "--", state.cluster_id])
+        command(
+            [
+                releases.program_under_test().with_name("chronik"),
+                "-b",
+                cluster.bootstrap,
+                "tier",
+                "restore",
+                "--yes",
+                "--",
+                state.cluster_id,
+            ]
+        )
         restored = Acknowledged(state.settings, records={topic: state.records[topic] for topic in state.restorable})
         compare_committed_records(cluster, restored)
         if fixture.has_backup:
@@ -179,4 +201,6 @@ def check_not_refilled(node: Node, new_entries: list[journal.Entry], ends: dict[
             first_appends[where] = min(int(append[1]), first_appends.get(where, int(append[1])))
     for where, end in ends.items():
         if first_appends.get(where, -1) < end:
-            raise Failure(f"node {node.number} continued {where} at offset {first_appends.get(where)}, although it had {end} records")
+            raise Failure(
+                f"node {node.number} continued {where} at offset {first_appends.get(where)}, although it had {end} records"
+            )

@@ -75,7 +75,9 @@ class Contents:
         for result in client.delete_records([TopicPartition(topic, 0, offset)], request_timeout=TIMEOUT_S).values():
             result.result()
         self.state.start_offsets[topic][0] = offset
-        self.state.records[topic][0] = [record for record in self.state.records[topic][0] if offset_of(record) >= offset]
+        self.state.records[topic][0] = [
+            record for record in self.state.records[topic][0] if offset_of(record) >= offset
+        ]
 
     def commit_offset(self, group: str, topic: str, offset: int) -> None:
         with contextlib.closing(group_client(self.cluster, group)) as consumer:
@@ -198,7 +200,9 @@ class Contents:
         writer.note_delivered()
 
         topic_names = admin.topic_names(node)
-        await_state("the timed flush", lambda: journal.unflushed_topics(node, topic_names).isdisjoint(topics), 2 * TIMEOUT_S, 3)
+        await_state(
+            "the timed flush", lambda: journal.unflushed_topics(node, topic_names).isdisjoint(topics), 2 * TIMEOUT_S, 3
+        )
 
     def write(self) -> None:
         cluster = self.cluster
@@ -247,7 +251,9 @@ class Contents:
             self.configure("codecs", "max.message.bytes", str(1_000_000 + change))
         cluster.start()
         for node in cluster.nodes:
-            await_state("a metadata snapshot", lambda node=node: list(node.data.glob("*/*.checkpoint")), TIMEOUT_S, POLL_S)
+            await_state(
+                "a metadata snapshot", lambda node=node: list(node.data.glob("*/*.checkpoint")), TIMEOUT_S, POLL_S
+            )
         self.await_timed_flush()
         admin.delete_topic(self.node, "deleted")
         self.state.remove_topic("deleted")
@@ -306,7 +312,10 @@ def write_fixture(fixture: Fixture, program: Path, folder: Path) -> None:
     # Only a clean stop writes the file, and a single node needs no other node for its records.
     leaves_backlog = has_audit_backlog(program) and not fixture.killed and fixture.size > 1
 
-    with ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster, mirror.source_of(cluster, program) as source:
+    with (
+        ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster,
+        mirror.source_of(cluster, program) as source,
+    ):
         if has_mirror_and_tier(program):
             tier.connect(cluster, fixture.has_backup)
         if has_volumes(program):

@@ -20,7 +20,9 @@ RELEASE = "44bf34c"
 def chronik(node: Node, *arguments: str) -> str:
     """The output and the warnings of a command of the program under test."""
     words = [releases.program_under_test().with_name("chronik"), "-b", node.address, *arguments]
-    return subprocess.run(words, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=TIMEOUT_S).stdout
+    return subprocess.run(
+        words, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=TIMEOUT_S
+    ).stdout
 
 
 def check_output(node: Node, command: str, expected: str) -> None:

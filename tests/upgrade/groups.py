@@ -23,7 +23,9 @@ NULL, EMPTY, NO_TAGS = b"\0", b"\1", b"\0"
 
 
 def has_group_types(node: Node) -> bool:
-    return any(api.api_key == HEARTBEATS["streams"][0] for api in admin.call(node, ApiVersionsRequest(version=0)).api_keys)
+    return any(
+        api.api_key == HEARTBEATS["streams"][0] for api in admin.call(node, ApiVersionsRequest(version=0)).api_keys
+    )
 
 
 def text(value: str) -> bytes:
@@ -32,8 +34,13 @@ def text(value: str) -> bytes:
 
 def heartbeat(node: Node, kind: str, group: str, epoch: int, fields: bytes) -> int:
     """The error code. `fields` follow the member epoch."""
-    request = struct.pack(">hhihb", *HEARTBEATS[kind], 1, -1, 0) + text(group) + text("m") + struct.pack(">i", epoch) + fields
-    with socket.create_connection((node.host, node.port), TIMEOUT_S) as connection, connection.makefile("rb") as response:
+    request = (
+        struct.pack(">hhihb", *HEARTBEATS[kind], 1, -1, 0) + text(group) + text("m") + struct.pack(">i", epoch) + fields
+    )
+    with (
+        socket.create_connection((node.host, node.port), TIMEOUT_S) as connection,
+        connection.makefile("rb") as response,
+    ):
         connection.sendall(struct.pack(">i", len(request)) + request)
         # The length, the header and the throttle time precede it.
         code: int = struct.unpack(">13xh", response.read(15))[0]
@@ -49,7 +56,12 @@ def join(cluster: ReleaseCluster, state: Acknowledged, kind: str) -> None:
         "share": NULL + topics,
         "streams": bytes(4) + NULL * 2 + timeout + topology + EMPTY * 3 + text("process") + b"\xff" + NULL * 3 + b"\0",
     }[kind] + NO_TAGS
-    await_state(f"a {kind} group", lambda: any(heartbeat(node, kind, kind, 0, fields) == 0 for node in cluster.brokers), TIMEOUT_S, POLL_S)
+    await_state(
+        f"a {kind} group",
+        lambda: any(heartbeat(node, kind, kind, 0, fields) == 0 for node in cluster.brokers),
+        TIMEOUT_S,
+        POLL_S,
+    )
     state.group_types[kind] = kind
 
 
@@ -57,7 +69,9 @@ def work_on_queue(cluster: ReleaseCluster, state: Acknowledged) -> None:
     """Accepts the first records of a fetch and its last one, and releases the others."""
     resources = [(GROUP_RESOURCE, QUEUE, [("share.auto.offset.reset", 0, "earliest")])]
     admin.call(cluster.brokers[0], IncrementalAlterConfigsRequest(version=0, resources=resources), "responses")
-    with ShareConsumer({**client_settings(cluster), "group.id": QUEUE, "share.acknowledgement.mode": "explicit"}) as consumer:
+    with ShareConsumer(
+        {**client_settings(cluster), "group.id": QUEUE, "share.acknowledgement.mode": "explicit"}
+    ) as consumer:
         consumer.subscribe([TOPIC])
         messages: list[Any] = []
         await_state("records of the queue", lambda: messages.extend(consumer.poll(POLL_S)) or messages, TIMEOUT_S)

@@ -43,7 +43,11 @@ def entries(node: Node, topic_names: dict[str, str]) -> list[Entry]:
 
 def unflushed_topics(node: Node, topic_names: dict[str, str]) -> set[str]:
     """The topics with a partition whose last append no flush has followed."""
-    last = {(entry.topic, entry.partition): entry for entry in entries(node, topic_names) if entry.text.startswith(("append", "flushed"))}
+    last = {
+        (entry.topic, entry.partition): entry
+        for entry in entries(node, topic_names)
+        if entry.text.startswith(("append", "flushed"))
+    }
     return {entry.topic for entry in last.values() if entry.topic and entry.text.startswith("append")}
 
 

@@ -95,6 +95,7 @@ class Load:
 
     def request(self, send: Callable[..., None], *arguments: object) -> None:
         """Sends a request to the next node, and repeats it on the others if that node or the controller is restarting."""
+
         def accepted(attempts: itertools.count) -> bool:
             repeated = next(attempts) > 0
             try:

@@ -18,7 +18,16 @@ NAME = "standby"
 COPIED, FAILED_OVER = "mirrored", "failed-over"
 # The mirror would set the second key by itself, because the clusters have different defaults.
 TOPIC_SETTINGS = {"segment.ms": "10000", "max.message.bytes": "1000000"}
-DEFINITION = ["bootstrap", "source_cluster_id", "mechanism", "include", "exclude", "max_bytes_per_second", "copies_acls", "created_ms"]
+DEFINITION = [
+    "bootstrap",
+    "source_cluster_id",
+    "mechanism",
+    "include",
+    "exclude",
+    "max_bytes_per_second",
+    "copies_acls",
+    "created_ms",
+]
 
 
 def source_of(cluster: ReleaseCluster, program: Path) -> ReleaseCluster:
@@ -28,12 +37,17 @@ def source_of(cluster: ReleaseCluster, program: Path) -> ReleaseCluster:
 
 def chronik(cluster: ReleaseCluster, *arguments: str) -> None:
     """With profiles in the folder of the cluster."""
-    command([releases.program_under_test().with_name("chronik"), *arguments], env={**os.environ, "XDG_CONFIG_HOME": str(cluster.folder)})
+    command(
+        [releases.program_under_test().with_name("chronik"), *arguments],
+        env={**os.environ, "XDG_CONFIG_HOME": str(cluster.folder)},
+    )
 
 
 def describe(node: Node) -> dict[str, object]:
     status = groups.chronik(node, "mirror", "status", NAME)
-    return {key: status[key] for key in DEFINITION} | {"topics": {topic["topic"]: topic["state"] for topic in status["topics"]}}
+    return {key: status[key] for key in DEFINITION} | {
+        "topics": {topic["topic"]: topic["state"] for topic in status["topics"]}
+    }
 
 
 def add_topic(source: ReleaseCluster, state: Acknowledged, topic: str) -> None:
@@ -53,9 +67,35 @@ def create(cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged)
         consumer.commit(offsets=[TopicPartition(COPIED, 0, 1)], asynchronous=False)
     state.group_offsets["copied"] = {COPIED: 1}
 
-    login = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=admin", "sasl.password=password"]
-    chronik(cluster, "profile", "set", FOLDER, "-b", f"{origin.host}:{origin.sasl_port}", *(f"--set={setting}" for setting in login))
-    chronik(cluster, "-b", node.address, "mirror", "create", NAME, "--from", FOLDER, "--exclude", "_schemas", "--max-rate", "50MB")
+    login = [
+        "security.protocol=SASL_PLAINTEXT",
+        "sasl.mechanism=PLAIN",
+        "sasl.username=admin",
+        "sasl.password=password",
+    ]
+    chronik(
+        cluster,
+        "profile",
+        "set",
+        FOLDER,
+        "-b",
+        f"{origin.host}:{origin.sasl_port}",
+        *(f"--set={setting}" for setting in login),
+    )
+    chronik(
+        cluster,
+        "-b",
+        node.address,
+        "mirror",
+        "create",
+        NAME,
+        "--from",
+        FOLDER,
+        "--exclude",
+        "_schemas",
+        "--max-rate",
+        "50MB",
+    )
     write(cluster, source, state)
     fail_over(cluster, state, FAILED_OVER)
 
@@ -67,7 +107,10 @@ def write(cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged) 
         last = offset_of(state.records[topic][0][-1])
 
         def is_copied(topic: str = topic, last: int = last) -> bool:
-            return all(topic in admin.topic_names(node).values() and admin.fetch(node, topic, 0, 0).high_watermark > last for node in cluster.brokers)
+            return all(
+                topic in admin.topic_names(node).values() and admin.fetch(node, topic, 0, 0).high_watermark > last
+                for node in cluster.brokers
+            )
 
         await_state(f"the copy of {topic}", is_copied, TIMEOUT_S, POLL_S)
 

@@ -33,8 +33,7 @@ SECURITY = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS;User:admin",
     "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
-    "listener.name.sasl_plaintext.plain.sasl.jaas.config":
-        'org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="password";',
+    "listener.name.sasl_plaintext.plain.sasl.jaas.config": 'org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="password";',
 }
 
 
@@ -106,9 +105,13 @@ class Node(Process):
         self.host, self.number, self.program, self.settings = host, number, program, settings
         self.data = self.folder / "data"
         self.is_broker = True
-        self.session = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
+        self.session = urllib.request.build_opener(
+            urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor()
+        )
         # Below the range of ephemeral ports.
-        self.port, self.sasl_port, self.controller_port, self.admin_port = (base + number for base in range(21000, 21400, 100))
+        self.port, self.sasl_port, self.controller_port, self.admin_port = (
+            base + number for base in range(21000, 21400, 100)
+        )
         self.registry_port = 21400 + number
         self.address, self.admin_address = f"{host}:{self.port}", f"{host}:{self.admin_port}"
 
@@ -128,7 +131,10 @@ class Node(Process):
         if "controller.quorum.voters" in self.settings:
             listeners.append(f"CONTROLLER://{self.host}:{self.controller_port}")
         settings = {
-            **self.settings, **(SECURITY if secure else {}), "node.id": self.number, "listeners": ",".join(listeners),
+            **self.settings,
+            **(SECURITY if secure else {}),
+            "node.id": self.number,
+            "listeners": ",".join(listeners),
             "process.roles": "broker,controller" if self.is_broker else "controller",
             "admin.listener": self.admin_address,
         }
@@ -159,15 +165,24 @@ class Node(Process):
 class ReleaseCluster(Cluster):
     """One or three nodes on the address `host`."""
 
-    def __init__(self, folder: Path, host: str, size: int, program: Path, settings: dict[str, object] | None = None) -> None:
+    def __init__(
+        self, folder: Path, host: str, size: int, program: Path, settings: dict[str, object] | None = None
+    ) -> None:
         folder.mkdir(parents=True, exist_ok=True)
         self.folder, self.host = folder, host
-        shared = {**SETTINGS, **(ALONE if size == 1 else REPLICATED), "min.insync.replicas": min(size, 2), **(settings or {})}
+        shared = {
+            **SETTINGS,
+            **(ALONE if size == 1 else REPLICATED),
+            "min.insync.replicas": min(size, 2),
+            **(settings or {}),
+        }
         self.settings = shared
         super().__init__(Node(folder, host, number, program, shared) for number in range(1, size + 1))
         if size > 1:
             shared["controller.listener.names"] = "CONTROLLER"
-            shared["controller.quorum.voters"] = ",".join(f"{node.number}@{host}:{node.controller_port}" for node in self.nodes)
+            shared["controller.quorum.voters"] = ",".join(
+                f"{node.number}@{host}:{node.controller_port}" for node in self.nodes
+            )
 
     @property
     def brokers(self) -> list[Node]:
@@ -203,7 +218,8 @@ class ReleaseCluster(Cluster):
             view = admin.metadata(node)
             partitions = [partition for topic in view.topics for partition in topic.partitions]
             return len(view.brokers) == len(self.brokers) and all(
-                partition.leader_id >= 0 and len(partition.isr_nodes) == len(partition.replica_nodes) for partition in partitions
+                partition.leader_id >= 0 and len(partition.isr_nodes) == len(partition.replica_nodes)
+                for partition in partitions
             )
 
         await_state("all replicas in sync", lambda: all(map(in_sync, self.brokers)), TIMEOUT_S, POLL_S)

@@ -40,7 +40,12 @@ def check_never_ready(node: Node) -> None:
 
 def check_refused(node: Node, old: Path) -> None:
     launch(node, old)
-    await_state("the refusal of the previous release", lambda: not node.alive() or REJECTED.search(node.log()), TIMEOUT_S, POLL_S)
+    await_state(
+        "the refusal of the previous release",
+        lambda: not node.alive() or REJECTED.search(node.log()),
+        TIMEOUT_S,
+        POLL_S,
+    )
     # A node that is only a controller reports that it is ready before it has contact with the others.
     if node.is_broker:
         check_never_ready(node)
@@ -106,7 +111,9 @@ def stop_all(folder: Path, host: str) -> None:
         *others, node = cluster.nodes
 
         def journal_files() -> dict[str, str]:
-            return {path.name: hashlib.sha256(path.read_bytes()).hexdigest() for path in (node.data / "journal").iterdir()}
+            return {
+                path.name: hashlib.sha256(path.read_bytes()).hexdigest() for path in (node.data / "journal").iterdir()
+            }
 
         cluster.stop(node)
         before = journal_files()
@@ -125,7 +132,12 @@ def stop_all(folder: Path, host: str) -> None:
             other.await_ready()
         launch(node, first)
         await_state(f"`{ADVICE}` in the log of the old node", lambda: ADVICE in node.log(), TIMEOUT_S, POLL_S)
-        await_state(f"`{ADVICE}` in the log of a new node", lambda: any(ADVICE in other.log() for other in others), TIMEOUT_S, POLL_S)
+        await_state(
+            f"`{ADVICE}` in the log of a new node",
+            lambda: any(ADVICE in other.log() for other in others),
+            TIMEOUT_S,
+            POLL_S,
+        )
         check_never_ready(node)
         node.kill()
 

@@ -28,7 +28,9 @@ def add(commit: str) -> None:
 def resolve(name: str) -> str:
     """The abbreviated hash of a commit or tag."""
     git = ["git", "-C", REPOSITORY, "rev-parse"]
-    found = subprocess.run([*git, "--quiet", "--verify", f"{name}^{{commit}}"], check=False, capture_output=True, text=True)
+    found = subprocess.run(
+        [*git, "--quiet", "--verify", f"{name}^{{commit}}"], check=False, capture_output=True, text=True
+    )
     if found.returncode == 0:
         return found.stdout[:7]
     if command([*git, "--is-shallow-repository"]).strip() == "true":
@@ -52,7 +54,12 @@ def program(commit: str) -> Path:
         # In a shared build directory, Cargo can take the crates of one version for those of another.
         environment = {**os.environ, "CARGO_TARGET_DIR": str(target), "CARGO_BUILD_BUILD_DIR": str(target)}
         options = [word for setting in BUILD_SETTINGS for word in ("--config", setting)]
-        command(["cargo", "build", "--locked", *options, "--bin", binary.name], cwd=source, env=environment, timeout=BUILD_TIMEOUT_S)
+        command(
+            ["cargo", "build", "--locked", *options, "--bin", binary.name],
+            cwd=source,
+            env=environment,
+            timeout=BUILD_TIMEOUT_S,
+        )
         (target / "debug" / binary.name).rename(binary)
     return binary
 

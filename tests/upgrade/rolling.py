@@ -23,7 +23,10 @@ def rolling(folder: Path, host: str, secret: bool) -> None:
     old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
     raises_level = versions.has_higher_level(new, old, folder, host)
 
-    with ReleaseCluster(folder, host, 3, old, {"cluster.secret": "5e" * 32} if secret else {}) as cluster, mirror.source_of(cluster, old) as origin:
+    with (
+        ReleaseCluster(folder, host, 3, old, {"cluster.secret": "5e" * 32} if secret else {}) as cluster,
+        mirror.source_of(cluster, old) as origin,
+    ):
         tier.connect(cluster, has_backup=secret)
         cluster.start()
         state = use_all_features(Contents(cluster, origin))

@@ -65,8 +65,18 @@ def register_and_remove(node: Node, state: Acknowledged, subject: str) -> None:
 def write_contents(node: Node, state: Acknowledged) -> None:
     register(node, state, "money", {"schema": json.dumps(MONEY)})
     references = [{"name": "Money", "subject": "money", "version": 1}]
-    register(node, state, "avro", {"schema": json.dumps(ORDER), "references": references, "metadata": {"properties": {"owner": "shop"}}})
-    register(node, state, "protobuf", {"schemaType": "PROTOBUF", "schema": 'syntax = "proto3"; message Order { int64 cents = 1; }'})
+    register(
+        node,
+        state,
+        "avro",
+        {"schema": json.dumps(ORDER), "references": references, "metadata": {"properties": {"owner": "shop"}}},
+    )
+    register(
+        node,
+        state,
+        "protobuf",
+        {"schemaType": "PROTOBUF", "schema": 'syntax = "proto3"; message Order { int64 cents = 1; }'},
+    )
     register(node, state, "json", {"schemaType": "JSON", "schema": '{"type": "object"}'})
     change(node, "POST", "/subjects/:.team:money/versions", {"schema": json.dumps(MONEY)})
     change(node, "PUT", "/config/avro", {"compatibility": "FULL"})

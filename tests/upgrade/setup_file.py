@@ -31,7 +31,9 @@ def prepare(cluster: ReleaseCluster, state: Acknowledged) -> None:
     content = {
         "topics": [{"name": TOPIC, "partitions": 1}],
         "users": [{"name": USER, "password_file": "password.txt"}],
-        "acls": [{"user": USER, "operations": ["read"], "resource": f"topic:{topic}"} for topic in (TOPIC, REVOKED_TOPIC)],
+        "acls": [
+            {"user": USER, "operations": ["read"], "resource": f"topic:{topic}"} for topic in (TOPIC, REVOKED_TOPIC)
+        ],
         "quotas": [{"entity": f"user/{USER}", "limits": QUOTA}],
         "schemas": [{"subject": TOPIC, "file": "schema.avsc"}],
     }

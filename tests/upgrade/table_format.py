@@ -25,14 +25,22 @@ DAYS = 90
 DAY_MS = 86_400_000
 KEYS = 40
 MODES = {
-    "decimals": "append", "numeric": "debezium", "envelope": "append", "keyed": "latest", "backlog": "append", "paused": "append", "deleted": "append",
+    "decimals": "append",
+    "numeric": "debezium",
+    "envelope": "append",
+    "keyed": "latest",
+    "backlog": "append",
+    "paused": "append",
+    "deleted": "append",
 }
 # The other tables get records only from the first program.
 WRITTEN = ["decimals", "numeric", "envelope", "keyed"]
 PRICES = [Decimal(10), Decimal("10.5"), Decimal("9.99")]
 PROTO = 'syntax = "proto3"; import "confluent/type/decimal.proto"; message Price { confluent.type.Decimal price = 1; }'
 NUMERIC = {
-    "type": "struct", "name": "io.debezium.data.VariableScaleDecimal", "field": "price",
+    "type": "struct",
+    "name": "io.debezium.data.VariableScaleDecimal",
+    "field": "price",
     "fields": [{"type": "int32", "field": "scale"}, {"type": "bytes", "field": "value"}],
 }
 ROW = {"type": "struct", "fields": [{"type": "int32", "field": "id"}, NUMERIC]}
@@ -72,7 +80,9 @@ class Contents:
     def __init__(self, cluster: ReleaseCluster) -> None:
         self.node = cluster.nodes[0]
         self.producer = Producer({**client_settings(cluster), "enable.idempotence": True})
-        self.schema_id = schemas.change(self.node, "POST", "/subjects/decimals-value/versions", {"schemaType": "PROTOBUF", "schema": PROTO})["id"]
+        self.schema_id = schemas.change(
+            self.node, "POST", "/subjects/decimals-value/versions", {"schemaType": "PROTOBUF", "schema": PROTO}
+        )["id"]
         self.rounds = 0
         self.amounts = dict.fromkeys(range(KEYS), 0)
         self.columns: dict[str, Rows] = {}
@@ -110,7 +120,11 @@ class Contents:
 
             row = {"id": number, "price": {"scale": scale, "value": base64.b64encode(digits).decode()}}
             self.producer.produce("envelope", json.dumps({"schema": ROW, "payload": row}))
-            self.producer.produce("numeric", json.dumps({"schema": EVENT, "payload": {"op": "c", "after": row}}), json.dumps({"id": number}))
+            self.producer.produce(
+                "numeric",
+                json.dumps({"schema": EVENT, "payload": {"op": "c", "after": row}}),
+                json.dumps({"id": number}),
+            )
 
     def change_keys(self) -> None:
         """Replaces a row of the previous program, and deletes a row of the first program."""
@@ -128,7 +142,9 @@ class Contents:
         for topic in WRITTEN:
             sync(self.node, topic)
 
-        results = tables.query(self.node, [f'SELECT to_json(t) FROM c.topics."{topic}" t ORDER BY _kafka_offset' for topic in MODES])
+        results = tables.query(
+            self.node, [f'SELECT to_json(t) FROM c.topics."{topic}" t ORDER BY _kafka_offset' for topic in MODES]
+        )
         for topic, lines in zip(MODES, results):
             self.compare_columns(topic)
             self.compare_rows(topic, [json.loads(line, parse_float=Decimal) for line in lines])
@@ -136,8 +152,14 @@ class Contents:
     def compare_columns(self, topic: str) -> None:
         """Each column keeps its ID, its name and its type."""
         table = tables.metadata(self.node, topic)
-        columns = next(schema["fields"] for schema in table["schemas"] if schema["schema-id"] == table["current-schema-id"])
-        expect(f"changed columns of {topic} in round {self.rounds}", [column for column in self.columns.get(topic, []) if column not in columns], [])
+        columns = next(
+            schema["fields"] for schema in table["schemas"] if schema["schema-id"] == table["current-schema-id"]
+        )
+        expect(
+            f"changed columns of {topic} in round {self.rounds}",
+            [column for column in self.columns.get(topic, []) if column not in columns],
+            [],
+        )
         self.columns[topic] = columns
 
     def compare_rows(self, topic: str, rows: Rows) -> None:
@@ -173,12 +195,18 @@ def sync(node: Node, topic: str) -> None:
 
 def unpartitioned_files(node: Node) -> int:
     """The backlog has one row for each day, so these files are the only ones with several rows."""
-    return tables.query(node, ["SELECT count(*) FROM (FROM c.topics.backlog SELECT filename GROUP BY filename HAVING count(*) > 1)"])[0][0]
+    return tables.query(
+        node, ["SELECT count(*) FROM (FROM c.topics.backlog SELECT filename GROUP BY filename HAVING count(*) > 1)"]
+    )[0][0]
 
 
 def check_names(node: Node) -> None:
     names = {topic: Path(tables.load(node, topic)["metadata-location"]).name for topic in MODES}
-    expect("metadata files without a version", {topic: name for topic, name in names.items() if not re.fullmatch(r"\d{5}-.+\.metadata\.json", name)}, {})
+    expect(
+        "metadata files without a version",
+        {topic: name for topic, name in names.items() if not re.fullmatch(r"\d{5}-.+\.metadata\.json", name)},
+        {},
+    )
 
 
 def follow_remedies(node: Node, rounds: int) -> None:
@@ -189,7 +217,9 @@ def follow_remedies(node: Node, rounds: int) -> None:
     # The envelopes that the release has read have null in the typed columns.
     topics = ["decimals", "envelope", "numeric"]
     expected = [("table_type_conflict", [f"topic/{topic}"]) for topic in topics]
-    eventually(lambda: expect("problems", sorted((problem["kind"], problem["objects"]) for problem in warnings()), expected))
+    eventually(
+        lambda: expect("problems", sorted((problem["kind"], problem["objects"]) for problem in warnings()), expected)
+    )
 
     for problem in warnings():
         for command in re.findall("`chronik table (.*?)`", problem["text"]):

@@ -90,7 +90,7 @@ def change(writer: Writer, topic: str, operations: dict[str, str]) -> None:
     writer.note_delivered()
 
     rows = [row for row in writer.state.table_rows[topic] if topic == APPEND or key_of(row) not in operations]
-    for record in writer.state.records[topic][0][-len(operations):]:
+    for record in writer.state.records[topic][0][-len(operations) :]:
         offset, timestamp, key, _, header = record.split()
         if operations[key] != "d":
             rows.append(f"{offset} {timestamp} {key} {amounts[key]} {header}")
@@ -104,7 +104,9 @@ def chronik(node: Node, *arguments: str) -> str:
     words = [releases.program_under_test().with_name("chronik"), "-b", node.address, "table", *arguments]
     done = subprocess.run(words, check=False, capture_output=True, text=True, timeout=2 * TIMEOUT_S)
     if done.returncode:
-        raise Failure(f"`table {arguments[0]}` on node {node.number} exited with {done.returncode}: {done.stdout}{done.stderr}")
+        raise Failure(
+            f"`table {arguments[0]}` on node {node.number} exited with {done.returncode}: {done.stdout}{done.stderr}"
+        )
     return done.stdout
 
 
@@ -143,7 +145,9 @@ def load(node: Node, topic: str) -> dict[str, Any]:
     with node.session.open(f"{catalog}/oauth/tokens", login, TIMEOUT_S) as response:
         token = json.load(response)["access_token"]
 
-    request = urllib.request.Request(f"{catalog}/namespaces/topics/tables/{topic}", headers={"Authorization": f"Bearer {token}"})
+    request = urllib.request.Request(
+        f"{catalog}/namespaces/topics/tables/{topic}", headers={"Authorization": f"Bearer {token}"}
+    )
     with node.session.open(request, timeout=TIMEOUT_S) as response:
         return json.load(response)
 
@@ -151,14 +155,20 @@ def load(node: Node, topic: str) -> dict[str, Any]:
 def check_delete_files(node: Node) -> None:
     for topic in (LATEST, DEBEZIUM):
         table = metadata(node, topic)
-        current = next(snapshot for snapshot in table["snapshots"] if snapshot["snapshot-id"] == table["current-snapshot-id"])
+        current = next(
+            snapshot for snapshot in table["snapshots"] if snapshot["snapshot-id"] == table["current-snapshot-id"]
+        )
         if int(current["summary"]["total-delete-files"]) == 0:
             raise Failure(f"{topic} has no delete file")
 
 
 def check_format_2_files(store: Path) -> None:
     """The stored tables have the additions of format 2 on which later updates and deletions depend."""
-    additions = [(LATEST, "*.parquet", "chronik.keys"), (DEBEZIUM, "*.parquet", "chronik.keys"), (DEBEZIUM, "*.metadata.json", "chronik.removals")]
+    additions = [
+        (LATEST, "*.parquet", "chronik.keys"),
+        (DEBEZIUM, "*.parquet", "chronik.keys"),
+        (DEBEZIUM, "*.metadata.json", "chronik.removals"),
+    ]
     for topic, pattern, key in additions:
         if not any(key.encode() in path.read_bytes() for path in store.glob(f"**/tables/{topic}/**/{pattern}")):
             raise Failure(f"no file of {topic} has {key}")

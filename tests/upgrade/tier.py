@@ -13,7 +13,9 @@ FOLDER = "store"
 TOPIC = "tiered"
 TOPIC_SETTINGS = {"remote.storage.enable": "true", "segment.ms": "10000", "local.retention.bytes": "1"}
 SETTINGS = {
-    "remote.log.upload.interval.ms": 2000, "remote.log.catalog.interval.ms": 3000, "remote.log.local.delete.delay.ms": 0,
+    "remote.log.upload.interval.ms": 2000,
+    "remote.log.catalog.interval.ms": 3000,
+    "remote.log.local.delete.delay.ms": 0,
     "log.retention.check.interval.ms": 1000,
 }
 POLL_S = 0.5
@@ -22,7 +24,11 @@ POLL_S = 0.5
 def connect(cluster: ReleaseCluster, has_backup: bool) -> None:
     """Takes effect when the nodes start."""
     (cluster.folder / FOLDER).mkdir(exist_ok=True)
-    cluster.settings |= {**SETTINGS, "remote.log.storage.url": (cluster.folder / FOLDER).as_uri(), "remote.log.backup.enable": str(has_backup).lower()}
+    cluster.settings |= {
+        **SETTINGS,
+        "remote.log.storage.url": (cluster.folder / FOLDER).as_uri(),
+        "remote.log.backup.enable": str(has_backup).lower(),
+    }
 
 
 def first_segments(cluster: ReleaseCluster) -> list[Path]:
@@ -47,13 +53,21 @@ def check_only_in_store(cluster: ReleaseCluster) -> None:
 
 def await_catalog(cluster: ReleaseCluster, state: Acknowledged) -> None:
     """Waits until the store has a catalog with all records of the topics that are uploaded, and notes their ends."""
+
     def status() -> dict:
         return groups.chronik(cluster.nodes[0], "tier", "status")
 
-    await_state("the end of the uploads", lambda: not any(topic["pending_bytes"] for topic in status()["topics"]), TIMEOUT_S, POLL_S)
+    await_state(
+        "the end of the uploads",
+        lambda: not any(topic["pending_bytes"] for topic in status()["topics"]),
+        TIMEOUT_S,
+        POLL_S,
+    )
     # The second catalog cannot have begun before the uploads ended.
     for _ in range(2):
         newest = status()["newest_catalog_ms"] or 0
-        await_state("a new catalog", lambda newest=newest: (status()["newest_catalog_ms"] or 0) > newest, TIMEOUT_S, POLL_S)
+        await_state(
+            "a new catalog", lambda newest=newest: (status()["newest_catalog_ms"] or 0) > newest, TIMEOUT_S, POLL_S
+        )
     state.cluster_id = admin.metadata(cluster.nodes[0]).cluster_id
     state.restorable = [topic["name"] for topic in status()["topics"] if topic["name"] in state.records]

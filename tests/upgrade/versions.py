@@ -27,7 +27,9 @@ def chronik(node: Node, exit_code: int, *arguments: str) -> str:
     words = [program, "-b", node.address, "cluster", *arguments]
     done = subprocess.run(words, check=False, capture_output=True, text=True, timeout=2 * TIMEOUT_S)
     if done.returncode != exit_code:
-        raise Failure(f"`cluster {arguments[0]}` on node {node.number} exited with {done.returncode}, not {exit_code}: {done.stdout}{done.stderr}")
+        raise Failure(
+            f"`cluster {arguments[0]}` on node {node.number} exited with {done.returncode}, not {exit_code}: {done.stdout}{done.stderr}"
+        )
     return done.stdout
 
 
@@ -39,13 +41,20 @@ def heartbeat_error(node: Node, feature: str) -> int:
 
 def check_report(cluster: ReleaseCluster, finished: bool) -> None:
     """Each broker reports the version of each node and whether the upgrade is finished, and serves only the enabled group types."""
+
     def check(node: Node) -> None:
         report: dict[str, Any] = json.loads(chronik(node, 0, "versions", "--format", "json"))
         found = {entry["id"]: entry["version"] for entry in report["nodes"]}
-        expect(f"versions on node {node.number}", found, {each.number: version_of(each.program) for each in cluster.nodes})
+        expect(
+            f"versions on node {node.number}", found, {each.number: version_of(each.program) for each in cluster.nodes}
+        )
         expect(f"`finished` on node {node.number}", report["finished"], finished)
         if finished:
-            expect("features below their highest level", [each for each in report["features"] if each["level"] != each["supported"]], [])
+            expect(
+                "features below their highest level",
+                [each for each in report["features"] if each["level"] != each["supported"]],
+                [],
+            )
         for feature in report["features"]:
             if feature["name"] in HEARTBEATS and node.program == releases.program_under_test():
                 is_served = heartbeat_error(node, feature["name"]) != UNSUPPORTED_VERSION

@@ -26,7 +26,11 @@ def placement(cluster: ReleaseCluster) -> set[str]:
 def check_placement(cluster: ReleaseCluster, state: Acknowledged) -> None:
     if state.placement:
         moved = set(state.placement) - placement(cluster)
-        expect("replicas that have left their volumes", sorted(replica for replica in moved if not is_unused(cluster, replica)), [])
+        expect(
+            "replicas that have left their volumes",
+            sorted(replica for replica in moved if not is_unused(cluster, replica)),
+            [],
+        )
 
 
 def is_unused(cluster: ReleaseCluster, replica: str) -> bool:
@@ -38,7 +42,9 @@ def is_unused(cluster: ReleaseCluster, replica: str) -> bool:
 def check_contents(cluster: ReleaseCluster, state: Acknowledged) -> None:
     """Each volume of the stopped nodes has records in segments, and records that are only in its own journal."""
     # Compaction and retention also remove records from segments, but not the last record of a partition.
-    values = {records[-1].split()[3].encode() for partitions in state.records.values() for records in partitions} - {b"-"}
+    values = {records[-1].split()[3].encode() for partitions in state.records.values() for records in partitions} - {
+        b"-"
+    }
 
     for node in cluster.nodes:
         for volume, journal in zip(node.volumes, JOURNALS, strict=True):

@@ -21,12 +21,22 @@ from runner.common import Failure
 FIRST_TIMESTAMP_MS = 1_700_000_000_000
 KEYS = 7
 # Tombstones are removed at once, so that the log gets a purged end offset.
-COMPACTED = {"cleanup.policy": "compact", "segment.ms": "5000", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "0"}
+COMPACTED = {
+    "cleanup.policy": "compact",
+    "segment.ms": "5000",
+    "min.cleanable.dirty.ratio": "0.01",
+    "delete.retention.ms": "0",
+}
 NUMBERING = threading.Lock()
 
 
 def client_settings(cluster: ReleaseCluster) -> dict[str, object]:
-    return {"bootstrap.servers": cluster.bootstrap, "log_level": 0, "reconnect.backoff.max.ms": 500, "retry.backoff.max.ms": 200}
+    return {
+        "bootstrap.servers": cluster.bootstrap,
+        "log_level": 0,
+        "reconnect.backoff.max.ms": 500,
+        "retry.backoff.max.ms": 200,
+    }
 
 
 def group_client(cluster: ReleaseCluster, group: str) -> Consumer:
@@ -38,7 +48,9 @@ class Writer:
 
     def __init__(self, cluster: ReleaseCluster, state: Acknowledged, settings: dict[str, object] | None = None) -> None:
         self.state = state
-        self.producer = Producer({**client_settings(cluster), "enable.idempotence": True, "acks": "all", **(settings or {})})
+        self.producer = Producer(
+            {**client_settings(cluster), "enable.idempotence": True, "acks": "all", **(settings or {})}
+        )
         self.delivered: list[tuple[str, int, str]] = []
 
     def send(self, topic: str, count: int, tombstones: bool = False) -> None:
@@ -55,8 +67,15 @@ class Writer:
             return self.state.sent
 
     def send_record(self, topic: str, partition: int, number: int, key: bytes, value: bytes | None) -> None:
-        record = {"timestamp": FIRST_TIMESTAMP_MS + 1000 * number, "key": key, "value": value, "headers": [("n", b"%d" % number)]}
-        self.producer.produce(topic, partition=partition, on_delivery=functools.partial(self.on_delivery, record), **record)
+        record = {
+            "timestamp": FIRST_TIMESTAMP_MS + 1000 * number,
+            "key": key,
+            "value": value,
+            "headers": [("n", b"%d" % number)],
+        }
+        self.producer.produce(
+            topic, partition=partition, on_delivery=functools.partial(self.on_delivery, record), **record
+        )
 
     def on_delivery(self, record: dict, error: KafkaError | None, message: Message) -> None:
         if error:
@@ -94,7 +113,9 @@ class TransactionWriter(Writer):
         self.send(topic, count)
         self.flush()
         offset = self.state.sent
-        retry(functools.partial(self.producer.send_offsets_to_transaction, [TopicPartition(topic, 0, offset)], self.group))
+        retry(
+            functools.partial(self.producer.send_offsets_to_transaction, [TopicPartition(topic, 0, offset)], self.group)
+        )
         return offset
 
     def commit(self, topic: str, count: int) -> None:

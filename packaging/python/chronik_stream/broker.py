@@ -91,7 +91,9 @@ class Broker:
             selector.register(self._process.stdout, selectors.EVENT_READ)
             while not output.endswith(b"\n]\n"):
                 if not selector.select(deadline - time.monotonic()):
-                    raise StartError(f"the broker was not ready after {timeout} s; a busy machine needs a higher timeout")
+                    raise StartError(
+                        f"the broker was not ready after {timeout} s; a busy machine needs a higher timeout"
+                    )
                 if not (part := os.read(self._process.stdout.fileno(), 65536)):
                     return []
                 output += part

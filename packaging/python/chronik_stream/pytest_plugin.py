@@ -11,7 +11,9 @@ LOG_LINES_SHOWN = 100
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "chronik(topics=..., apply=..., config=..., nodes=...): options of the fixture `chronik`")
+    config.addinivalue_line(
+        "markers", "chronik(topics=..., apply=..., config=..., nodes=...): options of the fixture `chronik`"
+    )
 
 
 @pytest.fixture

@@ -18,10 +18,18 @@ def deliver(topic: str, offset: int, key: bytes | None, value: bytes | None) -> 
 def read_confluent(isolation: str, ranges: dict[str, range]) -> None:
     from confluent_kafka import Consumer, KafkaError, TopicPartition
 
-    consumer = Consumer({
-        "bootstrap.servers": BOOTSTRAP, "group.id": "unused", "enable.auto.commit": False, "auto.offset.reset": "error",
-        "isolation.level": isolation, "enable.partition.eof": True, "check.crcs": True, "fetch.wait.max.ms": WAIT_MS,
-    })
+    consumer = Consumer(
+        {
+            "bootstrap.servers": BOOTSTRAP,
+            "group.id": "unused",
+            "enable.auto.commit": False,
+            "auto.offset.reset": "error",
+            "isolation.level": isolation,
+            "enable.partition.eof": True,
+            "check.crcs": True,
+            "fetch.wait.max.ms": WAIT_MS,
+        }
+    )
     consumer.assign([TopicPartition(topic, 0, offsets.start) for topic, offsets in ranges.items()])
 
     unfinished = set(ranges)
@@ -40,7 +48,9 @@ def read_kafka_python(isolation: str, ranges: dict[str, range]) -> None:
     from kafka import KafkaConsumer, TopicPartition
 
     partitions = {TopicPartition(topic, 0): offsets for topic, offsets in ranges.items()}
-    consumer = KafkaConsumer(bootstrap_servers=BOOTSTRAP, isolation_level=isolation, auto_offset_reset="none", fetch_max_wait_ms=WAIT_MS)
+    consumer = KafkaConsumer(
+        bootstrap_servers=BOOTSTRAP, isolation_level=isolation, auto_offset_reset="none", fetch_max_wait_ms=WAIT_MS
+    )
     consumer.assign(list(partitions))
     for partition, offsets in partitions.items():
         consumer.seek(partition, offsets.start)
@@ -57,7 +67,9 @@ async def read_aiokafka(isolation: str, ranges: dict[str, range]) -> None:
     from aiokafka import AIOKafkaConsumer, TopicPartition
 
     partitions = {TopicPartition(topic, 0): offsets for topic, offsets in ranges.items()}
-    consumer = AIOKafkaConsumer(bootstrap_servers=BOOTSTRAP, isolation_level=isolation, auto_offset_reset="none", fetch_max_wait_ms=WAIT_MS)
+    consumer = AIOKafkaConsumer(
+        bootstrap_servers=BOOTSTRAP, isolation_level=isolation, auto_offset_reset="none", fetch_max_wait_ms=WAIT_MS
+    )
     async with consumer:
         consumer.assign(list(partitions))
         for partition, offsets in partitions.items():
@@ -71,7 +83,9 @@ async def read_aiokafka(isolation: str, ranges: dict[str, range]) -> None:
 
 
 def main(client: str, isolation: str, *arguments: str) -> None:
-    ranges = {topic: range(int(start), int(end)) for topic, start, end in (argument.split(":") for argument in arguments)}
+    ranges = {
+        topic: range(int(start), int(end)) for topic, start, end in (argument.split(":") for argument in arguments)
+    }
     if client == "aiokafka":
         asyncio.run(read_aiokafka(isolation, ranges))
     else:

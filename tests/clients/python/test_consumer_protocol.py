@@ -16,7 +16,10 @@ def client(clients):
 def test_the_broker_assigns_partitions(client, topic, name, assignor):
     topic(partitions=4)
     with closing(*(client.join(name, name, settings={"group.remote.assignor": assignor}) for _ in range(2))) as members:
-        drive(members, lambda _: all(len(member.assignment()) == 2 for member in members) and client.group(name) == ("Stable", 2))
+        drive(
+            members,
+            lambda _: all(len(member.assignment()) == 2 for member in members) and client.group(name) == ("Stable", 2),
+        )
         described = client.describe_group(name)
         assert (described.type, described.partition_assignor) == (ConsumerGroupType.CONSUMER, assignor)
         targets = [{one.partition for one in member.target_assignment.topic_partitions} for member in described.members]
@@ -41,7 +44,10 @@ def test_a_static_member_keeps_its_partitions_and_its_instance_id(client, topic,
         with closing(client.join(name, name, settings=static)) as (goes,):
             drive([stays, goes], lambda _: len(stays.assignment()) == len(goes.assignment()) == 1)
             had = goes.assignment()
-            with closing(client.join(name, name, settings=static)) as (thief,), pytest.raises(KafkaException, match="instance ID is still used"):
+            with (
+                closing(client.join(name, name, settings=static)) as (thief,),
+                pytest.raises(KafkaException, match="instance ID is still used"),
+            ):
                 drive([thief], lambda _: False)
         assert client.group(name)[1] == 2
         with closing(client.join(name, name, settings=static)) as (back,):

@@ -22,9 +22,14 @@ def join(client, topic, name):
     client.configure_group(name, {"share.auto.offset.reset": "earliest"})
 
     def member(mode="explicit"):
-        consumer = ShareConsumer({
-            "bootstrap.servers": client.bootstrap, "group.id": name, "share.acknowledgement.mode": mode, "fetch.wait.max.ms": 50,
-        })
+        consumer = ShareConsumer(
+            {
+                "bootstrap.servers": client.bootstrap,
+                "group.id": name,
+                "share.acknowledgement.mode": mode,
+                "fetch.wait.max.ms": 50,
+            }
+        )
         consumer.subscribe([name])
         return consumer
 
@@ -60,12 +65,23 @@ def test_two_members_hold_different_records_of_one_partition(client, join, name)
     # The end of a member releases the records that it has not acknowledged.
     with join("implicit") as member:
         received = set()
-        await_state("the second delivery", lambda: received.update((one.value(), one.delivery_count()) for one in member.poll(0.2)) or (b"first", 2) in received, WAIT_S)
+        await_state(
+            "the second delivery",
+            lambda: (
+                received.update((one.value(), one.delivery_count()) for one in member.poll(0.2))
+                or (b"first", 2) in received
+            ),
+            WAIT_S,
+        )
 
 
 def test_only_released_records_return(client, join, name):
     with join() as member:
-        for value, answers in (b"accepted", [ACCEPT]), (b"released", [RELEASE, RELEASE, ACCEPT]), (b"rejected", [REJECT]):
+        for value, answers in (
+            (b"accepted", [ACCEPT]),
+            (b"released", [RELEASE, RELEASE, ACCEPT]),
+            (b"rejected", [REJECT]),
+        ):
             send(client, name, value)
             for count, answer in enumerate(answers, 1):
                 expect(member, value, count, answer)
@@ -87,5 +103,11 @@ def test_dead_letters_have_only_headers_by_default(client, join, name):
             (letter,) = client.read(letters, 1, offset=offset)
             headers = {key.removeprefix("__dlq.errors."): value.decode() for key, value in letter.headers}
             assert headers.pop("message")
-            assert headers == {"topic": name, "partition": "0", "offset": str(offset), "group": name, "delivery.count": str(len(answers))}
+            assert headers == {
+                "topic": name,
+                "partition": "0",
+                "offset": str(offset),
+                "group": name,
+                "delivery.count": str(len(answers)),
+            }
             assert (letter.key, letter.value) == (None, None)

@@ -72,13 +72,17 @@ class Cluster:
 
     def controllers(self, timeout_s=TIMEOUT_S):
         """The nodes that respond, and report to be the active controller."""
+
         def is_active(node):
             try:
                 return metric(node, "chronik_active_controller ", timeout_s) == 1
             except OSError:
                 return False
+
         return list(filter(is_active, self.nodes))
 
     def active_controller(self):
         """Waits until there is exactly one."""
-        return await_state("one active controller", lambda: len(found := self.controllers()) == 1 and found[0], TIMEOUT_S, POLL_S)
+        return await_state(
+            "one active controller", lambda: len(found := self.controllers()) == 1 and found[0], TIMEOUT_S, POLL_S
+        )

@@ -43,9 +43,13 @@ def test_share_groups(tool, client, topic):
     numbers(client, name, 10)
     this = ("--group", name)
     # The reset creates the group.
-    assert rows(tool(SHARE_GROUPS, "--reset-offsets", *this, "--topic", name, "--to-offset", 7, "--execute"), name) == [[name, "0", "7"]]
+    assert rows(tool(SHARE_GROUPS, "--reset-offsets", *this, "--topic", name, "--to-offset", 7, "--execute"), name) == [
+        [name, "0", "7"]
+    ]
     assert rows(tool(SHARE_GROUPS, "--describe", *this), name) == [[name, "0", "7", "3"]]
-    with ShareConsumer({"bootstrap.servers": client.bootstrap, "group.id": name, "share.acknowledgement.mode": "explicit"}) as member:
+    with ShareConsumer(
+        {"bootstrap.servers": client.bootstrap, "group.id": name, "share.acknowledgement.mode": "explicit"}
+    ) as member:
         member.subscribe([name])
         await_state("a record", lambda: len(member.poll(0.2)), WAIT_S)
         assert rows(tool(ALL_GROUPS, "--list", "--share"), name) == [["Share", "share"]]
@@ -59,7 +63,17 @@ def test_console_consumer_with_the_consumer_protocol(tool, client, topic):
     name = topic()
     numbers(client, name, 10)
     this = ("--group", name)
-    read = ("--topic", name, *this, "--command-property", "group.protocol=consumer", "--max-messages", 2, "--timeout-ms", 20_000)
+    read = (
+        "--topic",
+        name,
+        *this,
+        "--command-property",
+        "group.protocol=consumer",
+        "--max-messages",
+        2,
+        "--timeout-ms",
+        20_000,
+    )
     assert tool(CONSUMER, *read, "--from-beginning").split() == ["0", "1"]
     # Assignor, state, group epoch, target epoch and members.
     (state,) = rows(tool(GROUPS, "--describe", *this, "--state", "--verbose"), name)
@@ -88,11 +102,24 @@ def test_console_share_consumer(tool, client, topic):
 def test_verifiable_share_consumer_and_the_state_topic(tool, client, topic):
     name = topic()
     numbers(client, name, 100)
-    got = events(tool(
-        "org.apache.kafka.tools.VerifiableShareConsumer", "--topic", name, "--group-id", name, "--max-messages", 100,
-        "--offset-reset-strategy", "earliest", "--acknowledgement-mode", "sync",
-    ))
+    got = events(
+        tool(
+            "org.apache.kafka.tools.VerifiableShareConsumer",
+            "--topic",
+            name,
+            "--group-id",
+            name,
+            "--max-messages",
+            100,
+            "--offset-reset-strategy",
+            "earliest",
+            "--acknowledgement-mode",
+            "sync",
+        )
+    )
     assert sum(event["count"] for event in got if event["name"] == "offsets_acknowledged" and event["success"]) == 100
     formatter = "org.apache.kafka.tools.consumer.group.share.ShareGroupStateMessageFormatter"
-    first = tool(CONSUMER, "--topic", "__share_group_state", "--formatter", formatter, "--from-beginning", "--max-messages", 1)
+    first = tool(
+        CONSUMER, "--topic", "__share_group_state", "--formatter", formatter, "--from-beginning", "--max-messages", 1
+    )
     assert "startOffset" in json.loads(first)["value"]["data"]

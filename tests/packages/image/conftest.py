@@ -15,7 +15,11 @@ from runner.common import await_state
 ROOT = Path(__file__).resolve().parents[3]
 TIMEOUT_S = 60
 DOCKERFILE = (ROOT / "packaging/Dockerfile").read_text()
-ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/", **dict(re.findall(r"^ENV (\w+)=(.*)", DOCKERFILE, re.MULTILINE))}
+ENVIRONMENT = {
+    "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
+    "HOME": "/",
+    **dict(re.findall(r"^ENV (\w+)=(.*)", DOCKERFILE, re.MULTILINE)),
+}
 # Arguments: a folder, the lower layers, and a command that runs in that folder before the root changes.
 MOUNT_ROOT = """
 cd "$1"; mkdir -p upper work root
@@ -30,7 +34,21 @@ until = partial(await_state, timeout_s=TIMEOUT_S, every_s=0.2)
 
 def in_root(folder, layers, preparation, *command):
     folder.mkdir()
-    return ["unshare", "--mount", "--pid", "--fork", "--kill-child", "bash", "-ec", MOUNT_ROOT, "bash", folder, layers, preparation, *command]
+    return [
+        "unshare",
+        "--mount",
+        "--pid",
+        "--fork",
+        "--kill-child",
+        "bash",
+        "-ec",
+        MOUNT_ROOT,
+        "bash",
+        folder,
+        layers,
+        preparation,
+        *command,
+    ]
 
 
 @pytest.fixture(scope="session")
@@ -48,17 +66,41 @@ def work(tmp_path_factory):
 class Container:
     """`volumes` are folders by their path in the container. `pid` is its first process."""
 
-    def __init__(self, work, *command, volumes=(), variables=(), user="1000:1000", memory_mb=None, before="true", entrypoint="chronik-entrypoint"):
+    def __init__(
+        self,
+        work,
+        *command,
+        volumes=(),
+        variables=(),
+        user="1000:1000",
+        memory_mb=None,
+        before="true",
+        entrypoint="chronik-entrypoint",
+    ):
         self.folder, self.user = work / uuid.uuid4().hex, user
         self.environment = ENVIRONMENT | dict(variables)
         binds = {"/usr/bin/chronik": os.environ["CHRONIK_BIN"], **dict(volumes)}
-        steps = [f"[ -e root{place} ] || mkdir -p root{place}; mount --bind {shlex.quote(str(source))} root{place}" for place, source in binds.items()]
+        steps = [
+            f"[ -e root{place} ] || mkdir -p root{place}; mount --bind {shlex.quote(str(source))} root{place}"
+            for place, source in binds.items()
+        ]
         self.group = memory_group(memory_mb) if memory_mb else None
         steps += [before, *([f"echo 0 >{self.group}/cgroup.procs"] if self.group else [])]
-        start = ["chroot", f"--userspec={user}", "root", "env", "-C", "/var/lib/chronik", entrypoint, *(command or ["start"])]
+        start = [
+            "chroot",
+            f"--userspec={user}",
+            "root",
+            "env",
+            "-C",
+            "/var/lib/chronik",
+            entrypoint,
+            *(command or ["start"]),
+        ]
         arguments = in_root(self.folder, f"{work}/image/upper:/", "; ".join(steps), *start)
         with (self.folder / "out").open("w") as out, (self.folder / "error").open("w") as error:
-            self.process = subprocess.Popen(arguments, env=self.environment, stdin=subprocess.PIPE, stdout=out, stderr=error)
+            self.process = subprocess.Popen(
+                arguments, env=self.environment, stdin=subprocess.PIPE, stdout=out, stderr=error
+            )
         children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
         self.pid = int(await_state("the first process", children.read_text, TIMEOUT_S))
 
@@ -73,7 +115,14 @@ class Container:
         await_state(self.log, Path(f"/proc/{self.pid}/root/var/lib/chronik").exists, TIMEOUT_S)
         user, group = self.user.split(":")
         enter = ["nsenter", "-t", str(self.pid), "--mount", "--pid", "--root", "--wd", "-S", user, "-G", group]
-        done = subprocess.run([*enter, "bash", "-c", script], env=self.environment, capture_output=True, text=True, timeout=timeout, check=False)
+        done = subprocess.run(
+            [*enter, "bash", "-c", script],
+            env=self.environment,
+            capture_output=True,
+            text=True,
+            timeout=timeout,
+            check=False,
+        )
         assert code in (None, done.returncode), f"{script}: {done.returncode}\n{done.stdout}{done.stderr}\n{self.log()}"
         return done if code is None else done.stdout + (done.stderr if code else "")
 

@@ -37,7 +37,9 @@ def test_the_data_of_a_release_has_precedence(start, volume, tmp_path_factory):
 
 
 def test_a_setup_job_waits_for_the_broker_and_health_checks_pass(start):
-    job = start("kafka-topics.sh", "--bootstrap-server", "localhost:9092", "--create", "--if-not-exists", "--topic", "orders")
+    job = start(
+        "kafka-topics.sh", "--bootstrap-server", "localhost:9092", "--create", "--if-not-exists", "--topic", "orders"
+    )
     until(job.log, lambda: "Retrying" in job.log())
     assert "no node has started" in job.run("chronik healthcheck", 1)
     node = start().healthy()
@@ -73,7 +75,9 @@ def test_an_entry_point_for_bitnami_writes_its_files(start):
     script = """echo num.partitions=7 >/opt/bitnami/kafka/config/server.properties
         echo 'KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="a"; };' >/opt/bitnami/kafka/config/kafka_jaas.conf
         exec /entrypoint.sh /run.sh"""
-    node = start("-ec", script, entrypoint="bash", variables=SASL | {"KAFKA_CFG_SASL_ENABLED_MECHANISMS": "PLAIN"}, user="1001:0").healthy()
+    node = start(
+        "-ec", script, entrypoint="bash", variables=SASL | {"KAFKA_CFG_SASL_ENABLED_MECHANISMS": "PLAIN"}, user="1001:0"
+    ).healthy()
     assert "7" in node.run(f"chronik config get broker/1 num.partitions {login('PLAIN', 'ann', 'a')}")
 
 
@@ -88,15 +92,24 @@ def test_testcontainers_for_rust_finds_its_line_on_standard_output(start):
         "KAFKA_BROKER_ID": "1",
         "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9094",
     }
-    node = start("-c", f"until [ -s {script} ]; do sleep 0.1; done; chmod 755 {script} && {script}", entrypoint="bash", variables=variables)
-    node.run(f"echo 'KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092,BROKER://localhost:9093 /etc/kafka/docker/run' >/opt/kafka/s && mv /opt/kafka/s {script}")
+    node = start(
+        "-c",
+        f"until [ -s {script} ]; do sleep 0.1; done; chmod 755 {script} && {script}",
+        entrypoint="bash",
+        variables=variables,
+    )
+    node.run(
+        f"echo 'KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092,BROKER://localhost:9093 /etc/kafka/docker/run' >/opt/kafka/s && mv /opt/kafka/s {script}"
+    )
     until(node.log, lambda: "Kafka Server started" in node.output())
     node.healthy().run("chronik produce orders one")
 
 
 def test_the_users_of_bitnami_log_in(start):
     jaas = "-Djava.security.auth.login.config=/opt/bitnami/kafka/config/kafka_jaas.conf"
-    node = start(variables=SASL | {"KAFKA_CLIENT_USERS": "ann,bob", "KAFKA_CLIENT_PASSWORDS": "a,b", "KAFKA_OPTS": jaas}).healthy()
+    node = start(
+        variables=SASL | {"KAFKA_CLIENT_USERS": "ann,bob", "KAFKA_CLIENT_PASSWORDS": "a,b", "KAFKA_OPTS": jaas}
+    ).healthy()
     for mechanism in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"):
         node.run(f"chronik topic list {login(mechanism, 'bob', 'b')}")
         node.run(f"chronik topic list {login(mechanism, 'bob', 'a')}", 7)
@@ -120,7 +133,18 @@ def test_a_node_stays_within_its_memory(start, volume, memory_mb, readers):
     node.run("chronik topic create load -p 24")
 
     def clients(count, *arguments):
-        command = [os.environ["CHRONIK_BIN"], "bench", *arguments, "load", "--for", "4s", "--warm-up", "0s", "--timeout", "60s"]
+        command = [
+            os.environ["CHRONIK_BIN"],
+            "bench",
+            *arguments,
+            "load",
+            "--for",
+            "4s",
+            "--warm-up",
+            "0s",
+            "--timeout",
+            "60s",
+        ]
         running = [subprocess.Popen(command, stdout=subprocess.DEVNULL) for _ in range(count)]
         assert [client.wait() for client in running] == [0] * count, node.log()
 
@@ -139,7 +163,9 @@ def test_the_console_consumer_outlasts_an_outage_and_finds_added_partitions(star
     tool = tmp_path_factory.mktemp("tool") / "kafka-console-consumer"
     tool.symlink_to(os.environ["CHRONIK_BIN"])
     flags = f"--bootstrap-server localhost:9092 --topic orders --from-beginning --max-messages 2 --consumer-property request.timeout.ms=1000 {group}"
-    with subprocess.Popen([tool, *flags.split()], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as consumer:
+    with subprocess.Popen(
+        [tool, *flags.split()], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    ) as consumer:
         try:
             assert consumer.stdout.readline() == "one\n"
             node.stop()
@@ -158,7 +184,9 @@ def test_too_little_memory_is_refused(start):
 def test_a_small_disk_accepts_records_and_produce_says_when_it_is_full(start):
     node = start(before="mount -t tmpfs -o size=256m none root/var/lib/chronik").healthy()
     node.run("chronik produce orders one && chronik cluster health")
-    node.run("head -c 1G /dev/zero >other; truncate -s -20M other; until chronik cluster health | grep -q full; do sleep 0.1; done")
+    node.run(
+        "head -c 1G /dev/zero >other; truncate -s -20M other; until chronik cluster health | grep -q full; do sleep 0.1; done"
+    )
     waiting = start("produce", "orders", "two", "--timeout", "1s")
     until(waiting.log, lambda: "Retrying" in waiting.log() and "KAFKA_STORAGE_ERROR" in waiting.log())
     node.run("rm other")
@@ -173,7 +201,9 @@ def test_any_user_works_and_a_foreign_mount_is_explained(start, tmp_path):
     options = {"user": "12345:12345", "volumes": {"/var/lib/kafka/data": tmp_path}}
     refused = start(**options)
     assert refused.process.wait(TIMEOUT_S) == 1
-    assert all(text in refused.log() for text in ("user 12345:12345", "belongs to 0:0", "chown -R 12345:12345")), refused.log()
+    assert all(text in refused.log() for text in ("user 12345:12345", "belongs to 0:0", "chown -R 12345:12345")), (
+        refused.log()
+    )
     subprocess.run(["chown", "-R", "12345:12345", tmp_path], check=True)
     start(**options).healthy()
 
@@ -188,7 +218,9 @@ def test_commands_end_as_the_first_process(start, number):
     readers = [
         start("consume", "orders"),
         start("consume", "orders", "--group", "billing", "--from", "start"),
-        start("kafka-console-consumer", "--bootstrap-server", "localhost:9092", "--topic", "orders", "--from-beginning"),
+        start(
+            "kafka-console-consumer", "--bootstrap-server", "localhost:9092", "--topic", "orders", "--from-beginning"
+        ),
     ]
     for reader in readers:
         until(reader.log, lambda reader=reader: "one" in reader.output())

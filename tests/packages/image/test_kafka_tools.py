@@ -43,7 +43,15 @@ VARIABLES = {
 def result(command, folder):
     """The standard output of a success, or the exit code. Kafka's order of lines and widths of columns are not defined."""
     environment = {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}", **SHORTHANDS}
-    done = subprocess.run(["bash", "-c", command], cwd=folder, env=environment, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+    done = subprocess.run(
+        ["bash", "-c", command],
+        cwd=folder,
+        env=environment,
+        capture_output=True,
+        text=True,
+        timeout=TIMEOUT_S,
+        check=False,
+    )
     if done.returncode:
         print(command, done.stdout, done.stderr)
         return f"exit code {done.returncode}\n"
@@ -59,12 +67,16 @@ def test_the_tools_have_the_results_of_kafka(start, tmp_path, file):
     for name, kind in CLASSES.items():
         tool = tmp_path / f"kafka-{name}"
         if os.environ.get("TOOLS") == "kafka":
-            tool.write_text(f'#!/bin/sh\nexec "{ROOT}/tests/clients/kafka.sh" tool org.apache.kafka.tools.{kind} "$@"\n')
+            tool.write_text(
+                f'#!/bin/sh\nexec "{ROOT}/tests/clients/kafka.sh" tool org.apache.kafka.tools.{kind} "$@"\n'
+            )
             tool.chmod(0o755)
         else:
             tool.symlink_to(os.environ["CHRONIK_BIN"])
     expected = transcript.read_text()
-    found = "".join(f"$ {command}\n{result(command, tmp_path)}" for command in re.findall(r"^\$ (.*)", expected, re.MULTILINE))
+    found = "".join(
+        f"$ {command}\n{result(command, tmp_path)}" for command in re.findall(r"^\$ (.*)", expected, re.MULTILINE)
+    )
     if os.environ.get("TOOLS") == "kafka" and "UPDATE" in os.environ:
         transcript.write_text(found)
     else:

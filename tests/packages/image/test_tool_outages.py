@@ -40,7 +40,9 @@ def check_consumer(node, group):
     for selection in ("--topic orders", "--include 'ord.*'", f"--topic orders --group {group}"):
         command = f"{CONSUMER} {selection} --from-beginning --timeout-ms 2000"
         assert partial(node, command, "orders-1 could not be read") == ["old-0", "old-2"]
-    assert partial(node, f"{CONSUMER} --topic orders --partition 1 --timeout-ms 500", "orders-1 could not be read") == []
+    assert (
+        partial(node, f"{CONSUMER} --topic orders --partition 1 --timeout-ms 500", "orders-1 could not be read") == []
+    )
     node.run(f"{CONSUMER} --topic orders --from-beginning --max-messages 2")
 
 
@@ -50,7 +52,9 @@ def check_producer(node):
     assert len(set(node.run(f"{CONSUMER} --topic events --from-beginning --max-messages 50000").split())) == 50000
 
     # A key keeps its partition.
-    assert "events-1" in node.run(f"printf '%s\\tx\\n' $(seq 20) | {PRODUCER} --topic events --property parse.key=true", 1)
+    assert "events-1" in node.run(
+        f"printf '%s\\tx\\n' $(seq 20) | {PRODUCER} --topic events --property parse.key=true", 1
+    )
 
 
 def check_all_groups(node, available):
@@ -80,7 +84,11 @@ def test_the_tools_with_a_broker_down(start, volume):
     check_consumer(node, available[0])
     check_producer(node)
     check_all_groups(node, available)
-    for action in ("--describe --broker 3", "--describe --broker-logger 3", "--alter --broker 3 --add-config log.level=debug"):
+    for action in (
+        "--describe --broker 3",
+        "--describe --broker-logger 3",
+        "--alter --broker 3 --add-config log.level=debug",
+    ):
         assert "broker 3 is down" in node.run(f"kafka-configs {B} {action}", 1)
     assert uncoordinated.process.wait(TIMEOUT_S) == 1 and "records can be missing" in uncoordinated.log()
     until(from_start.log, lambda: len(from_start.output().split()) == 2)

@@ -80,7 +80,9 @@ def test_an_export_without_an_active_group_fails_and_can_be_imported(start, node
     groups = f"kafka-consumer-groups {B}"
     member = start("kafka-console-consumer", *f"{B} --topic orders --group live".split())
     until(member.log, lambda: "live" in node.run(f"{groups} --list --state stable,Unknown"))
-    assert "'live' is inactive" in node.run(f"{groups} --reset-offsets --all-groups --all-topics --to-current --export >/tmp/offsets", 1)
+    assert "'live' is inactive" in node.run(
+        f"{groups} --reset-offsets --all-groups --all-topics --to-current --export >/tmp/offsets", 1
+    )
 
     node.run(f"{groups} --reset-offsets --group app --all-topics --to-latest --execute")
     node.run(f"{groups} --reset-offsets --all-groups --from-file /tmp/offsets --execute")
@@ -99,7 +101,9 @@ def test_sync_sends_nothing_after_a_refused_record(node):
 
 
 def test_the_producer_finds_added_partitions(start, node):
-    producer = start("kafka-console-producer", *f"{B} --topic orders --metadata-expiry-ms 0 --property parse.key=true".split())
+    producer = start(
+        "kafka-console-producer", *f"{B} --topic orders --metadata-expiry-ms 0 --property parse.key=true".split()
+    )
     producer.process.stdin.write(b"key\tfirst\n")
     producer.process.stdin.flush()
     until(producer.log, lambda: "first" in node.run("chronik consume orders --all"))
@@ -110,7 +114,9 @@ def test_the_producer_finds_added_partitions(start, node):
 
 @pytest.mark.parametrize("group", ["", "--group all"])
 def test_include_follows_created_and_deleted_topics(start, node, group):
-    consumer = start("kafka-console-consumer", *f"{B} --include log-.* --from-beginning --max-messages 3 {group}".split())
+    consumer = start(
+        "kafka-console-consumer", *f"{B} --include log-.* --from-beginning --max-messages 3 {group}".split()
+    )
     until(consumer.log, lambda: "Waiting for a topic" in consumer.log())
     node.run("chronik produce log-a one")
     until(consumer.log, lambda: "one" in consumer.output())

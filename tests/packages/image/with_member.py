@@ -6,7 +6,9 @@ import sys
 from confluent_kafka import Consumer
 
 group, protocol, topic, *command = sys.argv[1:]
-member = Consumer({"bootstrap.servers": "localhost:9092", "group.id": group, "group.protocol": protocol, "group.instance.id": "first"})
+member = Consumer(
+    {"bootstrap.servers": "localhost:9092", "group.id": group, "group.protocol": protocol, "group.instance.id": "first"}
+)
 member.subscribe([topic])
 while not member.assignment():
     member.poll(0.1)

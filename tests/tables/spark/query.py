@@ -16,7 +16,9 @@ session = SparkSession.builder.getOrCreate()
 def read_stream(query):
     rows = []
     source = session.readStream.format("iceberg").options(**query["options"]).load(query["table"])
-    writer = source.selectExpr(*query["columns"]).writeStream.foreachBatch(lambda batch, _: rows.extend(batch.collect()))
+    writer = source.selectExpr(*query["columns"]).writeStream.foreachBatch(
+        lambda batch, _: rows.extend(batch.collect())
+    )
 
     stream = writer.option("checkpointLocation", query["checkpoint"]).start()
     stream.processAllAvailable()
@@ -29,7 +31,9 @@ def read(query):
         return session.sql(query).collect()
     if "checkpoint" in query:
         return sorted(read_stream(query))
-    return sorted(session.read.options(**query["options"]).table(query["table"]).selectExpr(*query["columns"]).collect())
+    return sorted(
+        session.read.options(**query["options"]).table(query["table"]).selectExpr(*query["columns"]).collect()
+    )
 
 
 def result(query):
