@@ -12,11 +12,13 @@ UNTYPED_JAVASCRIPT = "export const same = (value) => value;\n"
 # Each check with a file that it rejects.
 FAULTY = {
     "ruff": ("tests/script", "#!/usr/bin/env python3\nprint(undefined)\n"),
+    "ruff-format": ("tests/spaces.py", "print( 1 )\n"),
     "mypy": ("tool/untyped.py", UNTYPED_PYTHON),
     "shellcheck": ("tool/library", "#!/usr/bin/env bash\necho $1\n"),
     "gofmt": ("go/spaces.go", "package   tool\n"),
     "go-vet": ("go/assign.go", "package tool\n\nfunc Same(n int) int {\n\tn = n\n\treturn n\n}\n"),
     "eslint": ("tests/undefined.js", "missing();\n"),
+    "prettier": ("tests/spaces.js", "console.log( 1 )\n"),
     "tsc": ("tool/untyped.js", UNTYPED_JAVASCRIPT),
 }
 # New files that use the faulty ones, tests without types, and an ignored file.
@@ -59,6 +61,28 @@ class Lint(unittest.TestCase):
     def test_exempt_files_and_their_users_pass(self) -> None:
         result = self.lint([path for path, _ in FAULTY.values()], list(FAULTY))
         self.assertEqual(result.returncode, 0, result.stdout)
+
+    def test_format_corrects_new_files(self) -> None:
+        self.assertEqual(self.lint([], ["--format"]).returncode, 0)
+
+        result = self.lint([], ["ruff-format", "gofmt", "prettier"])
+        self.assertEqual(result.returncode, 0, result.stdout)
+
+    def test_format_keeps_exempt_files_templates_and_casts(self) -> None:
+        page = "const page = /** @type {Node} */ (html`<p   class='a'>one   <b>two</b></p>`);\n"
+        (self.root / "tests/page.js").write_text(page)
+
+        result = self.lint([path for path, _ in FAULTY.values()], ["--format"])
+        self.assertEqual(result.returncode, 0, result.stdout)
+        for path, text in [*FAULTY.values(), ("tests/page.js", page)]:
+            self.assertEqual((self.root / path).read_text(), text)
+
+    def test_wrapped_import_of_the_console_fails(self) -> None:
+        page = self.root / "crates/console/web/page.js"
+        page.parent.mkdir(parents=True)
+        page.write_text('import {\n  show,\n} from "./show.js";\n\nshow();\n')
+
+        self.assertIn("needs each import on one line", self.lint([], ["eslint"]).stdout)
 
     def test_exemption_of_a_missing_file_fails(self) -> None:
         result = self.lint(["gone.py"], ["exemptions"])
