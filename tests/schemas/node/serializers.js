@@ -53,9 +53,8 @@ async function decode(job) {
 async function main() {
   for await (const line of readline.createInterface({ input: process.stdin })) {
     const job = JSON.parse(line);
-    const result = await { encode, decode }
-      [job.action](job)
-      .catch((error) => ({ error: error.stack, code: error.errorCode }));
+    const action = { encode, decode }[job.action];
+    const result = await action(job).catch((error) => ({ error: error.stack, code: error.errorCode }));
     console.log(JSON.stringify(result));
   }
   httpsAgent.destroy();
