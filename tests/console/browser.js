@@ -48,7 +48,8 @@ export async function accessibilityFindings(page, part) {
       runOnly: ["wcag2a", "wcag2aa", "wcag21aa", "wcag22aa"],
       rules: { "color-contrast": { enabled: checked === "all" } },
     };
-    const { violations } = await window.axe.run(document, checked === "contrast" ? { runOnly: ["color-contrast"] } : standard);
+    const rules = checked === "contrast" ? { runOnly: ["color-contrast"] } : standard;
+    const { violations } = await window.axe.run(document, { ...rules, resultTypes: ["violations"] });
     const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
     return serious.map(
       ({ id, help, nodes }) =>
