@@ -1,4 +1,4 @@
-//! Catalogs: their content, the owner of a cluster ID in the store, and the objects that a catalog proves to be garbage.
+//! Catalogs: their content, the owner of a cluster ID in the store, and the base for the collector.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,7 +11,6 @@ use chronik_types::NewerFormat;
 use prost::Message as _;
 
 use crate::mutations;
-use crate::names::ObjectName;
 use crate::object::Damage;
 
 const MAGIC: [u8; 7] = *b"CHRCATL";
@@ -145,20 +144,4 @@ pub fn due_base(
     let first = image.catalogs().next()?;
     let advance_ms = base.time_ms.abs_diff(first.time_ms);
     (advance_ms >= delay_ms.unsigned_abs() / COLLECTIONS_PER_DELAY).then_some(*base)
-}
-
-/// Whether no pointer after the base can add the object. Such an object is garbage unless the
-/// pointer in the base reaches it. `base` is the image in the catalog with this `number`.
-#[must_use]
-pub fn is_decided(base: &MetadataImage, number: u64, name: &ObjectName) -> bool {
-    match base.topic(name.tp.topic_id) {
-        // Only the pointer of its own generation can add an object, and generations never restart.
-        Some(_) => {
-            name.generation <= base.pointer(name.tp).map_or(0, |pointer| pointer.generation)
-                || mutations::collect_later_generation()
-        }
-        // The topic existed before the base, so it was deleted. With a later catalog number, the
-        // object can belong to a topic that was created after the base.
-        None => name.catalog < number || mutations::collect_new_topic(),
-    }
 }

@@ -16,7 +16,10 @@
 mod backoff;
 pub mod catalog;
 mod cause;
+pub mod garbage;
 mod index;
+mod keep;
+mod local_retention;
 mod mutations;
 pub mod names;
 mod object;
@@ -24,6 +27,7 @@ mod ownership;
 mod pacing;
 mod pointer;
 mod retention;
+mod retention_round;
 #[cfg(test)]
 mod tests;
 mod upload;
@@ -31,11 +35,14 @@ mod upload;
 pub use backoff::Backoff;
 pub use cause::{Cause, CauseKind};
 pub use index::{Objects, Recovered, clip, earlier_after, slice};
+pub use keep::KeepReason;
+pub use local_retention::{LocalDeletion, UnverifiedDeletion};
 pub use object::{
     Aborted, Block, Damage, ObjectBuilder, OpenTransaction, Sizes, Trailer, lost_markers,
 };
 pub use ownership::Listing;
 pub use pacing::{ReadPace, TransferTime, Window};
 pub use pointer::{LocalLog, continues, has_gap, must_copy_again, with_object, with_start};
-pub use retention::{Retention, Trimmed};
+pub use retention::{ExpiryPolicy, Retention, Trimmed, check_local_expiry};
+pub use retention_round::{RetentionRound, RetentionWork, TierExit, as_backup, without_backup};
 pub use upload::{Pending, SeenEnds, Upload, UploadTimes};

@@ -1,5 +1,7 @@
 //! Tests of the formats and decisions, and of the mutations that they detect.
 
+mod collection;
+mod deletions;
 mod repairs;
 
 use std::collections::BTreeMap;
@@ -13,7 +15,7 @@ use chronik_types::mutations::is_detected_by;
 use chronik_types::{Monotonic, Offset, Timestamp, TopicId, TopicPartition, Uuid};
 use proptest::prelude::*;
 
-use super::catalog::{Catalog, due_base, foreign, is_decided, to_restore};
+use super::catalog::{Catalog, due_base, foreign, to_restore};
 use super::names::ObjectName;
 use super::*;
 
@@ -148,17 +150,6 @@ fn a_backup_begins_again_if_it_would_lack_tombstones_or_is_too_large() {
     assert!(!must_copy_again(&pointer, &log, SIZES));
     assert!(must_copy_again(&pointer, &LocalLog { purged_end: 11, ..log }, SIZES));
     assert!(must_copy_again(&TierPointer { bytes: 1_001, ..pointer }, &log, SIZES));
-}
-
-#[test]
-fn the_base_decides_only_about_earlier_objects() {
-    let base = image([Change::TierPointer(Box::new(TierPointer::empty(TP, TierKind::Off, 5, 0)))]);
-    let other = TopicPartition { topic_id: TopicId(Uuid([2; 16])), partition: 0 };
-    let decided = |tp, generation, catalog| {
-        is_decided(&base, 8, &ObjectName { tp, generation, catalog, random: 0 })
-    };
-    assert!(decided(TP, 5, 9) && !decided(TP, 6, 1));
-    assert!(decided(other, 9, 7) && !decided(other, 1, 8));
 }
 
 #[test]
@@ -353,7 +344,7 @@ proptest! {
                 }
                 prop_assert_eq!((pointer.bytes, pointer.oldest), (size(&plain), plain.first().copied()));
                 prop_assert!(pointer == before || retention.is_due(&before));
-                prop_assert!(plain.is_empty() || !retention.empties(&before));
+                prop_assert!(plain.is_empty() || retention.check_all(&before).is_err());
             }
             let mut objects = Objects::new(&pointer, value / 2);
             let mut found = Vec::new();
@@ -385,8 +376,8 @@ fn every_mutation_is_detected_by_a_test() {
             "skip_tier_comparison",
             a_log_continues_a_tier_if_it_has_its_last_record_or_starts_after_it,
         ),
-        ("collect_later_generation", the_base_decides_only_about_earlier_objects),
-        ("collect_new_topic", the_base_decides_only_about_earlier_objects),
+        ("collect_later_generation", collection::an_object_of_a_later_generation_stays),
+        ("collect_new_topic", collection::an_object_of_a_later_topic_stays),
         ("ignore_foreign_catalog", a_catalog_of_a_clone_is_foreign_until_a_claim_or_the_next_base),
         ("ignore_purged_end", a_backup_begins_again_if_it_would_lack_tombstones_or_is_too_large),
     ];

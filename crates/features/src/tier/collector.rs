@@ -2,8 +2,9 @@
 //!
 //! **Invariant:** the result depends only on the base. A listing that is incomplete, or a read that fails, leaves objects
 //! for the next run.
+//!
+//! **Not here:** the decisions ([`chronik_tier::garbage`]).
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chronik_controller::TierChange;
@@ -11,9 +12,9 @@ use chronik_core::feature::Collection;
 use chronik_core::tasks::Backoff;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TierCatalog;
-use chronik_tier::catalog::{due_base, is_decided, is_own};
-use chronik_tier::names::{self, ObjectName};
-use chronik_tier::{Cause, CauseKind, Objects};
+use chronik_tier::catalog::{due_base, is_own};
+use chronik_tier::garbage::{Reachable, Sweep};
+use chronik_tier::{Cause, CauseKind, names};
 use chronik_types::{TopicPartition, Uuid};
 
 use super::{catalogs, takeover, verify};
@@ -77,16 +78,12 @@ async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
     takeover::notice_successor(tier).await?;
     catalogs::refresh(tier).await?;
     tier.store.check_owner(&tier.core)?;
-    if base.number <= tier.core.image().tier_state().claimed {
-        // An operator has claimed the store meanwhile, which starts the delete delay again.
-        return Ok(());
-    }
+    let Ok(sweep) = Sweep::own(own, &base, &tier.core.image()) else { return Ok(()) };
 
     // The catalogs are deleted before the objects, so that each remaining catalog can be restored.
     let listed = tier.store.listing.lock().catalogs.clone();
-    delete_catalogs(tier, own, &listed, base.number).await?;
-    delete_objects(tier, own, &content.image, |name| is_decided(&content.image, base.number, name))
-        .await?;
+    delete_catalogs(tier, sweep, &listed).await?;
+    delete_objects(tier, sweep, &content.image).await?;
     let taken_over = collect_taken_over(tier, &content.image).await?;
 
     let collection =
@@ -113,45 +110,28 @@ async fn collect_taken_over(tier: &Tier, base: &MetadataImage) -> Result<Vec<Uui
     for taken in &restore.taken_over {
         let cluster = Uuid::from(taken.cluster_id);
         let listed = catalogs::list(tier, cluster).await?;
-        // A catalog after that of the takeover shows that another cluster uses the ID.
-        if listed.last().is_none_or(|last| last.number != taken.catalog) {
-            continue;
-        }
+        let Ok(sweep) = Sweep::taken_over(taken, &listed) else { continue };
 
-        delete_catalogs(tier, cluster, &listed, taken.catalog).await?;
-        // No catalog is written during a restore, so the base has all restored pointers. No later
-        // pointer can add an object with another ID, so all these objects are decided.
-        delete_objects(tier, cluster, base, |_| true).await?;
+        delete_catalogs(tier, sweep, &listed).await?;
+        delete_objects(tier, sweep, base).await?;
         owned.push(cluster);
     }
     Ok(owned)
 }
 
-async fn delete_catalogs(
-    tier: &Tier,
-    cluster: Uuid,
-    listed: &[TierCatalog],
-    before: u64,
-) -> Result<(), Cause> {
-    let old = listed.iter().filter(|catalog| catalog.number < before);
-    let names: Vec<_> = old.map(|catalog| names::catalog(cluster, catalog)).collect();
+async fn delete_catalogs(tier: &Tier, sweep: Sweep, listed: &[TierCatalog]) -> Result<(), Cause> {
+    let old = listed.iter().filter(|catalog| sweep.check_catalog(catalog).is_ok());
+    let names: Vec<_> = old.map(|catalog| names::catalog(sweep.cluster(), catalog)).collect();
     tier.store.delete_as_owner(&tier.core, &names).await
 }
 
-/// Deletes the objects under the ID `cluster` that `base` does not reach, and that no later pointer
-/// can add according to `is_decided`.
-async fn delete_objects(
-    tier: &Tier,
-    cluster: Uuid,
-    base: &MetadataImage,
-    is_decided: impl Fn(&ObjectName) -> bool,
-) -> Result<(), Cause> {
+/// Deletes the objects that `base` does not reach, and that no later pointer can add.
+async fn delete_objects(tier: &Tier, sweep: Sweep, base: &MetadataImage) -> Result<(), Cause> {
     let store = &tier.store;
-    let folder = names::data(cluster);
+    let folder = names::data(sweep.cluster());
     let mut token = None;
     // The objects of a partition follow each other in the listing.
-    let mut current_partition = None;
-    let mut in_base: Option<BTreeSet<ObjectName>> = None;
+    let mut current: Option<Reachable> = None;
     loop {
         let page = store
             .list(&folder, token.as_deref())
@@ -160,20 +140,13 @@ async fn delete_objects(
 
         let mut garbage = Vec::new();
         for full_name in page.names {
-            let Some(name) = ObjectName::parse(cluster, &full_name).filter(|name| is_decided(name))
-            else {
-                continue;
+            let Ok(name) = sweep.candidate(base, &full_name) else { continue };
+            let reachable = match &current {
+                Some(reachable) if reachable.tp() == name.tp => reachable,
+                _ => current.insert(read_lists(tier, base, name.tp).await),
             };
-            if current_partition != Some(name.tp) {
-                current_partition = Some(name.tp);
-                in_base = reached(tier, base, name.tp).await.ok();
-                if mutations::collect_after_read_error() {
-                    in_base.get_or_insert_default();
-                }
-            }
 
-            // After a read error, it is unknown what the base reaches, so all objects stay.
-            if in_base.as_ref().is_some_and(|needed| !needed.contains(&name)) {
+            if reachable.check(&name).is_ok() {
                 garbage.push(full_name);
             }
         }
@@ -186,26 +159,18 @@ async fn delete_objects(
     }
 }
 
-/// The objects of a partition in the base.
-async fn reached(
-    tier: &Tier,
-    base: &MetadataImage,
-    tp: TopicPartition,
-) -> Result<BTreeSet<ObjectName>, Cause> {
-    let Some(pointer) = base.pointer(tp) else { return Ok(BTreeSet::new()) };
-
-    let mut names = BTreeSet::new();
-    let mut objects = Objects::new(pointer, pointer.log_start);
-    while let Some(object) = objects.first() {
-        names.insert(ObjectName::of(tp, &object));
-        if object.is_list {
-            // A lost list is an error here, because its recovery from other objects can be
-            // incomplete.
-            let trailer = tier.objects.trailer(tp, object).await?;
-            objects.expand(&trailer);
-        } else {
-            objects.skip();
+/// Reads the lists of a partition in the base, up to the first failure.
+async fn read_lists(tier: &Tier, base: &MetadataImage, tp: TopicPartition) -> Reachable {
+    let mut reachable = Reachable::new(base, tp);
+    while let Some(list) = reachable.unread_list() {
+        match tier.objects.trailer(tp, list).await {
+            Ok(trailer) => reachable.expand(&trailer),
+            Err(_) if mutations::collect_after_read_error() => {
+                return Reachable::new(&MetadataImage::default(), tp);
+            }
+            // A lost list stays unread, because its recovery from other objects can be incomplete.
+            Err(_) => break,
         }
     }
-    Ok(names)
+    reachable
 }

@@ -13,7 +13,7 @@ use chronik_env::DecompressionBudget;
 use chronik_log::{Log, ReadLimit, TimestampAndOffset};
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{TierKind, TierPointer};
-use chronik_tier::{Cause, CauseKind, LocalLog, continues};
+use chronik_tier::{Cause, CauseKind, LocalLog, TierExit, continues};
 use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use futures_util::future::BoxFuture;
@@ -27,8 +27,6 @@ pub struct TierSettings {
     pub kind: TierKind,
     /// Whether new records are copied.
     pub uploads: bool,
-    /// Whether `retention.ms` and `retention.bytes` apply to the tier.
-    pub expires: bool,
     /// Whether the topic has become compacted, and the disk has all records of this partition,
     /// which ends its tier.
     pub is_leaving: bool,
@@ -62,19 +60,15 @@ impl TierSettings {
         let uploads = kind != TierKind::Off
             && config.remote_storage_enable
             && !config.remote_log_copy_disable;
-        Self {
-            kind,
-            uploads,
-            expires: config.cleanup_policy.delete && !mode.is_copy,
-            is_leaving: false,
-        }
+        Self { kind, uploads, is_leaving: false }
     }
 
     /// The settings of a partition. They differ from those of its topic while a topic that has
     /// become compacted leaves its tier.
     pub fn of(tier: &Tier, partition: &Partition) -> Self {
         let settings = partition.settings();
-        let is_all_on_disk = partition.log.start() <= partition.log_start();
+        let exit =
+            TierExit { local_start: partition.log.start(), log_start: partition.log_start() };
         let is_tiered =
             pointer_of(partition).is_some_and(|pointer| pointer.kind() == TierKind::Tiered);
         let image = &tier.core.committed.borrow().image;
@@ -85,7 +79,7 @@ impl TierSettings {
         if must_leave && !is_tiered {
             // The topic is tiered only because another partition still has a tier.
             Self { kind: TierKind::Backup, ..of_topic }
-        } else if must_leave && is_all_on_disk {
+        } else if must_leave && exit.check().is_ok() {
             Self { is_leaving: true, uploads: false, ..of_topic }
         } else {
             of_topic

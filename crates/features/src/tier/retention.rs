@@ -3,15 +3,19 @@
 //! **Invariant:** a record leaves the disk only if it is in the tier, or below the committed log
 //! start offset.
 //!
-//! **Not here:** the deletion of objects (`collector`).
+//! **Not here:** the decisions (`chronik-tier`), and the deletion of objects (`collector`).
 
 use std::sync::Arc;
 
 use chronik_core::node::cleanup_pause;
 use chronik_core::partition::Partition;
+use chronik_core::partition::topic_settings::TopicSettings;
 use chronik_log::{LogConfig, ReadError};
 use chronik_metadata::record::{TierKind, TierPointer};
-use chronik_tier::{Cause, Objects, Retention, Trimmed, with_start};
+use chronik_tier::{
+    Cause, ExpiryPolicy, KeepReason, LocalDeletion, Objects, Retention, RetentionRound,
+    RetentionWork, Trimmed, as_backup, check_local_expiry, with_start, without_backup,
+};
 use chronik_types::Offset;
 
 use super::error::RoundError;
@@ -40,29 +44,37 @@ pub(super) async fn run(
     local_limit: Offset,
 ) -> Result<(), RoundError> {
     let settings = partition.settings();
-    let TierSettings { kind, expires, is_leaving, .. } = TierSettings::of(tier, partition);
-    if is_leaving {
-        return convert_to_backup(tier, partition).await;
+    let TierSettings { kind, is_leaving, .. } = TierSettings::of(tier, partition);
+    let round = RetentionRound { kind, is_leaving };
+    match round.work(|| upload::is_replacing_backup(tier, partition)) {
+        Ok(RetentionWork::ConvertToBackup) => convert_to_backup(tier, partition).await,
+        Ok(RetentionWork::EndBackup) => end_backup(tier, partition).await,
+        Ok(RetentionWork::ApplyLimits) => {
+            apply_limits(tier, partition, &settings, local_limit).await
+        }
+        Err(_) => Ok(()),
     }
-    match kind {
-        TierKind::Off => return end_backup(tier, partition).await,
-        // The log applies its own retention, and the next upload follows it.
-        TierKind::Backup => return Ok(()),
-        TierKind::Tiered if upload::is_replacing_backup(tier, partition) => return Ok(()),
-        TierKind::Tiered => {}
-    }
+}
 
+async fn apply_limits(
+    tier: &Tier,
+    partition: &Arc<Partition>,
+    settings: &TopicSettings,
+    local_limit: Offset,
+) -> Result<(), RoundError> {
     let config = &settings.config;
     let local = Limits { ms: config.local_retention_ms, bytes: config.local_retention_bytes };
     let keep_from =
         if mutations::delete_local_before_commit() { Offset(i64::MAX) } else { local_limit };
     let mut local_result = Ok(());
     if let Some(start) = start_by_limits(tier, partition, &settings.log, local, keep_from).await? {
-        match is_stored(tier, partition, start).await {
+        match reason_to_keep(tier, partition, start).await {
             // The records are below a committed tier end, and the store has just returned the
             // trailers of their objects.
-            Ok(true) => partition.delete_before(start)?,
-            Ok(false) => {}
+            Ok(None) => partition.delete_before(start)?,
+            Ok(Some(reason)) => {
+                tracing::debug!(tp = %partition.tp, ?reason, "local records are kept")
+            }
             // Expired records must also be removed while the store fails.
             Err(cause) => local_result = Err(RoundError::Store(cause)),
         }
@@ -73,34 +85,39 @@ pub(super) async fn run(
     let start = partition.wanted_start().max(partition.log_start());
     tier.commits.delete_before(partition, start).await?;
 
-    let total = if expires && !cleanup_pause::is_paused(&tier.core).await {
-        Limits { ms: config.retention_ms, bytes: config.retention_bytes }
-    } else {
-        Limits::NONE
-    };
+    let total = total_limits(tier, settings).await.unwrap_or(Limits::NONE);
     expire(tier, partition, &settings.log, total).await?;
     local_result
+}
+
+async fn total_limits(tier: &Tier, settings: &TopicSettings) -> Result<Limits, KeepReason> {
+    let TopicSettings { config, mode, .. } = settings;
+    let policy = ExpiryPolicy {
+        has_delete_policy: config.cleanup_policy.delete,
+        is_copy: mode.is_copy,
+        is_paused: false,
+    };
+    policy.check()?;
+
+    // This lookup reads the disk, so it is made only for a topic whose records can expire.
+    let is_paused = cleanup_pause::is_paused(&tier.core).await;
+    ExpiryPolicy { is_paused, ..policy }.check()?;
+    Ok(Limits { ms: config.retention_ms, bytes: config.retention_bytes })
 }
 
 /// Turns the tier of a topic that has become compacted into a backup. Clients lose no records,
 /// because a partition leaves its tier only if the disk has all of them.
 async fn convert_to_backup(tier: &Tier, partition: &Arc<Partition>) -> Result<(), RoundError> {
-    let Some(old) = pointer_of(partition).filter(|old| old.kind() == TierKind::Tiered) else {
-        return Ok(());
-    };
+    let Ok(backup) = as_backup(pointer_of(partition).as_deref()) else { return Ok(()) };
 
     // The local start becomes the log start offset, so deleted records would otherwise return.
-    partition.delete_before(Offset(old.log_start))?;
-    let backup = TierPointer { kind: TierKind::Backup.into(), ..TierPointer::clone(&old) };
+    partition.delete_before(Offset(backup.log_start))?;
     replace(tier, partition, backup).await
 }
 
-/// Leaves the objects of a disabled backup to the collector. Only a restore reads them.
+/// Leaves the objects of a disabled backup to the collector.
 async fn end_backup(tier: &Tier, partition: &Arc<Partition>) -> Result<(), RoundError> {
-    let Some(old) = pointer_of(partition).filter(|old| old.kind() == TierKind::Backup) else {
-        return Ok(());
-    };
-    let empty = TierPointer::empty(partition.tp, TierKind::Off, old.generation, 0);
+    let Ok(empty) = without_backup(pointer_of(partition).as_deref()) else { return Ok(()) };
     replace(tier, partition, empty).await
 }
 
@@ -122,25 +139,32 @@ async fn start_by_limits(
     tier.core.reader.run(move || log.start_by_retention(&config)).await
 }
 
-/// Whether the store has the records up to `end`, so that they can leave the disk.
-async fn is_stored(tier: &Tier, partition: &Partition, end: Offset) -> Result<bool, Cause> {
-    let Some(pointer) = pointer_of(partition) else { return Ok(true) };
+/// The reason why the records before `end` cannot leave the disk, if there is one.
+async fn reason_to_keep(
+    tier: &Tier,
+    partition: &Partition,
+    end: Offset,
+) -> Result<Option<KeepReason>, Cause> {
     if mutations::delete_local_unchecked() || mutations::delete_local_before_commit() {
-        return Ok(true);
+        return Ok(None);
     }
 
-    let offsets = partition.log.start().0..end.0;
-    let damage = tier.objects.damage_of(&pointer);
-    let is_damaged = damage
-        .iter()
-        .any(|part| part.offsets.start < offsets.end && offsets.start < part.offsets.end);
-    // A store that hangs must not delay the total retention.
-    if is_damaged || tier.store.failure().is_some() {
-        return Ok(false);
-    }
+    let pointer = pointer_of(partition);
+    let damage = pointer.iter().flat_map(|pointer| tier.objects.damage_of(pointer));
+    let deletion = LocalDeletion {
+        offsets: partition.log.start().0..end.0,
+        pointer: pointer.as_deref(),
+        damage: damage.map(|part| part.offsets).collect(),
+        is_store_failing: tier.store.failure().is_some(),
+    };
+    let deletion = match deletion.check() {
+        Ok(unverified) => unverified,
+        Err(reason) => return Ok(Some(reason)),
+    };
 
-    let verified = verify::objects(tier, &pointer, offsets, Depth::Trailers, None).await?;
-    Ok(verified.faults.is_empty())
+    let offsets = deletion.offsets.clone();
+    let verified = verify::objects(tier, deletion.pointer, offsets, Depth::Trailers, None).await?;
+    Ok(deletion.confirm(verified.faults.len()).err())
 }
 
 /// Applies the total retention, which counts the tier and the local records after it.
@@ -163,8 +187,7 @@ async fn expire(
     };
 
     let mut new = trim(tier, &retention, &old).await?;
-    // When no object remains, records that were never uploaded can expire too.
-    if new.newest.is_none()
+    if check_local_expiry(&new).is_ok()
         && let Some(start) = start_by_limits(tier, partition, config, limits, held_from).await?
     {
         new = with_start(&new, start.0);
@@ -186,11 +209,8 @@ async fn trim(
     retention: &Retention,
     pointer: &TierPointer,
 ) -> Result<TierPointer, Cause> {
-    if pointer.newest.is_some() && retention.empties(pointer) {
-        return Ok(with_start(pointer, pointer.end));
-    }
-    if !retention.is_due(pointer) {
-        return Ok(pointer.clone());
+    if let Some(trimmed) = retention.trim_without_store(pointer) {
+        return Ok(trimmed);
     }
 
     let mut objects = Objects::new(pointer, pointer.log_start);
