@@ -9,6 +9,7 @@ use chronik_admin::schemas::{HttpOptions, Registry};
 use chronik_client::Tokens;
 use chronik_env::Env;
 use chronik_types::{HostPort, Secret};
+use percent_encoding::percent_decode_str;
 
 use crate::{
     exit::Exit,
@@ -188,7 +189,7 @@ pub(crate) fn parse_urls(text: &str) -> Result<(Vec<String>, Option<String>)> {
         }
 
         if login.is_none() && !user_info.is_empty() {
-            login = Some(percent_decoded(user_info));
+            login = Some(percent_decode_str(user_info).decode_utf8_lossy().into_owned());
         }
         urls.push(match scheme.as_str() {
             "" if !rest.contains([':', '/']) => format!("http://{rest}:{DEFAULT_PORT}"),
@@ -203,24 +204,6 @@ pub(crate) fn parse_urls(text: &str) -> Result<(Vec<String>, Option<String>)> {
             .help("Use http://HOST:PORT or https://HOST:PORT, and separate several by commas."));
     }
     Ok((urls, login))
-}
-
-fn percent_decoded(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = Vec::from(parts.next().unwrap_or_default());
-    for part in parts {
-        let escape = part.split_at_checked(2).and_then(|(digits, rest)| {
-            let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-            if !is_hex {
-                return None;
-            }
-            Some((u8::from_str_radix(digits, 16).ok()?, rest))
-        });
-        let (byte, rest) = escape.unwrap_or((b'%', part));
-        bytes.push(byte);
-        bytes.extend(rest.as_bytes());
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// The value of the header `Authorization`.
@@ -277,6 +260,7 @@ mod tests {
         for (text, expected) in [
             ("a,b:1,HTTPS://c/api/", "http://a:8081,http://b:1,https://c/api "),
             ("https://ann:p%2F,@/%zz@a,https://b", "https://a,https://b ann:p/,@/%zz"),
+            ("https://ann:+%+1%ff%%41%4@a", "https://a ann:+%+1\u{fffd}%A%4"),
             ("https://a basic.auth.user.info=ann:p", "https://a ann:p"),
             ("https://a bearer.auth.token=t", "https://a Bearer t"),
             ("https://a sasl.username=ann sasl.password=p", "https://a "),

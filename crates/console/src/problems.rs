@@ -189,14 +189,7 @@ fn join_store_outages(list: Vec<list::Problem>) -> Vec<list::Problem> {
 /// Encodes a name for a URL, because group IDs can contain any character.
 fn encode(name: &str) -> String {
     let mut text = String::new();
-    for byte in name.bytes() {
-        match byte {
-            b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' | b'-' | b'.' | b'_' => {
-                text.push(char::from(byte));
-            }
-            _ => text.push_str(&format!("%{byte:02X}")),
-        }
-    }
+    chronik_env::http::encode(name, &mut text);
     text
 }
 

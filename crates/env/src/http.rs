@@ -7,8 +7,9 @@
 mod proxy;
 mod service;
 
-use std::{fmt::Write as _, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use ureq::{
     Agent, AsSendBody, Body,
     http::{Request, Response, Uri, request::Builder},
@@ -175,13 +176,9 @@ pub fn encode_form(fields: &[(&str, &str)]) -> String {
 
 /// Appends a part of a path or query, with escapes for all characters that have a meaning in URLs.
 pub fn encode(part: &str, text: &mut String) {
-    for byte in part.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            text.push(char::from(byte));
-        } else {
-            let _ = write!(text, "%{byte:02X}");
-        }
-    }
+    const ESCAPED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    text.extend(utf8_percent_encode(part, ESCAPED));
 }
 
 struct Client {

@@ -1,11 +1,15 @@
 //! Dates and times in payloads, as text of ISO 8601 in the proleptic Gregorian calendar.
+//!
+//! `jiff` provides the calendar. Its parsers are not used, because they accept more forms than the
+//! record formats do, such as `20260131` and leap seconds.
 
 use std::ops::RangeInclusive;
 
+use jiff::SignedDuration;
+use jiff::civil::Date;
+
 const SECONDS_PER_DAY: i64 = 86_400;
-/// The days from 0000-03-01 to 1970-01-01. Years that begin in March have their leap day at the end.
-const EPOCH_DAY: i64 = 719_468;
-const DAYS_PER_400_YEARS: i64 = 146_097;
+const EPOCH: Date = Date::constant(1970, 1, 1);
 /// The years 0000 to 9999, in days since 1970.
 const DAYS: RangeInclusive<i64> = -719_528..=2_932_896;
 
@@ -14,13 +18,15 @@ pub(crate) fn write_date(out: &mut String, days: i64) -> bool {
     if !DAYS.contains(&days) {
         return false;
     }
+    let Ok(date) = EPOCH.checked_add(SignedDuration::from_secs(days * SECONDS_PER_DAY)) else {
+        return false;
+    };
 
-    let (year, month, day) = civil(days);
-    write_digits(out, year, 4);
+    write_digits(out, date.year().into(), 4);
     out.push('-');
-    write_digits(out, month, 2);
+    write_digits(out, date.month().into(), 2);
     out.push('-');
-    write_digits(out, day, 2);
+    write_digits(out, date.day().into(), 2);
     true
 }
 
@@ -55,18 +61,12 @@ pub(crate) fn write_timestamp(out: &mut String, seconds: i64, nanos: u32, digits
 pub(crate) fn parse_date(text: &str) -> Option<i64> {
     let (year, rest) = text.split_once('-')?;
     let (month, day) = rest.split_once('-')?;
-    let year = digits(year, 4)?;
-    let month = digits(month, 2)?;
-    let day = digits(day, 2)?;
+    let year = digits(year, 4)?.try_into().ok()?;
+    let month = digits(month, 2)?.try_into().ok()?;
+    let day = digits(day, 2)?.try_into().ok()?;
 
-    let years = year - i64::from(month <= 2);
-    let leap_days = years.div_euclid(4) - years.div_euclid(100) + years.div_euclid(400);
-    let month_from_march = (month + 9) % 12;
-    let day_of_year = (153 * month_from_march + 2) / 5 + day - 1;
-    let days = years * 365 + leap_days + day_of_year - EPOCH_DAY;
-
-    // A date that does not exist, such as February 30, converts back to another one.
-    (civil(days) == (year, month, day)).then_some(days)
+    let date = Date::new(year, month, day).ok()?;
+    Some(date.duration_since(EPOCH).as_secs() / SECONDS_PER_DAY)
 }
 
 /// The seconds and nanoseconds of `23:59:59`, with an optional fraction.
@@ -106,18 +106,6 @@ fn parse_minutes(text: &str) -> Option<i64> {
     let hour = digits(hour, 2)?;
     let minute = digits(minute, 2)?;
     (hour < 24 && minute < 60).then_some(hour * 60 + minute)
-}
-
-/// The year, month and day of a day since 1970, by Howard Hinnant's `civil_from_days`.
-fn civil(days: i64) -> (i64, i64, i64) {
-    let era = (days + EPOCH_DAY).div_euclid(DAYS_PER_400_YEARS);
-    let day_of_era = (days + EPOCH_DAY).rem_euclid(DAYS_PER_400_YEARS);
-    let year = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year + year / 4 - year / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let month = (month_from_march + 2) % 12 + 1;
-    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    (era * 400 + year + i64::from(month <= 2), month, day)
 }
 
 fn digits(text: &str, count: usize) -> Option<i64> {

@@ -2,6 +2,7 @@
 
 use chronik_client::Security;
 use chronik_security::sasl::Mechanism;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// A program that reads tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -259,16 +260,17 @@ fn clickhouse(access: &CatalogAccess) -> String {
 
 /// The URL without characters that could end a string or a line in any of the languages.
 fn plain(url: &str) -> String {
-    let is_safe = |byte: u8| byte.is_ascii_alphanumeric() || b":/.-_[]%~".contains(&byte);
-    let mut text = String::new();
-    for byte in url.bytes() {
-        if is_safe(byte) {
-            text.push(char::from(byte));
-        } else {
-            text += &format!("%{byte:02X}");
-        }
-    }
-    text
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b':')
+        .remove(b'/')
+        .remove(b'.')
+        .remove(b'-')
+        .remove(b'_')
+        .remove(b'[')
+        .remove(b']')
+        .remove(b'%')
+        .remove(b'~');
+    utf8_percent_encode(url, ESCAPED).to_string()
 }
 
 #[cfg(test)]

@@ -150,6 +150,7 @@ fn locations_can_be_relative() {
 fn separators_in_fields_are_encoded() {
     let encoded = encode_form(&[("a", "b&c=d+e f/é"), ("g", "")]);
     assert_eq!(encoded, "a=b%26c%3Dd%2Be%20f%2F%C3%A9&g=");
+    assert_eq!(encode_form(&[("-._~", "*%\n")]), "-._~=%2A%25%0A");
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! The parameters in the query of a request. Each route uses some; unknown ones are ignored.
 
+use percent_encoding::percent_decode_str;
+
 use crate::{Error, code};
 
 #[derive(Clone, Debug, Default)]
@@ -102,11 +104,12 @@ pub(super) fn decode(text: &str) -> Result<String, Error> {
 }
 
 fn try_decode(text: &str) -> Option<String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        let mut digit = || u8::try_from(char::from(rest.next()?).to_digit(16)?).ok();
-        bytes.push(if byte == b'%' { (digit()? << 4) | digit()? } else { byte });
+    // The decoder leaves a malformed escape as it is, which would give a subject an unintended name.
+    let has_two_digits =
+        |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    if !text.split('%').skip(1).all(has_two_digits) {
+        return None;
     }
-    String::from_utf8(bytes).ok()
+
+    percent_decode_str(text).decode_utf8().ok().map(String::from)
 }

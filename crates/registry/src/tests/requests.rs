@@ -13,7 +13,7 @@ fn a_subject_is_decoded_once() {
     assert_eq!(r.ok("GET /subjects/"), json!(["a%20b", "a+b", "a/b.proto", "ä "]));
     assert_eq!(r.ok("GET /subjects?subjectPrefix=%C3%A4+"), json!(["ä "]));
     assert!(r.fails("GET /subjects/a/b.proto/versions", 404).contains("%2F"));
-    for path in ["%", "%zz", "%ff"] {
+    for path in ["%", "%zz", "%ff", "%4", "%4z", "%+1", "%%41", "%41%", "%ä"] {
         r.fails(&format!("GET /subjects/{path}/versions"), 400);
     }
     for subject in ["a%0Ab", "__GLOBAL", ":.eu:", ":.__GLOBAL:s", ":*:s", &"x".repeat(1025)] {

@@ -5,6 +5,8 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::LazyLock;
 
+use percent_encoding::percent_decode_str;
+
 use super::assertions::Compiler;
 use super::graph::{Graph, NodeId, Subschemas};
 use super::keywords::{Draft, standard_path};
@@ -142,7 +144,7 @@ impl<'d> Resolver<'d, '_> {
 
     fn reference(&mut self, from: usize, keyword: &str, text: &str) -> Result<Subschemas, Error> {
         let (uri, fragment) = text.split_once('#').unwrap_or((text, ""));
-        let fragment = percent_decoded(fragment);
+        let fragment = percent_decode_str(fragment).decode_utf8_lossy().into_owned();
         let resource = if uri.is_empty() { Some(from) } else { self.resource(from, uri)? };
         let Some(resource) = resource else {
             return Err(Error::invalid(format!(
@@ -211,18 +213,4 @@ impl<'d> Resolver<'d, '_> {
         let index = || members.iter().map(|(name, member)| (name.as_str(), member)).collect();
         self.members.entry(json).or_insert_with(index).get(key).copied()
     }
-}
-
-fn percent_decoded(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        let escape = part.split_at_checked(2);
-        let escape =
-            escape.and_then(|(code, rest)| Some((u8::from_str_radix(code, 16).ok()?, rest)));
-        let (byte, rest) = escape.unwrap_or((b'%', part));
-        bytes.push(byte);
-        bytes.extend(rest.bytes());
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }

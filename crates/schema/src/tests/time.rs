@@ -8,6 +8,9 @@ fn dates_are_written_as_they_are_read() {
         (-719_528, "0000-01-01"),
         (2_932_896, "9999-12-31"),
     ] {
+        let mut text = String::new();
+        assert!(write_date(&mut text, days));
+        assert_eq!(text, date);
         assert_eq!(parse_date(date), Some(days));
     }
     for days in (-719_528..=2_932_896).step_by(97).chain(10_000..12_000) {
@@ -15,11 +18,22 @@ fn dates_are_written_as_they_are_read() {
         assert!(write_date(&mut text, days));
         assert_eq!(parse_date(&text), Some(days), "{text}");
     }
-    assert!(
-        !write_date(&mut String::new(), 2_932_897) && !write_date(&mut String::new(), i64::MIN)
-    );
-    for invalid in ["1900-02-29", "2026-13-01", "2026-04-31", "2026-00-00", "26-01-01", "2026-1-1"]
-    {
+    for days in [i64::MIN, -719_529, 2_932_897, i64::MAX] {
+        assert!(!write_date(&mut String::new(), days), "{days}");
+    }
+    for invalid in [
+        "1900-02-29",
+        "2026-13-01",
+        "2026-04-31",
+        "2026-00-00",
+        "26-01-01",
+        "2026-1-1",
+        "2026-01-00",
+        "9999-99-99",
+        "20260131",
+        "+002026-01-31",
+        "2026-01-31T00:00",
+    ] {
         assert_eq!(parse_date(invalid), None, "{invalid}");
     }
 }

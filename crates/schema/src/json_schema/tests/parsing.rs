@@ -56,6 +56,7 @@ fn references_resolve_by_name_identifier_anchor_and_pointer() {
         {'$ref':'my types.json#/$defs/x'} | my types.json | {'definitions':{'x':{'type':'string'}}}
         {'$ref':'a#x'} | a | {'definitions':{'y':{'$id':'#x','type':'string'}}}
         {'$ref':'a#/components/a~1b%20c/0'} | a | {'components':{'a/b c':[{'type':'string'}]}}
+        {'$ref':'a#/components/%zz%+1%%41%'} | a | {'components':{'%zz%+1%A%':{'type':'string'}}}
         {'$ref':'a','definitions':{'x':{}}} | a | {'$ref':'#/definitions/x','definitions':{'x':{'type':'string'}}}
         {'allOf':[{'$id':'p','$ref':'#/definitions/x'}],'definitions':{'x':{'type':'string'}}} | a | {}";
     for row in rows(table) {
