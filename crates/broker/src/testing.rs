@@ -62,7 +62,7 @@ use crate::node::background;
 use crate::request::router::route;
 use crate::testing::node_listener::{TestPeerService, listen};
 
-pub(crate) use waits::{eventually, eventually_or};
+pub(crate) use waits::{eventually, wait_for};
 
 /// Time limit of each wait in a test.
 const TIMEOUT: Duration = Duration::from_secs(20);

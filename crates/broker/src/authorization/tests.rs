@@ -13,7 +13,7 @@ use chronik_security::acl::{Acl, AclFilter, PatternType, Permission};
 use chronik_types::{ProducerEpoch, ProducerId, Timestamp, Uuid};
 
 use super::*;
-use crate::testing::{Cluster, send_as};
+use crate::testing::{Cluster, send_as, wait_for};
 
 /// Entries `user operation type resource`, which allow unless the operation has the prefix `!`.
 pub(crate) fn acls(texts: &[&str]) -> Vec<Acl> {
@@ -163,7 +163,7 @@ async fn a_consumer_group_has_and_shows_only_topics_that_the_client_may_describe
     let rights = ["alice Read group g", "alice Describe topic open", "bob Describe group g"];
     let cluster = cluster(&rights).await;
     cluster.create_topic(chronik_types::internal_topics::CONSUMER_OFFSETS, 1, &[1]);
-    let join = async |user, topics: &[&'static str], pattern: &'static str| loop {
+    let join = async |user, topics: &[&'static str], pattern: &'static str| {
         let request = ConsumerGroupHeartbeatRequest {
             group_id: "g".into(),
             member_id: "member".into(),
@@ -173,10 +173,11 @@ async fn a_consumer_group_has_and_shows_only_topics_that_the_client_may_describe
             topic_partitions: Some(Vec::new()),
             ..Default::default()
         };
-        let code = ask(&cluster, user, 1, &request).await.error_code;
-        if code != ErrorCode::CoordinatorLoadInProgress.code() {
-            break code;
-        }
+        let heartbeat = async || ask(&cluster, user, 1, &request).await.error_code;
+        wait_for("the shard is loaded", heartbeat, |code| {
+            *code != ErrorCode::CoordinatorLoadInProgress.code()
+        })
+        .await
     };
     assert_eq!(join("alice", &["open"], "").await, ErrorCode::UnsupportedVersion.code());
     let updates = vec![FeatureUpdate { name: "group.version".into(), level: 1, upgrade_type: 1 }];

@@ -17,7 +17,9 @@ use chronik_protocol::validate::ValidBatch;
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{Offset, TopicPartition};
 
-use crate::testing::{Cluster, append_to, content, eventually, replicated, send, send_frame};
+use crate::testing::{
+    Cluster, append_to, content, eventually, replicated, send, send_frame, wait_for,
+};
 
 const LONG_LAG: Duration = Duration::from_secs(300);
 /// Each flush closes a segment, which is compacted immediately.
@@ -50,18 +52,13 @@ async fn flush(cluster: &Cluster, id: i32) {
 
 /// Writes to other keys until `done` returns true for the log of broker 1.
 async fn write_until(cluster: &Cluster, tp: TopicPartition, done: impl Fn(&Arc<Log>) -> bool) {
-    let clock = RealClock::new();
-    let begun = clock.monotonic();
-    loop {
+    let log = || cluster.broker(1).storage.log(tp).unwrap();
+    let write_and_flush = async || {
         write(cluster, tp, "other", Some("value")).await;
         flush(cluster, 1).await;
-        let log = cluster.broker(1).storage.log(tp).unwrap();
-        if done(&log) {
-            return;
-        }
-        assert!(clock.monotonic().since(begun) < Duration::from_secs(20), "{:?}", log.position());
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+        log().position()
+    };
+    wait_for("compaction", write_and_flush, |_| done(&log())).await;
 }
 
 /// The offsets of the records in `data`.
@@ -178,16 +175,6 @@ async fn commit(cluster: &Cluster, group: &str, offset: i64) -> bool {
     response.topics[0].partitions.iter().all(|partition| partition.error_code == 0)
 }
 
-/// Repeats a request until its result is true.
-async fn retry(request: impl AsyncFn() -> bool) {
-    let repeat = async {
-        while !request().await {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(20), repeat).await.expect("timed out");
-}
-
 async fn committed(cluster: &Cluster, group: &str) -> Vec<i64> {
     let partition_indexes = (0..100).collect();
     let topics = vec![OffsetFetchRequestTopics {
@@ -215,9 +202,10 @@ async fn compacted_coordinator_log_has_the_last_committed_offsets() {
     let topic_id = cluster.create_topic_with(CONSUMER_OFFSETS, 1, &[1], &configs);
     let tp = TopicPartition { topic_id, partition: 0 };
     // Its offsets are at the start of the log.
-    retry(async || commit(&cluster, "idle", 1).await).await;
+    wait_for("the commit", async || commit(&cluster, "idle", 1).await, |is_ok| *is_ok).await;
     for offset in 1..=20 {
-        retry(async || commit(&cluster, "active", offset).await).await;
+        wait_for("the commit", async || commit(&cluster, "active", offset).await, |is_ok| *is_ok)
+            .await;
     }
     let log = cluster.broker(1).storage.log(tp).unwrap();
     assert!(log.end() >= Offset(2_100), "more than 8 MB of records");
@@ -225,7 +213,8 @@ async fn compacted_coordinator_log_has_the_last_committed_offsets() {
     eventually("the log is compacted", || log.size_bytes() < 6 << 20).await;
     cluster.power_cut(1).await;
     cluster.start_node(1).await;
-    retry(async || committed(&cluster, "active").await == [20; 100]).await;
+    let offsets = async || committed(&cluster, "active").await;
+    wait_for("the offsets are loaded", offsets, |offsets| *offsets == [20; 100]).await;
     assert_eq!(committed(&cluster, "idle").await, [1; 100]);
     cluster.stop().await;
 }

@@ -23,7 +23,7 @@ use chronik_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use chronik_types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition, TransactionProtocol};
 
 use crate::Broker;
-use crate::testing::{Cluster, eventually, send};
+use crate::testing::{Cluster, eventually, send, wait_for};
 
 const ID: &str = "payments";
 const GROUP: &str = "readers";
@@ -68,19 +68,13 @@ impl Producer {
             transaction_timeout_ms: 60_000,
             ..Default::default()
         };
-        let loaded = async {
-            loop {
-                let frame = call(coordinator, 5, &request).await;
-                let (_, response) =
-                    decode_response::<InitProducerIdRequest<'_>>(&frame, 5).unwrap();
-                if code(response.error_code) != ErrorCode::CoordinatorLoadInProgress {
-                    break response;
-                }
-                tokio::task::yield_now().await;
-            }
+        let init = async || {
+            let frame = call(coordinator, 5, &request).await;
+            decode_response::<InitProducerIdRequest<'_>>(&frame, 5).unwrap().1
         };
+        let loading = ErrorCode::CoordinatorLoadInProgress.code();
         let response =
-            tokio::time::timeout(Duration::from_secs(60), loaded).await.expect("the shard loads");
+            wait_for("the shard is loaded", init, |response| response.error_code != loading).await;
         assert_eq!(code(response.error_code), ErrorCode::None);
         let (id, epoch) = (response.producer_id, response.producer_epoch);
         Self { protocol, id, epoch, sequences: [0, 0] }
@@ -307,11 +301,9 @@ async fn offsets_are_committed_with_their_transaction() {
             producer.commit_offset(&cluster, offset).await;
             assert_eq!(committed_offset(&cluster).await, (-1, ErrorCode::UnstableOffsetCommit));
             assert_eq!(producer.end(coordinator, committed).await, ErrorCode::None);
-            let mut fetched = committed_offset(&cluster).await;
-            while fetched.1 == ErrorCode::UnstableOffsetCommit {
-                tokio::time::sleep(Duration::from_millis(2)).await;
-                fetched = committed_offset(&cluster).await;
-            }
+            let fetch = async || committed_offset(&cluster).await;
+            let unstable = ErrorCode::UnstableOffsetCommit;
+            let fetched = wait_for("a stable offset", fetch, |(_, code)| *code != unstable).await;
             assert_eq!(fetched, (expected, ErrorCode::None), "{protocol:?}");
         }
         cluster.stop().await;
@@ -375,8 +367,8 @@ async fn request_of_a_disconnected_client_is_completed() {
     let ended = tokio::time::timeout(Duration::from_millis(200), producer.end(coordinator, true));
     assert!(ended.await.is_err(), "the append waits for the journal");
     drop(permits);
-    let ended = async { while producer.end(coordinator, true).await != ErrorCode::None {} };
-    tokio::time::timeout(Duration::from_secs(60), ended).await.expect("the transaction ends");
+    let end = async || producer.end(coordinator, true).await;
+    wait_for("the transaction ends", end, |code| *code == ErrorCode::None).await;
     assert_eq!(consume_all(&cluster).await, ["value"]);
     cluster.stop().await;
 }

@@ -15,7 +15,7 @@ use chronik_types::{BrokerEpoch, BrokerId, CONSOLE_CLIENT_ID, Timestamp, TopicPa
 use futures_util::FutureExt;
 use serde_json::json;
 
-use crate::testing::{Cluster, content, eventually};
+use crate::testing::{Cluster, content, eventually, wait_for};
 
 const LAG_TIME_MAX: Duration = Duration::from_secs(30);
 
@@ -88,12 +88,8 @@ async fn every_node_can_write_events_and_minor_ones_do_not_create_the_topic() {
     cluster.broker(1).add_node_event(Severity::Warn, "major".to_owned());
     for id in [1, 2] {
         // The first attempt creates the topic.
-        let written = async {
-            while write(&cluster.broker(id).monitoring).await.is_err() {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        tokio::time::timeout(Duration::from_secs(30), written).await.expect("written");
+        let attempt = async || write(&cluster.broker(id).monitoring).await;
+        wait_for("the events are written", attempt, Result::is_ok).await.unwrap();
     }
     let leader =
         cluster.controller.image().topic_named(HISTORY).unwrap().partitions.get(0).unwrap().leader;

@@ -8,7 +8,7 @@ use chronik_core::controller::forwarding::{forward, *};
 use chronik_peer::{Message, VERSIONS};
 use chronik_types::BrokerId;
 
-use crate::testing::Cluster;
+use crate::testing::{Cluster, wait_for};
 
 const TIMEOUT: Duration = Duration::from_millis(1500);
 
@@ -32,10 +32,8 @@ pub(crate) async fn a_node_cannot_act_for_another_broker() {
             assert_eq!(response.version, version);
             decode_outcome(&response)
         };
-        while outcome(1).await == ForwardOutcome::NotController {
-            // The metadata quorum of the test elects its leader.
-            tokio::task::yield_now().await;
-        }
+        let has_leader = |outcome: &ForwardOutcome| *outcome != ForwardOutcome::NotController;
+        wait_for("the quorum has a leader", async || outcome(1).await, has_leader).await;
         assert!(matches!(outcome(1).await, ForwardOutcome::Completed { .. }));
         assert_eq!(outcome(2).await, ForwardOutcome::Unsupported);
     }

@@ -20,7 +20,7 @@ use prometheus_client::registry::Registry;
 use serde_json::json;
 
 use crate::Broker;
-use crate::testing::{Cluster, eventually, send};
+use crate::testing::{Cluster, eventually, send, wait_for};
 
 async fn start() -> Cluster {
     let cluster = Cluster::start(2, Duration::from_secs(300)).await;
@@ -61,14 +61,13 @@ async fn commit(broker: &Arc<Broker>, group: &str, (topic, index): (&str, i32), 
     let topic = OffsetCommitRequestTopic { name: topic.into(), partitions, ..Default::default() };
     let request =
         OffsetCommitRequest { group_id: group.into(), topics: vec![topic], ..Default::default() };
-    loop {
+    let commit = async || {
         let frame = send(broker, 8, &request).await.unwrap();
         let (_, response) = decode_response::<OffsetCommitRequest<'_>>(&frame, 8).unwrap();
-        let code = response.topics[0].partitions[0].error_code;
-        if code != ErrorCode::CoordinatorLoadInProgress.code() {
-            return assert_eq!(code, 0);
-        }
-    }
+        response.topics[0].partitions[0].error_code
+    };
+    let loading = ErrorCode::CoordinatorLoadInProgress.code();
+    assert_eq!(wait_for("the shard is loaded", commit, |code| *code != loading).await, 0);
 }
 
 fn text(series: impl Collector) -> String {

@@ -38,7 +38,7 @@ use serde_json::{Value, json};
 
 use crate::Broker;
 use crate::authorization::tests::acls;
-use crate::testing::{Cluster, content, eventually, send};
+use crate::testing::{Cluster, content, eventually, send, wait_for};
 
 const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
 const MANAGED: (&str, &str) = ("schema.registry.managed", "true");
@@ -84,19 +84,9 @@ async fn call(broker: &Arc<Broker>, line: &str) -> Value {
 
 /// Repeats a request while it fails with status 500, as clients do.
 async fn retried<F: Future<Output = Value>>(request: impl Fn() -> F) -> Value {
-    let mut last = Value::Null;
-    let succeeds = async {
-        loop {
-            last = request().await;
-            if last["error_code"].as_u64().is_none_or(|code| code < 50_000) {
-                break;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    let in_time = tokio::time::timeout(Duration::from_secs(30), succeeds).await.is_ok();
-    assert!(in_time, "{last}");
-    last
+    let is_final =
+        |response: &Value| response["error_code"].as_u64().is_none_or(|code| code < 50_000);
+    wait_for("a status below 500", async || request().await, is_final).await
 }
 
 async fn get(broker: &Arc<Broker>, path: &str) -> Value {

@@ -21,7 +21,7 @@ use chronik_types::{ErrorCode, Offset, TopicPartition};
 
 use crate::Broker;
 use crate::authorization::tests::acls;
-use crate::testing::{Cluster, append, eventually, replicated, send_as};
+use crate::testing::{Cluster, append, eventually, replicated, send_as, wait_for};
 
 const GROUP: &str = "workers";
 
@@ -48,11 +48,9 @@ impl Client {
 
     /// Waits until the shard of the group is loaded.
     async fn loaded(self) -> Self {
-        until(async || {
-            matches!(
-                initialized(&self.broker.coordinators, GROUP).await,
-                Ok(_) | Err(ErrorCode::GroupIdNotFound)
-            )
+        let error = async || initialized(&self.broker.coordinators, GROUP).await.err();
+        wait_for("the shard is loaded", error, |error| {
+            matches!(error, None | Some(ErrorCode::GroupIdNotFound))
         })
         .await;
         self
@@ -81,9 +79,9 @@ impl Client {
 
     /// Rejoins until the member has so many partitions.
     async fn join(&self, topic: &'static str, partitions: usize) {
-        until(async || {
-            let topics =
-                self.heartbeat(0, topic).await.assignment.unwrap_or_default().topic_partitions;
+        let assigned =
+            async || self.heartbeat(0, topic).await.assignment.unwrap_or_default().topic_partitions;
+        wait_for("the assignment", assigned, |topics| {
             topics.first().is_some_and(|topic| topic.partitions.len() == partitions)
         })
         .await;
@@ -148,15 +146,6 @@ impl Client {
 
 fn code(code: i16) -> ErrorCode {
     ErrorCode::from_code(code).unwrap()
-}
-
-async fn until(mut is_done: impl AsyncFnMut() -> bool) {
-    let wait = async {
-        while !is_done().await {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), wait).await.expect("the state is reached");
 }
 
 fn enable(cluster: &Cluster) {
@@ -238,10 +227,11 @@ async fn a_new_coordinator_completes_a_deletion_and_the_initialization_after_it(
     let (mut cluster, client) = start().await;
     assert_eq!(client.alter("jobs", 2).await, OK);
     cluster.close_listener(3).await;
+    let partitions = async || initialized(&client.broker.coordinators, GROUP).await;
     // The operator gives up when the deletion has begun.
     tokio::select! {
         code = client.delete_group() => assert_eq!(code, ErrorCode::CoordinatorNotAvailable),
-        () = until(async || initialized(&client.broker.coordinators, GROUP).await == Ok(vec![])) => {}
+        _ = wait_for("the deletion begins", partitions, |all| *all == Ok(vec![])) => {}
     }
     let joined = client.heartbeat(0, "jobs").await;
     assert_eq!((joined.error_code, joined.assignment), (0, Some(HeartbeatAssignment::default())));
@@ -250,10 +240,8 @@ async fn a_new_coordinator_completes_a_deletion_and_the_initialization_after_it(
     cluster.reopen_listener(3).await;
     let client = Client::of(&cluster, 2).loaded().await;
     // Without a request of a client.
-    until(async || {
-        initialized(&client.broker.coordinators, GROUP).await.is_ok_and(|all| all.len() == 2)
-    })
-    .await;
+    let count = async || initialized(&client.broker.coordinators, GROUP).await.map(|all| all.len());
+    wait_for("two initialized partitions", count, |count| *count == Ok(2)).await.unwrap();
     client.join("jobs", 2).await;
     assert_eq!(client.offsets(None).await, Ok(vec![NO_OFFSET; 2]));
     cluster.stop().await;

@@ -22,7 +22,7 @@ use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use chronik_types::{ErrorCode, Offset, TopicPartition};
 use futures_util::future::join_all;
 
-use crate::testing::{Cluster, append, eventually, replicated, send};
+use crate::testing::{Cluster, append, eventually, replicated, send, wait_for};
 
 /// Starts three brokers. Broker 3 coordinates the groups.
 async fn start() -> Cluster {
@@ -72,12 +72,8 @@ async fn the_first_initializations_create_the_topic_and_reach_all_brokers() {
     let invalid = (-1, ErrorCode::InvalidRequest.code());
     assert_eq!(Vec::from_iter(found), [(id, 0), invalid, invalid]);
     cluster.delete_topic("jobs");
-    let removed = async {
-        while describe(&cluster.broker(1).coordinators, key.clone()).await != Ok(None) {
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(20), removed).await.expect("the state is removed");
+    let state = async || describe(&cluster.broker(1).coordinators, key.clone()).await;
+    wait_for("the state is removed", state, |state| *state == Ok(None)).await.unwrap();
     cluster.stop().await;
 }
 

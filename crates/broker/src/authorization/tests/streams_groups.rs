@@ -1,7 +1,5 @@
 //! Streams groups: the feature, the rights, and the creation of internal topics.
 
-use std::time::Duration;
-
 use chronik_controller::{FeatureUpdate, Request, UpdateFeatures};
 use chronik_core::audit::Kind;
 use chronik_protocol::messages::*;
@@ -10,7 +8,7 @@ use chronik_types::internal_topics::CONSUMER_OFFSETS;
 
 use super::{ask, cluster};
 use crate::authorization::{GROUP_DENIED, TOPIC_DENIED};
-use crate::testing::Cluster;
+use crate::testing::{Cluster, wait_for};
 
 /// Joins a group whose topology reads a topic and has the changelog `store`, with this replication factor.
 async fn join(
@@ -42,16 +40,11 @@ async fn join(
         warmup_tasks: Some(Vec::new()),
         ..Default::default()
     };
-    let loaded = async {
-        loop {
-            let response = ask(cluster, user, 1, &request).await;
-            if !ErrorCode::from_code(response.error_code).unwrap().is_retriable() {
-                return response;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), loaded).await.expect("the shard is loaded")
+    let heartbeat = async || ask(cluster, user, 1, &request).await;
+    wait_for("the shard is loaded", heartbeat, |response| {
+        !ErrorCode::from_code(response.error_code).unwrap().is_retriable()
+    })
+    .await
 }
 
 fn last_status(response: StreamsGroupHeartbeatResponse<'_>) -> String {

@@ -9,6 +9,7 @@ use chronik_protocol::validate::validate_batch;
 use chronik_types::{LeaderEpoch, ProducerEpoch, ProducerId, Timestamp, TransactionProtocol};
 
 use super::*;
+use crate::testing::wait_for;
 
 #[tokio::test]
 async fn members_share_the_records_and_receive_only_their_batches() {
@@ -123,13 +124,12 @@ async fn a_new_share_partition_starts_at_the_configured_position() {
             queue.append(with_rules(&queue, BatchBuilder::new(), time, "old")).await;
         }
         let mut member = queue.member("first");
-        let has_no_state = async {
-            let error = ErrorCode::UnknownServerError.code();
-            while partitions(&member.fetch_within(&[], 20).await)
-                .all(|part| part.error_code != error)
-            {}
+        let codes = async || {
+            let response = member.fetch_within(&[], 20).await;
+            partitions(&response).map(|part| part.error_code).collect::<Vec<_>>()
         };
-        tokio::time::timeout(Duration::from_secs(20), has_no_state).await.expect("an error");
+        let no_state = ErrorCode::UnknownServerError.code();
+        wait_for("an error", codes, |codes| codes.contains(&no_state)).await;
         queue.reset(None).await;
         let (ranges, ()) = tokio::join!(member.fetch(&[]), async {
             queue.wait_for_start(expected).await;

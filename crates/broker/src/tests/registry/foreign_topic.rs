@@ -134,17 +134,13 @@ async fn a_reader_that_has_missed_a_tombstone_starts_again() {
     cluster.close_listener(1).await;
     write(&cluster, BatchBuilder::new(), "deleted", None).await;
     let storage = cluster.broker(1).storage.clone();
-    let purge = async {
-        let has_tombstone = || {
-            String::from_utf8_lossy(&content(&storage.log(tp).unwrap())).contains(&key("deleted"))
-        };
-        while has_tombstone() {
-            write(&cluster, BatchBuilder::new(), "kept", Some(2)).await;
-            storage.flush_all().unwrap();
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    let write_and_read = async || {
+        write(&cluster, BatchBuilder::new(), "kept", Some(2)).await;
+        storage.flush_all().unwrap();
+        String::from_utf8_lossy(&content(&storage.log(tp).unwrap())).into_owned()
     };
-    tokio::time::timeout(Duration::from_secs(20), purge).await.unwrap();
+    wait_for("the tombstone is removed", write_and_read, |log| !log.contains(&key("deleted")))
+        .await;
     cluster.reopen_listener(1).await;
     assert_eq!(get(cluster.broker(2), "/subjects/kept/versions").await, json!([1]));
     assert_eq!(get(cluster.broker(2), "/subjects").await, json!(["kept"]));

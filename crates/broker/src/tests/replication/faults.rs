@@ -12,7 +12,7 @@ use chronik_env::Rng;
 use chronik_types::{Offset, TopicPartition};
 use parking_lot::Mutex;
 
-use crate::testing::{Cluster, append_to, batch, content, eventually, eventually_or};
+use crate::testing::{Cluster, append_to, batch, content, eventually, wait_for};
 use crate::tests::replication::{isr, logs_agree};
 
 /// The text of each acknowledged record, by partition.
@@ -83,12 +83,9 @@ async fn acknowledged_records_survive_random_faults() {
     }
     for partition in 0..partitions {
         let tp = TopicPartition { topic_id, partition };
-        eventually_or(
-            &format!("full in-sync sets of {tp}"),
-            || isr(&cluster, tp) == [1, 2, 3],
-            || describe(&cluster, tp),
-        )
-        .await;
+        let observe = async || (isr(&cluster, tp), describe(&cluster, tp));
+        wait_for(&format!("full in-sync sets of {tp}"), observe, |(isr, _)| *isr == [1, 2, 3])
+            .await;
         let leader = cluster.state(tp).leader.0;
         let find_leader = || cluster.broker(leader).partitions.by_id(tp);
         eventually("leader is available", || find_leader().is_ok()).await;
