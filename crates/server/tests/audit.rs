@@ -3,15 +3,12 @@
 mod classes;
 mod shutdown;
 
-use std::thread::sleep;
-use std::time::{Duration, Instant};
-
 use serde_json::{Value, json};
 
 use crate::console::Browser;
 use crate::program::free_port;
+use crate::wait::{wait_for, wait_for_text};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const PASSWORD: &str = "not-in-any-log";
 const READ_AUDIT_LOG: &str = r"consume __chronik_audit --all -q -f '%s\n'";
 
@@ -52,15 +49,14 @@ impl Audited {
 
     /// Repeats a command until its output has all texts, and returns that output.
     fn wait_for(&self, command: &str, texts: &[String]) -> String {
-        let begin = Instant::now();
-        loop {
+        let observe = || {
             let (Ok(output) | Err(output)) = self.try_run(command);
-            let Some(missing) = texts.iter().find(|text| !output.contains(text.as_str())) else {
-                return output;
-            };
-            assert!(begin.elapsed() < TIMEOUT, "{command}: expected {missing} in\n{output}");
-            sleep(Duration::from_millis(100));
-        }
+            let missing = texts.iter().find(|text| !output.contains(text.as_str()));
+            (missing, output)
+        };
+        let what = format!("no missing text in the output of {command}");
+        let (_, output) = wait_for(&what, observe, |(missing, _)| missing.is_none());
+        output
     }
 
     /// Waits until each action has a record and an event. Returns the audit log and the event log.
@@ -115,11 +111,8 @@ fn the_first_trim_of_a_cluster_without_an_audit_log_has_an_event() {
     let run = |command: &str| browser.node.shell(command, &browser.directory.0);
     assert_eq!(run("chronik topic create orders -p 1 && chronik produce orders one && chronik topic trim orders --before end --yes").code, 0);
 
-    let begin = Instant::now();
-    while !run("chronik events").text.contains("requested to delete records of orders-0") {
-        assert!(begin.elapsed() < TIMEOUT, "the trim has no event");
-        sleep(Duration::from_millis(100));
-    }
+    let event = "requested to delete records of orders-0";
+    wait_for_text("the events", event, || run("chronik events").text);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::{fs, process::Command};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::{disks::wait_until, program::Cluster};
+use crate::{program::Cluster, wait::wait_for_text};
 
 /// The default, which the test cluster changes.
 const ONE_REPLICA: [&str; 1] = ["min.insync.replicas=1"];
@@ -20,9 +20,9 @@ fn replace_disk(cluster: &Cluster, id: usize) {
 }
 
 fn wait_for_problem(cluster: &Cluster, text: &str) {
-    wait_until(text, || {
+    wait_for_text("cluster health", text, || {
         let output = cluster.command("cluster health").output().unwrap();
-        String::from_utf8_lossy(&output.stdout).contains(text)
+        String::from_utf8(output.stdout).unwrap()
     });
 }
 

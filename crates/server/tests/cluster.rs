@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 use crate::support::{Cluster, Node, multi_threaded};
 use chronik_protocol::messages::*;
 
+use crate::wait::wait_for_async;
+
 fn create(name: &str, partitions: i32, factor: i16) -> CreateTopicsRequest<'static> {
     let topic = CreatableTopic {
         name: name.to_owned().into(),
@@ -53,13 +55,10 @@ async fn members(node: &Node) -> [Vec<(i32, chronik_types::Uuid)>; 2] {
 
 /// Waits until node 4 is in the first or the second list of [`members`].
 async fn becomes(node: &Node, list: usize) -> chronik_types::Uuid {
-    loop {
-        let found = members(node).await[list].iter().find(|(id, _)| *id == 4).copied();
-        if let Some((_, directory)) = found {
-            return directory;
-        }
-        tokio::task::yield_now().await;
-    }
+    let observe = async || members(node).await[list].iter().find(|(id, _)| *id == 4).copied();
+    let (_, directory) =
+        wait_for_async("node 4 is listed", observe, Option::is_some).await.unwrap();
+    directory
 }
 
 #[test]
@@ -103,10 +102,9 @@ fn another_node_becomes_controller_when_the_controller_stops() {
         let back = cluster.node(controller);
         created(back, "after").await;
         // Other nodes receive acknowledged changes with a delay.
-        let (mut brokers, mut topics) = (Vec::new(), Vec::new());
-        while topics.len() < 4 {
-            (_, brokers, topics) = metadata(back).await;
-        }
+        let observe = async || metadata(back).await;
+        let (_, brokers, _) =
+            wait_for_async("four topics", observe, |(_, _, topics)| topics.len() >= 4).await;
         assert_eq!(brokers, [1, 2, 3]);
         cluster.stop().await;
     });

@@ -4,11 +4,12 @@ use std::{
     io::{BufRead, BufReader, Read, Write},
     net::{SocketAddr, TcpListener, TcpStream},
     path::PathBuf,
-    process::{Child, ChildStdout, Command, Output, Stdio},
+    process::{ChildStdout, Command, Output, Stdio},
 };
 
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::process::{Process, SpawnGuarded as _};
 use crate::program::free_port;
 
 fn binary() -> Command {
@@ -44,7 +45,7 @@ impl Drop for Directory {
 
 /// A node with its own ports.
 struct Node {
-    child: Child,
+    child: Process,
     stdout: BufReader<ChildStdout>,
     address: SocketAddr,
     admin: SocketAddr,
@@ -64,8 +65,7 @@ impl Node {
             .arg(&directory.0)
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
+            .spawn_guarded();
         let mut stdout = BufReader::new(child.stdout.take().unwrap());
         let mut line = String::new();
         stdout.read_line(&mut line).unwrap();
@@ -110,14 +110,6 @@ fn http(address: SocketAddr, method: &str, path: &str, body: &str) -> (String, S
     stream.read_to_string(&mut answer).unwrap();
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
     (head.lines().next().unwrap().to_owned(), body.to_owned())
-}
-
-impl Drop for Node {
-    /// A failed test must not leave a process behind.
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 #[test]
@@ -179,14 +171,10 @@ fn a_second_node_with_the_same_directory_does_not_start() {
         .arg(&directory.0)
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+        .spawn_guarded();
     let mut line = String::new();
     BufReader::new(second.stdout.take().unwrap()).read_line(&mut line).unwrap();
-    if !line.is_empty() {
-        second.kill().unwrap();
-        panic!("the second node has started: {line}");
-    }
+    assert!(line.is_empty(), "the second node has started: {line}");
     let second = second.wait_with_output().unwrap();
     assert_eq!(second.status.code(), Some(1));
     assert!(stderr(&second).contains("Stop the other broker"), "{}", stderr(&second));

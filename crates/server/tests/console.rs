@@ -9,12 +9,9 @@ use std::{
     io::{BufRead, BufReader, Read, Write},
     net::TcpStream,
     process::{Command, Stdio},
-    thread::sleep,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use crate::identity_provider::{Behavior, CLIENT_ID, CLIENT_SECRET, IdentityProvider, fields};
-use crate::program::{Directory, Node, free_port};
 use chronik_client::{
     Client, ConnectionOptions, Options, PartitionName, Producer, ProducerOptions, Record,
     RecordHeader,
@@ -23,8 +20,10 @@ use chronik_env::Env;
 use chronik_types::{HostPort, Timestamp};
 use serde_json::{Value, json};
 
-/// Limit for values that appear with the next snapshot.
-const TIMEOUT: Duration = Duration::from_secs(30);
+use crate::identity_provider::{Behavior, CLIENT_ID, CLIENT_SECRET, IdentityProvider, fields};
+use crate::process::SpawnGuarded as _;
+use crate::program::{Directory, Node, free_port};
+use crate::wait::{TIMEOUT, Wait, wait_for};
 
 /// A node with its console, and what a browser knows about it.
 pub struct Browser {
@@ -38,6 +37,12 @@ pub struct Response {
     pub status: u16,
     pub head: String,
     pub body: Vec<u8>,
+}
+
+impl std::fmt::Debug for Response {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{} {}", self.status, String::from_utf8_lossy(&self.body))
+    }
 }
 
 impl Response {
@@ -111,16 +116,9 @@ impl Browser {
     }
 
     /// Repeats a request until the response fulfils the condition.
+    #[track_caller]
     pub fn wait(&self, path: &str, condition: impl Fn(&Value) -> bool) -> Value {
-        let begin = Instant::now();
-        loop {
-            let value = self.get(path);
-            if condition(&value) {
-                return value;
-            }
-            assert!(begin.elapsed() < TIMEOUT, "{path}: {value}");
-            sleep(Duration::from_millis(50));
-        }
+        wait_for(path, || self.get(path), condition)
     }
 
     fn log_in(&mut self, user: &str, password: &str) -> Response {
@@ -398,14 +396,12 @@ fn the_command_serves_the_console_of_another_cluster() {
         .env("HOME", &browser.directory.0)
         .args(["-b", &browser.node.address, "console", "--read-only"])
         .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
+        .spawn_guarded();
     let mut url = String::new();
     BufReader::new(console.stdout.take().unwrap()).read_line(&mut url).unwrap();
     browser.port = url.trim_end_matches("/\n").rsplit_once(':').unwrap().1.parse().unwrap();
     let session = browser.get("/session");
-    console.kill().unwrap();
-    console.wait().unwrap();
+    drop(console);
     assert_eq!(session["bootstrap"], json!(browser.node.address));
     assert_eq!(session["mode"], json!("read-only"));
 }
@@ -436,15 +432,8 @@ fn a_new_log_level_of_the_cluster_is_applied() {
         (json!({"set": {}, "unset": ["log.level"]}), "info\n"),
     ] {
         browser.change("PATCH", "/settings", &change);
-        let begin = Instant::now();
-        while !browser
-            .request("GET /loglevel", &browser.headers(), "")
-            .body
-            .ends_with(expected.as_bytes())
-        {
-            assert!(begin.elapsed() < TIMEOUT, "{change}");
-            sleep(Duration::from_millis(50));
-        }
+        let level = || browser.request("GET /loglevel", &browser.headers(), "");
+        wait_for(&change.to_string(), level, |level| level.body.ends_with(expected.as_bytes()));
     }
 }
 
@@ -803,15 +792,10 @@ fn access_tokens_are_renewed_until_the_provider_refuses() {
     provider.change(|behavior| behavior.lifetime = Duration::from_secs(1));
     // The status of a request, repeated until the condition is true.
     let wait = |browser: &Browser, condition: &dyn Fn(u16) -> bool| {
-        let begin = Instant::now();
-        loop {
-            let response = browser.send("GET", "/settings", &Value::Null);
-            if condition(response.status) {
-                return response;
-            }
-            assert!(begin.elapsed() < TIMEOUT, "{}", response.json());
-            sleep(Duration::from_millis(50));
-        }
+        let request = || browser.send("GET", "/settings", &Value::Null);
+        // Several requests fall into the lifetime of each token.
+        let wait = Wait::new("the status of the session").pause(Duration::from_millis(50));
+        wait.until(request, |response| condition(response.status))
     };
     assert_eq!(browser.log_in_at(&provider).status, 200);
     wait(&browser, &|status| status == 200 && provider.issued() >= 3);

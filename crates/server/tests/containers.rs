@@ -3,30 +3,22 @@
 use std::{
     io::{Read, Write},
     net::TcpStream,
-    thread::sleep,
-    time::{Duration, Instant},
 };
 
 use crate::program::{Cluster, free_port};
-
-const TIMEOUT: Duration = Duration::from_secs(40);
+use crate::wait::wait_for_text;
 
 /// Repeats a request until the response contains a text.
 #[track_caller]
 fn await_response(port: u16, path: &str, text: &str) -> String {
-    let started = Instant::now();
-    loop {
+    wait_for_text(path, text, || {
         let mut response = String::new();
         if let Ok(mut stream) = TcpStream::connect(("127.0.0.1", port)) {
             stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).unwrap();
             stream.read_to_string(&mut response).unwrap();
         }
-        if response.contains(text) {
-            return response;
-        }
-        assert!(started.elapsed() < TIMEOUT, "{path}: {response}");
-        sleep(Duration::from_millis(50));
-    }
+        response
+    })
 }
 
 #[test]

@@ -6,15 +6,16 @@ use std::{
     io::{BufRead, BufReader, Read, Write},
     net::{TcpListener, TcpStream},
     path::Path,
-    process::{Child, Command, Stdio},
-    thread::sleep,
-    time::{Duration, Instant},
+    process::{Command, Stdio},
+    time::Duration,
 };
 
 use regex::Regex;
 use serde_json::Value;
 
+use crate::process::{Process, SpawnGuarded as _};
 use crate::program::Directory;
+use crate::wait::{Wait, wait_for};
 
 fn chronik(arguments: &[&str], folder: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_chronik"));
@@ -46,7 +47,7 @@ fn a_cluster_survives_the_loss_of_a_node() {
     std::fs::create_dir_all(&folder).unwrap();
     let mut cluster = chronik(&["dev", "--nodes", "3", "-f", "json"], &folder);
     let cluster = cluster.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut cluster = cluster.spawn().unwrap();
+    let mut cluster = cluster.spawn_guarded();
     let mut stdout = BufReader::new(cluster.stdout.take().unwrap());
     let mut listed = String::new();
     while !listed.ends_with("]\n") {
@@ -64,24 +65,20 @@ fn a_cluster_survives_the_loss_of_a_node() {
     };
     let mut stdin = cluster.stdin.take().unwrap();
     let mut messages = BufReader::new(cluster.stderr.take().unwrap()).lines();
-    let mut wait_for = |text: &str| {
+    let mut wait_for_message = |text: &str| {
         let found = messages.any(|line| line.unwrap().contains(text));
         assert!(found, "{text}");
     };
     assert_eq!(health(&["--wait", "30s"]).0, Some(0));
     check_metrics(nodes[0]["admin"].as_str().unwrap());
     writeln!(stdin, "kill 1").unwrap();
-    wait_for("Other nodes lead its");
+    wait_for_message("Other nodes lead its");
     // The node that responds may apply the change later than the one that the message is from.
-    let deadline = Instant::now() + Duration::from_secs(30);
-    let (mut code, mut text) = health(&[]);
-    while code == Some(0) && Instant::now() < deadline {
-        (code, text) = health(&[]);
-    }
+    let (code, text) = wait_for("a problem", || health(&[]), |(code, _)| *code != Some(0));
     assert_eq!(code, Some(10), "{text}");
     assert!(text.contains("Node 1 does not respond."), "{text}");
     writeln!(stdin, "start 1").unwrap();
-    wait_for("Node 1 is running.");
+    wait_for_message("Node 1 is running.");
     assert_eq!(health(&["--wait", "30s"]).0, Some(0));
     writeln!(stdin, "quit").unwrap();
     assert_eq!(cluster.wait().unwrap().code(), Some(0));
@@ -92,7 +89,7 @@ fn a_cluster_survives_the_loss_of_a_node() {
 
 /// `chronik dev` on free ports, after it has printed its nodes.
 struct Dev {
-    process: Child,
+    process: Process,
     nodes: Value,
 }
 
@@ -100,7 +97,7 @@ impl Dev {
     fn start(command: &mut Command) -> Self {
         command.args(["--port", "0", "--until-eof", "-f", "json"]);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut process = command.spawn().unwrap();
+        let mut process = command.spawn_guarded();
         let output = serde_json::Deserializer::from_reader(process.stdout.as_mut().unwrap());
         match output.into_iter().next() {
             Some(nodes) => Self { nodes: nodes.unwrap(), process },
@@ -159,11 +156,9 @@ fn nothing_remains_after_kill_9() {
     let mut dev = Dev::start(&mut chronik(&["dev", "--nodes", "3"], &folder.0));
     dev.process.kill().unwrap();
     dev.process.wait().unwrap();
-    let deadline = Instant::now() + Duration::from_secs(40);
-    while !is_empty(&folder) {
-        assert!(Instant::now() < deadline, "the data remains");
-        std::thread::yield_now();
-    }
+    // Without a pause, a node that outlives its data is still found below.
+    let wait = Wait::new("the data is removed").pause(Duration::ZERO);
+    wait.until(|| std::fs::read_dir(&folder.0).unwrap().count(), |entries| *entries == 0);
     for process in std::fs::read_dir("/proc").unwrap().flatten() {
         let arguments = std::fs::read_to_string(process.path().join("cmdline")).unwrap_or_default();
         assert!(!arguments.contains(folder.0.to_str().unwrap()), "{arguments}");
@@ -228,11 +223,9 @@ fn traffic_fills_a_group_a_schema_a_queue_and_a_table() {
         ("table status -f %{rows}/%{error_rows}", r"^[1-9]\d*/0$"),
     ];
     for (command, pattern) in expectations {
-        let started = Instant::now();
-        while !Regex::new(pattern).unwrap().is_match(&dev.run(command)) {
-            assert!(started.elapsed() < Duration::from_secs(60), "{}", dev.run(command));
-            sleep(Duration::from_millis(100));
-        }
+        let pattern = Regex::new(pattern).unwrap();
+        let what = format!("{pattern} from {command}");
+        wait_for(&what, || dev.run(command), |output| pattern.is_match(output));
     }
     dev.end();
 }

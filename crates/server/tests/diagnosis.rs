@@ -1,9 +1,6 @@
 //! Findings of `chronik why`, caused at real nodes.
 
-use std::{
-    thread::sleep,
-    time::{Duration, Instant},
-};
+use std::{thread::sleep, time::Duration};
 
 use crate::program::{Cluster, Directory, Node, free_port};
 use chronik_client::{
@@ -13,6 +10,8 @@ use chronik_client::{
 use chronik_env::Env;
 use chronik_types::{HostPort, Timestamp};
 use serde_json::Value;
+
+use crate::wait::Wait;
 
 /// Limit for expected states. Nodes write summaries once per minute.
 const TIMEOUT: Duration = Duration::from_secs(180);
@@ -72,20 +71,17 @@ fn the_last_minute_of_a_failed_node_is_shown() {
     cluster.run("produce orders value");
     // The rebalance creates the event log.
     cluster.run("consume orders -g billing --from start -n 1");
-    let has_minute = |output: String| {
-        let diagnosis: Value = serde_json::from_str(&output).unwrap();
+    let has_minute = |output: &String| {
+        let diagnosis: Value = serde_json::from_str(output).unwrap();
         let minute = &diagnosis["history"]["summaries"]["3"][0];
         ["produced_bytes", "replicated_bytes"].iter().any(|field| minute[*field].as_u64() > Some(0))
     };
-    let started = Instant::now();
-    while !has_minute(cluster.run("why latency --since 1h -f json")) {
-        assert!(started.elapsed() < TIMEOUT, "node 3 has not written a summary");
-        sleep(Duration::from_secs(1));
-    }
+    let wait = Wait::new("a summary of node 3").timeout(TIMEOUT).pause(Duration::from_secs(1));
+    wait.until(|| cluster.run("why latency --since 1h -f json"), has_minute);
     cluster.kill(3);
     for question in ["latency", "partition orders-0 --for 0s", "group billing --for 0s"] {
         cluster.wait_for_output(&format!("why {question} --since 1h"), "Node 3 was fenced");
-        assert!(has_minute(cluster.run(&format!("why {question} --since 1h -f json"))));
+        assert!(has_minute(&cluster.run(&format!("why {question} --since 1h -f json"))));
     }
     cluster.wait_for_output("events", "Node 3 was fenced");
 }

@@ -10,8 +10,9 @@ use std::{
 
 use chronik_protocol::{header, messages::MetadataRequest};
 
-use crate::disks::wait_until;
+use crate::process::SpawnGuarded as _;
 use crate::program::{Cluster, Directory, Node, free_port};
+use crate::wait::{wait_for, wait_for_text, wait_until};
 
 /// Records are in segments soon.
 const FLUSH_SOON: &str = "memory.unflushed.bytes=1048576";
@@ -285,7 +286,8 @@ fn a_crash_with_write_caching_is_a_possible_loss_after_the_setting_is_removed() 
     let machine = Machine(Directory::new("dir-cached"));
     let node = machine.start("a", &["write.caching=all"]);
     machine.run(&node, "chronik topic create orders -p 1 && chronik produce orders record");
-    machine.run(&node, "until grep -q topic= a/cached-topics; do sleep 0.05; done");
+    let cached = || fs::read_to_string(machine.0.0.join("a/cached-topics")).unwrap_or_default();
+    wait_for_text("cached-topics", "topic=", cached);
     drop(node);
     assert_eq!(machine.leader_epochs("a"), [2]);
 }
@@ -316,7 +318,9 @@ fn a_second_journal_is_refused_until_it_is_removed() {
     let machine = Machine::with_records("dir-journals", &[]);
     // The files that release 0.10.0 writes with `log.dirs=b,a`.
     machine.shell("mkdir other; cp b/meta.properties other");
-    machine.run(&machine.start("other", &[]), "until [ -e other/features ]; do sleep 0.05; done");
+    let other = machine.start("other", &[]);
+    wait_until("the features are stored", || machine.0.0.join("other/features").exists());
+    drop(other);
     machine.shell(&format!("{FILES}; do mv other/$name b; done"));
     machine.refuses("a,b", &[], "two journals, a/journal and b/journal");
     machine.refuses("b,a", &[], "docs/operations.md#two-journals");
@@ -335,7 +339,7 @@ fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
     let lines: String = (0..3_000).map(|n| format!("{n:01000}\n")).collect();
     for partition in 0..2 {
         let mut produce = cluster.command(&format!("produce orders -p {partition}"));
-        let mut produce = produce.stdin(Stdio::piped()).spawn().unwrap();
+        let mut produce = produce.stdin(Stdio::piped()).spawn_guarded();
         produce.stdin.take().unwrap().write_all(lines.as_bytes()).unwrap();
         assert!(produce.wait().unwrap().success());
     }
@@ -346,11 +350,8 @@ fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
     cluster.start_node(1, &[&dirs]);
     cluster.run_until("partition list --under-replicated", "orders");
     cluster.run(&format!("produce orders -p {partition} last"));
-    let mut health = String::new();
-    wait_until("the problem names the directory", || {
-        health =
-            String::from_utf8(cluster.command("cluster health").output().unwrap().stdout).unwrap();
-        health.contains("log.dirs.lost=")
+    let health = wait_for_text("cluster health", "log.dirs.lost=", || {
+        String::from_utf8(cluster.command("cluster health").output().unwrap().stdout).unwrap()
     });
     let remedy = health.split_whitespace().find(|word| word.starts_with("log.dirs.lost=")).unwrap();
     cluster.kill(1);
@@ -469,8 +470,8 @@ fn the_replicas_of_a_lost_directory_are_named_before_and_after_they_are_given_up
     let names = machine.shell("ls b | grep ^orders-").trim().replace('\n', ", ");
     machine.refuses("a", &[], &format!("of this node: {names}"));
     let node = machine.start("a", &[&machine.give_up("b")]);
-    wait_until("an event names them", || {
-        node.shell("chronik events | grep 'given up'", &machine.0.0).text.contains(&names)
+    wait_for_text("the events", &names, || {
+        node.shell("chronik events | grep 'given up'", &machine.0.0).text
     });
 }
 
@@ -481,7 +482,7 @@ fn a_node_whose_file_cordons_all_directories_gets_no_topics() {
     let create = || node.shell("chronik topic create orders", &machine.0.0);
     assert!(create().text.contains("cordoned"));
     machine.run(&node, "chronik config set broker/1 cordoned.log.dirs=a --yes");
-    wait_until("the node takes replicas", || create().code == 0);
+    wait_for("the node takes replicas", create, |output| output.code == 0);
 }
 
 #[test]

@@ -1,13 +1,10 @@
 //! The procedures of `docs/disks.md` and `docs/quorum.md` for full disks, replaced disks and a lost quorum.
 
-use std::{
-    fs,
-    process::Stdio,
-    thread::sleep,
-    time::{Duration, Instant},
-};
+use std::{fs, process::Stdio, thread::sleep, time::Duration};
 
+use crate::process::SpawnGuarded as _;
 use crate::program::{Cluster, Directory, Node};
+use crate::wait::{wait_for, wait_until};
 
 /// Writes the configuration file of a node for the offline commands, and returns its flag.
 fn config(cluster: &Cluster, id: usize) -> String {
@@ -28,14 +25,6 @@ fn start_empty(cluster: &mut Cluster, id: usize) {
     cluster.start_node(id, &[]);
 }
 
-pub(crate) fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    let started = Instant::now();
-    while !condition() {
-        assert!(started.elapsed() < Duration::from_secs(40), "{what}");
-        sleep(Duration::from_millis(50));
-    }
-}
-
 fn wait_for_exit(cluster: &mut Cluster, id: usize, reason: &str) {
     cluster.wait_for_log(id, reason);
     let node = cluster.nodes[id - 1].as_mut().unwrap();
@@ -50,7 +39,7 @@ fn json(cluster: &Cluster, command: &str) -> serde_json::Value {
 
 fn wait_for_voters(cluster: &Cluster, count: usize) {
     let voters = || cluster.run("cluster voters -f json").matches("\"leader\"").count();
-    wait_until("all nodes are voters", || voters() == count);
+    wait_for("all nodes are voters", voters, |voters| *voters == count);
 }
 
 #[test]
@@ -82,10 +71,9 @@ fn one_survivor_recovers_the_quorum_and_lost_nodes_return_only_empty() {
     let mut lifetime = Duration::from_millis(2);
     while json(&cluster, &inspect) == before {
         assert!(lifetime < Duration::from_secs(40), "the recovery has no effect");
-        let mut command = cluster.command(&recover("1,2")).stdout(Stdio::null()).spawn().unwrap();
+        let command = cluster.command(&recover("1,2")).stdout(Stdio::null()).spawn_guarded();
         sleep(lifetime);
-        command.kill().unwrap();
-        command.wait().unwrap();
+        drop(command);
         lifetime = lifetime.mul_f32(1.5);
     }
     assert_eq!(json(&cluster, &inspect)["voters"], serde_json::json!([3]));
@@ -95,8 +83,8 @@ fn one_survivor_recovers_the_quorum_and_lost_nodes_return_only_empty() {
 
     cluster.start_node(3, &[]);
     cluster.run("config set topic/orders min.insync.replicas=1 --yes");
-    let has_all = |records: String| (0..3).all(|n| records.contains(&format!("before-{n}")));
-    wait_until("the survivor serves all records", || has_all(cluster.run("consume orders --all")));
+    let has_all = |records: &String| (0..3).all(|n| records.contains(&format!("before-{n}")));
+    wait_for("the survivor serves all records", || cluster.run("consume orders --all"), has_all);
     for id in [1, 2] {
         cluster.start_node(id, &[]);
     }
@@ -109,7 +97,7 @@ fn one_survivor_recovers_the_quorum_and_lost_nodes_return_only_empty() {
     cluster.run("config unset topic/orders min.insync.replicas --yes");
     cluster.kill(3);
     cluster.run("produce orders -p 0 after");
-    assert!(has_all(cluster.run_until("consume orders --all", "after")));
+    assert!(has_all(&cluster.run_until("consume orders --all", "after")));
     cluster.run_until("group describe billing", "orders");
 }
 

@@ -1,9 +1,9 @@
 //! A node at its limit of open files.
 
-use std::{net::TcpStream, process::Command};
+use std::{net::TcpStream, process::Command, time::Duration};
 
-use crate::disks::wait_until;
 use crate::program::{Directory, Node, free_port};
+use crate::wait::{Wait, wait_until};
 
 /// A node with 1,024 descriptors and 300 partitions that have not been flushed, and the URL that flushes them.
 fn start(directory: &Directory) -> (Node, String) {
@@ -65,8 +65,9 @@ fn a_flush_waits_for_descriptors() {
     std::thread::scope(|scope| {
         scope.spawn(|| chronik_env::http::post_form(&flush, None, "").is_ok());
         let mut observations = 0;
-        wait_until("all descriptors stay in use", || {
-            observations += usize::from(open_files() >= limit);
+        let wait = Wait::new("all descriptors stay in use").pause(Duration::from_millis(50));
+        wait.until(open_files, |files| {
+            observations += usize::from(*files >= limit);
             observations >= 10
         });
         set_limit(1_024);

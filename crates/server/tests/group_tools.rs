@@ -5,8 +5,6 @@ use std::{
     io::{BufRead, BufReader, Read, Write},
     net::TcpStream,
     process::{Command, Stdio},
-    thread::sleep,
-    time::{Duration, Instant},
 };
 
 use chronik_client::{Client, ConnectionOptions, Options, Outcome, ShareConsumer, ShareOptions};
@@ -22,10 +20,10 @@ use tokio::runtime::Runtime;
 use crate::{
     console::Browser,
     monitoring::scrape,
+    process::SpawnGuarded as _,
     program::{Directory, Node},
+    wait::{TIMEOUT, wait_for, wait_until},
 };
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Commands and requests for a node.
 pub struct Tools<'n> {
@@ -52,12 +50,10 @@ impl<'n> Tools<'n> {
 
     /// Repeats a command until its output, with single spaces, contains a text.
     pub fn expect(&self, command: &str, text: &str) {
-        let mut output = String::new();
-        let found = until(|| {
-            output = self.node.shell(command, &self.directory.0).text;
+        let run = || self.node.shell(command, &self.directory.0).text;
+        wait_for(&format!("{text:?} from {command}"), run, |output| {
             output.split_whitespace().collect::<Vec<_>>().join(" ").contains(text)
         });
-        assert!(found, "{command}: expected {text:?} in\n{output}");
     }
 
     pub fn describe(&self, group: &str) -> Value {
@@ -135,17 +131,6 @@ fn is_served(code: i16) -> bool {
     !code.is_error()
 }
 
-pub fn until(mut condition: impl FnMut() -> bool) -> bool {
-    let started = Instant::now();
-    while !condition() {
-        if started.elapsed() > TIMEOUT {
-            return false;
-        }
-        sleep(Duration::from_millis(50));
-    }
-    true
-}
-
 #[test]
 fn commands_explain_each_type_of_group() {
     let directory = Directory::new("group-types");
@@ -166,14 +151,14 @@ fn explain_consumer_group(tools: &Tools<'_>) {
     tools.run("chronik topic create orders -p 2");
     tools.expect("chronik group seek billing --topic orders --to start --yes", "Moved group");
     let [mut first, mut second] = ["a", "b"].map(|id| Member { id, ..Member::default() });
-    assert!(until(|| {
+    wait_until("the first member has partitions", || {
         tools.consume(&mut first);
         !first.owned.is_empty()
-    }));
-    assert!(until(|| {
+    });
+    wait_until("the second member has joined", || {
         tools.consume(&mut second);
         second.epoch > first.epoch
-    }));
+    });
     let why = "chronik why group billing";
     tools.expect(why, "app (127.0.0.1) has not revoked partitions that other members wait for.");
     tools.expect(why, "The subscribed topic typo does not exist.");
@@ -183,11 +168,11 @@ fn explain_consumer_group(tools: &Tools<'_>) {
     let group = tools.describe("billing");
     assert_eq!([&group["kind"], &group["state"]], ["consumer", "Reconciling"]);
     assert_eq!(group["members"][1]["target"], json!([{"topic": "orders", "partitions": [1]}]));
-    assert!(until(|| {
+    wait_until("the second member has partitions", || {
         tools.consume(&mut first);
         tools.consume(&mut second);
         !second.owned.is_empty()
-    }));
+    });
     tools.expect(describe, "orders:1 same");
     assert!(!tools.run(why).contains("revoked"));
     tools.expect("chronik group list", "billing Stable 2 0 0 s consumer");
@@ -201,10 +186,10 @@ fn explain_consumer_group(tools: &Tools<'_>) {
 fn explain_streams_group(tools: &Tools<'_>) {
     tools.run("chronik config set group/counter streams.initial.rebalance.delay.ms=0");
     let mut epoch = 0;
-    assert!(until(|| !tools.stream(&mut epoch) && epoch > 0));
+    wait_until("the member has joined without tasks", || !tools.stream(&mut epoch) && epoch > 0);
     tools.expect("chronik why group counter", "The source topic clicks does not exist.");
     tools.run("chronik topic create clicks -p 2");
-    assert!(until(|| tools.stream(&mut epoch)));
+    wait_until("the member has tasks", || tools.stream(&mut epoch));
     let tables =
         "0_0,0_1 same SUBTOPOLOGY READS REPARTITIONS TO CHANGELOGS 0 clicks - counter-changelog";
     tools.expect("chronik group describe counter", tables);
@@ -249,14 +234,13 @@ fn a_blocked_output_keeps_its_locks_and_a_signal_releases_them() {
             &browser.node.address,
         ])
         .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
+        .spawn_guarded();
     // Fewer than 100 records are renewed at each third of their lock, so this takes longer than a lock.
     let renewed = |text: &str| {
         let prefix = r#"chronik_share_acknowledgements_total{type="renew"} "#;
         text.lines().find_map(|line| line.strip_prefix(prefix)?.parse::<u64>().ok()).unwrap()
     };
-    assert!(until(|| renewed(&scrape(&browser, &[])) > 300));
+    wait_for("renewed locks", || renewed(&scrape(&browser, &[])), |count| *count > 300);
     scrape(&browser, &["chronik_share_expired_locks_total 0"]);
     tools.run(&format!("kill {}", worker.id()));
     assert!(worker.wait().unwrap().success());

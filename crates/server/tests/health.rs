@@ -3,6 +3,8 @@
 use crate::program::{Cluster, Directory, Node};
 use serde_json::Value;
 
+use crate::wait::wait_for_text;
+
 #[test]
 fn a_cluster_without_a_quorum_is_not_healthy() {
     let mut cluster = Cluster::start("health", &[]);
@@ -44,7 +46,9 @@ fn a_bundle_has_no_secrets_and_no_records() {
     run("chronik produce orders hush-record", 0);
     run("chronik consume orders -g billing --from start -n 1", 0);
     run("echo hush-user > password; chronik user create ann --password-file password", 0);
-    run("until chronik events | grep group/billing; do sleep 0.1; done", 0);
+    wait_for_text("the events", "group/billing", || {
+        node.shell("chronik events", &directory.0).text
+    });
     run(
         "chronik doctor --bundle report.tar.gz -X security.protocol=PLAINTEXT -X sasl.password=hush-client",
         0,

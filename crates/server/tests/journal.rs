@@ -2,8 +2,8 @@
 
 use std::{fs, os::unix::fs::FileExt as _, path::Path};
 
-use crate::disks::wait_until;
 use crate::program::{Cluster, Directory, Node};
+use crate::wait::{wait_for_text, wait_until};
 
 /// Changes bytes of the first occurrence of a text in the journal, in place.
 fn damage(data: &Path, text: &str, bytes: usize) {
@@ -180,8 +180,8 @@ fn records_and_metadata_of_earlier_runs_leave_the_journal_by_age() {
     let mut node = QuietNode::new("journal-age", &[]);
     node.restart(&["journal.flush.interval.ms=200"]);
     for flushed in ["flushed 0..10000 ", "log 1 flushed"] {
-        wait_until(flushed, || {
-            node.run("chronik journal inspect --data-dir data || true").contains(flushed)
+        wait_for_text("journal inspect", flushed, || {
+            node.run("chronik journal inspect --data-dir data || true")
         });
     }
     node.damage("order-00100", 8);
@@ -217,9 +217,7 @@ fn the_scrubber_repairs_the_journal_and_finds_no_damage_in_a_busy_one() {
     ];
     let mut node = QuietNode::new("journal-scrubber", &settings);
     node.damage("first-topic", 8);
-    wait_until("the journal is repaired", || {
-        node.run("chronik events || true").contains("journal of node 1 is repaired")
-    });
+    wait_for_text("events", "journal of node 1 is repaired", || node.run("chronik events || true"));
 
     node.run(
         "chronik topic create busy -p 50 && seq -f %01000.0f: 100000 | chronik produce busy -K :",
@@ -240,9 +238,8 @@ fn lost_flush_records_are_rebuilt_from_the_segments() {
             node.run("chronik partition verify");
         } else {
             node.restart(&["journal.flush.interval.ms=200"]);
-            wait_until("the flush", || {
+            wait_for_text("journal inspect", "flushed 0..40000 ", || {
                 node.run("chronik journal inspect --data-dir data || true")
-                    .contains("flushed 0..40000 ")
             });
         }
         node.restart(&[]);
@@ -308,9 +305,7 @@ fn retention_waits_for_the_operator_after_a_lost_setting() {
     assert!(node.skip().contains("Retention and compaction pause"));
 
     node.restart(&["log.retention.ms=1", "log.retention.check.interval.ms=10"]);
-    wait_until("the problem", || {
-        node.run("chronik events || true").contains("cleanup-paused exists")
-    });
+    wait_for_text("events", "cleanup-paused exists", || node.run("chronik events || true"));
     assert_eq!(node.orders(), 10_000);
     node.run("rm data/cleanup-paused");
     wait_until("retention", || node.run("chronik consume orders --all -q || true").is_empty());

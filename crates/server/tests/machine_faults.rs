@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use chronik_env::{Clock, Disk as _, Env, OpenMode, RealClock, SimDisk};
 use chronik_types::{Monotonic, Timestamp};
 
-use crate::disks::wait_until;
 use crate::support::{Cluster, multi_threaded};
+use crate::wait::{wait_for_text, wait_until};
 
 const ROLES: &str = "broker,controller";
 
@@ -37,10 +37,8 @@ fn run(cluster: &Cluster, command: &str) -> String {
     shell(cluster, command).unwrap()
 }
 
-fn wait_for(cluster: &Cluster, command: &str, text: &str) {
-    wait_until(&format!("{command}: {text}"), || {
-        shell(cluster, command).unwrap_or_else(|output| output).contains(text)
-    });
+fn wait_for_output(cluster: &Cluster, command: &str, text: &str) {
+    wait_for_text(command, text, || shell(cluster, command).unwrap_or_else(|output| output));
 }
 
 fn on_disk(disk: &SimDisk) -> Env {
@@ -88,7 +86,7 @@ fn a_follower_whose_clock_is_ahead_deletes_nothing_and_is_a_problem() {
             &cluster,
             "chronik partition move orders:0 --to 1,2 --yes && chronik partition elect --yes",
         );
-        wait_for(&cluster, "chronik partition list orders -f %{leader}", "1");
+        wait_for_output(&cluster, "chronik partition list orders -f %{leader}", "1");
         run(&cluster, "chronik cluster health --wait 30s && seq 1000 | chronik produce orders");
 
         // Each node coordinates one of these groups.
@@ -98,18 +96,18 @@ fn a_follower_whose_clock_is_ahead_deletes_nothing_and_is_a_problem() {
         );
 
         clock.ahead_ms.store(7_200_000, Ordering::Relaxed);
-        wait_for(
+        wait_for_output(
             &cluster,
             "chronik cluster health",
             "The clock of node 2 is about 120 minutes ahead",
         );
-        wait_for(&cluster, "chronik events", "The clock of node 2");
+        wait_for_output(&cluster, "chronik events", "The clock of node 2");
 
         // It also keeps the records as the leader, because no other node has confirmed its time.
         cluster.stop_node(1).await;
         run(&cluster, "chronik produce orders last");
         assert_eq!(run(&cluster, "chronik consume orders --all | wc -l"), "1001");
-        wait_for(&cluster, "chronik group list -f %{group}, | tr -d '\\n'", "a,b,c,");
+        wait_for_output(&cluster, "chronik group list -f %{group}, | tr -d '\\n'", "a,b,c,");
         cluster.stop().await;
     });
 }
@@ -131,7 +129,7 @@ fn commits_keep_their_age_if_the_only_other_clock_is_behind() {
         run(&cluster, "chronik partition move __consumer_offsets:0 --to 1 --yes");
 
         clock.ahead_ms.store(-7_200_000, Ordering::Relaxed);
-        wait_for(&cluster, "chronik events", "The clock of node");
+        wait_for_output(&cluster, "chronik events", "The clock of node");
         run(&cluster, "chronik consume orders -g during --from start -n 1");
         clock.ahead_ms.store(0, Ordering::Relaxed);
 
@@ -170,8 +168,8 @@ fn a_full_volume_stops_only_its_partitions() {
             }
 
             disks.iter().for_each(|disk| disk.set_full_directory(Some(Path::new(full))));
-            wait_for(&cluster, "chronik cluster health", "too few in-sync replicas");
-            wait_for(&cluster, "chronik partition list --under-replicated", "large");
+            wait_for_output(&cluster, "chronik cluster health", "too few in-sync replicas");
+            wait_for_output(&cluster, "chronik partition list --under-replicated", "large");
             run(
                 &cluster,
                 "chronik produce other second && chronik consume other -g billing --from start -n 2",

@@ -2,6 +2,7 @@
 
 use std::process::Stdio;
 
+use crate::process::SpawnGuarded as _;
 use crate::program::Cluster;
 
 fn start(name: &str) -> Cluster {
@@ -42,10 +43,9 @@ fn a_topic_accepts_records_while_it_gets_more_replicas() {
     assert!(produce.stdin(lines).status().unwrap().success());
 
     let mut alter = cluster.command("topic alter single -r 3 --throttle 1KB --yes");
-    let mut alter = alter.stdout(Stdio::null()).spawn().unwrap();
+    let alter = alter.stdout(Stdio::null()).spawn_guarded();
     cluster.run_until("partition list single -f %{replicas}", ",");
-    alter.kill().unwrap();
-    alter.wait().unwrap();
+    drop(alter);
 
     cluster.run("produce single during-the-copy --timeout 5s");
     assert!(cluster.run("consume single --all").contains("during-the-copy"));

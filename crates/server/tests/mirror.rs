@@ -6,17 +6,12 @@ mod document;
 mod hosted;
 mod stepwise;
 
-use std::{
-    path::Path,
-    process::Command,
-    thread::sleep,
-    time::{Duration, Instant},
-};
+use std::{path::Path, process::Command, time::Duration};
 
 use crate::identity_provider::{CLIENT_ID, CLIENT_SECRET, IdentityProvider};
 use crate::program::{Directory, Node, Output, SETTINGS, free_port};
+use crate::wait::{wait_for, wait_for_text};
 
-const TIMEOUT: Duration = Duration::from_secs(40);
 /// Nodes create the partitions of their own topics quickly.
 const SMALL: [&str; 5] = [
     "admin.listener=",
@@ -68,15 +63,7 @@ impl Site {
     /// Repeats a command until it prints a text.
     #[track_caller]
     pub fn wait_for(&self, command: &str, text: &str) -> String {
-        let started = Instant::now();
-        loop {
-            let output = self.shell(&format!("chronik {command}")).text;
-            if output.contains(text) {
-                return output;
-            }
-            assert!(started.elapsed() < TIMEOUT, "{command} does not print {text:?}:\n{output}");
-            sleep(Duration::from_millis(100));
-        }
+        wait_for_text(command, text, || self.shell(&format!("chronik {command}")).text)
     }
 
     /// Partition, offset, timestamp, key and value of each record.
@@ -264,12 +251,8 @@ fn a_mirror_and_the_command_line_request_and_renew_their_tokens() {
     );
     assert!(!local.run("mirror create old --from source").contains("cannot renew"));
     let issued = provider.issued();
-    let started = Instant::now();
     // By then the first token has expired.
-    while provider.issued() < issued + 3 {
-        assert!(started.elapsed() < TIMEOUT, "no new token");
-        sleep(Duration::from_millis(100));
-    }
+    wait_for("three new tokens", || provider.issued() - issued, |new| *new >= 3);
     source.run("produce orders second");
     local.wait_for("consume orders --all", "first\nsecond");
 }

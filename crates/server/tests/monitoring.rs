@@ -1,12 +1,11 @@
 //! Metrics by topic and group, and the history in the console, at a real node.
 
-use std::time::{Duration, Instant, SystemTime};
+use std::time::SystemTime;
 
 use serde_json::{Value, json};
 
 use crate::console::Browser;
-
-const TIMEOUT: Duration = Duration::from_secs(30);
+use crate::wait::{wait_for, wait_for_text};
 
 /// A node on which the group `billing` has read one of three records.
 fn start(name: &str, settings: &[&str]) -> Browser {
@@ -23,15 +22,13 @@ fn shell(browser: &Browser, command: &str) {
 
 /// Repeats a scrape until it has these lines.
 pub fn scrape(browser: &Browser, lines: &[&str]) -> String {
-    let started = Instant::now();
-    loop {
+    let scrape = || {
         let response = browser.request("GET /metrics", "Host: localhost\r\n", "");
-        let text = String::from_utf8(response.body).unwrap();
-        if lines.iter().all(|line| text.lines().any(|found| found == *line)) {
-            return text;
-        }
-        assert!(started.elapsed() < TIMEOUT, "{lines:?}\n{text}");
-    }
+        String::from_utf8(response.body).unwrap()
+    };
+    wait_for(&format!("{lines:?}"), scrape, |text| {
+        lines.iter().all(|line| text.lines().any(|found| found == *line))
+    })
 }
 
 #[test]
@@ -81,8 +78,8 @@ fn a_new_console_shows_the_history_of_the_summaries() {
     let browser = start("console-history", &[]);
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
     // The rebalance has created the event log.
-    let wait = "for n in $(seq 300); do chronik events | grep -q billing && break; sleep 0.1; done";
-    shell(&browser, wait);
+    let events = || browser.node.shell("chronik events", &browser.directory.0).text;
+    wait_for_text("the events", "billing", events);
     for minutes in [300, 30] {
         let summary = json!({
             "time_ms": now - minutes * 60_000, "node": 7, "produced_bytes": 6_000, "consumed_bytes": 0,

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::program::Cluster;
+use crate::wait::wait_for;
 
 #[test]
 fn stored_values_that_override_the_configuration_are_reported_with_their_remedy() {
@@ -28,13 +29,12 @@ fn stored_values_that_override_the_configuration_are_reported_with_their_remedy(
 
     cluster.run("config set cluster min.insync.replicas=2");
     cluster.run("topic alter __consumer_offsets -r 3 --yes");
-    let is_reported = |key: &str| {
+    let details = || {
         let health: Value =
             serde_json::from_str(&cluster.run("cluster health --format json")).unwrap();
-        health["details"].to_string().contains(key)
+        health["details"].to_string()
     };
-    let started = std::time::Instant::now();
-    while is_reported("min.insync.replicas=2") || is_reported("__consumer_offsets uses") {
-        assert!(started.elapsed().as_secs() < 40, "the remedies have not ended the problems");
-    }
+    wait_for("the remedies end the problems", details, |details| {
+        !details.contains("min.insync.replicas=2") && !details.contains("__consumer_offsets uses")
+    });
 }

@@ -9,9 +9,10 @@ use std::{
 use chronik_client::{Outcome, ShareConsumer, ShareOptions};
 
 use crate::{
-    group_tools::{Tools, until},
+    group_tools::Tools,
     program::{Cluster, Directory, Node},
     transactions::transact,
+    wait::{Wait, wait_for, wait_until},
 };
 
 const ENABLED: &str = "errors.deadletterqueue.group.enable=true";
@@ -59,7 +60,7 @@ fn draw(seed: impl Hash, end: u64) -> u64 {
 /// Lets members accept, release, reject and abandon records, until each of `jobs` is accepted or a dead letter.
 fn work(tools: &Tools<'_>, queue: &str, jobs: &BTreeSet<String>, accepted: &mut Vec<String>) {
     let mut member = 0;
-    let is_done = until(|| {
+    let run_member = || {
         member += 1;
         tools.runtime.block_on(async {
             let max_records = 1 + draw((queue, member), 20) as i32;
@@ -84,12 +85,14 @@ fn work(tools: &Tools<'_>, queue: &str, jobs: &BTreeSet<String>, accepted: &mut 
             }
             assert_eq!(consumer.close().await.failed, 0);
         });
-        accepted.len() + values(tools, &format!("dlq.{queue}")).len() >= jobs.len()
-    });
+        accepted.len() + values(tools, &format!("dlq.{queue}")).len()
+    };
+    let finished = Wait::new("all jobs").try_until(run_member, |count| *count >= jobs.len());
+
     let mut all = [accepted.clone(), values(tools, &format!("dlq.{queue}"))].concat();
     all.sort();
     assert_eq!(all, Vec::from_iter(jobs.iter().cloned()), "{queue}");
-    assert!(is_done);
+    assert!(finished.is_ok());
 }
 
 /// `change` follows the records of each round, and gets its number.
@@ -121,14 +124,14 @@ fn model_of_a_compacted_topic() {
     let options = "-c cleanup.policy=compact -c min.cleanable.dirty.ratio=0.01 -c segment.ms=100";
     check_model("compacted", options, |tools, round| {
         let mut fillers = 0;
-        assert!(until(|| {
+        wait_until("each key occurs once", || {
             fillers += 1;
             let filler = format!("{round}-filler-{fillers}");
             tools.run(&format!("chronik produce compacted -k {filler} {filler}"));
             tools
                 .run(r"chronik consume compacted --all -f '%k\n' 2>/dev/null | sort | uniq -d")
                 .is_empty()
-        }));
+        });
     });
 }
 
@@ -207,7 +210,7 @@ fn a_refused_letter_costs_no_other_and_stays_a_problem() {
     let keyed = "| sed 's/.*/&:&/' | chronik produce jobs -K :";
     tools.run(&format!("seq 7 {keyed} && chronik produce jobs keyless && seq 9 20 {keyed}"));
     tools.run("chronik consume jobs --share jobs -n 20 --ack reject");
-    assert!(until(|| values(&tools, "dlq.jobs").len() == 19));
+    wait_for("19 dead letters", || values(&tools, "dlq.jobs"), |letters| letters.len() == 19);
     tools.expect("chronik cluster health", "are dropped, such as that of offset 7");
 }
 
@@ -220,7 +223,7 @@ fn a_letter_without_its_job_is_not_sent_back_and_the_remedy_copies_the_original(
     let large = "x".repeat(2000);
     tools.run(&format!("printf '%s\\n' a {large} b | chronik produce jobs"));
     tools.run("chronik consume jobs --share jobs -n 3 --ack reject");
-    assert!(until(|| values(&tools, "dlq.jobs").len() == 3));
+    wait_for("3 dead letters", || values(&tools, "dlq.jobs"), |letters| letters.len() == 3);
     let pipe = "chronik consume dlq.jobs --all --json | chronik produce --json --to-header __dlq.errors.topic";
     let output = node.shell(pipe, &directory.0);
     assert!(output.code == 9 && output.text.contains("jobs-0 offset 1\n"), "{}", output.text);

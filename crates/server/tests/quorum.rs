@@ -11,6 +11,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use crate::process::SpawnGuarded as _;
 use crate::program::Cluster;
 
 /// A cluster with the topic `orders`, which has 100 records.
@@ -30,7 +31,7 @@ fn wait_until_healthy(cluster: &Cluster) {
 fn produce(cluster: &Cluster, topic: &str, count: usize, bytes: usize) {
     let lines: String = (0..count).map(|n| format!("{n:0bytes$}\n")).collect();
     let mut command = cluster.command(&format!("produce {topic}"));
-    let mut process = command.stdin(Stdio::piped()).spawn().unwrap();
+    let mut process = command.stdin(Stdio::piped()).spawn_guarded();
     process.stdin.take().unwrap().write_all(lines.as_bytes()).unwrap();
     assert!(process.wait().unwrap().success());
 }

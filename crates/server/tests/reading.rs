@@ -7,8 +7,7 @@ mod writer;
 use std::{
     io::Read,
     process::{Child, Stdio},
-    thread::sleep,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use chronik_env::Rng;
@@ -18,7 +17,9 @@ use self::{
     ways::{Topic, http},
     writer::{PARTITIONS, Writer, Written},
 };
+use crate::process::SpawnGuarded as _;
 use crate::program::{Cluster, Directory, Node, free_port};
+use crate::wait::Wait;
 
 const TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -101,12 +102,9 @@ fn compact(topic: &Topic<'_>) {
     let settings = "-c cleanup.policy=compact -c max.compaction.lag.ms=1";
     topic.cluster.run(&format!("topic alter {} {settings} --yes", topic.name));
 
-    let started = Instant::now();
-    while topic.consume("--all").len() > topic.records.len() {
-        assert!(started.elapsed() < TIMEOUT, "the topic is not compacted");
-        // Compaction has a low priority, and needs idle cores.
-        sleep(Duration::from_millis(300));
-    }
+    // Compaction has a low priority, and needs idle cores.
+    let wait = Wait::new("compaction").timeout(TIMEOUT).pause(Duration::from_millis(300));
+    wait.until(|| topic.consume("--all").len(), |count| *count <= topic.records.len());
 }
 
 /// `mirror verify` reads both clusters. It must accept a copy that has the written records.
@@ -136,7 +134,7 @@ fn disturbed_export(name: &str, disturb: impl FnOnce(&dyn Fn(&str), &Child)) -> 
 
     let mut command = node.command("chronik", &directory.0);
     command.args(["consume", "t", "--all"]).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut export = command.spawn().unwrap();
+    let mut export = command.spawn_guarded();
     export.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
     disturb(&shell, &export);
 
@@ -213,7 +211,7 @@ fn an_export_succeeds_if_the_node_is_lost_after_the_last_fetch() {
 
     let mut command = node.command("chronik", &directory.0);
     command.args(["consume", "t", "--all"]).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut export = command.spawn().unwrap();
+    let mut export = command.spawn_guarded();
     export.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
     drop(node);
 

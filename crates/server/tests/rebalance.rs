@@ -1,16 +1,12 @@
 //! A fourth node receives its share: by `cluster rebalance`, and automatically.
 
-use std::{
-    collections::BTreeSet,
-    io::Write,
-    process::Stdio,
-    thread::sleep,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, io::Write, process::Stdio, thread::sleep, time::Duration};
 
 use serde_json::Value;
 
+use crate::process::SpawnGuarded as _;
 use crate::program::Cluster;
+use crate::wait::{wait_for, wait_until};
 
 /// Whether the nodes differ by at most one replica, and by at most one leader.
 fn is_even(cluster: &Cluster) -> bool {
@@ -24,14 +20,6 @@ fn is_even(cluster: &Cluster) -> bool {
     nodes.len() == 4 && !differs("replicas") && !differs("leaders")
 }
 
-fn wait_until(what: &str, is_reached: impl Fn() -> bool) {
-    let started = Instant::now();
-    while !is_reached() {
-        assert!(started.elapsed() < Duration::from_secs(60), "{what}");
-        sleep(Duration::from_millis(100));
-    }
-}
-
 fn is_throttled(cluster: &Cluster) -> bool {
     cluster.run("topic describe orders").contains("throttled")
 }
@@ -39,7 +27,7 @@ fn is_throttled(cluster: &Cluster) -> bool {
 /// Produces numbered records during `work`. Returns their number; all were acknowledged.
 fn under_load(cluster: &Cluster, work: impl FnOnce() + Send) -> usize {
     let mut producer = cluster.command("produce orders -q --timeout 40s");
-    let mut producer = producer.stdin(Stdio::piped()).spawn().unwrap();
+    let mut producer = producer.stdin(Stdio::piped()).spawn_guarded();
     let mut input = producer.stdin.take().unwrap();
     let mut count = 0;
     std::thread::scope(|scope| {
@@ -71,7 +59,7 @@ fn a_fourth_node_receives_its_share_under_load() {
 
     let produced = under_load(&cluster, || {
         let mut slow = cluster.command("cluster rebalance --throttle 1kB");
-        let slow = slow.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+        let slow = slow.stdout(Stdio::null()).stderr(Stdio::piped()).spawn_guarded();
         cluster.run_until("cluster rebalance --cancel --dry-run", "orders-");
         assert!(is_throttled(&cluster));
         cluster.run_until("cluster rebalance --cancel", "Cancelled");
@@ -123,5 +111,5 @@ fn a_new_node_that_is_drained_does_not_receive_its_share() {
     let state = format!("config get broker/4 {key}.state");
     cluster.run_until(&state, "waiting");
     cluster.run_until("cluster drain 4 --wait", "Node 4 has no replicas.");
-    wait_until("the end of the claim", || !cluster.run(&state).contains("waiting"));
+    wait_for("the end of the claim", || cluster.run(&state), |state| !state.contains("waiting"));
 }

@@ -6,6 +6,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 use std::process::Stdio;
 
+use crate::process::SpawnGuarded as _;
 use crate::program::Cluster;
 
 /// Records are in segments soon, and are read from there.
@@ -19,7 +20,7 @@ fn lines() -> String {
 fn start() -> Cluster {
     let cluster = Cluster::start("repair", &SETTINGS);
     cluster.run("topic create orders -p 1 -r 3 -c segment.bytes=1048576");
-    let mut produce = cluster.command("produce orders").stdin(Stdio::piped()).spawn().unwrap();
+    let mut produce = cluster.command("produce orders").stdin(Stdio::piped()).spawn_guarded();
     produce.stdin.take().unwrap().write_all(lines().as_bytes()).unwrap();
     assert!(produce.wait().unwrap().success());
     cluster

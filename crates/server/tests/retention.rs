@@ -1,13 +1,9 @@
 //! Retention and compaction of partitions that no client uses.
 
-use std::{
-    fs,
-    path::Path,
-    thread::sleep,
-    time::{Duration, Instant},
-};
+use std::{fs, path::Path};
 
 use crate::program::{Directory, Node};
+use crate::wait::{wait_for, wait_for_text};
 
 const SETTINGS: [&str; 3] =
     ["listeners=PLAINTEXT://127.0.0.1:0", "admin.listener=", "memory.unflushed.bytes=1048576"];
@@ -23,13 +19,6 @@ fn segment_bytes(dir: &Path) -> u64 {
 fn old_records_are_removed_after_a_restart_and_a_failure_is_a_problem() {
     let directory = Directory::new("idle-retention");
     let data = directory.0.join("data");
-    let wait_until = |what: &str, condition: &dyn Fn() -> bool| {
-        let started = Instant::now();
-        while !condition() {
-            assert!(started.elapsed() < Duration::from_secs(40), "{what}");
-            sleep(Duration::from_millis(50));
-        }
-    };
     let never = ["log.retention.check.interval.ms=3600000", "log.cleaner.enable=false"];
     let node = Node::start_with(&data, &[&SETTINGS[..], &never].concat());
     let topics = ["expired", "compacted", "stuck"];
@@ -52,12 +41,11 @@ fn old_records_are_removed_after_a_restart_and_a_failure_is_a_problem() {
 
     let node =
         Node::start_with(&data, &[&SETTINGS[..], &OFTEN, &["log.retention.bytes=1"]].concat());
-    wait_until("retention", &|| bytes("expired") < 2_200_000);
-    wait_until("compaction", &|| bytes("compacted") < 2_200_000);
+    wait_for("retention", || bytes("expired"), |bytes| *bytes < 2_200_000);
+    wait_for("compaction", || bytes("compacted"), |bytes| *bytes < 2_200_000);
     let health = || node.shell("chronik cluster health", &directory.0);
-    wait_until("a problem", &|| health().text.contains("cannot remove old records"));
-    let text = health().text;
+    let text = wait_for_text("cluster health", "cannot remove old records", || health().text);
     assert!(text.contains("stuck") && text.contains(".timeindex"), "{text}");
     fs::remove_dir_all(obstacle).unwrap();
-    wait_until("the remedy", &|| health().code == 0 && bytes("stuck") < 2_200_000);
+    wait_for("the remedy", health, |health| health.code == 0 && bytes("stuck") < 2_200_000);
 }

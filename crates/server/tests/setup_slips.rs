@@ -9,6 +9,7 @@ use chronik_types::HostPort;
 
 use crate::{
     apply::expect,
+    process::SpawnGuarded as _,
     program::{Cluster, Directory, Node, SETTINGS},
     support::multi_threaded,
 };
@@ -167,12 +168,11 @@ fn automatic_creation_waits_for_the_setup_and_a_move_is_no_difference() {
         records += result["records"].as_u64().unwrap();
     }
 
-    let mut mover =
-        cluster.command("partition move moving:0 --to 4 --throttle 1kB --yes").spawn().unwrap();
+    let mover =
+        cluster.command("partition move moving:0 --to 4 --throttle 1kB --yes").spawn_guarded();
     cluster.run_until("partition list moving", "4,");
     let differences =
         cluster.try_run(&format!("apply {} --prune --dry-run -f json", path.display()));
-    mover.kill().unwrap();
-    mover.wait().unwrap();
+    drop(mover);
     assert!(differences.as_ref().is_ok_and(|text| text.contains("[]")), "{differences:?}");
 }

@@ -5,7 +5,9 @@ use std::{
     process::{Command, Stdio},
 };
 
+use crate::process::SpawnGuarded as _;
 use crate::program::{Directory, Node};
+use crate::wait::wait_for_text;
 
 #[test]
 fn the_files_of_a_node_can_be_pipes() {
@@ -57,14 +59,8 @@ fn keys_without_effect_are_shown_with_their_reason() {
         assert!(output.code == 0 && output.text.contains(expected), "{command}: {}", output.text);
     }
     for key in ["preallocate=true", "remote.copy.lag.ms=5", "streams.assignor.name"] {
-        let wait = format!(
-            "until chronik events | grep '{key} (without effect, because'; do sleep 0.1; done"
-        );
-        assert_eq!(
-            node.shell(&format!("timeout 40 bash -c \"{wait}\""), &directory.0).code,
-            0,
-            "{key}"
-        );
+        let events = || node.shell("chronik events", &directory.0).text;
+        wait_for_text("the events", &format!("{key} (without effect, because"), events);
     }
 }
 
@@ -82,15 +78,13 @@ fn a_node_in_the_image_has_the_given_id_and_logs_the_lines_of_kafka() {
             .arg("start")
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+            .spawn_guarded();
         let mut log = String::new();
         let mut lines = BufReader::new(process.stderr.take().unwrap());
         while !log.contains("Transitioning from RECOVERY to RUNNING") {
             assert_ne!(lines.read_line(&mut log).unwrap(), 0, "{log}");
         }
-        process.kill().unwrap();
-        process.wait().unwrap();
+        drop(process);
         assert!(log.contains("[KafkaServer id=1] started") && log.contains("Kafka Server started"));
         assert_eq!(log.contains("ignored: cluster.id"), is_ignored, "{log}");
         let stored = std::fs::read_to_string(directory.0.join("meta.properties")).unwrap();

@@ -1,18 +1,13 @@
 //! Rights from groups and roles, through the commands, setup files and the API of the console.
 
-use std::{
-    fs,
-    path::Path,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::{fs, path::Path, sync::Arc, time::Duration};
 
-use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
-use jsonwebtoken::{Algorithm, EncodingKey, Header, encode, jwk::Jwk};
 use serde_json::{Value, json};
 
 use crate::{
     apply::expect,
     console::Browser,
+    identity_provider::IdentityProvider,
     program::{Directory, Node, SETTINGS, free_port},
     transcripts,
 };
@@ -27,18 +22,15 @@ struct Company {
     node: Node,
     directory: Directory,
     token_address: String,
-    key: EncodingKey,
+    provider: Arc<IdentityProvider>,
 }
 
 impl Company {
     fn start() -> Self {
         let directory = Directory::new("teams");
-        let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).unwrap();
-        let key = EncodingKey::from_ec_der(pair.to_pkcs8v1().unwrap().as_ref());
-        let mut public = Jwk::from_encoding_key(&key, Algorithm::ES256).unwrap();
-        public.common.key_id = Some("1".to_owned());
-        let keys = directory.0.join("keys.json");
-        fs::write(&keys, json!({ "keys": [public] }).to_string()).unwrap();
+        let provider = IdentityProvider::start();
+        provider.change(|behavior| behavior.lifetime = Duration::from_secs(3600));
+        let keys = provider.write_keys(&directory.0);
 
         let address = format!("127.0.0.1:{}", free_port());
         let token_address = format!("127.0.0.1:{}", free_port());
@@ -51,16 +43,12 @@ impl Company {
         ];
         let mut node = Node::start_with(&directory.0.join("data"), &[&SETTINGS[..], &own].concat());
         node.address = address;
-        Self { node, directory, token_address, key }
+        Self { node, directory, token_address, provider }
     }
 
     /// Stores a new token in a profile.
     fn log_in(&self, profile: &str, user: &str, groups: &[&str]) {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
-        let claims =
-            json!({"sub": user, "iat": now, "exp": now + 3600, "realm_access": {"roles": groups}});
-        let header = Header { kid: Some("1".to_owned()), ..Header::new(Algorithm::ES256) };
-        let token = encode(&header, &claims, &self.key).unwrap();
+        let token = self.provider.sign_with_roles(user, &json!(groups));
 
         let command = format!(
             "profile set {profile} -b {} --set security.protocol=SASL_PLAINTEXT \

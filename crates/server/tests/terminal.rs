@@ -1,21 +1,25 @@
 //! The command line in a pseudo-terminal, which `script` of util-linux provides.
 
-use std::io::{Read as _, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::num::NonZeroU16;
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
+use rustix::process::{Pid, Signal, kill_process_group};
+
+use crate::process::{Process, SpawnGuarded as _};
 use crate::program::{Directory, Node};
-
-const TIMEOUT: Duration = Duration::from_secs(40);
+use crate::wait::{TIMEOUT, wait_until};
 
 const ROWS: NonZeroU16 = NonZeroU16::new(30).unwrap();
 const COLUMNS: NonZeroU16 = NonZeroU16::new(120).unwrap();
 const CONTROL_C: &str = "\x03";
 
 struct Terminal {
-    script: Child,
+    script: Process,
+    /// The process group of the shell and its commands, which `script` puts into a new session.
+    group: Pid,
     output: Receiver<Vec<u8>>,
     screen: vt100::Parser,
 }
@@ -23,19 +27,25 @@ struct Terminal {
 impl Terminal {
     /// Runs a command on an empty screen, and then shows its exit code.
     fn run(node: &Node, directory: &Directory, command: &str) -> Self {
-        let line =
-            format!("stty rows {ROWS} cols {COLUMNS}; trap : INT; {command}; echo exit code $?");
+        let setup = format!("echo $$; stty rows {ROWS} cols {COLUMNS}; trap : INT");
+        let line = format!("{setup}; {command}; echo exit code $?");
         let mut script = node.command("script", &directory.0);
         script.env("SHELL", "/bin/bash").env("TERM", "xterm").args(["-qfc", &line, "/dev/null"]);
-        let mut script = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (mut stdout, (sender, output)) = (script.stdout.take().unwrap(), channel());
+        let mut script = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn_guarded();
+
+        let mut stdout = BufReader::new(script.stdout.take().unwrap());
+        let mut shell_id = String::new();
+        stdout.read_line(&mut shell_id).unwrap();
+        let group = Pid::from_raw(shell_id.trim().parse().unwrap()).unwrap();
+
+        let (sender, output) = channel();
         std::thread::spawn(move || {
             let mut bytes = [0; 4096];
             while let Ok(length @ 1..) = stdout.read(&mut bytes) {
                 let _ = sender.send(bytes[..length].to_vec());
             }
         });
-        Self { script, output, screen: vt100::Parser::new(ROWS, COLUMNS, 0) }
+        Self { script, group, output, screen: vt100::Parser::new(ROWS, COLUMNS, 0) }
     }
 
     fn press(&mut self, keys: &str) {
@@ -57,10 +67,12 @@ impl Terminal {
 }
 
 impl Drop for Terminal {
-    /// The command ends with its terminal.
+    /// The end of `script` only sends SIGHUP, which the commands ignore if the tests run under `nohup`.
     fn drop(&mut self) {
-        let _ = self.script.kill();
-        let _ = self.script.wait();
+        // `script` ends with the shell, whose ID another process can then get.
+        if matches!(self.script.try_wait(), Ok(None)) {
+            let _ = kill_process_group(self.group, Signal::KILL);
+        }
     }
 }
 
@@ -93,6 +105,20 @@ fn a_person_follows_records_watches_the_cluster_and_confirms_a_deletion() {
         terminal.press(&format!("{answer}\r"));
         terminal.wait_for(result);
     }
+}
+
+#[test]
+fn a_command_that_ignores_sighup_ends_with_its_test() {
+    let directory = Directory::new("terminal-nohup");
+    let node = Node::start(&directory.0.join("data"));
+    let mut terminal =
+        Terminal::run(&node, &directory, "trap '' HUP; flock lock -c 'echo locked; sleep 100'");
+    terminal.wait_for("locked");
+    let is_running = || node.shell("flock -n lock true", &directory.0).code != 0;
+    assert!(is_running());
+
+    drop(terminal);
+    wait_until("the command ends", || !is_running());
 }
 
 #[cfg(feature = "console")]

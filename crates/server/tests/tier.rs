@@ -6,8 +6,7 @@ mod restored;
 use std::{
     fs,
     path::{Path, PathBuf},
-    thread::sleep,
-    time::{Duration, Instant, SystemTime},
+    time::SystemTime,
 };
 
 use serde_json::Value;
@@ -16,9 +15,9 @@ use crate::{
     console::Browser,
     mirror::Site,
     program::{Directory, free_port},
+    wait::wait_for,
 };
 
-const TIMEOUT: Duration = Duration::from_secs(40);
 const BACKUP: &str = "remote.log.backup.enable=true";
 /// A topic `orders` with 6,000 records of 1 kB, of which the disk keeps only the last ones.
 const LARGE_TOPIC: &str = "topic create orders -c remote.storage.enable=true -c segment.bytes=1MiB \
@@ -69,15 +68,7 @@ fn json(site: &Site, command: &str) -> Value {
 
 #[track_caller]
 fn wait_for_status(site: &Site, condition: impl Fn(&Value) -> bool) -> Value {
-    let started = Instant::now();
-    loop {
-        let status = json(site, "tier status");
-        if condition(&status) {
-            return status;
-        }
-        assert!(started.elapsed() < TIMEOUT, "{status}");
-        sleep(Duration::from_millis(50));
-    }
+    wait_for("a status of the tier", || json(site, "tier status"), condition)
 }
 
 #[track_caller]

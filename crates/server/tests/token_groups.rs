@@ -3,41 +3,37 @@
 use std::{
     io::{Read, Write},
     net::TcpStream,
-    thread::sleep,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    sync::Arc,
+    time::Duration,
 };
 
-use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 use chronik_protocol::codec::Request;
 use chronik_protocol::header::{decode_response, encode_request};
 use chronik_protocol::messages::{
     DescribeRolesRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
 };
-use jsonwebtoken::{Algorithm, EncodingKey, Header, encode, jwk::Jwk};
 use serde_json::{Value, json};
 
 use crate::console::{Browser, Response};
+use crate::identity_provider::IdentityProvider;
 use crate::program::{Directory, SETTINGS};
+use crate::wait::{TIMEOUT, wait_for};
 
-const TIMEOUT: Duration = Duration::from_secs(30);
 const TOKEN_SECONDS: u64 = 600;
 
-/// A node that reads Keycloak's claim, and the key of its tokens. The group devs has the role pay.
+/// A node that reads Keycloak's claim, and the provider of its tokens. The group devs has the role pay.
 struct Company {
     browser: Browser,
-    key: EncodingKey,
+    provider: Arc<IdentityProvider>,
     _keys: Directory,
 }
 
 impl Company {
     fn start(name: &str) -> Self {
-        let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).unwrap();
-        let key = EncodingKey::from_ec_der(pair.to_pkcs8v1().unwrap().as_ref());
-        let mut public = Jwk::from_encoding_key(&key, Algorithm::ES256).unwrap();
-        public.common.key_id = Some("1".to_owned());
+        let provider = IdentityProvider::start();
+        provider.change(|behavior| behavior.lifetime = Duration::from_secs(TOKEN_SECONDS));
         let keys = Directory::new("token-keys");
-        let file = keys.0.join("keys.json");
-        std::fs::write(&file, json!({"keys": [public]}).to_string()).unwrap();
+        let file = provider.write_keys(&keys.0);
 
         let url = format!("sasl.oauthbearer.jwks.endpoint.url=file://{}", file.display());
         let settings = [
@@ -51,7 +47,7 @@ impl Company {
             SETTINGS[0],
             url.as_str(),
         ];
-        let company = Self { browser: Browser::start(name, &settings), key, _keys: keys };
+        let company = Self { browser: Browser::start(name, &settings), provider, _keys: keys };
         company.run("role create pay");
         company.run("role add pay Group:devs --yes");
         company
@@ -67,25 +63,14 @@ impl Company {
     }
 
     fn token(&self, groups: &Value) -> String {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
-        let claims = json!({
-            "sub": "ann", "iat": now, "exp": now + TOKEN_SECONDS, "realm_access": {"roles": groups},
-        });
-        let header = Header { kid: Some("1".to_owned()), ..Header::new(Algorithm::ES256) };
-        encode(&header, &claims, &self.key).unwrap()
+        self.provider.sign_with_roles("ann", groups)
     }
 
     /// Repeats a request while the node is not ready for it.
     fn http(&self, line: &str, header: &str) -> Response {
-        let started = Instant::now();
-        loop {
-            let response =
-                self.browser.request(line, &format!("Host: 127.0.0.1\r\n{header}\r\n"), "");
-            if response.status != 503 || started.elapsed() > TIMEOUT {
-                return response;
-            }
-            sleep(Duration::from_millis(50));
-        }
+        let headers = format!("Host: 127.0.0.1\r\n{header}\r\n");
+        let request = || self.browser.request(line, &headers, "");
+        wait_for(line, request, |response| response.status != 503)
     }
 
     fn with_token(&self, line: &str, token: &str) -> Response {

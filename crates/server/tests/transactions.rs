@@ -1,10 +1,7 @@
 //! Open and hanging transactions, with the commands of `docs/transactions.md` and in the console. `BROKER=kafka` runs the
 //! commands against Apache Kafka.
 
-use std::{
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::path::Path;
 
 use chronik_client::{Client, ConnectionOptions, Options};
 use chronik_env::Env;
@@ -15,20 +12,19 @@ use serde_json::{Value, json};
 use crate::{
     console::Browser,
     program::{Directory, Node},
+    wait::{TIMEOUT, wait_for, wait_for_async},
 };
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Repeats a request while the broker prepares topics and coordinators.
 pub async fn until_accepted<T>(attempt: impl AsyncFn() -> (i16, T)) -> T {
-    let started = Instant::now();
-    loop {
-        match attempt().await {
-            (0, result) => return result,
-            (code, _) => assert!(started.elapsed() < TIMEOUT, "{:?}", ErrorCode::from_code(code)),
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let mut result = None;
+    let observe = async || {
+        let (code, value) = attempt().await;
+        result = Some(value);
+        ErrorCode::from_code(code)
+    };
+    wait_for_async("the request is accepted", observe, |code| *code == Some(ErrorCode::None)).await;
+    result.unwrap()
 }
 
 /// Leaves a transaction open in `orders-0`, with a record of this age in minutes.
@@ -107,14 +103,9 @@ pub fn transact(
 
 /// Repeats a command until it has this exit code and prints this text.
 fn expect(node: &Node, directory: &Path, command: &str, (code, text): (i32, &str)) -> String {
-    let started = Instant::now();
-    loop {
-        let output = node.shell(&format!("chronik {command}"), directory);
-        if output.code == code && output.text.contains(text) {
-            return output.text;
-        }
-        assert!(started.elapsed() < TIMEOUT, "{command}: {} {}", output.code, output.text);
-    }
+    let run = || node.shell(&format!("chronik {command}"), directory);
+    let what = format!("exit code {code} and {text:?} from {command}");
+    wait_for(&what, run, |output| output.code == code && output.text.contains(text)).text
 }
 
 /// The coordinators lose their state.

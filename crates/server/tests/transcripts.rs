@@ -7,14 +7,12 @@
 //! `BROKER=kafka` runs the same commands against Apache Kafka. `transcripts/kafka.md` contains the output that differs
 //! there, with the reason.
 
-use std::{
-    collections::HashMap,
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{collections::HashMap, path::Path, time::Duration};
+
+use regex::Regex;
 
 use crate::program::{Directory, Node, Output};
-use regex::Regex;
+use crate::wait::Wait;
 
 /// Parts of the output that differ from run to run, and what replaces them.
 const VARIABLE: &[(&str, &str)] = &[
@@ -77,19 +75,17 @@ fn run(document: &str, mut shell: impl FnMut(&str) -> Output) -> String {
         if expected == NOT_RUN {
             return expected.to_owned();
         }
-        let started = Instant::now();
-        loop {
+
+        let observe = || {
             let output = shell(command);
-            let text = match output.code {
+            match output.code {
                 0 => output.text,
                 code => format!("{}? {code}\n", output.text),
-            };
-            let is_late = (is_kafka() && reads.is_match(command)) || command.starts_with(FOLLOWS);
-            let is_final = !is_late || started.elapsed() > TIMEOUT;
-            if is_final || normalized(&text) == normalized(expected) {
-                return text;
             }
-        }
+        };
+        let is_late = (is_kafka() && reads.is_match(command)) || command.starts_with(FOLLOWS);
+        let is_final = |text: &String| !is_late || normalized(text) == normalized(expected);
+        Wait::new(command).timeout(TIMEOUT).try_until(observe, is_final).unwrap_or_else(|last| last)
     })
 }
 

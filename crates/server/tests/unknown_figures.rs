@@ -8,8 +8,9 @@ use std::{
 use serde_json::{Value, json};
 
 use crate::{
-    disks::wait_until,
+    process::SpawnGuarded as _,
     program::{Cluster, free_port},
+    wait::wait_for,
 };
 
 /// Partition 0 of `orders` has 2 records, of which `billing` has read one. Partition 1 has 3, and its node is down.
@@ -37,15 +38,13 @@ fn half_offline(name: &str, settings: &[&str]) -> Cluster {
 /// The output of a command that must report an incomplete result.
 #[track_caller]
 fn incomplete(cluster: &Cluster, command: &str) -> String {
-    let mut text = String::new();
-    wait_until(command, || {
-        let output = cluster.command(command).output().unwrap();
+    let run = || cluster.command(command).output().unwrap();
+    let output = wait_for(command, run, |output| {
         assert!(!output.status.success(), "{command}: {output:?}");
-        text = String::from_utf8(output.stdout).unwrap();
         String::from_utf8_lossy(&output.stderr).contains("because 1 partition did not respond")
             && output.status.code() == Some(9)
     });
-    text
+    String::from_utf8(output.stdout).unwrap()
 }
 
 #[test]
@@ -68,7 +67,7 @@ fn commands_show_lower_bounds_and_fail() {
     assert!(cluster.run("topic delete orders --dry-run").contains("an unknown number of records"));
 
     let mut consume = cluster.command("consume orders --from start -n 5");
-    let mut consume = consume.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let mut consume = consume.stdout(Stdio::piped()).stderr(Stdio::null()).spawn_guarded();
     let mut lines = BufReader::new(consume.stdout.take().unwrap()).lines().map(Result::unwrap);
     assert_eq!(lines.by_ref().take(2).collect::<String>(), "ab");
     cluster.start_node(3, &[]);
@@ -104,11 +103,10 @@ fn the_console_shows_lower_bounds() {
         let rows = rows.as_array().into_iter().flatten();
         rows.map(|row| json!([row["group"], row["lag"], row["unknown_partitions"]])).collect()
     };
-    wait_until("the lags", || {
-        lags(&get("/groups")["rows"]) == json!([["audit", null, 1], ["billing", 1, 1]])
-    });
-    wait_until("the topic", || {
-        let topic = get("/topics/orders");
+    let expected = json!([["audit", null, 1], ["billing", 1, 1]]);
+    wait_for("the lags", || lags(&get("/groups")["rows"]), |lags| *lags == expected);
+    let topic = || get("/topics/orders");
+    wait_for("the topic", topic, |topic| {
         topic["offline"] == 1 && topic["records"].is_null() && topic["size_bytes"].is_null()
     });
     let found = get("/topics/orders/records");

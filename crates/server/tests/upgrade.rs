@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 
 use crate::program::{Cluster, Directory, Node, SETTINGS};
 use crate::support;
+use crate::wait::wait_for_async;
 
 const FEATURE: &str = "chronik.metadata.version";
 
@@ -98,14 +99,12 @@ async fn set_group_features(node: &support::Node, level: i16) {
         client_software_version: "1".into(),
         ..Default::default()
     };
-    loop {
+    let finalized = async || {
         let features = node.call(4, &ask).await.finalized_features;
         let found = features.iter().find(|feature| feature.name == NAMES[0]);
-        if found.map_or(0, |feature| feature.max_version_level) == level {
-            return;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-    }
+        found.map_or(0, |feature| feature.max_version_level)
+    };
+    wait_for_async("the new level", finalized, |finalized| *finalized == level).await;
 }
 
 /// The error code of each API of these groups. The heartbeats are those of member `m` of a group with the name of its type.
@@ -178,14 +177,12 @@ async fn assert_groups_are_served(node: &support::Node, member_epoch: i32) {
         FindCoordinatorRequest { coordinator_keys: vec!["any".into()], ..Default::default() };
     let is_loading =
         |code: &i16| ErrorCode::from_code(*code).unwrap().name().contains("COORDINATOR");
-    let errors = loop {
+    let observe = async || {
         node.call(4, &find).await;
-        let errors = group_errors(node, member_epoch).await;
-        if !errors.iter().any(is_loading) {
-            break errors;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        group_errors(node, member_epoch).await
     };
+    let errors =
+        wait_for_async("the coordinator", observe, |errors| !errors.iter().any(is_loading)).await;
     assert_eq!(errors[..8], [0; 8]);
     assert!(!errors.contains(&ErrorCode::UnsupportedVersion.code()), "{errors:?}");
 }

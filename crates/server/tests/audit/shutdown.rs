@@ -2,15 +2,13 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use chronik_protocol::header::encode_request;
 use chronik_protocol::messages::DeleteTopicsRequest;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::TIMEOUT;
 use crate::program::Cluster;
+use crate::wait::{TIMEOUT, wait_until};
 
 const SETTINGS: &[&str] = &["audit.enable=true"];
 const READ: &str = "consume __chronik_audit --all -q";
@@ -46,9 +44,6 @@ fn answered_and_cancelled_requests_have_their_records_after_the_next_start() {
     cluster.run_until(READ, "delete topic answered");
     cluster.run_until(READ, "delete topic cancelled");
 
-    let begin = Instant::now();
-    while backlog.exists() {
-        assert!(begin.elapsed() < TIMEOUT, "the next start would repeat the records");
-        sleep(Duration::from_millis(100));
-    }
+    // The next start would otherwise repeat the records.
+    wait_until("the backlog is removed", || !backlog.exists());
 }

@@ -16,6 +16,7 @@ use chronik_types::{ErrorCode, ProducerEpoch, ProducerId};
 use futures_util::future::join_all;
 
 use super::*;
+use crate::wait::{wait_for, wait_for_async, wait_until};
 
 const MIB: usize = 1 << 20;
 const ENDLESS: &str = "last(repeat(1))";
@@ -24,17 +25,6 @@ const PRODUCE_TIMEOUT: Duration = Duration::from_secs(300);
 
 fn block_on<T>(work: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
-}
-
-fn wait_until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
-    let begin = Instant::now();
-    loop {
-        if let Some(found) = found() {
-            return found;
-        }
-        assert!(begin.elapsed() < TIMEOUT, "{what}");
-        sleep(Duration::from_millis(20));
-    }
 }
 
 fn batch(builder: BatchBuilder, value: &[u8]) -> BytesMut {
@@ -124,16 +114,12 @@ impl Browser {
         call: impl AsyncFn(&Connection) -> i16,
     ) -> ErrorCode {
         let connection = self.connection().await;
-        let begin = Instant::now();
         let find = FindCoordinatorRequest { key: "any".into(), key_type, ..Default::default() };
-        loop {
+        let attempt = async || {
             connection.call_up_to(3, &find, TIMEOUT).await.unwrap();
-            let code = code(call(&connection).await);
-            if !code.is_retriable() || begin.elapsed() > TIMEOUT {
-                return code;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+            code(call(&connection).await)
+        };
+        wait_for_async("the coordinator", attempt, |code| !code.is_retriable()).await
     }
 
     fn metric(&self, series: &str) -> u64 {
@@ -151,8 +137,8 @@ impl Browser {
     }
 
     fn filter(&self, code: &str) -> Response {
-        let encoded: String = code.bytes().map(|byte| format!("%{byte:02X}")).collect();
-        self.send("GET", &format!("/topics/t/records?filter={encoded}"), &Value::Null)
+        let query = chronik_env::http::encode_form(&[("filter", code)]);
+        self.send("GET", &format!("/topics/t/records?{query}"), &Value::Null)
     }
 
     /// Starts a search that does not end by itself. Returns its connection and the ID of its process.
@@ -165,7 +151,8 @@ impl Browser {
         let is_busy = |id: &u32| {
             process_status(*id).is_some_and(|fields| fields[11].parse::<u32>().unwrap() > 5)
         };
-        (stream, wait_until("a busy filter process", || self.children().into_iter().find(is_busy)))
+        let find = || self.children().into_iter().find(is_busy);
+        (stream, wait_for("a busy filter process", find, Option::is_some).unwrap())
     }
 
     fn children(&self) -> Vec<u32> {
@@ -299,7 +286,7 @@ fn no_filter_ends_the_node() {
         assert_eq!(response.status, 400, "{code}: {}", response.json());
         assert!(response.json()["error"].as_str().unwrap().contains(error), "{}", response.json());
     }
-    wait_until("the end of all filter processes", || browser.children().is_empty().then_some(()));
+    wait_for("the end of all filter processes", || browser.children(), Vec::is_empty);
 }
 
 #[test]
@@ -309,7 +296,7 @@ fn an_endless_filter_is_stopped_and_delays_no_other() {
     assert_eq!(browser.filter("true").status, 200);
     let status = BufReader::new(stream).lines().next().unwrap().unwrap();
     assert_eq!(status, "HTTP/1.1 400 Bad Request");
-    wait_until("the end of the filter process", || browser.children().is_empty().then_some(()));
+    wait_for("the end of the filter process", || browser.children(), Vec::is_empty);
 }
 
 #[test]
@@ -331,7 +318,7 @@ fn filters_have_their_limits_with_the_fallbacks_for_macos() {
     assert_eq!(browser.filter(variables).json()["rows"][0]["key"]["text"], "k");
     let error = browser.filter(r#""a" * 600000000 | length"#).json();
     assert!(error["error"].as_str().unwrap().contains("256 MiB"), "{error}");
-    wait_until("the end of all filter processes", || browser.children().is_empty().then_some(()));
+    wait_for("the end of all filter processes", || browser.children(), Vec::is_empty);
     check_that_a_filter_ends_with_its_node(browser);
 }
 
@@ -342,10 +329,10 @@ fn check_that_a_filter_ends_with_its_node(browser: Browser) {
     drop(browser);
     wait_until("the end of the filter process", || {
         let Some(fields) = process_status(id).filter(|fields| fields[0] != "Z") else {
-            return Some(());
+            return true;
         };
         ticks = fields[11].parse().unwrap();
-        None
+        false
     });
     assert!(ticks < 1_000, "{ticks}");
 }

@@ -5,6 +5,7 @@ use std::{
     collections::HashMap,
     io::{BufRead, BufReader, Read, Write},
     net::TcpListener,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex},
     thread,
     time::{Duration, SystemTime, UNIX_EPOCH},
@@ -20,6 +21,7 @@ use base64::{
 };
 use chronik_security::key_store::parse_store;
 use jsonwebtoken::{Algorithm, EncodingKey, Header, encode, jwk::Jwk};
+use percent_encoding::percent_decode_str;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::{Value, json};
 
@@ -30,6 +32,7 @@ pub const PUBLIC_CLIENT_ID: &str = "cli";
 /// The authority of a provider with TLS.
 pub const AUTHORITY: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../net/src/tls/tests/stores/ca.pem");
+const KEY_ID: &str = "1";
 const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
 /// What the next tokens contain.
@@ -167,8 +170,33 @@ impl IdentityProvider {
             "groups": behavior.groups,
             "iat": now.as_secs_f64(), "exp": (now + behavior.lifetime).as_secs_f64(),
         });
-        let header = Header { kid: Some("1".to_owned()), ..Header::new(Algorithm::ES256) };
-        encode(&header, &claims, &self.key).unwrap()
+        self.sign_claims(&claims)
+    }
+
+    /// A token without an issuer and an audience, with the groups in Keycloak's claim `realm_access.roles`.
+    pub fn sign_with_roles(&self, user: &str, roles: &Value) -> String {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
+        let end = now + self.behavior.lock().unwrap().lifetime.as_secs();
+        let claims = json!({"sub": user, "iat": now, "exp": end, "realm_access": {"roles": roles}});
+        self.sign_claims(&claims)
+    }
+
+    /// Writes the public keys for a node that reads them from a file. Returns the path of that file.
+    pub fn write_keys(&self, directory: &Path) -> PathBuf {
+        let path = directory.join("keys.json");
+        std::fs::write(&path, self.public_keys().to_string()).unwrap();
+        path
+    }
+
+    fn sign_claims(&self, claims: &Value) -> String {
+        let header = Header { kid: Some(KEY_ID.to_owned()), ..Header::new(Algorithm::ES256) };
+        encode(&header, claims, &self.key).unwrap()
+    }
+
+    fn public_keys(&self) -> Value {
+        let mut key = Jwk::from_encoding_key(&self.key, Algorithm::ES256).unwrap();
+        key.common.key_id = Some(KEY_ID.to_owned());
+        json!({ "keys": [key] })
     }
 
     fn grant(&self, login: HashMap<String, String>) -> String {
@@ -207,11 +235,7 @@ impl IdentityProvider {
                 "revocation_endpoint": format!("{}/revoke", self.issuer),
                 "jwks_uri": format!("{}/keys", self.issuer),
             })),
-            "/keys" => {
-                let mut key = Jwk::from_encoding_key(&self.key, Algorithm::ES256).unwrap();
-                key.common.key_id = Some("1".to_owned());
-                Ok(json!({ "keys": [key] }))
-            }
+            "/keys" => Ok(self.public_keys()),
             "/device" if form["client_id"] != PUBLIC_CLIENT_ID => Err("invalid_client"),
             "/device" => Ok(json!({
                 "device_code": self.grant(form),
@@ -313,12 +337,5 @@ pub fn fields(text: &str) -> HashMap<String, String> {
 }
 
 fn decode(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap().as_bytes().to_vec();
-    for part in parts {
-        let (byte, rest) = part.split_at(2);
-        bytes.push(u8::from_str_radix(byte, 16).unwrap());
-        bytes.extend(rest.bytes());
-    }
-    String::from_utf8(bytes).unwrap()
+    percent_decode_str(text).decode_utf8().unwrap().into_owned()
 }

@@ -1,6 +1,6 @@
 //! JSON fields of the commands, from their output in a cluster where no list is empty.
 
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 
 use chronik_admin::{
     groups::{Description, Queue, QueuePartition},
@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 
 use super::{Entries, commands};
 use crate::{
+    process::SpawnGuarded as _,
     program::{Cluster, Node},
     tier::Store,
 };
@@ -166,16 +167,6 @@ const NOT_RUN: &str = "\
 /// Objects whose keys are data.
 const MAPS: [&str; 2] = [".summaries", ".phases"];
 
-/// A process that ends with the test.
-struct Background(Child);
-
-impl Drop for Background {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
     for (name, text) in FILES {
         std::fs::write(cluster.directory.0.join(name), text).unwrap();
@@ -184,7 +175,7 @@ pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
         cluster.run(command);
     }
     let mut member = cluster.command("consume orders -g billing --from start");
-    let _member = Background(member.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+    let _member = member.stdout(Stdio::null()).stderr(Stdio::null()).spawn_guarded();
     let mut entries = run(cluster, HEALTHY);
     for command in without_sample() {
         let output = cluster.try_run(&format!("{command} -f json")).unwrap_or_else(|error| {

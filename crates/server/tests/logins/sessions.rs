@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 
 use crate::{
     console::Response,
-    disks::wait_until,
     identity_provider::{IdentityProvider, fields},
     program::{Cluster, SETTINGS, free_port},
     upgrade::lower_the_level,
+    wait::{wait_for, wait_until},
 };
 
 const NODES: [usize; 3] = [1, 2, 3];
@@ -146,7 +146,7 @@ fn a_session_outlasts_nodes_and_ends_everywhere() {
     // The node of the logins misses the logout.
     consoles.cluster.kill(1);
     assert_eq!(consoles.user(2, &of_ben), "ben");
-    wait_until("the logout is committed", || consoles.log_out(2, &ended).status == 200);
+    wait_for("the logout is committed", || consoles.log_out(2, &ended).status, |seen| *seen == 200);
     assert_eq!(consoles.user(3, &ended), "");
 
     consoles.restart(&NODES);
@@ -176,7 +176,7 @@ fn a_login_works_on_one_node_without_a_quorum_and_during_an_upgrade() {
     assert_eq!(consoles.user(1, &shared), "");
 
     consoles.restart(&[2, 3]);
-    wait_until("the logout is repeated", || consoles.users(&shared) == [""; 3]);
+    wait_for("the logout is repeated", || consoles.users(&shared), |seen| *seen == [""; 3]);
     let elsewhere = consoles.send(2, &local, "/topics", None).json();
     assert!(elsewhere["error"].as_str().unwrap().contains("only on node 1"), "{elsewhere}");
     assert_eq!(consoles.log_out(1, &local).status, 200);
@@ -185,14 +185,18 @@ fn a_login_works_on_one_node_without_a_quorum_and_during_an_upgrade() {
     tokio::runtime::Runtime::new().unwrap().block_on(lower_the_level(&consoles.cluster));
     assert_eq!(consoles.users(&consoles.log_in(2, "ann")), ["", "ann", ""]);
     consoles.cluster.run("cluster finish-upgrade --yes");
-    wait_until("logins are shared", || consoles.users(&consoles.log_in(2, "ann")) == ["ann"; 3]);
+    wait_for(
+        "logins are shared",
+        || consoles.users(&consoles.log_in(2, "ann")),
+        |seen| *seen == ["ann"; 3],
+    );
 
     // Alone, a node cannot know whether the others have finished the upgrade and stored the session.
     tokio::runtime::Runtime::new().unwrap().block_on(lower_the_level(&consoles.cluster));
     assert_eq!(consoles.log_out(1, &shared).status, 200);
     consoles.cluster.kill(2);
     consoles.cluster.kill(3);
-    wait_until("no logout is confirmed", || consoles.log_out(1, &shared).status == 503);
+    wait_for("no logout is confirmed", || consoles.log_out(1, &shared).status, |seen| *seen == 503);
 }
 
 #[test]
@@ -232,10 +236,18 @@ fn single_sign_on_moves_between_nodes_with_many_groups_and_a_private_authority()
     // The registry runs inside the node, and must see the groups of the present token too.
     let schema = json!({"format": "AVRO", "text": "\"string\""});
     let register = || consoles.send(3, &cookie, "/subjects/t-value/versions", Some(&schema));
-    wait_until("a group allows it", || register().status == 200);
+    wait_for("a group allows it", || register().status, |seen| *seen == 200);
     provider.change(|behavior| behavior.groups.push("blocked".to_owned()));
-    wait_until("a group denies it", || consoles.statuses(&cookie, "/subjects/t-value") == [403; 3]);
+    wait_for(
+        "a group denies it",
+        || consoles.statuses(&cookie, "/subjects/t-value"),
+        |seen| *seen == [403; 3],
+    );
 
     provider.end_logins();
-    wait_until("the session ends", || consoles.statuses(&cookie, "/topics") == [401; 3]);
+    wait_for(
+        "the session ends",
+        || consoles.statuses(&cookie, "/topics"),
+        |seen| *seen == [401; 3],
+    );
 }

@@ -5,8 +5,9 @@ use chronik_env::Env;
 use chronik_protocol::messages::{FeatureUpdateKey, UpdateFeaturesRequest};
 use chronik_types::HostPort;
 
-use super::{Site, TIMEOUT, start_pair};
+use super::{Site, start_pair};
 use crate::program::free_port;
+use crate::wait::TIMEOUT;
 
 const PASSWORD: &str = "password-of-the-mirror";
 

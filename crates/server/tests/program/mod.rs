@@ -5,13 +5,11 @@ use std::{
     fs::File,
     io::{BufRead, BufReader},
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    thread::sleep,
-    time::{Duration, Instant},
+    process::{Command, Stdio},
 };
 
-/// Limit for events that are expected.
-const TIMEOUT: Duration = Duration::from_secs(40);
+use crate::process::{Process, SpawnGuarded as _};
+use crate::wait::{wait_for, wait_for_text};
 
 /// A port on which a node can listen. A socket that is bound but does not listen reserves it until this process
 /// ends, so that the system gives it to no other test.
@@ -66,12 +64,13 @@ fn registry_url(settings: &[&str]) -> String {
 
 /// A node on a free port.
 pub struct Node {
-    process: Child,
+    process: Process,
     pub address: String,
     pub registry: String,
 }
 
 /// The output and exit code of a command.
+#[derive(Debug)]
 pub struct Output {
     pub text: String,
     pub code: i32,
@@ -102,7 +101,7 @@ impl Node {
             .status();
         assert!(formatted.unwrap().success());
         let mut process =
-            Command::new(&script).arg("run").arg(data).stderr(Stdio::piped()).spawn().unwrap();
+            Command::new(&script).arg("run").arg(data).stderr(Stdio::piped()).spawn_guarded();
         let mut log = BufReader::new(process.stderr.take().unwrap()).lines().map(Result::unwrap);
         assert!(log.any(|line| line.contains("Kafka Server started")), "Kafka did not start");
         std::thread::spawn(move || log.for_each(drop));
@@ -126,8 +125,7 @@ impl Node {
             .arg(data)
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
+            .spawn_guarded();
         let mut line = String::new();
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let address = line.trim_end().rsplit_once("://").unwrap().1.to_owned();
@@ -172,19 +170,12 @@ impl Node {
     }
 }
 
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
 /// Three nodes, each in a process of its own.
 pub struct Cluster {
     pub directory: Directory,
     /// The ports for clients and for other nodes.
     pub ports: Vec<(u16, u16)>,
-    pub nodes: Vec<Option<Child>>,
+    pub nodes: Vec<Option<Process>>,
     /// That of the first node.
     registry: String,
 }
@@ -241,8 +232,8 @@ impl Cluster {
             .args(arguments.iter().flat_map(|setting| ["--override", setting]))
             .stdout(Stdio::null())
             .stderr(log)
-            .spawn();
-        self.nodes[id - 1] = Some(process.unwrap());
+            .spawn_guarded();
+        self.nodes[id - 1] = Some(process);
     }
 
     /// Starts another node, which is only a broker.
@@ -256,10 +247,7 @@ impl Cluster {
     }
 
     pub fn kill(&mut self, id: usize) {
-        if let Some(mut process) = self.nodes[id - 1].take() {
-            process.kill().unwrap();
-            process.wait().unwrap();
-        }
+        self.nodes[id - 1] = None;
     }
 
     /// Stops a node with SIGTERM.
@@ -302,65 +290,51 @@ impl Cluster {
     }
 
     /// Runs a command, which must succeed within the time limit.
+    #[track_caller]
     pub fn run(&self, command: &str) -> String {
         self.run_until(command, "")
     }
 
     /// Repeats a command until it succeeds with a result that contains a text.
+    #[track_caller]
     pub fn run_until(&self, command: &str, text: &str) -> String {
-        let started = Instant::now();
-        loop {
-            match self.try_run(command) {
-                Ok(output) if output.contains(text) => return output,
-                Ok(last) | Err(last) if started.elapsed() > TIMEOUT => panic!("{command}: {last}"),
-                _ => sleep(Duration::from_millis(100)),
-            }
-        }
+        let is_expected = |result: &Result<String, String>| {
+            result.as_ref().is_ok_and(|output| output.contains(text))
+        };
+        let what = format!("success and {text:?} from {command}");
+        wait_for(&what, || self.try_run(command), is_expected).unwrap()
     }
 
     /// Repeats a command until it ends with this exit code, and has printed a text.
+    #[track_caller]
     pub fn run_until_failure(&self, command: &str, code: i32, text: &str) -> String {
-        let started = Instant::now();
-        loop {
+        let run = || {
             let output = self.command(command).output().unwrap();
-            let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-            if output.status.code() == Some(code) && printed.contains(text) {
-                return printed;
-            }
-            assert!(started.elapsed() < TIMEOUT, "{command}: {}: {printed}", output.status);
-            sleep(Duration::from_millis(100));
-        }
+            let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            Output { text, code: output.status.code().unwrap_or(-1) }
+        };
+        let what = format!("exit code {code} and {text:?} from {command}");
+        wait_for(&what, run, |output| output.code == code && output.text.contains(text)).text
     }
 
     /// Repeats a command until its result or its error contains a text.
+    #[track_caller]
     pub fn wait_for_output(&self, command: &str, text: &str) {
-        let started = Instant::now();
-        loop {
-            let (Ok(output) | Err(output)) = self.try_run(command);
-            if output.contains(text) {
-                return;
-            }
-            assert!(started.elapsed() < TIMEOUT, "{command}: {output}");
-            sleep(Duration::from_millis(100));
-        }
+        wait_for_text(command, text, || self.try_run(command).unwrap_or_else(|error| error));
     }
 
     /// Waits until a node has logged a text.
+    #[track_caller]
     pub fn wait_for_log(&self, id: usize, text: &str) {
-        let started = Instant::now();
-        loop {
-            let log = std::fs::read_to_string(self.directory.0.join(format!("{id}.log"))).unwrap();
-            if log.contains(text) {
-                return;
-            }
-            assert!(started.elapsed() < TIMEOUT, "node {id} has not logged {text:?}: {log}");
-            sleep(Duration::from_millis(50));
-        }
+        let path = self.directory.0.join(format!("{id}.log"));
+        let read = || std::fs::read_to_string(&path).unwrap();
+        wait_for_text(&format!("the log of node {id}"), text, read);
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        (1..=self.nodes.len()).for_each(|id| self.kill(id));
+        // The nodes must end before their directory is removed.
+        self.nodes.clear();
     }
 }

@@ -1,12 +1,11 @@
 //! A voter that may have forgotten does not vote.
 
-use std::time::{Duration, Instant};
-
 use super::{
     copy, damage, data, kill_all, log, offline, printed_command, produce, records, roles, start,
     wait_until_healthy,
 };
 use crate::program::Cluster;
+use crate::wait::wait_for;
 
 const ELECTED: &str = "leader election of the metadata quorum finished";
 
@@ -123,15 +122,11 @@ fn a_leader_gets_no_majority_from_a_voter_that_abstains_and_health_has_the_remed
     cluster.start_node(skipped, &[]);
     cluster.wait_for_log(skipped, &format!("it waits for node {lost}"));
     let command = format!("quorum recover --abstaining {skipped} --lost {lost}");
-    let started = Instant::now();
-    loop {
-        let output = cluster.command("cluster health").output().unwrap();
+    let health = || cluster.command("cluster health").output().unwrap();
+    wait_for("the problem and its remedy", health, |output| {
         let text = String::from_utf8_lossy(&output.stdout);
-        if text.contains(&command) && text.contains("The metadata quorum has no leader") {
-            break;
-        }
-        assert!(started.elapsed() < Duration::from_secs(40), "{output:?}");
-    }
+        text.contains(&command) && text.contains("The metadata quorum has no leader")
+    });
 
     kill_all(&mut cluster);
     cluster.run(&format!("{command} {}", offline(leader)));

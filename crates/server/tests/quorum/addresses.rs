@@ -2,11 +2,10 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use super::{copy, data, kill_all, log, produce, records, roles, start, wait_until_healthy};
 use crate::program::{Cluster, free_port};
+use crate::wait::{TIMEOUT, wait_for};
 
 fn start_broker(cluster: &mut Cluster) {
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
@@ -16,18 +15,14 @@ fn start_broker(cluster: &mut Cluster) {
 /// Waits without a command, which would follow the old addresses in the metadata.
 fn wait_until_serving(cluster: &Cluster, id: usize) {
     const API_VERSIONS: [u8; 14] = [0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0, 0];
-    let started = Instant::now();
-    let limit = Duration::from_secs(40);
     let request = || {
         let mut socket = TcpStream::connect(("127.0.0.1", cluster.ports[id - 1].0))?;
-        socket.set_read_timeout(Some(limit))?;
+        socket.set_read_timeout(Some(TIMEOUT))?;
         socket.write_all(&API_VERSIONS)?;
         socket.read_exact(&mut [0; 4])
     };
-    while request().is_err() {
-        assert!(started.elapsed() < limit, "node {id} does not start: {}", log(cluster, id));
-        sleep(Duration::from_millis(50));
-    }
+    let observe = || request().map_err(|error| format!("{error}: {}", log(cluster, id)));
+    wait_for(&format!("node {id} serves requests"), observe, Result::is_ok).unwrap();
 }
 
 fn assert_no_contact(listeners: &[TcpListener]) {

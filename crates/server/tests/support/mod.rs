@@ -15,8 +15,8 @@ use tokio::net::TcpStream;
 
 use crate::program::free_port;
 
-/// Time limit of a test.
-const TEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time limit of a test. A wait fails earlier, because it has the better report.
+const TEST_TIMEOUT: Duration = crate::wait::TIMEOUT.saturating_mul(2);
 
 /// Runs a test on a multi-threaded runtime, like the server.
 pub fn multi_threaded(test: impl Future<Output = ()>) {

@@ -3,6 +3,7 @@
 use std::process::{Command, Stdio};
 
 use super::*;
+use crate::process::SpawnGuarded as _;
 use crate::transactions::transact;
 
 /// A node that uploads by itself only after 15 minutes.
@@ -59,15 +60,12 @@ fn groups_are_restored_without_members_into_a_cluster_that_was_asked_about_them(
     let join = |arguments: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_chronik"));
         command.env_clear().args(["-b", &old.node.address, "consume", "orders"]).args(arguments);
-        command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
+        command.stdout(Stdio::null()).stderr(Stdio::null()).spawn_guarded()
     };
     let members = [join(&["-g", "billing"]), join(&["--share", "workers"])];
     old.wait_for("group list | grep -c Stable", "2");
     old.run("tier sync");
-    for mut member in members {
-        member.kill().unwrap();
-        member.wait().unwrap();
-    }
+    drop(members);
 
     let new = start(&store, "no-members");
     new.expect("group describe billing", 8, "billing");
