@@ -140,6 +140,10 @@ impl ReplayedLog {
         if header.base_offset != base || header.last_offset_delta < 0 {
             return Err(unreadable());
         }
+        // The writer truncates only between batches, so a truncation inside one is corrupt.
+        if !self.tail.continues_at(base) {
+            return Err(unreadable());
+        }
         self.epochs.assign(header.leader_epoch, base);
         self.end = header.next_offset();
         self.tail.push(TailBatch::new(&header, batch.clone(), batch.len()));
@@ -229,5 +233,22 @@ mod tests {
         let partition = partition();
         let log = RecoveredLog { partition, flushed: None, records, dropped: false };
         assert!(matches!(replay(partition, &log), Err(LogError::OffsetGap { .. })));
+    }
+
+    #[test]
+    fn append_after_a_truncation_inside_a_batch_is_reported_as_corruption() {
+        let three_offsets = JournalRecord::Append {
+            base_offset: Offset(1),
+            last_offset: Offset(3),
+            epoch: LeaderEpoch(1),
+            crc: None,
+            batch: placeholder(Offset(1), 2, LeaderEpoch(1)).freeze(),
+        };
+        let truncation = JournalRecord::TruncateTo { end: Offset(2) };
+        let lsns = (1..).map(|position| Lsn { file: 1, position });
+        let records = lsns.zip([appended(0), three_offsets, truncation, appended(2)]).collect();
+
+        let log = RecoveredLog { partition: partition(), flushed: None, records, dropped: false };
+        assert!(matches!(replay(partition(), &log), Err(LogError::CorruptBatch { .. })));
     }
 }

@@ -76,6 +76,11 @@ impl Tail {
         self.batches.front().map(|batch| batch.base)
     }
 
+    /// Whether a batch with this base offset can be pushed.
+    pub(crate) fn continues_at(&self, base: Offset) -> bool {
+        self.batches.back().is_none_or(|last| last.next() == base)
+    }
+
     pub(crate) fn push(&mut self, mut batch: TailBatch) {
         if let Some(last) = self.batches.back() {
             assert_eq!(last.next(), batch.base, "batches of a tail are contiguous");

@@ -238,6 +238,10 @@ impl Log {
         let unflushed_from = written.segments.end().max(end);
         let freed = written.tail.charge(unflushed_from, old_end);
         written.tail.truncate(end);
+        if flushed.is_some() && !written.tail.continues_at(end) {
+            // The boundary comes from a segment, whose headers can be damaged. The remaining batches are only cached.
+            written.tail.clear();
+        }
         written.memory.release(freed);
         if let Some(boundary) = flushed {
             written.segments.truncate(boundary.end, boundary.in_segment);

@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_env::{CrashKind, Disk as _, DiskCallKind, DiskFault, OpenMode, Rng, SimDisk};
+use chronik_journal::WriteClass;
+use chronik_protocol::batch::placeholder;
 use chronik_types::mutations::is_detected_by;
 use chronik_types::{BrokerId, LeaderEpoch, Offset};
 
@@ -316,7 +318,7 @@ fn a_log_that_cannot_be_flushed_refuses_appends_until_its_repair() {
     erase(&log, &generated, BATCHES - 1..BATCHES);
     let append = |log: &mut DiskLog, index: usize| {
         let batch = more.batches[index].1.clone();
-        let permit = log.storage.try_admit(chronik_journal::WriteClass::Client, batch.len());
+        let permit = log.storage.try_admit(WriteClass::Client, batch.len());
         let appended = log.log.append_at(&mut permit.unwrap(), batch);
         log.sync_journal();
         appended
@@ -369,7 +371,7 @@ fn uncommitted_records_of_another_replica_are_not_copied() {
     let (header, batch) = generated.batches.last().unwrap();
     let mut other = batch.to_vec();
     chronik_protocol::batch::assign_base_offset(&mut other, header.base_offset, LeaderEpoch(99));
-    let permit = deposed.storage.try_admit(chronik_journal::WriteClass::Client, other.len());
+    let permit = deposed.storage.try_admit(WriteClass::Client, other.len());
     deposed.log.append_at(&mut permit.unwrap(), other).unwrap();
     let mut log = replica(1, &generated, false);
     erase(&log, &generated, BATCHES - 1..BATCHES);
@@ -516,4 +518,24 @@ fn a_segment_that_is_repaired_without_its_snapshot_loses_no_producer() {
     assert!(log.storage.retention_round().errors.is_empty());
     let read = |replica: &DiskLog| replica.disk.read(&snapshot, 1 << 20).unwrap();
     assert_eq!(read(&log), read(&source));
+}
+
+#[test]
+fn a_log_continues_after_a_truncation_at_a_damaged_header() {
+    for seed in 0..10 {
+        // The batches are also in memory, with their true offsets.
+        let mut log = DiskLog::open(SimDisk::new(seed), 1_000, config(false)).unwrap();
+        log.fill(&generated(seed), 0..BATCHES);
+
+        // No checksum covers the base offset of a batch.
+        let (path, _) = files(&log, ".log").swap_remove(1);
+        let base = Offset(path.file_stem().unwrap().to_str().unwrap().parse().unwrap());
+        let end = base.next();
+        overwrite(&log, &path, 0, &end.0.to_be_bytes());
+        log.log.truncate(end).unwrap();
+
+        let batch = placeholder(end, 0, log.log.leader_epoch());
+        let mut permit = log.storage.try_admit(WriteClass::Client, batch.len()).unwrap();
+        assert_eq!(log.log.append_at(&mut permit, batch).unwrap().base_offset, end);
+    }
 }
