@@ -74,6 +74,14 @@ impl FollowerPartition {
         self.subscription.take()
     }
 
+    /// See [`Follower::on_ended`]. A partition without records has no state machine, only the ID of its request.
+    pub fn on_ended(&mut self, subscription: SubscriptionId) -> bool {
+        match &mut self.replica {
+            Some(replica) => replica.follower.on_ended(subscription),
+            None => self.subscription == Some(subscription),
+        }
+    }
+
     /// The replica for records of `subscription`, opened by `open` if these are its first records.
     /// `None` if the subscription has ended, or the committed image has another leader or epoch.
     pub fn replica_for(

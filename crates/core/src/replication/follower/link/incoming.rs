@@ -172,8 +172,8 @@ impl Link {
             }
             ToFollower::Ended(ended) => {
                 for end in ended {
-                    let partition = self.partitions.get(&end.tp);
-                    if partition.is_some_and(|p| p.subscription == Some(end.subscription)) {
+                    let partition = self.partitions.get_mut(&end.tp);
+                    if partition.is_some_and(|partition| partition.on_ended(end.subscription)) {
                         tracing::debug!(tp = %end.tp, code = %end.code, "subscription ended by the leader");
                         self.retry_later(end.tp, out);
                     }

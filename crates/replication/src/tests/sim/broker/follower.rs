@@ -72,7 +72,10 @@ impl Broker {
                 }
             }
             ToFollower::Ended(ended) => {
-                if ended.iter().any(|ended| follower.on_ended(ended.subscription)) {
+                let current = ended.into_iter().find(|ended| follower.on_ended(ended.subscription));
+                if let Some(EndedSubscription { tp, subscription, .. }) = current {
+                    let request = PartitionUnsubscribe { tp, subscription };
+                    out.push(Output::ToLeader(connection, ToLeader::Unsubscribe(vec![request])));
                     self.subscribe(connection, out);
                 }
             }
