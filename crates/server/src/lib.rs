@@ -11,7 +11,7 @@
 //! - Standard output contains the result of a command; for `start`, exactly one line when clients can
 //!   connect. Everything else is written to standard error.
 //! - Sockets are bound before the storage is opened, so that a port conflict is detected before recovery.
-//! - After a failed sync the process exits immediately.
+//! - After a failed sync or a failed assertion, the process exits immediately.
 //!
 //! **Not here:** the command line and the commands for a cluster (`cli`), the parts of a node (`broker`), the
 //! configuration keys (`config`).
@@ -37,6 +37,7 @@ mod net_metrics;
 mod options;
 #[cfg(feature = "cli")]
 mod own_client;
+mod panics;
 #[cfg(feature = "cli")]
 mod permissions;
 mod process_metrics;
@@ -71,7 +72,10 @@ pub fn main() -> std::process::ExitCode {
         chronik_cli::end_on_signals();
     }
     let exit = match &command {
-        Command::Start(node) => start::run(node),
+        Command::Start(node) => {
+            panics::abort_on_panic();
+            start::run(node)
+        }
         Command::Journal(command) => journal_command::run(command),
         Command::Quorum(command) => quorum_command::run(command, &global),
         Command::Config(args) => match args.local_node() {
