@@ -1,4 +1,4 @@
-//! Journal: the write-ahead log of one broker, with group commit by one writer and recovery.
+//! Journal: the write-ahead log of one volume, with group commit by one writer and recovery.
 //!
 //! ```text
 //! try_reserve ─► submit ─► queue ─► group ─► one write ─► one fdatasync ─► DurableSink

@@ -1,9 +1,6 @@
 //! Mutations of this crate: bugs that tests and simulations switch on, to show that they detect
 //! them.
 
-#[cfg(test)]
-pub(crate) use chronik_types::mutations::enable;
-
 chronik_types::define_mutations! {
     /// The writer reports a group durable without a sync.
     leave_out_sync;

@@ -6,7 +6,6 @@ mod threads;
 mod writing;
 
 use crate::model;
-use crate::mutations;
 
 #[test]
 fn journal_agrees_with_model_after_every_crash() {
@@ -38,9 +37,8 @@ fn same_seed_gives_the_same_run() {
 }
 
 fn assert_detected(mutation: &'static str) {
-    mutations::enable(Some(mutation));
-    let detected = (1..=60).any(|seed| model::run(seed, 2_000).is_err());
-    mutations::enable(None);
+    let all_runs = || (1..=60).for_each(|seed| _ = model::run(seed, 2_000).unwrap());
+    let detected = chronik_types::mutations::is_detected_by(mutation, all_runs);
     assert!(detected, "the model does not detect the mutation {mutation}");
 }
 

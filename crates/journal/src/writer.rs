@@ -203,6 +203,9 @@ impl JournalWriter {
         }
         Ok(group.and_then(|group| {
             let handle = self.files.allocate(&group)?;
+            if let Some(previous) = self.in_flight.back() {
+                assert_consecutive(previous.number, group.number);
+            }
             self.in_flight.push_back(InFlight {
                 number: group.number,
                 bytes: group.padded,
@@ -244,6 +247,12 @@ impl JournalWriter {
 
     /// Applies a durable group to the table of logs, reports it, and releases its space.
     fn complete(&mut self, write: GroupWrite) {
+        assert!(matches!(write.stage, Stage::Synced), "a group is reported only after its sync");
+        assert!(!self.stopped, "a stopped journal reports no group");
+        if let Some(next) = self.in_flight.front() {
+            assert_consecutive(write.group.number, next.number);
+        }
+
         let GroupWrite { group, handle, write_time, sync_time, .. } = write;
         let (write_micros, sync_micros) = (micros(write_time), micros(sync_time));
         self.files.release(handle);
@@ -353,6 +362,11 @@ impl JournalWriter {
         self.stop();
         self.sink.failed(error);
     }
+}
+
+/// Recovery ends at the first missing group, so a group that overtakes another one would be acknowledged and then lost.
+fn assert_consecutive(group: u64, next: u64) {
+    assert_eq!(next.wrapping_sub(group), 1, "journal group {next} is out of order after {group}");
 }
 
 fn micros(duration: Duration) -> u64 {

@@ -51,6 +51,17 @@ fn a_synced_group_waits_for_the_earlier_one_whose_stall_stays_visible() {
 }
 
 #[test]
+#[should_panic(expected = "is out of order")]
+fn a_group_that_overtakes_another_one_fails_an_assertion() {
+    let (mut test, log) = journal(JournalFormat::V3);
+    let _first = begin(&mut test, log, 0).unwrap();
+    let second = begin(&mut test, log, 1).unwrap();
+
+    test.writer.in_flight.swap(0, 1);
+    test.writer.finish(second);
+}
+
+#[test]
 fn a_shutdown_seals_the_journal_after_the_groups_in_flight() {
     let (mut test, log) = journal(JournalFormat::V3);
     let write = begin(&mut test, log, 0).unwrap();
