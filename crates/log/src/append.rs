@@ -237,6 +237,13 @@ impl Log {
         let now = self.shared.env.clock.wall().0;
         for (prepared, marker) in prepared {
             let header = prepared.header;
+            assert_eq!(header.base_offset, state.offsets.end(), "a batch begins at the log end");
+            assert!(
+                state.epochs.latest().is_none_or(|latest| header.leader_epoch >= latest),
+                "the leader epochs of {} decrease at {header:?}",
+                self.partition
+            );
+
             state.epochs.assign(header.leader_epoch, header.base_offset);
             state.offsets.advance_end(header.next_offset());
             written.tail.push(TailBatch::new(&header, prepared.bytes, prepared.charge));
