@@ -149,6 +149,7 @@ impl Partition {
 
     /// Creates the role term after this one, which has ended.
     pub fn next_term(&self, role: Role) -> Self {
+        assert!(self.has_ended(), "two role terms of {} would write one log", self.tp);
         let next = Self::new(
             self.tp,
             Arc::clone(&self.topic),

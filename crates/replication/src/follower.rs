@@ -219,7 +219,8 @@ impl Follower {
         self.subscription = SubscriptionState::Unsubscribed;
     }
 
-    /// Handles the end of a subscription by the leader. Returns whether it was the current one.
+    /// Handles the end of a subscription by the leader. Returns whether it was the current one. The driver then
+    /// unsubscribes, and subscribes again.
     pub fn on_ended(&mut self, subscription: SubscriptionId) -> bool {
         let is_current = self.current_subscription() == Some(subscription);
         if is_current {
@@ -236,9 +237,7 @@ impl Follower {
     pub fn check_data(&self, part: &PartitionData, payload: &[u8]) -> Result<(), DataError> {
         // The catch-up stream can deliver data before the live stream delivers the response to the
         // subscription. Data implies that the subscription was accepted.
-        let is_current = self.current_subscription() == Some(part.subscription)
-            && part.leader_epoch == self.leader_epoch;
-        if !is_current && !mutations::accept_stale_data() {
+        if !self.is_current(part) && !mutations::accept_stale_data() {
             return Err(DataError::Stale);
         }
         let (mut end, mut last) = (self.log.end, self.log.last_epoch);
@@ -264,7 +263,11 @@ impl Follower {
     }
 
     /// Handles the append of received data; `log` is the new position.
+    ///
+    /// # Panics
+    /// If [`Follower::check_data`] rejects `part` as stale.
     pub fn on_appended(&mut self, part: &PartitionData, log: LogPosition) -> FollowerUpdate {
+        assert!(self.is_current(part), "stale records were appended: {part:?} to {self:?}");
         self.subscription = SubscriptionState::Accepted(part.subscription);
         self.log = log;
         self.update(part.high_watermark, part.log_start)
@@ -320,6 +323,12 @@ impl Follower {
         }
     }
 
+    /// Whether `part` is from the leader of this epoch, for the requested or accepted subscription.
+    fn is_current(&self, part: &PartitionData) -> bool {
+        self.current_subscription() == Some(part.subscription)
+            && part.leader_epoch == self.leader_epoch
+    }
+
     fn ack(&mut self) -> Option<PartitionAck> {
         let subscription = self.accepted_subscription()?;
         let durable =
@@ -328,6 +337,8 @@ impl Follower {
         if durable <= self.acknowledged && log_start <= self.acknowledged_start {
             return None;
         }
+
+        assert!(durable <= self.log.durable, "unsynced records are acknowledged: {self:?}");
         self.acknowledged = self.acknowledged.max(durable);
         self.acknowledged_start = log_start;
         let (tp, leader_epoch, durable) = (self.tp, self.leader_epoch, self.acknowledged);
@@ -344,6 +355,7 @@ impl Follower {
             self.leader_high_watermark.min(self.log.end)
         };
         if high_watermark > self.high_watermark {
+            assert!(high_watermark <= self.log.end, "the high watermark passes the log: {self:?}");
             self.high_watermark = high_watermark;
             update.high_watermark = Some(high_watermark);
         }

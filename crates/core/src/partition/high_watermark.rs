@@ -92,6 +92,11 @@ impl Partition {
         if let Some(high_watermark) = event(&mut state, &mut woken) {
             // Advanced before the waiters are woken, because a woken fetch reads it from the log.
             let offsets = self.log.advance_high_watermark(high_watermark);
+            assert!(
+                !self.is_leader() || high_watermark <= offsets.end,
+                "the leader of {} acknowledges {high_watermark} beyond its log: {offsets:?}",
+                self.tp
+            );
             state.waiters.release(AckCondition::Replicated(high_watermark), &mut woken);
             // While it is unknown, no fetch waits for it: the next one reads it from disk.
             if let Some(last_stable) = offsets.last_stable {

@@ -38,8 +38,22 @@ impl Leader {
         if advanced == self.high_watermark {
             return None;
         }
+
+        assert!(advanced > self.high_watermark, "the high watermark decreases: {self:?}");
+        if advanced > lower_bound {
+            self.assert_replicated(advanced);
+        }
         self.high_watermark = advanced;
         Some(advanced)
+    }
+
+    /// Asserts that the records below `end` survive each clean election, because producers are about to learn that.
+    fn assert_replicated(&self, end: Offset) {
+        let mut electable = self.followers.iter().filter(|follower| follower.in_maximal_isr());
+        let is_on_followers = electable.all(|follower| follower.durable() >= Some(end));
+        assert!(is_on_followers, "the high watermark {end} passes an in-sync follower: {self:?}");
+        assert!(self.durable >= end, "the high watermark {end} passes the leader's sync: {self:?}");
+        assert!(!self.is_under_min_isr(), "too few replicas are in sync for {end}: {self:?}");
     }
 
     /// The lowest durable end offset in the maximal in-sync set. `None` if a member is not subscribed,

@@ -191,6 +191,11 @@ impl Leader {
             let follower = self.followers.get_mut(at)?;
             follower.addition_proposed = is_member && !follower.in_committed_isr;
             if follower.addition_proposed {
+                let acknowledged = self.high_watermark.max(self.epoch_start);
+                assert!(
+                    follower.durable() >= Some(acknowledged),
+                    "a new in-sync replica lacks records below {acknowledged}: {follower:?}"
+                );
                 follower.lagging_since = (!follower.is_caught_up_to(end)).then_some(now);
             }
             if is_member {

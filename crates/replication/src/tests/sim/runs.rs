@@ -91,7 +91,7 @@ fn earlier_failures_do_not_recur() {
 fn every_mutation_is_detected() {
     for mutation in mutations::ALL.iter().chain(DRIVER_MUTATIONS) {
         mutations::enable(Some(mutation));
-        // The simulated log also has assertions.
+        // The state machines and the simulated log also have assertions.
         let attempt = |seed| std::panic::catch_unwind(|| run(seed, &mut BTreeMap::new()));
         let violation = (0..1000).find_map(|seed| match attempt(seed) {
             Ok(result) => result.err(),
@@ -100,6 +100,28 @@ fn every_mutation_is_detected() {
         mutations::enable(None);
         println!("{mutation}: {violation:?}");
         assert!(violation.is_some(), "mutation {mutation} is not detected");
+    }
+}
+
+#[test]
+fn assertions_stop_a_replica_before_it_acts_on_a_wrong_state() {
+    for (mutation, assertion) in [
+        ("ignore_proposed_additions", "passes an in-sync follower"),
+        ("ignore_leader_durable_end", "passes the leader's sync"),
+        ("ignore_min_isr", "too few replicas are in sync"),
+        ("join_below_epoch_start", "a new in-sync replica lacks records"),
+        ("accept_stale_data", "stale records were appended"),
+        ("acknowledge_before_sync", "unsynced records are acknowledged"),
+        ("high_watermark_beyond_end", "passes the log"),
+    ] {
+        mutations::enable(Some(mutation));
+        // A violation that only the model finds panics with another message.
+        let all_runs = || (0..1000).for_each(|seed| run(seed, &mut BTreeMap::new()).unwrap());
+        let outcome = std::panic::catch_unwind(all_runs);
+        mutations::enable(None);
+
+        let message = outcome.unwrap_err().downcast::<String>().unwrap();
+        assert!(message.contains(assertion), "{mutation}: {message}");
     }
 }
 
