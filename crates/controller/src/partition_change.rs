@@ -240,12 +240,37 @@ impl<'a> PartitionChangeBuilder<'a> {
         if last_known != old_last_known {
             change.last_known_elr = Some(ids(&last_known));
         }
+        self.assert_leadership(&change);
+
         let unchanged = PartitionChange {
             topic_id: change.topic_id,
             partition: number,
             ..PartitionChange::default()
         };
         (change != unchanged).then_some(change)
+    }
+
+    /// Asserts what this builder decides, whatever the stored state or the request was. An assertion about those would
+    /// stop each next controller, too.
+    fn assert_leadership(&self, change: &PartitionChange) {
+        let old = self.partition;
+        let leader = change.leader.map_or(old.leader, BrokerId);
+        if leader == BrokerId::NONE {
+            return;
+        }
+
+        let is_in_sync = match &change.isr {
+            Some(isr) => isr.ids.contains(&leader.0),
+            None => old.isr.contains(&leader),
+        };
+        assert!(is_in_sync, "the leader is not in sync after {change:?} of {old:?}");
+
+        let is_replica = leader == old.leader || self.replicas.contains(&leader);
+        assert!(is_replica, "the elected leader is no replica after {change:?} of {old:?}");
+
+        let keeps_replicas = old.replicas.iter().all(|replica| self.replicas.contains(replica));
+        let raises_epoch = change.leader.is_some();
+        assert!(keeps_replicas || raises_epoch, "{change:?} does not fence a replica of {old:?}");
     }
 
     /// Whether the in-sync set keeps the member whose removal would leave it empty.

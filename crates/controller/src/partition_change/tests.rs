@@ -178,3 +178,18 @@ fn an_unclean_election_leaves_no_eligible_replica() {
     let change = run(&down, |change| change.election(Election::Unclean));
     assert_eq!(change, "leader 1 isr [1] new epoch recovering");
 }
+
+/// Earlier releases can have stored any state, and a failed assertion would stop one controller after the other.
+#[test]
+fn no_stored_state_fails_an_assertion() {
+    const SETS: [&[i32]; 5] = [&[], &[1], &[2, 3], &[9], &[1, 9]];
+    let pairs = SETS.into_iter().flat_map(|isr| SETS.map(|elr| (isr, elr)));
+    let states = pairs.flat_map(|(isr, elr)| [NONE, 1, 9].map(|leader| (isr, elr, leader)));
+    for (isr, elr, leader) in states {
+        for (elr_on, unclean) in [(false, false), (false, true), (true, false), (true, true)] {
+            let scenario = Scenario { isr, elr, leader, elr_on, unclean, alive: &[2, 9], ..PLAIN };
+            let changed = run(&scenario, |change| change.without(BrokerId(1)));
+            assert!(!changed.starts_with("leader 1 "), "{changed}");
+        }
+    }
+}
