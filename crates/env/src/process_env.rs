@@ -10,7 +10,7 @@ pub fn env_var(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
-/// The length of a long randomized test: `all` if `CHRONIK_ALL_ROUNDS` is set, as in CI, and otherwise a tenth.
+/// The length of a long randomized test: `all` if `CHRONIK_ALL_ROUNDS` is set, and otherwise a tenth.
 #[must_use]
 pub fn test_rounds(all: u64) -> u64 {
     if env_var("CHRONIK_ALL_ROUNDS").is_some() { all } else { all.div_ceil(10) }
