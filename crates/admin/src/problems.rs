@@ -194,7 +194,7 @@ impl<'t> Symptoms<'t> {
             objects: Vec::new(),
             topic_count: 0,
             remedy: remedy.to_owned(),
-            command: Some(format!("chronik {command}")),
+            command: Some(command.to_owned()),
             cause: None,
         };
 
@@ -202,13 +202,14 @@ impl<'t> Symptoms<'t> {
         if !self.has_leader {
             let text = "The metadata quorum has no leader.".to_owned();
             let remedy = "A majority of the voters must run and reach each other.";
-            problems.push(new(NO_QUORUM, Severity::Bad, text, remedy, "cluster status"));
+            problems.push(new(NO_QUORUM, Severity::Bad, text, remedy, "chronik cluster status"));
         }
 
         problems.extend(self.inactive.iter().map(|node| {
             let text = format!("Node {node} is not active.");
             let remedy = "Start the node.";
-            let problem = new("node_inactive", Severity::Bad, text, remedy, "cluster status");
+            let problem =
+                new("node_inactive", Severity::Bad, text, remedy, "chronik cluster status");
             let id = format!("node_inactive/{node}");
             let objects = vec![format!("node/{node}")];
             Problem { id, objects, ..problem }
@@ -236,7 +237,8 @@ impl<'t> Symptoms<'t> {
             let verb = if count == 1 { "has" } else { "have" };
             let text = format!("{} {verb} {state}.", plural(count, "partition"));
             let remedy = "Start the nodes of the missing replicas.";
-            let problem = new(kind, severity, text, remedy, "partition list --under-replicated");
+            let problem =
+                new(kind, severity, text, remedy, "chronik partition list --under-replicated");
             let names: BTreeSet<_> =
                 topics.iter().map(|(name, _)| format!("topic/{name}")).collect();
             let topic_count = names.len();

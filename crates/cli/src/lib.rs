@@ -106,18 +106,32 @@ impl Cli {
         let words = chronik_env::arguments();
         let matches = Self::of_program().try_get_matches();
         let matches = matches.unwrap_or_else(|error| habits::add_pointer(error, &words).exit());
-        let mut cli = Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-        let is_typed = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
-        if let Err(reason) = cli.settle_options(is_typed, &words) {
-            Self::command().error(ErrorKind::ArgumentConflict, reason).exit();
-        }
-        let choice = match cli.global.color {
+        let (global, command) =
+            Self::from_matches(&matches, &words).unwrap_or_else(|error| error.exit());
+
+        let choice = match global.color {
             Color::Auto => anstream::ColorChoice::Auto,
             Color::Always => anstream::ColorChoice::Always,
             Color::Never => anstream::ColorChoice::Never,
         };
         choice.write_global();
-        cli.into_command().unwrap_or_else(|error| error.exit())
+        (global, command)
+    }
+
+    /// The command that the parser has found in `words`.
+    ///
+    /// # Errors
+    /// Options contradict each other or the command.
+    pub fn from_matches(
+        matches: &clap::ArgMatches,
+        words: &[String],
+    ) -> Result<(Global, Command), clap::Error> {
+        let mut cli = Self::from_arg_matches(matches)?;
+        let is_typed = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
+        if let Err(reason) = cli.settle_options(is_typed, words) {
+            return Err(Self::command().error(ErrorKind::ArgumentConflict, reason));
+        }
+        cli.into_command()
     }
 
     /// Gives typed options precedence over variables, and rejects those that would be ignored.

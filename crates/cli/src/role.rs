@@ -22,7 +22,7 @@ pub enum RoleCommand {
     },
     /// Show the user, the groups and the roles of your own login
     Mine,
-    /// Create a role; `chronik acl grant Role:NAME` gives it rights
+    /// Create a role; `chronik acl grant Role:NAME …` gives it rights
     Create(change::CreateArgs),
     /// Add users and groups to a role
     Add(change::MemberArgs),

@@ -6,6 +6,7 @@ mod effects;
 mod json;
 mod keys;
 mod metrics;
+mod quoted;
 mod routes;
 
 use std::{

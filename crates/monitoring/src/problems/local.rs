@@ -310,10 +310,14 @@ pub fn space(
 fn overridden(setting: &OverriddenSetting) -> Problem {
     let OverriddenSetting { key, configured, stored, place } = *setting;
     let (owner, command) = match place {
-        StoredIn::Cluster => ("the cluster", format!("config set cluster {key}={configured}")),
-        StoredIn::Replicas(topic) => (topic, format!("topic alter {topic} -r {configured}")),
+        StoredIn::Cluster => {
+            ("the cluster", format!("chronik config set cluster {key}={configured}"))
+        }
+        StoredIn::Replicas(topic) => {
+            (topic, format!("chronik topic alter {topic} -r {configured}"))
+        }
         StoredIn::MinIsr(topic) => {
-            (topic, format!("config set topic/{topic} min.insync.replicas={configured}"))
+            (topic, format!("chronik config set topic/{topic} min.insync.replicas={configured}"))
         }
     };
     let text = format!(
@@ -321,7 +325,7 @@ fn overridden(setting: &OverriddenSetting) -> Problem {
     );
     let problem =
         Problem::new(&OVERRIDDEN_SETTING, text).subject(format_args!("{owner}/{key}={configured}"));
-    Problem { command: Some(format!("chronik {command}")), ..problem }
+    Problem { command: Some(command), ..problem }
 }
 
 fn blocked_journal(monitoring: &Monitoring) -> Option<Problem> {
