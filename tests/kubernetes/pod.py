@@ -46,6 +46,7 @@ class Pod:
         self.readiness_changed_at = now()
         self.process = None
         self.start_at = 0
+        self.ready_until = 0
         self.kill_at = None
 
         self.network = f"pod{number}"
@@ -57,6 +58,7 @@ class Pod:
         if self.process and self.process.poll() is not None:
             has_succeeded = self.process.returncode == 0
             self.process = None
+            self.ready_until = 0
             if has_succeeded and len(self.remaining) > 1:
                 self.remaining.pop(0)
             elif self.spec["restartPolicy"] == "Never":
@@ -77,12 +79,16 @@ class Pod:
         if "readinessProbe" not in container:
             return True
 
-        probe = container["readinessProbe"]["httpGet"]
-        [port] = [port["containerPort"] for port in container["ports"] if port["name"] == probe["port"]]
+        probe = container["readinessProbe"]
+        request = probe["httpGet"]
+        [port] = [port["containerPort"] for port in container["ports"] if port["name"] == request["port"]]
         try:
-            DIRECT.open(f"http://{self.address}:{port}{probe['path']}", timeout=5).close()
+            DIRECT.open(f"http://{self.address}:{port}{request['path']}", timeout=5).close()
         except OSError:
-            return False
+            return time.monotonic() < self.ready_until
+
+        # A kubelet needs several failures in a row, so an election of the controller makes no pod unready.
+        self.ready_until = time.monotonic() + (probe["failureThreshold"] - 1) * probe["periodSeconds"]
         return True
 
     def stop(self):

@@ -102,7 +102,7 @@ def test_an_upgrade_waits_for_replicas_although_all_pods_are_ready(release):
         copy = pool.submit(release.chronik, "topic", "alter", "growing", "-r", "3", "--throttle", "1kB", "--yes")
         try:
             until("the copy begins", lambda: "growing" in release.chronik("partition", "list", "--under-replicated"))
-            assert "would have no leader" in release.refusal(podLabels={"version": "a"})
+            assert "would have no leader" in release.refusal(jobs=IMPATIENT, podLabels={"version": "a"})
         finally:
             release.chronik(
                 "config",
