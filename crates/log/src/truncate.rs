@@ -294,6 +294,11 @@ pub(crate) fn find_boundary(
     let path = path_of(dir, segment.base, "log");
     let file = files.read(&path)?;
     let mut scan = SegmentScan::new(&file, &path, from, segment.bytes);
+    if last.is_none() {
+        // No checksum covers a base offset, and the truncation removes the later batches that would contradict a wrong one.
+        scan = scan.starting_at(segment.base);
+    }
+
     let (mut position, mut reached) = (from, segment.base);
     while let Some((at, header)) = scan.next()? {
         if header.base_offset >= target {

@@ -520,18 +520,34 @@ fn a_segment_that_is_repaired_without_its_snapshot_loses_no_producer() {
     assert_eq!(read(&log), read(&source));
 }
 
-#[test]
-fn a_log_continues_after_a_truncation_at_a_damaged_header() {
-    for seed in 0..10 {
-        // The batches are also in memory, with their true offsets.
-        let mut log = DiskLog::open(SimDisk::new(seed), 1_000, config(false)).unwrap();
-        log.fill(&generated(seed), 0..BATCHES);
+/// A log whose batches are also in memory, with the file and the base offset of its second segment.
+fn cached_log(seed: u64) -> (DiskLog, PathBuf, Offset) {
+    let mut log = DiskLog::open(SimDisk::new(seed), 1_000, config(false)).unwrap();
+    log.fill(&generated(seed), 0..BATCHES);
 
-        // No checksum covers the base offset of a batch.
-        let (path, _) = files(&log, ".log").swap_remove(1);
-        let base = Offset(path.file_stem().unwrap().to_str().unwrap().parse().unwrap());
+    let (path, _) = files(&log, ".log").swap_remove(1);
+    let base = Offset(path.file_stem().unwrap().to_str().unwrap().parse().unwrap());
+    (log, path, base)
+}
+
+#[test]
+fn a_truncation_does_not_trust_the_first_base_offset_of_a_segment() {
+    let (log, path, base) = cached_log(1);
+    let end = log.log.end();
+    overwrite(&log, &path, 0, &base.next().0.to_be_bytes());
+
+    let error = log.log.truncate(base.next()).unwrap_err();
+    assert!(format!("{error:?}").contains("the base offset is higher"), "{error:?}");
+    assert_eq!(log.log.end(), end);
+}
+
+#[test]
+fn a_log_continues_after_a_truncation_at_a_damaged_last_offset() {
+    const LAST_OFFSET_DELTA_AT: u64 = 23;
+    for seed in 0..10 {
+        let (log, path, base) = cached_log(seed);
         let end = base.next();
-        overwrite(&log, &path, 0, &end.0.to_be_bytes());
+        overwrite(&log, &path, LAST_OFFSET_DELTA_AT, &0_i32.to_be_bytes());
         log.log.truncate(end).unwrap();
 
         let batch = placeholder(end, 0, log.log.leader_epoch());
