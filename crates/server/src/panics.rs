@@ -1,11 +1,17 @@
 //! Panics of a node, which end its process in every build.
 
+use std::io::Write;
+
+const ADVICE: &str = "error: the node has stopped at a bug, to protect its data; start it again, and report the message above";
+
 /// Optimized builds abort by themselves. In the others, a failed assertion would end only its task, and the node would
 /// go on to acknowledge records from the wrong state.
 pub(crate) fn abort_on_panic() {
     let print_message = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         print_message(panic);
+        // A closed standard error must not prevent the stop.
+        let _ = writeln!(std::io::stderr(), "{ADVICE}");
         std::process::abort();
     }));
 }

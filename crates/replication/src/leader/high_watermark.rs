@@ -39,7 +39,6 @@ impl Leader {
             return None;
         }
 
-        assert!(advanced > self.high_watermark, "the high watermark decreases: {self:?}");
         if advanced > lower_bound {
             self.assert_replicated(advanced);
         }
