@@ -107,7 +107,7 @@ struct Directory {
 impl Directory {
     fn failure(&self, node: i32) -> Option<Failure> {
         let text = || format!("the data directory {} of node {node} is offline", self.path);
-        self.is_offline.then(|| Failure::other(text()).help("see chronik cluster health"))
+        self.is_offline.then(|| Failure::other(text()).help("see `chronik cluster health`"))
     }
 }
 

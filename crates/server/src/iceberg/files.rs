@@ -48,7 +48,7 @@ const DENIED: Refusal = Refusal {
 const UNAVAILABLE: Refusal = Refusal {
     status: StatusCode::SERVICE_UNAVAILABLE,
     code: "SlowDown",
-    message: "The object store fails or the node is busy; see chronik cluster health.",
+    message: "The object store fails or the node is busy; see `chronik cluster health`.",
 };
 const MISSING: Refusal = Refusal {
     status: StatusCode::NOT_FOUND,

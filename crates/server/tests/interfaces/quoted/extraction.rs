@@ -24,7 +24,7 @@ static COMMAND_SPAN: LazyLock<Regex> = pattern!(r"`(chronik\s[^`]+)`");
 static STRING: LazyLock<Regex> = pattern!(r#"'"'|"((?:[^"\\]|\\.)*)""#);
 /// The name of the program where a shell or a message expects a command.
 static PROGRAM: LazyLock<Regex> = pattern!(
-    r"(?:^|[|;&(:$]|\s--|\b(?:if|until|do|then|exec|sudo|time)|=\S*\s)\s*(?:\S*(?:bin|debug|release)/)?\bchronik +"
+    r"(?:^|[|;&(:$]|\s--|\b(?:if|until|do|then|exec|sudo|time)|=\S*\s)\s*(?:\S*(?:bin|debug|release)/)?\bchronik(?:-server)? +"
 );
 /// The next word, unless an operator or a comment comes first. In help texts, a wide gap begins a comment.
 static WORD: LazyLock<Regex> =
@@ -94,7 +94,7 @@ fn in_prose(span: &str) -> Vec<Quote> {
 }
 
 fn in_script(text: &str) -> impl Iterator<Item = Quote> {
-    let lines = text.lines().filter(|line| line.contains("chronik "));
+    let lines = text.lines().filter(|line| line.contains("chronik"));
     let arguments = lines.flat_map(|line| PROGRAM.find_iter(line).map(|name| &line[name.end()..]));
     arguments.map(split_words)
 }
