@@ -1,5 +1,6 @@
 //! Record of passed stages, for `--resume`: one file for each stage, with the digest of the tree.
 
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -13,14 +14,21 @@ pub struct PassedStages<'a> {
     folder: PathBuf,
     /// The digest of the files at the start of the run.
     content: String,
-    /// The digest of their change times, which also shows an edit that was undone.
-    change_times: u64,
+    /// Their change times, which also show an edit that was undone.
+    change_times: BTreeSet<ChangeTime>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ChangeTime {
+    file: String,
+    seconds: i64,
+    nanoseconds: i64,
 }
 
 impl<'a> PassedStages<'a> {
     pub fn new(root: &'a Path, mode: Mode) -> Self {
         // The times come first, so that they reveal an edit while the files are read.
-        let change_times = digest_of_change_times(root);
+        let change_times = change_times(root);
         let content = format!("{:016x}", digest_of_content(root));
         Self {
             root,
@@ -41,8 +49,13 @@ impl<'a> PassedStages<'a> {
 
     pub fn insert(&self, stage: &str) -> io::Result<()> {
         // An edit before the start of the stage counts, too, because the build can be older than it.
-        if digest_of_change_times(self.root) != self.change_times {
-            return Err(io::Error::other("files have changed since the start of the run"));
+        let current = change_times(self.root);
+        if let Some(ChangeTime { file, .. }) =
+            current.symmetric_difference(&self.change_times).next()
+        {
+            return Err(io::Error::other(format!(
+                "files have changed since the start of the run, such as {file}"
+            )));
         }
         fs::write(self.folder.join(stage), &self.content)
     }
@@ -58,11 +71,10 @@ fn digest_of_content(root: &Path) -> u64 {
     hasher.finish()
 }
 
-fn digest_of_change_times(root: &Path) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    for name in tree::not_ignored(root) {
-        let Ok(metadata) = root.join(&name).symlink_metadata() else { continue };
-        (name, metadata.ctime(), metadata.ctime_nsec()).hash(&mut hasher);
-    }
-    hasher.finish()
+fn change_times(root: &Path) -> BTreeSet<ChangeTime> {
+    let read = |file: String| {
+        let metadata = root.join(&file).symlink_metadata().ok()?;
+        Some(ChangeTime { file, seconds: metadata.ctime(), nanoseconds: metadata.ctime_nsec() })
+    };
+    tree::not_ignored(root).into_iter().filter_map(read).collect()
 }

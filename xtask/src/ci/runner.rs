@@ -127,7 +127,7 @@ impl<'a> Runner<'a> {
         command.env("CARGO_TERM_COLOR", "never").env("CARGO_INCREMENTAL", "0");
 
         // After a build into another folder, the suites would test the old programs in `target`.
-        command.env_remove("CARGO_TARGET_DIR");
+        command.env("CARGO_TARGET_DIR", self.root.join("target"));
         if self.options.mode == Mode::Ci {
             command.envs(PROGRAMS.iter().map(|(variable, path)| (variable, self.root.join(path))));
         }

@@ -15,6 +15,14 @@ fn a_suite_follows_one_successful_build() {
 }
 
 #[test]
+fn no_setting_of_cargo_moves_the_programs_away_from_the_suites() {
+    let project = Project::new();
+    // This variable has precedence over all other settings of the folder.
+    project.script("bin/cargo", "[ \"$CARGO_TARGET_DIR\" -ef target ]");
+    assert!(project.shell("CARGO_BUILD_TARGET_DIR=other \"$XTASK\" ci groups").has_passed);
+}
+
+#[test]
 fn given_programs_are_not_built() {
     let project = Project::new();
     let by_option = project.xtask("ci --no-build groups");
