@@ -15,6 +15,8 @@ const POLLING = { timeoutMs: WAIT_MS, everyMs: 200 };
 const FIRST_VIEW_BYTES_MAX = 120_000;
 const ALL_BYTES_MAX = 400_000;
 const ROWS_MAX = 200;
+/** A test that `run --quick` omits. */
+const longTest = process.env.QUICK ? test.skip : test;
 
 /** @type {[name: string, path: string, text: RegExp][]} A text that appears when the data of the page is there. */
 const PAGES = [
@@ -70,7 +72,7 @@ test("each page works in light, dark and narrow windows", async () => {
   await page.context().close();
 });
 
-test("the console works under a prefix behind nginx, and shows whole addresses", async (context) => {
+longTest("the console works under a prefix behind nginx, and shows whole addresses", async (context) => {
   const closed = await startProxy(cluster.url, "/tools/kafka");
   context.after(closed.stop);
   assert.equal((await fetch(`${closed.url}/tools/kafka/api/v1/topics`)).status, 403);
@@ -129,7 +131,7 @@ test("a tiered topic shows its local, remote and pending bytes", async () => {
   await page.context().close();
 });
 
-test("a table is enabled, shows its state, and gives the settings of its readers", async (context) => {
+longTest("a table is enabled, shows its state, and gives the settings of its readers", async (context) => {
   // Several brokers need an object store.
   const single = await Cluster.start(["--port", "0"], 1);
   context.after(() => single.stop());
@@ -187,7 +189,7 @@ test("a table is enabled, shows its state, and gives the settings of its readers
   await page.context().close();
 });
 
-test("a mirror shows its progress, what the cutover waits for, and what a failover lost", async (context) => {
+longTest("a mirror shows its progress, what the cutover waits for, and what a failover lost", async (context) => {
   const source = await Cluster.start(["--port", "0"], 1);
   context.after(() => source.stop());
   const { page, errors } = await openPage(browser, cluster.url);
@@ -246,7 +248,7 @@ test("the overview shows measurements of all nodes for the selected range", asyn
   await page.context().close();
 });
 
-test("the chart of a group shows events and a forecast", async () => {
+longTest("the chart of a group shows events and a forecast", async () => {
   const { page, errors } = await openPage(browser, cluster.url);
   // A day of history cannot be measured in a test.
   const now = Date.now();
@@ -272,7 +274,7 @@ test("the chart of a group shows events and a forecast", async () => {
   await page.context().close();
 });
 
-test("a queue shows the states of its records, and its actions work", async () => {
+longTest("a queue shows the states of its records, and its actions work", async () => {
   const { page, errors } = await openPage(browser, cluster.url);
   await cluster.run(["topic", "create", "queue-jobs", "-p", "1"]);
   await cluster.run(["produce", "queue-jobs"], "1\n2\n3\n4\n5\n");
@@ -307,7 +309,7 @@ test("a queue shows the states of its records, and its actions work", async () =
   await cluster.run(["topic", "delete", "queue-jobs", "--yes"]);
 });
 
-test("consumer and streams groups show their current and target assignments", async () => {
+longTest("consumer and streams groups show their current and target assignments", async () => {
   const { page, errors } = await openPage(browser, cluster.url);
   // No command joins such groups. The tests of the program cover the API.
   const orders = (/** @type {number[]} */ ...partitions) => [{ topic: "orders", partitions }];
@@ -477,7 +479,7 @@ test("a record that decompresses to many megabytes is shown, but not downloaded"
   }
 });
 
-test("downloads and copies contain every byte", async () => {
+longTest("downloads and copies contain every byte", async () => {
   const headers = Array.from({ length: 150 }, (_, index) => ({ key: "h", value: index % 2 ? null : { base64: "/w==" } }));
   const records = [
     { key: "", value: null, headers: [] },
@@ -551,7 +553,7 @@ test("long lists have few rows in the document", async () => {
   await page.context().close();
 });
 
-test("schemas are checked, compared and used for records, and stay text", async () => {
+longTest("schemas are checked, compared and used for records, and stay text", async () => {
   const { page, errors } = await openPage(browser, cluster.url);
   const dialog = page.getByRole("dialog");
   const shown = (/** @type {string | RegExp} */ text) => page.getByText(text).first().waitFor({ timeout: WAIT_MS });
@@ -720,7 +722,7 @@ async function manageQuotas(page) {
   await page.getByText("No quota exists").waitFor({ timeout: WAIT_MS });
 }
 
-test("a rebalance shows its plan and its progress, and is cancelled", async () => {
+longTest("a rebalance shows its plan and its progress, and is cancelled", async () => {
   const { page, errors } = await openPage(browser, cluster.url);
   await cluster.run(["topic", "create", "uneven", "-p", "6", "-r", "1", "-c", "min.insync.replicas=1"]);
   await cluster.run(["partition", "move", "uneven", "--to", "1"]);

@@ -32,16 +32,26 @@ pub const TESTS: Stage =
 
 /// The queue of the suites. The long ones come first, so that no suite runs alone for long at the end.
 pub const SUITES: &[Stage] = &[
-    suite("console", "tests/console/run", &["console"]),
     suite("clients", "tests/clients/run --target chronik --quick", &["clients"]),
-    suite("examples", "tests/examples/run", &["programs", "examples"]).privileged(),
-    suite("tables", "tests/tables/run", &["programs", "readers", "minio"]).privileged(),
-    suite("in-use", "tests/in_use/run", &["clients", "schemas", "minio"]).privileged(),
+    suite("console", "tests/console/run --quick", &["console"]),
     suite(
         "transactions",
-        "tests/transactions/run --test bank --test restarts --test streams",
+        "tests/transactions/run --target cluster --test bank --test restarts --test streams",
         &["clients"],
     ),
+    suite(
+        "in-use",
+        "tests/in_use/run --test standby --test restore",
+        &["clients", "schemas", "minio"],
+    )
+    .privileged(),
+    suite("examples", "tests/examples/run", &["programs", "examples"]).privileged(),
+    suite(
+        "tables",
+        "tests/tables/run --test example --test faults --test rights",
+        &["programs", "readers", "minio"],
+    )
+    .privileged(),
     suite("image", "tests/packages/run image", &["programs", "clients"]).privileged(),
     suite("chaos", "tests/chaos/run --quick", &["programs", "clients"]).privileged(),
     suite(
@@ -152,6 +162,8 @@ pub const SOAK: &[Stage] = &[
          retain_while_copying,leave_transactions_open,fetch_after_stopping,remove_acls_after_error",
     ),
     suite("clients-full", "tests/clients/run --target chronik", &["clients"]),
+    suite("console-full", "tests/console/run", &["console"]),
+    suite("in-use-full", "tests/in_use/run", &["clients", "schemas", "minio"]).privileged(),
     suite("cluster-clients", "tests/clients/run --target cluster --long", &["clients"]),
     suite("histories-long", "tests/histories/run --long", &["clients"]),
     suite("maintenance", "tests/maintenance/run", &["clients"]),
