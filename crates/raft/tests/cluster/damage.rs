@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use chronik_env::Disk as _;
+use chronik_env::{Disk as _, OpenMode};
+use chronik_protocol::batch::batches;
 use chronik_raft::SnapshotSettings;
 
 use crate::harness::{Cluster, Host, Proposer, eventually};
@@ -17,6 +18,16 @@ fn file(host: &Host, dir: &str, suffix: &str) -> Option<(PathBuf, u64)> {
 
 fn segment(host: &Host) -> (PathBuf, u64) {
     file(host, "/logs/__chronik_metadata-0", ".log").unwrap()
+}
+
+/// The position of the last byte of the first `count` batches in the segment.
+fn last_byte_of_batches(host: &Host, count: usize) -> u64 {
+    let (path, bytes) = segment(host);
+    let mut content = vec![0; bytes as usize];
+    host.disk.open(&path, OpenMode::READ).unwrap().read_exact_at(&mut content, 0).unwrap();
+
+    let sizes = batches(&content).take(count).map(|batch| batch.unwrap().1.len() as u64);
+    sizes.sum::<u64>() - 1
 }
 
 fn restart_all(cluster: &mut Cluster) {
@@ -43,8 +54,10 @@ fn a_leader_that_cannot_read_entries_for_a_follower_continues_and_repairs_them()
     restart_all(&mut cluster);
     let leader = cluster.leader();
     let id = cluster.leader_id();
-    let (path, bytes) = segment(cluster.host(id));
-    cluster.host(id).disk.flip_bits(&path, bytes / 8, 0xFF).unwrap();
+    // Damage in a header could also hide the later entries, with which the leader first probes the follower.
+    let (path, _) = segment(cluster.host(id));
+    let position = last_byte_of_batches(cluster.host(id), 450);
+    cluster.host(id).disk.flip_bits(&path, position, 0xFF).unwrap();
 
     let follower = replace_follower(&mut cluster);
     let node = cluster.host(follower).node();
