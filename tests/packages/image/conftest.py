@@ -167,6 +167,8 @@ def start(work):
 
     yield start_container
     for container in started:
+        # Pytest shows this after a failure, whose cause can be in another container than the awaited one.
+        print(f"container with the exit code {container.process.poll()}:\n{container.log()[-2000:]}")
         container.remove()
 
 
