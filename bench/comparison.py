@@ -3,6 +3,7 @@
 from typing import Any, NamedTuple
 
 from failover import PRODUCERS
+from machine import describe
 from plan import SETUPS, TARGETS
 from report import cell, number, table
 
@@ -11,6 +12,16 @@ class Row(NamedTuple):
     text: str
     load: str
     figure: str = "mb_per_s"
+
+
+class SeparateTable(NamedTuple):
+    """A table that can be measured alone, and therefore states its own conditions."""
+
+    setups: list[str]
+    rows: list[Row]
+
+    def needs(self, setup: str, load: str) -> bool:
+        return setup in self.setups and any(row.load == load for row in self.rows)
 
 
 LATENCY = Row("latency at 1,000 records/s, p50, ms", "latency", "p50_ms")
@@ -44,8 +55,6 @@ ROWS = {
         Row("Java, 24 partitions, TLS, CPU seconds per GB", "tls", "cpu_s_per_gb"),
         LARGE,
         Row("large batches, CPU seconds per GB", "large", "cpu_s_per_gb"),
-        Row("six readers of the same 1 GB, MB/s together", "readers"),
-        Row("six readers of the same 1 GB, CPU seconds", "readers", "cpu_s"),
         Row("topics created per second", "topics", "per_s"),
         Row("memory after the start, MiB", "topics", "idle_mb"),
         MEMORY,
@@ -68,7 +77,19 @@ ROWS = {
         Row("longest latency, ms", "java-keyed", "max_ms"),
         Row("write operations per GB", "java-keyed", "operations_per_gb"),
     ],
+    "replicated": [
+        Row("random bytes, MB/s", "java-24"),
+        Row("random bytes, CPU seconds per GB on all nodes", "java-24", "cpu_s_per_gb"),
+        Row("random letters, MB/s", "java-letters"),
+        Row("random letters, CPU seconds per GB on all nodes", "java-letters", "cpu_s_per_gb"),
+    ],
 }
+READERS = [
+    Row("MB/s together", "readers"),
+    Row("CPU seconds", "readers", "cpu_s"),
+    Row("TLS, MB/s together", "readers-tls"),
+    Row("TLS, CPU seconds", "readers-tls", "cpu_s"),
+]
 NEW_NODES = [
     Row("latency at 1,000 records/s, p50, ms", "first-records", "p50_ms"),
     Row("latency at 1,000 records/s, p99, ms", "first-records", "p99_ms"),
@@ -76,6 +97,12 @@ NEW_NODES = [
     Row("with one reader: CPU per record on all nodes, µs", "record-cost", "cpu_us_per_record"),
     Row("with one reader: context switches per record on all nodes", "record-cost", "switches_per_record"),
 ]
+SEPARATE_TABLES = {
+    "readers": SeparateTable(["fast"], READERS),
+    "replicated": SeparateTable(["replicated"], ROWS["replicated"]),
+    "small": SeparateTable(["small"], ROWS["small"]),
+    "new-nodes": SeparateTable(["new-fast", "new-cloud"], NEW_NODES),
+}
 HEADLINES = {
     "fast": [JAVA, Row("transactions per second, four clients", "transactions", "per_s")],
     "cloud": [
@@ -106,13 +133,11 @@ class Results:
     def cells(self, setup: str, row: Row, targets: tuple[str, ...] = ()) -> list[str]:
         return [cell(self.values(setup, target, row.load, row.figure)) for target in targets or SETUPS[setup].targets]
 
-    def machine(self) -> str:
+    def machine(self, measured: list[dict[str, Any]]) -> str:
         of = self.conditions
-        measured = self.results
-        build = "`cargo build --release`" if of["is_built"] else "from `CHRONIK_BIN`"
+        systems = {TARGETS[result["target"]].system for result in measured}
         return (
-            f"{of['cpu']}, {of['cores']} cores, {of['memory_gb']} GB; {of['date']}. Chronik {of['chronik']} ({build}), "
-            f"Apache Kafka {of['kafka']} on Java {of['java']}, librdkafka {of['librdkafka']}.\n"
+            f"{describe(of, systems)}\n"
             f"A sync of the fast disk takes {number(of['sync_ms'])} ms. Rounds: {1 + max(result['round'] for result in measured)}. "
             f"Steal was at most {number(max(result['steal_percent'] for result in measured))} % in {len(measured)} measurements; "
             f"{sum(result['discarded'] for result in measured)} others were discarded."
@@ -120,9 +145,12 @@ class Results:
 
     def tables(self) -> dict[str, str]:
         """By the name of their place in the documentation."""
-        tables = {"machine": self.machine()}
+        tables = {"machine": self.machine(self.results)}
         for setup, rows in ROWS.items():
             tables[setup] = table(["", *titles(setup)], [[row.text, *self.cells(setup, row)] for row in rows])
+
+        readers = [[row.text, *self.cells("fast", row)] for row in READERS]
+        tables["readers"] = table(["six readers of the same 1 GB", *titles("fast")], readers)
 
         new_nodes = [[row.text, *self.cells("new-fast", row), *self.cells("new-cloud", row)] for row in NEW_NODES]
         tables["new-nodes"] = table(["Chronik", "fast disk", "cloud disk"], new_nodes)
@@ -136,6 +164,10 @@ class Results:
             for client, name in PRODUCERS.items()
         ]
         tables["failover"] = table(["seconds without writes after `kill -9` of", "client", *titles("failover")], kills)
+
+        for name, separate in SEPARATE_TABLES.items():
+            if measured := [result for result in self.results if separate.needs(result["setup"], result["load"])]:
+                tables[name] += f"\n\n{self.machine(measured)}"
         return tables
 
     def headlines(self) -> str:

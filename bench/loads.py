@@ -152,8 +152,18 @@ def write_for_readers(run: Run) -> None:
     run.java("read", 1)
 
 
-def readers(run: Run) -> Figures:
-    records, seconds = run.java("read", READERS)
+def write_for_tls_readers(run: Run) -> None:
+    write_for_readers(run)
+    # A JVM encrypts slowly until it has optimized that code.
+    run.java("read", READERS // 2, run.nodes.tls_settings)
+
+
+def readers_with_tls(run: Run) -> Figures:
+    return readers(run, run.nodes.tls_settings)
+
+
+def readers(run: Run, settings: Sequence[str] = ()) -> Figures:
+    records, seconds = run.java("read", READERS, settings)
     return {"mb_per_s": megabytes(records) / seconds, "records": records}
 
 
@@ -177,6 +187,7 @@ LOADS = {
     "java-1": Load(partial(java, "random"), 1, 4),
     "java-24": Load(partial(java, "random"), 24, 6, fills_buffers=True),
     "java-json": Load(partial(java, "json"), 24, 6, fills_buffers=True),
+    "java-letters": Load(partial(java, "letters"), 24, 6, fills_buffers=True),
     "commits": Load(partial(operations, "commits", 4), 1, 3, rehearsal_s=6),
     "transactions": Load(partial(operations, "transactions", 4), 2, 3, rehearsal_s=8),
     "end-to-end": Load(partial(end_to_end, LOW_RATE), 1, 4, rehearsal_s=6, rehearse=partial(end_to_end, 5 * LOW_RATE)),
@@ -184,6 +195,7 @@ LOADS = {
     "readers": Load(readers, 6, rehearsal_s=1, rehearse=write_for_readers),
     # A JVM encrypts slowly until it has optimized that code.
     "tls": Load(java_with_tls, 24, 4, rehearsal_s=12),
+    "readers-tls": Load(readers_with_tls, 6, rehearsal_s=1, rehearse=write_for_tls_readers),
     # Contains Chronik's flushes, and the writes of the kernel for Kafka.
     "java-keyed": Load(keyed, 600, 90, rehearsal_s=4, needs_new_topic=True),
     "librdkafka-2000": Load(partial(librdkafka, SPREAD), 2000, 5, rehearsal_s=10, fills_buffers=True, keeps_topic=True),

@@ -54,12 +54,12 @@ NARROW = Disk(sync_delay_ms=1, mb_per_s=40)
 NEW_CLUSTER = Layout(nodes=3, has_warm_up=False)
 COMMON = ("latency", "end-to-end", "java-1", "java-24", "librdkafka-6", "librdkafka-2000", "transactions", "commits")
 SETUPS = {
-    "fast": Setup(FAST, (*COMMON, "large", "readers", "tls", "topics")),
+    "fast": Setup(FAST, (*COMMON, "large", "readers", "readers-tls", "tls", "topics")),
     "cloud": Setup(CLOUD, (*COMMON, "java-json"), tuple(TARGETS)),
     "small": Setup(SMALL, ("java-keyed",)),
     "new-fast": Setup(FAST, ("first-records", "record-cost"), ("chronik",), NEW_CLUSTER),
     "new-cloud": Setup(CLOUD, ("first-records", "record-cost"), ("chronik",), NEW_CLUSTER),
-    "replicated": Setup(FAST, ("java-24",), ("chronik",), Layout(nodes=3)),
+    "replicated": Setup(FAST, ("java-24", "java-letters"), ("chronik",), Layout(nodes=3)),
     "one-disk": Setup(NARROW, ("sustained",), ("chronik",)),
     "two-disks": Setup(NARROW, ("sustained",), ("chronik",), Layout(disks=2)),
     "failover": Setup(FAST, ("kill-leader", "kill-controller"), layout=NEW_CLUSTER),

@@ -37,7 +37,21 @@ final class Values {
             var random = new Random(1);
             orders = Stream.generate(() -> order(random)).limit(POOL).toArray(byte[][]::new);
         }
-        return Stream.iterate(0, index -> (index + 1) % POOL).map(index -> orders[index]).iterator()::next;
+        return cycle(orders);
+    }
+
+    /** Random capital letters, which Kafka's `ProducerPerformance` sends too. LZ4 finds short matches in them, but gains nothing. */
+    static Supplier<byte[]> letters() {
+        var random = ThreadLocalRandom.current();
+        var pool = new byte[POOL][BYTES];
+        for (byte[] value : pool) {
+            for (int at = 0; at < BYTES; at++) value[at] = (byte) random.nextInt('A', 'Z' + 1);
+        }
+        return cycle(pool);
+    }
+
+    static Supplier<byte[]> cycle(byte[][] pool) {
+        return Stream.iterate(0, index -> (index + 1) % POOL).map(index -> pool[index]).iterator()::next;
     }
 
     static byte[] order(Random random) {
