@@ -27,7 +27,7 @@ def new_group(stack: ExitStack) -> list[str]:
     return ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(group / "cgroup.procs")]
 
 
-def limit_dirty_pages(stack: ExitStack, volume: Mounted) -> None:
+def limit_dirty_pages(stack: ExitStack, volume: Mounted, dirty_bytes: int) -> None:
     """Cgroups version 1 derive the limit of dirty pages from the whole machine, so the device gets a limit of its own."""
     settings = volume.device / "bdi"
     override(stack, settings / "strict_limit", 1)
@@ -36,5 +36,5 @@ def limit_dirty_pages(stack: ExitStack, volume: Mounted) -> None:
     # Without the minimum, a new device would get its share only gradually. The kernel stores both bounds as ratios.
     maximum = settings / "max_ratio_fine"
     stack.callback(maximum.write_text, maximum.read_text())
-    (settings / "max_bytes").write_text(str(DIRTY_BYTES))
+    (settings / "max_bytes").write_text(str(dirty_bytes))
     override(stack, settings / "min_ratio_fine", maximum.read_text())

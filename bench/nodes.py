@@ -1,5 +1,6 @@
 """New nodes of one system on new disks, with limited memory."""
 
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -15,14 +16,19 @@ from runner.broker import ChronikNode, KafkaNode
 from runner.common import await_state, command
 from runner.process import chronik_command, free_ports
 
+# With these options, three JVMs fit on two cores. The second variable has precedence over the collector of the start script.
+SMALL_JVM = {"KAFKA_HEAP_OPTS": "-Xmx512m -XX:TieredStopAtLevel=1", "_JAVA_OPTIONS": "-XX:-UseG1GC -XX:+UseSerialGC"}
+
 
 @dataclass(frozen=True)
 class Layout:
-    """Several nodes share one disk."""
+    """A single node has all disks. Several nodes share one disk, or have one each."""
 
     nodes: int = 1
     disks: int = 1
     has_warm_up: bool = True
+    dirty_bytes: int = memory_limit.DIRTY_BYTES
+    has_small_jvm: bool = False
 
 
 class LimitedChronik(ChronikNode):
@@ -50,8 +56,11 @@ class LimitedKafka(KafkaNode):
 class Nodes(LoadedCluster):
     """A single node also has a listener with TLS, for clients with `tls_settings`."""
 
-    def __init__(self, stack: ExitStack, system: str, count: int, volumes: list[Mounted]) -> None:
+    def __init__(
+        self, stack: ExitStack, system: str, layout: Layout, volumes: list[Mounted], overrides: dict[str, str]
+    ) -> None:
         self.stack = stack
+        self.layout = layout
         self.volumes = volumes
         self.tls_settings: list[str] = []
         self.idle_sync_times_ms: list[float] = []
@@ -60,19 +69,27 @@ class Nodes(LoadedCluster):
         settings = (
             {"log.segment.delete.delay.ms": "100", "log.initial.task.delay.ms": "1000"} if system == "kafka" else {}
         )
-        if len(volumes) > 1:
+        if layout.disks > layout.nodes:
             settings["log.dirs"] = ",".join(str(volume.directory / "data") for volume in volumes)
-        super().__init__(system, count, settings, self.new_node, volumes[0].directory / "nodes")
+        super().__init__(system, layout.nodes, settings | overrides, self.new_node, volumes[0].directory / "nodes")
 
-    def new_node(self, *arguments: Any) -> LimitedChronik | LimitedKafka:
-        node = LimitedChronik(*arguments) if self.system == "chronik" else LimitedKafka(*arguments)
+    def new_node(self, folder: Path, number: int, *arguments: Any) -> LimitedChronik | LimitedKafka:
+        volume = self.volume_of(number)
+        node_type = LimitedChronik if self.system == "chronik" else LimitedKafka
+        node = node_type(volume.directory / folder.name, number, *arguments)
         node.prefix = memory_limit.new_group(self.stack)
-        node.env = {"LD_PRELOAD": str(self.volumes[0].library), "SYNC_DELAY_FILE": str(self.volumes[0].delay_file)}
+        node.env = {"LD_PRELOAD": str(volume.library), "SYNC_DELAY_FILE": str(volume.delay_file)}
+        if self.system == "kafka" and self.layout.has_small_jvm:
+            node.env |= SMALL_JVM
+
         # The log of the process is not a part of the load on the disk.
         node.log_path = self.scratch() / "broker.log"
         if self.replicas == 1:
             self.add_tls(node)
         return node
+
+    def volume_of(self, number: int) -> Mounted:
+        return self.volumes[(number - 1) % len(self.volumes)]
 
     def scratch(self) -> Path:
         return Path(self.stack.enter_context(tempfile.TemporaryDirectory(prefix="chronik-bench-")))
@@ -140,6 +157,23 @@ class Nodes(LoadedCluster):
                 switches[thread] = sum(int(line.split()[1]) for line in lines if "ctxt_switches" in line)
         return switches
 
+    def is_in_sync(self) -> bool:
+        return not self.run("partition", "list", "--under-replicated")
+
+    def await_preferred_leaders(self) -> None:
+        """Waits until all replicas are in sync, and returns the leaderships that a stop has moved."""
+
+        def has_preferred_leaders() -> bool:
+            if all(partition["leader"] == partition["replicas"][0] for partition in self.run("partition", "list")):
+                return True
+
+            # An election can fail shortly after a start, and is then repeated.
+            subprocess.run(self.client("partition", "elect", "-y"), capture_output=True, check=False)
+            return False
+
+        await_state("all replicas in sync", self.is_in_sync, 120, every_s=0.5)
+        await_state("the preferred leaders", has_preferred_leaders, 120, every_s=0.5)
+
     def delete_topic(self, topic: str) -> None:
         """Frees the memory that the records take in the page cache and in the disks."""
         self.run("topic", "delete", "-y", topic)
@@ -152,13 +186,13 @@ class Nodes(LoadedCluster):
 
 
 @contextmanager
-def started(system: str, layout: Layout, disk: Disk) -> Iterator[Nodes]:
+def started(system: str, layout: Layout, disk: Disk, overrides: dict[str, str] | None = None) -> Iterator[Nodes]:
     with ExitStack() as stack:
         volumes = [stack.enter_context(mounted()) for _ in range(layout.disks)]
         for volume in volumes:
-            memory_limit.limit_dirty_pages(stack, volume)
+            memory_limit.limit_dirty_pages(stack, volume, layout.dirty_bytes)
 
-        nodes = Nodes(stack, system, layout.nodes, volumes)
+        nodes = Nodes(stack, system, layout, volumes, overrides or {})
         nodes.use(disk)
         nodes.idle_sync_times_ms = volumes[0].sync_times_ms()
         with nodes:
