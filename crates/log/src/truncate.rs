@@ -114,6 +114,7 @@ impl Log {
         written.tail.clear();
         written.memory.resize(0);
         written.segments.reset(start);
+        shared.compactions.retry(written.id);
         written.compaction =
             CompactionState { purged, compacted_end: start, ..CompactionState::default() };
         written.producers = ProducerState::default();
@@ -245,6 +246,7 @@ impl Log {
         written.memory.release(freed);
         if let Some(boundary) = flushed {
             written.segments.truncate(boundary.end, boundary.in_segment);
+            self.shared.compactions.retry(written.id);
         }
         written.compaction.compacted_end = written.compaction.compacted_end.min(end);
         written.rebuild_producers(end, now);

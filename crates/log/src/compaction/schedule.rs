@@ -123,6 +123,14 @@ impl CompactionSchedule {
         self.lists.lock().failed.insert(id);
     }
 
+    /// Checks a failed log again, because the content that could not be compacted may be gone.
+    pub(crate) fn retry(&self, id: LogId) {
+        let mut lists = self.lists.lock();
+        if lists.failed.remove(&id) {
+            lists.changed.insert(id);
+        }
+    }
+
     /// Removes a deleted log.
     pub(crate) fn forget(&self, id: LogId) {
         self.checked(id, None, None);

@@ -555,3 +555,25 @@ fn a_log_continues_after_a_truncation_at_a_damaged_last_offset() {
         assert_eq!(log.log.append_at(&mut permit, batch).unwrap().base_offset, end);
     }
 }
+
+#[test]
+fn compaction_resumes_after_a_reset_or_a_truncation_has_removed_the_damage() {
+    let generated = generated(1);
+    for is_reset in [true, false] {
+        let mut log = replica(1, &generated, true);
+        erase(&log, &generated, 1..2);
+        log.flush();
+        assert!(!matches!(log.compact(), Ok(1..)));
+        assert_eq!(log.storage.cleanup_failures().len(), 1);
+
+        match is_reset {
+            true => log.log.reset(Offset::ZERO, LeaderEpoch::NONE, Default::default()).unwrap(),
+            false => log.log.truncate(Offset::ZERO).unwrap(),
+        }
+        log.flush();
+        log.fill(&generated, 0..BATCHES);
+
+        assert!(log.compact().unwrap() > 0);
+        assert!(log.storage.cleanup_failures().is_empty());
+    }
+}
