@@ -39,6 +39,9 @@ impl JournalWriter {
                 Err(error) => return Err(error),
             }
         }
+        if self.has_outdated_file() && !self.queue.is_empty() {
+            self.replace_outdated_file()?;
+        }
         if let Some(group) = self.build_group(false) {
             return Ok(Some(group));
         }
@@ -76,6 +79,24 @@ impl JournalWriter {
         started?;
         self.publish_live_files();
         Ok(())
+    }
+
+    /// Whether the format has risen, so that a new file would permit more groups in flight. A new cluster learns its
+    /// format only from its first records, and a quiet one would keep that file for days.
+    fn has_outdated_file(&self) -> bool {
+        let permitted = self.shared.format.lock().groups_in_flight_max();
+        self.files.current.as_ref().is_some_and(|current| {
+            current.format.groups_in_flight_max() < permitted && !current.is_kept
+        })
+    }
+
+    fn replace_outdated_file(&mut self) -> Result<(), WriterError> {
+        let replaced = self.files.add_file_like_first().and_then(|()| self.start_file(FRAME_BYTES));
+        if let (Err(WriterError::DiskFull), Some(current)) = (&replaced, &mut self.files.current) {
+            current.is_kept = true;
+            return Ok(());
+        }
+        replaced
     }
 
     fn is_space_needed(&self) -> bool {

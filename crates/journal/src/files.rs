@@ -52,6 +52,8 @@ pub struct CurrentFile {
     /// The position of the next group.
     pub position: u32,
     pub bytes: u32,
+    /// Whether it is used to its end although its format is outdated, because the disk had no space for another file.
+    pub is_kept: bool,
 }
 
 /// The files that recovery found, from which the writer continues.
@@ -166,11 +168,30 @@ impl JournalFiles {
         }
     }
 
+    /// Provides a successor of the same size for a small first file that ends early. The prepared file is larger: the
+    /// start of a new node would wait for it, and would then prepare a full one.
+    pub fn add_file_like_first(&mut self) -> Result<(), WriterError> {
+        let bytes = self.options.first_file_bytes;
+        let is_first = self.current.as_ref().is_some_and(|current| current.bytes == bytes);
+        if !is_first || bytes == self.options.file_bytes {
+            return Ok(());
+        }
+
+        let path = self.new_file().path;
+        let disk = self.disk.as_ref();
+        let file = create_file(disk, &mut self.direct_io, &path, bytes, |_| NextWrite::Large)?;
+        self.next_slot += 1;
+        self.free.insert(0, file);
+        Ok(())
+    }
+
     /// A file of at least `bytes_min`: recycled, prepared in advance, or created now.
     fn acquire_file(&mut self, bytes_min: u32) -> Result<FreeFile, WriterError> {
         if let Some(index) = self.free.iter().position(|file| file.bytes >= bytes_min) {
-            self.recycled += 1;
-            return Ok(self.free.remove(index));
+            let file = self.free.remove(index);
+            // Smaller files are used only once.
+            self.recycled += u64::from(file.bytes >= self.options.file_bytes);
+            return Ok(file);
         }
         match self.preparer.take() {
             Some(Ok(file)) if file.bytes >= bytes_min => return Ok(file),
@@ -246,7 +267,8 @@ impl JournalFiles {
             bytes,
         });
         let (salt, position) = (header.salt, HEADER_BYTES);
-        self.current = Some(CurrentFile { handles, format, sequence, salt, position, bytes });
+        self.current =
+            Some(CurrentFile { handles, format, sequence, salt, position, bytes, is_kept: false });
         // The header that is now durable excludes the retired files from recovery.
         self.recovered.lock().clone_from(&self.live);
         self.free.append(&mut self.retired);

@@ -74,7 +74,8 @@ impl Journal {
         *self.shared.format.lock()
     }
 
-    /// Writes at least this format from the next file on.
+    /// Writes at least this format from the next file on. If it permits more groups in flight, that file begins with
+    /// the next group.
     pub fn raise_format(&self, format: JournalFormat) {
         let mut current = self.shared.format.lock();
         *current = format.max(*current);

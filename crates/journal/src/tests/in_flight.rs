@@ -36,6 +36,25 @@ fn only_the_newest_format_has_several_groups_in_flight() {
 }
 
 #[test]
+fn several_groups_are_in_flight_as_soon_as_the_format_has_risen() {
+    let mut test = TestJournal::new(1);
+    test.options.file_bytes = 1 << 20;
+    test.options.max_bytes = 4 << 20;
+    test.reopen(CrashKind::PowerCut);
+    let log = test.new_log();
+    test.submit(log, vec![append(0, batch(0, 10))]);
+    test.step();
+
+    test.journal().raise_format(JournalFormat::V4);
+    for write in [1, 2].map(|offset| begin(&mut test, log, offset).unwrap()) {
+        test.writer.finish(write);
+    }
+
+    assert!(test.writer.files.live.iter().all(|file| file.bytes == test.options.first_file_bytes));
+    assert_eq!(test.reopen(CrashKind::PowerCut).logs[&log].records.len(), 3);
+}
+
+#[test]
 fn a_synced_group_waits_for_the_earlier_one_whose_stall_stays_visible() {
     let (mut test, log) = journal(JournalFormat::V3);
     let first = begin(&mut test, log, 0).unwrap();
