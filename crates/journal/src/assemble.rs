@@ -121,9 +121,10 @@ impl JournalWriter {
     fn group_builder(&self) -> Option<GroupBuilder> {
         let CurrentFile { format, sequence, salt, position, .. } = self.files.current.as_ref()?;
         let mut builder = GroupBuilder::new(*sequence, *salt, *position, self.files.next_group);
-        builder.compresses = *format >= JournalFormat::V4
+        let compresses = *format >= JournalFormat::V4
             && (self.saturation.is_saturated()
                 || self.shared.options.compression == JournalCompression::Always);
+        builder.compressor = compresses.then_some(self.compressor);
         if !crate::mutations::hide_groups_in_flight() {
             builder.in_flight = u32::try_from(self.in_flight.len()).unwrap_or(u32::MAX);
         }
@@ -152,6 +153,7 @@ impl JournalWriter {
             added += 1;
             self.add_submission(&mut builder, submission);
         }
+        self.compressor = builder.compressor.unwrap_or(self.compressor);
         (added > 0 || has_repeated || frees_space).then(|| builder.finish())
     }
 

@@ -30,6 +30,9 @@ const SATURATED_NANOS_PER_BYTE: u64 = 10;
 /// A saturation lasts for this many measurements, because the disk is briefly free between two flushes.
 const LASTING_MEASUREMENTS: u64 = 4;
 
+/// The most batches that stay as they are after one that did not become smaller.
+const SKIPPED_BATCHES_MAX: u32 = 64;
+
 /// When a journal of version 4 or later compresses batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JournalCompression {
@@ -80,12 +83,41 @@ impl Saturation {
     }
 }
 
-/// The payload for a batch with this CRC; `None` unless it saves an eighth.
-pub fn compress(batch: &[u8], crc: Option<u32>) -> Option<Bytes> {
-    if !BATCH_BYTES.contains(&batch.len()) {
-        return None;
-    }
+/// Compresses batches, but tries only few of them while they do not become smaller, as is usual for those that their
+/// producers have compressed or encrypted.
+#[derive(Clone, Copy, Default)]
+pub struct Compressor {
+    /// The consecutive batches that did not become smaller.
+    failures: u32,
+    /// The next batches that are not tried.
+    to_skip: u32,
+}
 
+impl Compressor {
+    /// See [`compress`].
+    pub fn compress(&mut self, batch: &[u8], crc: Option<u32>) -> Option<Bytes> {
+        if !BATCH_BYTES.contains(&batch.len()) {
+            return None;
+        }
+        if self.to_skip > 0 {
+            self.to_skip -= 1;
+            return None;
+        }
+
+        let payload = compress(batch, crc);
+        if payload.is_some() {
+            self.failures = 0;
+        } else {
+            // The distance grows slowly, so that a producer of random bytes takes little from one of JSON beside it.
+            self.to_skip = self.failures;
+            self.failures = SKIPPED_BATCHES_MAX.min(self.failures + 1);
+        }
+        payload
+    }
+}
+
+/// The payload for a batch with this CRC; `None` unless it saves an eighth.
+fn compress(batch: &[u8], crc: Option<u32>) -> Option<Bytes> {
     let mut payload = Vec::new();
     payload.extend(u32::try_from(batch.len()).ok()?.to_le_bytes());
     payload.extend(crc.unwrap_or_else(|| crc32c(batch)).to_le_bytes());
@@ -134,6 +166,21 @@ mod tests {
     #[test]
     fn random_bytes_stay_as_they_are() {
         assert_eq!(compress(&Rng::from_seed(1).bytes::<16_384>(), None), None);
+    }
+
+    #[test]
+    fn few_batches_are_tried_until_one_becomes_smaller() {
+        let random = Rng::from_seed(1).bytes::<4_096>();
+        let mut compressor = Compressor::default();
+        let mut tried = 0;
+        for _ in 0..10_000 {
+            tried += u32::from(compressor.to_skip == 0);
+            compressor.compress(&random, None);
+        }
+        assert!(tried < 200, "{tried}");
+
+        let compressed = (0..100).filter_map(|_| compressor.compress(&[0; 4_096], None)).count();
+        assert!(compressed >= 100 - SKIPPED_BATCHES_MAX as usize);
     }
 
     #[test]

@@ -3,10 +3,11 @@
 use bytes::Bytes;
 use chronik_types::TopicPartition;
 
+use crate::compression::Compressor;
 use crate::crc::salted;
+use crate::entry;
 use crate::frame::{FRAME_BYTES, FrameHeader, padded};
 use crate::{DurableRecord, FlushRecord, JournalRecord, LogId, Lsn};
-use crate::{compression, entry};
 
 /// Enough for the header and directory of a small group.
 const HEAD_CAPACITY: usize = 256;
@@ -37,8 +38,8 @@ pub struct GroupBuilder {
     pub repeated: u64,
     /// See [`FrameHeader::in_flight`].
     pub in_flight: u32,
-    /// Whether batches are compressed.
-    pub compresses: bool,
+    /// Set if batches are compressed.
+    pub compressor: Option<Compressor>,
     /// The bytes that this has saved.
     pub saved_bytes: usize,
 }
@@ -83,7 +84,7 @@ impl GroupBuilder {
             cost: 0,
             repeated: 0,
             in_flight: 0,
-            compresses: false,
+            compressor: None,
             saved_bytes: 0,
         }
     }
@@ -124,7 +125,7 @@ impl GroupBuilder {
     }
 
     pub fn add_record(&mut self, log: LogId, mut record: JournalRecord) -> Lsn {
-        let is_compressed = self.compresses && self.compress(&mut record);
+        let is_compressed = self.compress(&mut record);
         let lsn = self.start_entry();
         let entry_at = self.head.len();
         entry::put_record(&mut self.head, log, &record);
@@ -152,7 +153,8 @@ impl GroupBuilder {
     /// Replaces the batch of an append by its compressed form, if that is worthwhile.
     fn compress(&mut self, record: &mut JournalRecord) -> bool {
         let JournalRecord::Append { batch, crc, .. } = record else { return false };
-        let Some(payload) = compression::compress(batch, *crc) else { return false };
+        let Some(compressor) = &mut self.compressor else { return false };
+        let Some(payload) = compressor.compress(batch, *crc) else { return false };
         self.saved_bytes += batch.len() - payload.len();
         *batch = payload;
         *crc = None;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_types::Monotonic;
 
-use crate::compression::Saturation;
+use crate::compression::{Compressor, Saturation};
 use crate::fair_queue::FairQueue;
 use crate::files::JournalFiles;
 use crate::frame::FRAME_BYTES;
@@ -49,6 +49,7 @@ pub struct JournalWriter {
     /// The moving average of the time for the write and the sync of a group.
     pub(crate) group_time: Duration,
     pub(crate) saturation: Saturation,
+    pub(crate) compressor: Compressor,
     /// The last vote, repeated at the start of every file.
     pub(crate) vote: Option<Bytes>,
     /// The groups that are built and not yet reported durable, oldest first.
@@ -94,6 +95,7 @@ impl JournalWriter {
             queue,
             group_time,
             saturation: Saturation::default(),
+            compressor: Compressor::default(),
             vote,
             in_flight: VecDeque::new(),
             sealed,

@@ -188,7 +188,7 @@ fn version_4_matches_its_golden_file() {
     let records = [append(0, batch(0, 3)), append(1, batch(1, 3_000))];
     let mut builder =
         GroupBuilder::new(header.sequence, header.salt, HEADER_BYTES, header.first_group);
-    builder.compresses = true;
+    builder.compressor = Some(crate::compression::Compressor::default());
     builder.add_mapping(LOG, PARTITION);
     for record in records.clone() {
         builder.add_record(LOG, record);
