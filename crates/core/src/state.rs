@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use chronik_controller::{RECORD_VERSION, RECOVERY_LEVEL};
 use chronik_env::{Env, LogLimit};
-use chronik_journal::WriteClass;
 use chronik_log::VolumeHealth;
 use chronik_log::{AdmitError, AppendPermit, Storage};
 use chronik_metadata::MetadataImage;
@@ -200,12 +199,7 @@ impl Core {
         if volume.health() == VolumeHealth::Stalled {
             return Err(AdmitError::Offline);
         }
-
-        if let Some(permit) = volume.try_admit(WriteClass::Client, bytes) {
-            return Ok(permit);
-        }
-        let admitted = volume.unless_offline(volume.admit(WriteClass::Client, bytes, deadline));
-        admitted.await.unwrap_or(Err(AdmitError::Offline))
+        partition.log.admit_client(bytes, deadline).await
     }
 
     /// Whether this node leads the metadata quorum.

@@ -12,7 +12,9 @@ use crate::frame::{FRAME_BYTES, padded};
 use crate::group::{Group, GroupBuilder};
 use crate::shared::{Submission, SubmissionContent};
 use crate::writer_error::WriterError;
-use crate::{DurableRecord, JournalCompression, JournalFormat, JournalRecord, JournalWriter};
+use crate::{
+    DurableRecord, JournalCompression, JournalFormat, JournalRecord, JournalWriter, WriteClass,
+};
 
 /// Limit of the flush records repeated in one group, so that they do not delay submissions.
 const REPEAT_BYTES_MAX: usize = 256 << 10;
@@ -46,7 +48,7 @@ impl JournalWriter {
             return Ok(Some(group));
         }
         let mut needed = None;
-        let _ = self.queue.pop_if(|first| {
+        let _ = self.queue.pop_if(self.bulk_turn.bytes() > 0, |first| {
             needed = Some(submission_bytes(first));
             false
         });
@@ -144,14 +146,21 @@ impl JournalWriter {
         let file_max = self.files.free_bytes() as usize;
         let group_max = (self.shared.options.group_bytes_max as usize).min(file_max);
         let has_repeated = self.repeat_flush_records(&mut builder, group_max);
+        let bulk_max = self.bulk_turn.bytes();
         let mut added = 0;
-        while let Some(submission) = self.queue.pop_if(|next| {
+        while let Some(submission) = self.queue.pop_if(builder.load.bulk_bytes < bulk_max, |next| {
             // With the saved bytes, the limit of a group also limits the time for its compression.
             let bytes = builder.bytes() + builder.saved_bytes + submission_bytes(next);
             bytes <= group_max || (added == 0 && !has_repeated && bytes <= file_max)
         }) {
             added += 1;
+            let is_bulk = submission.class == WriteClass::Bulk;
+            let bytes_before = builder.bytes();
+            builder.load.has_light |= submission.is_light();
             self.add_submission(&mut builder, submission);
+            if is_bulk {
+                builder.load.bulk_bytes += builder.bytes() - bytes_before;
+            }
         }
         self.compressor = builder.compressor.unwrap_or(self.compressor);
         (added > 0 || has_repeated || frees_space).then(|| builder.finish())
@@ -195,7 +204,7 @@ impl JournalWriter {
     }
 
     fn add_submission(&mut self, builder: &mut GroupBuilder, submission: Submission) {
-        let Submission { log, ticket, content, cost } = submission;
+        let Submission { log, ticket, content, cost, .. } = submission;
         builder.cost += cost;
         let records = match content {
             SubmissionContent::Vote(vote) => {
@@ -204,6 +213,7 @@ impl JournalWriter {
                 builder.records.push(DurableRecord { log, lsn, end: None, ticket });
                 return;
             }
+            SubmissionContent::Probe => return,
             SubmissionContent::Records(records) => records,
         };
 
@@ -230,6 +240,7 @@ impl JournalWriter {
 fn submission_bytes(submission: &Submission) -> usize {
     match &submission.content {
         SubmissionContent::Vote(vote) => entry::VOTE_BYTES + vote.len(),
+        SubmissionContent::Probe => 0,
         SubmissionContent::Records(records) => {
             let record = |record| entry::entry_bytes(record) + entry::payload_bytes(record);
             entry::MAPPING_BYTES + records.iter().map(record).sum::<usize>()

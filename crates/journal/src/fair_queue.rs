@@ -2,29 +2,40 @@
 //!
 //! Usually all submissions fit in one group and keep their order of arrival. When they do not fit,
 //! the logs are served round-robin, so that one log cannot block the others.
+//! Bulk submissions come last, and only as far as their budget permits.
 
 use std::collections::{HashMap, VecDeque};
 
-use crate::LogId;
 use crate::shared::Submission;
+use crate::{JournalRecord, LogId, WriteClass};
 
 /// Submissions that the writer has received and not yet added to a group.
 ///
 /// # Invariants
 ///
-/// - A log is in `rotation` exactly if it has submissions in `by_log`.
-/// - Either `arrivals` or `by_log` is empty.
+/// - Either `arrivals` or `overflow` is empty.
+/// - The submissions of a log in `bulk` are later than its other ones, and are taken after them.
 #[derive(Default)]
 pub struct FairQueue {
     metadata: VecDeque<Submission>,
     arrivals: VecDeque<Submission>,
-    by_log: HashMap<LogId, VecDeque<Submission>>,
-    rotation: VecDeque<LogId>,
+    overflow: RoundRobin,
+    /// Bulk submissions, and the later ones of their logs.
+    bulk: RoundRobin,
 }
 
 impl FairQueue {
     pub fn is_empty(&self) -> bool {
-        self.metadata.is_empty() && self.arrivals.is_empty() && self.rotation.is_empty()
+        !self.has_urgent() && !self.has_bulk()
+    }
+
+    /// Whether there are submissions that wait for no budget.
+    pub fn has_urgent(&self) -> bool {
+        !self.metadata.is_empty() || !self.arrivals.is_empty() || !self.overflow.is_empty()
+    }
+
+    pub fn has_bulk(&self) -> bool {
+        !self.bulk.is_empty()
     }
 
     /// Moves all submissions of both queues to this one.
@@ -34,25 +45,36 @@ impl FairQueue {
         others: &mut VecDeque<Submission>,
     ) {
         self.metadata.append(metadata);
-        if self.rotation.is_empty() {
-            self.arrivals.append(others);
-        } else {
-            others.drain(..).for_each(|submission| self.queue_by_log(submission));
+        for mut submission in others.drain(..) {
+            if matches!(submission.records().last(), Some(JournalRecord::Drop)) {
+                // The successor of a deleted log takes over its directory, so its records must not pass the drop.
+                // The waiting records of the deleted log are obsolete, and only return their space.
+                let obsolete = self.bulk.remove(submission.log);
+                submission.cost += obsolete.iter().map(|earlier| earlier.cost).sum::<u64>();
+                self.push_urgent(submission);
+            } else if submission.class == WriteClass::Bulk || self.bulk.contains(submission.log) {
+                self.bulk.push(submission);
+            } else {
+                self.push_urgent(submission);
+            }
         }
     }
 
-    fn queue_by_log(&mut self, submission: Submission) {
-        let log = submission.log;
-        let queue = self.by_log.entry(log).or_default();
-        if queue.is_empty() {
-            self.rotation.push_back(log);
+    fn push_urgent(&mut self, submission: Submission) {
+        if self.overflow.is_empty() {
+            self.arrivals.push_back(submission);
+        } else {
+            self.overflow.push(submission);
         }
-        queue.push_back(submission);
     }
 
     /// Removes the next submission if it `fits`; metadata comes first. A submission that does not
     /// fit blocks those behind it, so that it is the first of the next group.
-    pub fn pop_if(&mut self, mut fits: impl FnMut(&Submission) -> bool) -> Option<Submission> {
+    pub fn pop_if(
+        &mut self,
+        includes_bulk: bool,
+        mut fits: impl FnMut(&Submission) -> bool,
+    ) -> Option<Submission> {
         if let Some(first) = self.metadata.front() {
             return if fits(first) { self.metadata.pop_front() } else { None };
         }
@@ -61,15 +83,54 @@ impl FairQueue {
                 return self.arrivals.pop_front();
             }
             // The group is full: each log gets a separate queue.
-            let arrivals = std::mem::take(&mut self.arrivals);
-            arrivals.into_iter().for_each(|submission| self.queue_by_log(submission));
+            self.arrivals.drain(..).for_each(|submission| self.overflow.push(submission));
             return None;
         }
+        if self.overflow.is_empty() && includes_bulk {
+            return self.bulk.pop_if(fits);
+        }
+        self.overflow.pop_if(fits)
+    }
+}
+
+/// One queue for each log. A log is in `rotation` exactly if it has submissions in `by_log`.
+#[derive(Default)]
+struct RoundRobin {
+    by_log: HashMap<LogId, VecDeque<Submission>>,
+    rotation: VecDeque<LogId>,
+}
+
+impl RoundRobin {
+    fn is_empty(&self) -> bool {
+        self.rotation.is_empty()
+    }
+
+    fn contains(&self, log: LogId) -> bool {
+        self.by_log.contains_key(&log)
+    }
+
+    fn push(&mut self, submission: Submission) {
+        let log = submission.log;
+        let queue = self.by_log.entry(log).or_default();
+        if queue.is_empty() {
+            self.rotation.push_back(log);
+        }
+        queue.push_back(submission);
+    }
+
+    fn remove(&mut self, log: LogId) -> VecDeque<Submission> {
+        let Some(removed) = self.by_log.remove(&log) else { return VecDeque::new() };
+        self.rotation.retain(|other| *other != log);
+        removed
+    }
+
+    fn pop_if(&mut self, fits: impl FnOnce(&Submission) -> bool) -> Option<Submission> {
         let log = *self.rotation.front()?;
         let queue = self.by_log.get_mut(&log)?;
         if !queue.front().is_some_and(fits) {
             return None;
         }
+
         let submission = queue.pop_front();
         self.rotation.pop_front();
         if queue.is_empty() {
@@ -92,6 +153,7 @@ mod tests {
             .map(|(log, ticket)| Submission {
                 log: LogId(*log),
                 ticket: *ticket,
+                class: WriteClass::Client,
                 content: content(),
                 cost: 0,
             })
@@ -100,7 +162,7 @@ mod tests {
 
     fn next_group(queue: &mut FairQueue, count: usize) -> Vec<u64> {
         let mut tickets = Vec::new();
-        while let Some(next) = queue.pop_if(|_| tickets.len() < count) {
+        while let Some(next) = queue.pop_if(true, |_| tickets.len() < count) {
             tickets.push(next.ticket);
         }
         tickets

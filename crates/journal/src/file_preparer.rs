@@ -11,6 +11,7 @@ use std::time::Duration;
 use chronik_env::{Disk, OpenMode};
 use parking_lot::{Condvar, Mutex};
 
+use crate::BulkBudget;
 use crate::direct_io::DirectIo;
 use crate::files::SMALL_FILE_BYTES;
 use crate::writer_error::WriterError;
@@ -40,6 +41,16 @@ pub enum NextWrite {
     Small,
     Large,
     Cancel,
+}
+
+impl NextWrite {
+    fn bytes(self) -> Option<u32> {
+        match self {
+            Self::Small => Some(SMALL_WRITE_BYTES),
+            Self::Large => Some(ZEROS.len() as u32),
+            Self::Cancel => None,
+        }
+    }
 }
 
 /// Creates a zero-filled file and syncs its directory entry. `next_write` gets the bytes written so far, and can wait.
@@ -76,13 +87,9 @@ fn fill(
     let mut file = opened.map_err(|error| WriterError::write(path, 0, error))?;
     let mut position = 0;
     while position < bytes {
-        let step = match next_write(position) {
-            NextWrite::Small => SMALL_WRITE_BYTES,
-            NextWrite::Large => ZEROS.len() as u32,
-            NextWrite::Cancel => {
-                let error = io::Error::other("the journal has stopped");
-                return Err(WriterError::write(path, position.into(), error));
-            }
+        let Some(step) = next_write(position).bytes() else {
+            let error = io::Error::other("the journal has stopped");
+            return Err(WriterError::write(path, position.into(), error));
         };
 
         let len = (step - position % step).min(bytes - position);
@@ -188,7 +195,7 @@ impl FilePreparer {
 
     /// Prepares requested files until [`FilePreparer::stop`].
     #[cfg_attr(chronik_sim, expect(dead_code, reason = "a simulation has no threads"))]
-    pub fn run(&self, disk: &dyn Disk, mut direct_io: DirectIo) {
+    pub fn run(&self, disk: &dyn Disk, mut direct_io: DirectIo, budget: &BulkBudget) {
         let mut state = self.state.lock();
         while !state.stopped {
             match state.requested.take() {
@@ -196,7 +203,12 @@ impl FilePreparer {
                 Some(file) => {
                     state.in_progress = true;
                     drop(state);
-                    let next_write = |written| self.wait_for_turn(written);
+                    let next_write = |written| {
+                        let next = self.wait_for_turn(written);
+                        // Other bulk writes wait instead, because a late file would stop all groups.
+                        budget.charge(next.bytes().unwrap_or(0) as usize);
+                        next
+                    };
                     let result =
                         create_file(disk, &mut direct_io, &file.path, file.bytes, next_write);
                     state = self.state.lock();

@@ -18,6 +18,13 @@ pub enum DurableEffect {
     Drop,
 }
 
+/// What a group means for the [`BulkBudget`](crate::BulkBudget).
+#[derive(Clone, Copy, Default)]
+pub struct GroupLoad {
+    pub has_light: bool,
+    pub bulk_bytes: usize,
+}
+
 /// A group under construction, for a fixed position in a file.
 pub struct GroupBuilder {
     salt: u64,
@@ -38,6 +45,7 @@ pub struct GroupBuilder {
     pub repeated: u64,
     /// See [`FrameHeader::in_flight`].
     pub in_flight: u32,
+    pub load: GroupLoad,
     /// Set if batches are compressed.
     pub compressor: Option<Compressor>,
     /// The bytes that this has saved.
@@ -61,6 +69,7 @@ pub struct Group {
     pub effects: Vec<(LogId, Lsn, DurableEffect)>,
     pub cost: u64,
     pub repeated: u64,
+    pub load: GroupLoad,
     pub saved_bytes: usize,
 }
 
@@ -84,6 +93,7 @@ impl GroupBuilder {
             cost: 0,
             repeated: 0,
             in_flight: 0,
+            load: GroupLoad::default(),
             compressor: None,
             saved_bytes: 0,
         }
@@ -191,6 +201,7 @@ impl GroupBuilder {
             effects: self.effects,
             cost: self.cost,
             repeated: self.repeated,
+            load: self.load,
             saved_bytes: self.saved_bytes,
         }
     }

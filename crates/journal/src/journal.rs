@@ -11,7 +11,8 @@ use crate::entry;
 use crate::frame::BLOCK_BYTES;
 use crate::shared::{JournalShared, RunState, SubmissionContent};
 use crate::{
-    JournalFormat, JournalRecord, JournalStats, LogId, Reservation, ReserveError, WriteClass,
+    BulkBudget, JournalFormat, JournalRecord, JournalStats, LogId, Reservation, ReserveError,
+    WriteClass,
 };
 
 /// Handle of a running journal. Clones share the journal.
@@ -107,8 +108,8 @@ impl Journal {
     /// a ticket; tickets increase. Never fails: after the journal has stopped, new submissions are
     /// never reported durable.
     ///
-    /// Records of one log become durable in the order of their submission within one class. No
-    /// record must follow its drop.
+    /// Records of one log become durable in the order of their submission, unless only some of them have the class
+    /// `Metadata`. No record must follow its drop, which discards the records that wait for the bulk budget.
     ///
     /// # Panics
     ///
@@ -148,6 +149,23 @@ impl Journal {
     pub fn save_vote(&self, vote: Bytes) -> u64 {
         let content = SubmissionContent::Vote(vote);
         self.shared.submit(WriteClass::Metadata, LogId::JOURNAL, content, 0)
+    }
+
+    /// Causes a group, also without records, whose time shows how fast the disk is.
+    ///
+    /// # Errors
+    ///
+    /// See [`ReserveError`].
+    pub fn probe(&self) -> Result<(), ReserveError> {
+        let cost = self.try_reserve_without_io(WriteClass::Replica, 0)?.into_cost();
+        self.shared.submit(WriteClass::Metadata, LogId::JOURNAL, SubmissionContent::Probe, cost);
+        Ok(())
+    }
+
+    /// The budget for all bulk writes of the volume.
+    #[must_use]
+    pub fn bulk_budget(&self) -> &Arc<BulkBudget> {
+        &self.shared.bulk
     }
 
     /// The oldest file that cannot be recycled, and the logs with unflushed records in it.

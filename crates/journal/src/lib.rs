@@ -21,6 +21,7 @@
 //! (`broker`). `docs/formats/journal.md` describes the bytes on disk.
 
 mod assemble;
+mod bulk;
 mod check;
 mod compression;
 mod crc;
@@ -63,6 +64,7 @@ mod threads;
 mod writer;
 mod writer_error;
 
+pub use bulk::{BulkBudget, BulkHold, BulkLimit, BulkWriter};
 pub use check::JournalFileCheck;
 pub use compression::JournalCompression;
 pub use crc::batch_crc;

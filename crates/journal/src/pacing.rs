@@ -19,9 +19,38 @@ const SLOW_GROUP_TIME: Duration = Duration::from_micros(750);
 
 /// Why no group begins now. Each pause also ends when a group finishes.
 pub enum Pause {
-    UntilSubmission,
+    /// With bulk submissions, it ends at their turn at the latest.
+    UntilSubmission {
+        bulk_wait: Option<Duration>,
+    },
     For(Duration),
     Stopped,
+}
+
+/// Whether the next group can have bulk submissions.
+#[derive(Clone, Copy)]
+pub enum BulkTurn {
+    /// It takes them until it has this many bytes of them.
+    Now {
+        bytes: usize,
+    },
+    After(Duration),
+}
+
+impl BulkTurn {
+    pub fn bytes(self) -> usize {
+        match self {
+            Self::Now { bytes } => bytes,
+            Self::After(_) => 0,
+        }
+    }
+
+    fn wait(self) -> Option<Duration> {
+        match self {
+            Self::Now { .. } => None,
+            Self::After(wait) => Some(wait),
+        }
+    }
 }
 
 impl JournalWriter {
@@ -39,11 +68,31 @@ impl JournalWriter {
 
         self.begin().map_err(|outcome| match outcome {
             StepOutcome::Stopped => Pause::Stopped,
-            StepOutcome::Idle if self.queue.is_empty() => Pause::UntilSubmission,
+            StepOutcome::Idle if !self.queue.has_urgent() && self.bulk_turn.bytes() == 0 => {
+                Pause::UntilSubmission { bulk_wait: self.bulk_turn.wait() }
+            }
             StepOutcome::Idle | StepOutcome::Durable | StepOutcome::WaitingForSpace => {
                 Pause::For(FULL_DISK_BACKOFF)
             }
         })
+    }
+
+    pub(crate) fn next_bulk_turn(&mut self, stopping: bool) -> BulkTurn {
+        if !self.queue.has_bulk() {
+            return BulkTurn::Now { bytes: 0 };
+        }
+
+        let limit = if stopping { Ok(None) } else { self.bulk.try_turn() };
+        match limit {
+            Ok(None) => BulkTurn::Now { bytes: usize::MAX },
+            Ok(Some(limit)) => {
+                let unsynced: usize = self.in_flight.iter().map(|flight| flight.bulk_bytes).sum();
+                BulkTurn::Now {
+                    bytes: limit.bytes.min(limit.unsynced_bytes.saturating_sub(unsynced)),
+                }
+            }
+            Err(wait) => BulkTurn::After(wait),
+        }
     }
 
     /// The time until the next group may begin.

@@ -14,7 +14,7 @@ pub const FREE_SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const OVERHEAD_BYTES: u64 = 512;
 
 /// Class of writes. The writer drains the metadata log first and serves the other logs round-robin.
-/// All classes except `Client` can use the reserve of the journal.
+/// All classes except `Client` and `Bulk` can use the reserve of the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WriteClass {
     /// The metadata log, flush records and drops. Drained first; refused only when `reserve_bytes`
@@ -27,6 +27,8 @@ pub enum WriteClass {
     Replica,
     /// All other writes.
     Client,
+    /// Appends of the topics that write most. All other logs come first; see [`BulkBudget`](crate::BulkBudget).
+    Bulk,
 }
 
 /// Reason why a reservation was refused.
@@ -146,7 +148,7 @@ impl JournalShared {
             WriteClass::Metadata => max_bytes.saturating_add(reserve_bytes),
             WriteClass::Internal => max_bytes.saturating_sub(reserve_bytes / 4),
             WriteClass::Replica => max_bytes.saturating_sub(reserve_bytes / 2),
-            WriteClass::Client => max_bytes.saturating_sub(reserve_bytes),
+            WriteClass::Client | WriteClass::Bulk => max_bytes.saturating_sub(reserve_bytes),
         }
     }
 

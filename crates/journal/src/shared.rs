@@ -14,20 +14,40 @@ use parking_lot::Mutex;
 
 use crate::files::{JournalFiles, LiveFile};
 use crate::log_table::LogTable;
-use crate::{JournalFormat, JournalOptions, JournalRecord, JournalStats, LogId, WriteClass};
+use crate::{
+    BulkBudget, JournalFormat, JournalOptions, JournalRecord, JournalStats, LogId, WriteClass,
+};
 
 /// Records, or a vote, submitted as one unit.
 pub struct Submission {
     pub log: LogId,
     pub ticket: u64,
+    pub class: WriteClass,
     pub content: SubmissionContent,
     /// Bytes reserved for it.
     pub cost: u64,
 }
 
+impl Submission {
+    /// Whether this is an append to a topic, and not a bulk one.
+    pub fn is_light(&self) -> bool {
+        !matches!(self.class, WriteClass::Metadata | WriteClass::Bulk)
+            && matches!(self.records().first(), Some(JournalRecord::Append { .. }))
+    }
+
+    pub fn records(&self) -> &[JournalRecord] {
+        match &self.content {
+            SubmissionContent::Records(records) => records,
+            SubmissionContent::Vote(_) | SubmissionContent::Probe => &[],
+        }
+    }
+}
+
 pub enum SubmissionContent {
     Records(Vec<JournalRecord>),
     Vote(Bytes),
+    /// Causes a group, and adds nothing to it.
+    Probe,
 }
 
 /// Whether the journal accepts submissions.
@@ -72,6 +92,7 @@ pub struct JournalShared {
     pub options: JournalOptions,
     pub disk: Arc<dyn Disk>,
     pub clock: Arc<dyn Clock>,
+    pub bulk: Arc<BulkBudget>,
     pub queue: Mutex<SubmissionQueue>,
     /// The end of the last check of the free space. No thread waits for this lock.
     pub disk_checked_at: Mutex<Option<Monotonic>>,
@@ -121,6 +142,7 @@ impl JournalShared {
         Self {
             data_dirs: Mutex::new(options.data_dirs.clone()),
             format: Mutex::new(options.format),
+            bulk: BulkBudget::new(Arc::clone(&clock)),
             options,
             disk,
             clock,
@@ -153,10 +175,10 @@ impl JournalShared {
             queue.reserved = queue.reserved.saturating_sub(cost);
             return ticket;
         }
-        let submission = Submission { log, ticket, content, cost };
+        let submission = Submission { log, ticket, class, content, cost };
         match class {
             WriteClass::Metadata => queue.metadata.push_back(submission),
-            WriteClass::Internal | WriteClass::Replica | WriteClass::Client => {
+            WriteClass::Internal | WriteClass::Replica | WriteClass::Client | WriteClass::Bulk => {
                 queue.others.push_back(submission);
             }
         }

@@ -6,6 +6,7 @@ use std::future::poll_fn;
 use std::io;
 use std::sync::{Arc, Weak};
 use std::task::Poll;
+use std::time::Duration;
 
 use chronik_env::{blocking, wait_for_disk_time};
 use parking_lot::Mutex;
@@ -68,7 +69,11 @@ async fn run(state: Arc<Mutex<SimulatedState>>) {
                 let write = write(Arc::clone(&state), number, Arc::clone(&finished));
                 if is_slow { drop(tokio::spawn(write)) } else { write.await }
             }
-            Err(Pause::UntilSubmission) => wait_for_submissions(&shared, &finished).await,
+            Err(Pause::UntilSubmission { bulk_wait }) => {
+                // The timeout applies even when the disk is not low: simulated wake-ups cost nothing.
+                let time = bulk_wait.unwrap_or(FREE_SPACE_CHECK_INTERVAL);
+                wait_for_submissions(&shared, &finished, time).await;
+            }
             Err(Pause::For(time)) => drop(timeout(time, finished.notified()).await),
             Err(Pause::Stopped) => break,
         }
@@ -87,7 +92,7 @@ async fn write(state: Arc<Mutex<SimulatedState>>, number: u64, finished: Arc<Not
     finished.notify_one();
 }
 
-async fn wait_for_submissions(shared: &JournalShared, finished: &Notify) {
+async fn wait_for_submissions(shared: &JournalShared, finished: &Notify, time: Duration) {
     let mut must_check_disk = None;
     let woken = poll_fn(|cx| {
         if must_check_disk.is_some() && !shared.queue.lock().writer_asleep {
@@ -97,8 +102,7 @@ async fn wait_for_submissions(shared: &JournalShared, finished: &Notify) {
         must_check_disk = shared.prepare_to_sleep();
         if must_check_disk.is_some() { Poll::Pending } else { Poll::Ready(()) }
     });
-    // The timeout applies even when the disk is not low: simulated wake-ups cost nothing.
-    let _ = timeout(FREE_SPACE_CHECK_INTERVAL, async {
+    let _ = timeout(time, async {
         tokio::select! {
             biased;
             () = woken => {}

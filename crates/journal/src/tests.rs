@@ -1,3 +1,4 @@
+mod bulk;
 mod damage;
 mod formats;
 mod harness;

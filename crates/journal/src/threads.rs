@@ -4,6 +4,7 @@ use std::io;
 use std::sync::{Arc, mpsc};
 use std::task::{Wake, Waker};
 use std::thread::{self, Thread};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
@@ -36,10 +37,11 @@ impl OpenedJournal {
         let preparer = Arc::clone(&writer.files.preparer);
         let disk = Arc::clone(&writer.shared.disk);
         let direct_io = writer.files.direct_io.clone();
+        let budget = Arc::clone(&writer.shared.bulk);
         preparer.enable();
         let preparer_thread = thread::Builder::new()
             .name("journal-files".into())
-            .spawn(move || preparer.run(disk.as_ref(), direct_io))?;
+            .spawn(move || preparer.run(disk.as_ref(), direct_io, &budget))?;
         writer.files.prepare_next();
         let writer_thread =
             thread::Builder::new().name("journal".into()).spawn(move || run(writer))?;
@@ -87,7 +89,9 @@ fn run(writer: JournalWriter) {
                         writer.lock().finish(write);
                     }
                 }
-                Err(Pause::UntilSubmission) => wait_for_submissions(&shared),
+                Err(Pause::UntilSubmission { bulk_wait }) => {
+                    wait_for_submissions(&shared, bulk_wait)
+                }
                 Err(Pause::For(time)) => thread::park_timeout(time),
                 Err(Pause::Stopped) => break,
             }
@@ -95,14 +99,13 @@ fn run(writer: JournalWriter) {
     });
 }
 
-fn wait_for_submissions(shared: &JournalShared) {
+fn wait_for_submissions(shared: &JournalShared, bulk_wait: Option<Duration>) {
     let Some(must_check_disk) = shared.prepare_to_sleep() else {
         return;
     };
-    if must_check_disk {
-        thread::park_timeout(FREE_SPACE_CHECK_INTERVAL)
-    } else {
-        thread::park()
+    match bulk_wait.or(must_check_disk.then_some(FREE_SPACE_CHECK_INTERVAL)) {
+        Some(time) => thread::park_timeout(time),
+        None => thread::park(),
     }
     shared.queue.lock().writer_asleep = false;
 }

@@ -14,9 +14,10 @@ use crate::files::JournalFiles;
 use crate::frame::FRAME_BYTES;
 use crate::group::DurableEffect;
 use crate::group_write::{GroupWrite, Stage};
+use crate::pacing::BulkTurn;
 use crate::shared::{JournalShared, RunState};
 use crate::writer_error::WriterError;
-use crate::{DurableGroup, DurableSink, Journal, JournalError};
+use crate::{BulkWriter, DurableGroup, DurableSink, Journal, JournalError};
 
 /// Syncs that take at least this long are counted separately.
 const SLOW_SYNC_MICROS: u64 = 1_000_000;
@@ -26,7 +27,7 @@ const SLOW_SYNC_MICROS: u64 = 1_000_000;
 pub enum StepOutcome {
     /// A group was synced.
     Durable,
-    /// Nothing is queued, or it must wait for the groups in flight.
+    /// Nothing is queued, or it must wait for the groups in flight or for the budget of bulk writes.
     Idle,
     /// The disk is full; retry the step later.
     WaitingForSpace,
@@ -46,6 +47,9 @@ pub struct JournalWriter {
     pub(crate) files: JournalFiles,
     sink: Box<dyn DurableSink>,
     pub(crate) queue: FairQueue,
+    pub(crate) bulk: BulkWriter,
+    /// Determined once for each attempt to begin a group.
+    pub(crate) bulk_turn: BulkTurn,
     /// The moving average of the time for the write and the sync of a group.
     pub(crate) group_time: Duration,
     pub(crate) saturation: Saturation,
@@ -62,6 +66,7 @@ pub struct JournalWriter {
 pub(crate) struct InFlight {
     number: u64,
     bytes: u32,
+    pub bulk_bytes: usize,
     /// The start of its last attempt.
     pub since: Monotonic,
     /// Set by [`JournalWriter::finish`].
@@ -89,6 +94,8 @@ impl JournalWriter {
     ) -> Self {
         let (queue, group_time) = (FairQueue::default(), Duration::ZERO);
         Self {
+            bulk: shared.bulk.writer(),
+            bulk_turn: BulkTurn::Now { bytes: 0 },
             shared,
             files,
             sink,
@@ -192,6 +199,7 @@ impl JournalWriter {
         if self.sealed && !self.in_flight.is_empty() {
             return Ok(None);
         }
+        self.bulk_turn = self.next_bulk_turn(stopping);
         let mut group = self.next_group()?;
         if group.is_some() {
             self.sealed = false;
@@ -208,9 +216,13 @@ impl JournalWriter {
             if let Some(previous) = self.in_flight.back() {
                 assert_consecutive(previous.number, group.number);
             }
+            if group.load.bulk_bytes > 0 {
+                self.bulk.wrote(group.load.bulk_bytes + group.padding);
+            }
             self.in_flight.push_back(InFlight {
                 number: group.number,
                 bytes: group.padded,
+                bulk_bytes: group.load.bulk_bytes,
                 since,
                 returned: None,
             });
@@ -259,6 +271,9 @@ impl JournalWriter {
         let (write_micros, sync_micros) = (micros(write_time), micros(sync_time));
         self.files.release(handle);
         self.saturation.add_group(group.padded, write_time + sync_time);
+        if group.load.has_light {
+            self.shared.bulk.on_light_write(write_time + sync_time);
+        }
         self.shared.last_durable_group.store(group.number, Ordering::Release);
         if !group.effects.is_empty() {
             let mut table = self.shared.table.lock();
@@ -285,6 +300,7 @@ impl JournalWriter {
             stats.saved_bytes += group.saved_bytes as u64;
             stats.write_times.add(write_micros);
             stats.sync_times.add(sync_micros);
+            stats.last_group_time = write_time + sync_time;
             if sync_micros >= SLOW_SYNC_MICROS {
                 stats.slow_syncs += 1;
                 stats.slow_sync_micros += sync_micros;

@@ -28,6 +28,7 @@ pub struct AppendPermit {
     /// Requested bytes: the minimum size of the buffer that contains the batches.
     requested_bytes: usize,
     left: usize,
+    is_for_backlog: bool,
 }
 
 impl AppendPermit {
@@ -35,6 +36,15 @@ impl AppendPermit {
     #[must_use]
     pub fn bytes_left(&self) -> usize {
         self.left
+    }
+
+    /// States whether the next batches are old records, which a follower copies to catch up.
+    pub fn set_for_backlog(&mut self, is_for_backlog: bool) {
+        self.is_for_backlog = is_for_backlog;
+    }
+
+    pub(crate) fn is_for_backlog(&self) -> bool {
+        self.is_for_backlog
     }
 
     /// The bytes for which the permit was granted.
@@ -104,15 +114,22 @@ struct AdmissionState {
     internal: VecDeque<QueuedRequest>,
     replicas: VecDeque<QueuedRequest>,
     clients: VecDeque<QueuedRequest>,
+    bulk: VecDeque<QueuedRequest>,
 }
 
 /// The queues in order of priority.
-const QUEUES: [WriteClass; 4] =
-    [WriteClass::Metadata, WriteClass::Internal, WriteClass::Replica, WriteClass::Client];
+const QUEUES: [WriteClass; 5] = [
+    WriteClass::Metadata,
+    WriteClass::Internal,
+    WriteClass::Replica,
+    WriteClass::Client,
+    WriteClass::Bulk,
+];
 
 impl AdmissionState {
     fn queue(&mut self, class: WriteClass) -> &mut VecDeque<QueuedRequest> {
         match class {
+            WriteClass::Bulk => &mut self.bulk,
             WriteClass::Client => &mut self.clients,
             WriteClass::Replica => &mut self.replicas,
             WriteClass::Internal => &mut self.internal,
@@ -184,6 +201,12 @@ impl Admission {
     pub(crate) fn is_contended(&self) -> bool {
         let mut state = self.state.lock();
         QUEUES.iter().any(|class| !state.queue(*class).is_empty())
+    }
+
+    /// Whether requests are waiting that have not given way to others (`backpressure`).
+    pub(crate) fn is_exhausted(&self) -> bool {
+        let mut state = self.state.lock();
+        QUEUES.iter().any(|class| *class != WriteClass::Bulk && !state.queue(*class).is_empty())
     }
 
     /// Grants a permit or queues the request.
@@ -292,6 +315,8 @@ impl Admission {
         // Flushes stop at a quarter of the limit, so a request of any size is admitted from there on. The
         // metadata log and internal topics are limited by their journal reserve.
         let bytes_max = match class {
+            WriteClass::Bulk if !state.clients.is_empty() => return Ok(None),
+            WriteClass::Bulk => self.bytes_max() / 4 * 3,
             WriteClass::Client => self.bytes_max(),
             WriteClass::Replica => self.bytes_max().saturating_add(self.bytes_max() / 4),
             WriteClass::Metadata | WriteClass::Internal => usize::MAX,
@@ -308,6 +333,12 @@ impl Admission {
         };
         state.used = state.used.saturating_add(bytes);
         let memory = MemoryReservation { bytes, admission: Arc::clone(self) };
-        Ok(Some(AppendPermit { reservation, memory, requested_bytes: bytes, left: bytes }))
+        Ok(Some(AppendPermit {
+            reservation,
+            memory,
+            requested_bytes: bytes,
+            left: bytes,
+            is_for_backlog: false,
+        }))
     }
 }

@@ -220,7 +220,8 @@ impl Log {
         let needed = prepared.iter().map(|(prepared, _)| prepared.bytes.len()).sum();
         let (reservation, mut memory) = self.shared.admission.take(permit, needed)?;
         memory.resize(prepared.iter().map(|(prepared, _)| prepared.charge).sum());
-        let withholds = self.withholds_append(state, needed);
+        let is_heavy = self.count_append(permit, needed);
+        let withholds = self.withholds_append(state, needed, is_heavy);
         let (base, is_first) = (state.offsets.end(), state.written.is_none());
         let written = match &mut state.written {
             Some(written) => {
@@ -234,6 +235,7 @@ impl Log {
                 none.insert(Box::new(WrittenLog::new(id, memory, state.offsets.start())))
             }
         };
+        written.is_heavy = is_heavy;
         let now = self.shared.env.clock.wall().0;
         for (prepared, marker) in prepared {
             let header = prepared.header;

@@ -224,16 +224,21 @@ impl SharedVolume {
     ) {
         written.withheld.written_bytes = 0;
         let records = written.tail.range(base, end).map(|batch| batch.journal_record()).collect();
+        let class = if written.is_heavy { WriteClass::Bulk } else { class };
         self.submit(reservation, class, written, records);
     }
 }
 
 impl Log {
     /// Whether an append of `bytes` is withheld from the journal.
-    pub(crate) fn withholds_append(&self, state: &LogState, bytes: usize) -> bool {
+    pub(crate) fn withholds_append(&self, state: &LogState, bytes: usize, is_heavy: bool) -> bool {
         let Some(written) = &state.written else { return false };
+        // The direct writes of heavy topics can take seconds, and one of a light topic would wait behind them.
+        let can_wait = || is_heavy || !self.shared.journal.bulk_budget().is_paced();
         !written.withheld.is_empty()
-            || (self.prefers_direct_writes(state, bytes) && self.unflushed_part_is_small(state))
+            || (self.prefers_direct_writes(state, bytes)
+                && self.unflushed_part_is_small(state)
+                && can_wait())
     }
 
     /// Withholds an append from the journal.

@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use chronik_env::{DiskFile, OpenMode, try_concurrently};
+use chronik_journal::{BulkLimit, BulkWriter};
 use chronik_protocol::batch::BatchHeader;
 use chronik_types::Offset;
 
@@ -33,7 +34,7 @@ use crate::transactions::{AbortedTransaction, aborted};
 use crate::volume::SharedVolume;
 
 /// Writeback starts after this many bytes, so that the final sync is short. The logs of the crash tests are small.
-const WRITEBACK_BYTES: u64 = if cfg!(test) { 4 << 10 } else { 1 << 20 };
+const WRITEBACK_BYTES: usize = if cfg!(test) { 4 << 10 } else { 1 << 20 };
 
 /// This many flushes together keep as many files open as the readers of a volume.
 const FLUSHES_AT_ONCE: usize = 4;
@@ -75,8 +76,9 @@ pub(crate) struct FlushFiles<'s> {
     is_spread: bool,
     /// [`FlushPlan::is_cached`] of the log that is being written.
     is_cached: bool,
-    /// Bytes written since the last sync of [`FlushFiles::pace`].
-    queued_bytes: u64,
+    bulk: BulkWriter,
+    /// Bytes written since the last wait for the disk.
+    queued_bytes: usize,
     /// The first error of the sync of a file. A later sync of the file can succeed although data is lost.
     file_syncs: Result<(), DiskError>,
 }
@@ -91,6 +93,7 @@ impl<'s> FlushFiles<'s> {
             extent,
             is_spread: extent == FlushExtent::Background && logs <= SPREAD_LOGS_MAX,
             is_cached: false,
+            bulk: shared.journal.bulk_budget().writer(),
             queued_bytes: 0,
             file_syncs: Ok(()),
         }
@@ -399,43 +402,49 @@ impl<'s> FlushFiles<'s> {
         if file.len().map_err(DiskError::io(path))? != at {
             file.set_len(at).map_err(DiskError::io(path))?;
         }
+
+        let mut slices: Vec<_> = chunks.iter().map(|chunk| IoSlice::new(chunk)).collect();
+        let mut rest = slices.as_mut_slice();
         let mut position = at;
-        let mut step: Vec<IoSlice<'_>> = Vec::new();
-        let mut step_bytes = 0;
-        for (index, chunk) in chunks.iter().enumerate() {
-            step.push(IoSlice::new(chunk));
-            step_bytes += chunk.len() as u64;
-            if step_bytes >= WRITEBACK_BYTES || index + 1 == chunks.len() {
-                file.write_all_at(&step, position).map_err(DiskError::io(path))?;
-                file.start_writeback(position..position + step_bytes);
-                self.pace(&*file, path, step_bytes);
-                position += step_bytes;
-                step.clear();
-                step_bytes = 0;
+        while !rest.is_empty() {
+            let limit = self.bulk.wait_for_turn();
+            let step = front(rest, limit);
+            let bytes: usize = step.iter().map(|slice| slice.len()).sum();
+            file.write_all_at(&step, position).map_err(DiskError::io(path))?;
+            file.start_writeback(position..position + bytes as u64);
+            self.bulk.wrote(bytes);
+            self.queued_bytes += bytes;
+            position += bytes as u64;
+            IoSlice::advance_slices(&mut rest, bytes);
+
+            // The sync at the end of a direct write follows at once.
+            let is_last = rest.is_empty() && self.extent == FlushExtent::Withheld;
+            if !is_last && self.must_wait_for_disk(limit) && self.file_syncs.is_ok() {
+                self.queued_bytes = 0;
+                self.file_syncs = file.sync_data().map_err(DiskError::io(path));
             }
         }
         self.files.push((path.to_owned(), file));
         Ok(())
     }
 
-    /// Waits for the disk after a write. Otherwise the next sync of the journal would wait for the whole flush. Does
-    /// nothing if appends wait for this flush, or will soon.
-    fn pace(&mut self, file: &dyn DiskFile, path: &Path, written_bytes: u64) {
-        self.queued_bytes += written_bytes;
+    /// Whether to sync before the next write. Otherwise the next sync of the journal would wait for the whole flush.
+    /// But that is better if the appends wait for this flush anyway, or will soon.
+    fn must_wait_for_disk(&self, limit: Option<BulkLimit>) -> bool {
         let shared = self.shared;
+        if let Some(limit) = limit {
+            return self.queued_bytes >= limit.unsynced_bytes && !shared.admission.is_exhausted();
+        }
+
         let has_space = || {
             !shared.admission.is_contended()
                 && shared.admission.used() <= shared.admission.bytes_max() / 4 * 3
                 && shared.journal.stats().used_bytes <= shared.options.journal.max_bytes / 4 * 3
         };
-        let must_wait = match self.extent {
+        match self.extent {
             // Several direct writes run at once, and keep the disk busy although each of them waits.
             FlushExtent::Withheld => self.is_cached && self.queued_bytes >= 3 * WRITEBACK_BYTES,
             _ => self.queued_bytes >= WRITEBACK_BYTES && has_space(),
-        };
-        if must_wait && self.file_syncs.is_ok() {
-            self.queued_bytes = 0;
-            self.file_syncs = file.sync_data().map_err(DiskError::io(path));
         }
     }
 
@@ -459,6 +468,22 @@ impl<'s> FlushFiles<'s> {
         self.dirs.insert(dir.to_path_buf());
         Ok(())
     }
+}
+
+/// The first bytes of `slices` for one write. Only a `limit` splits a slice.
+fn front<'s>(slices: &'s [IoSlice<'_>], limit: Option<BulkLimit>) -> Vec<IoSlice<'s>> {
+    let bytes_max = limit.map_or(usize::MAX, |limit| limit.bytes);
+    let mut step = Vec::new();
+    let mut bytes = 0;
+    for slice in slices {
+        let part = slice.get(..bytes_max - bytes).unwrap_or(slice);
+        step.push(IoSlice::new(part));
+        bytes += part.len();
+        if bytes >= bytes_max.min(WRITEBACK_BYTES) {
+            break;
+        }
+    }
+    step
 }
 
 /// The producer state at an offset, encoded in our format and in Kafka's; `None` if there is no

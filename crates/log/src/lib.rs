@@ -24,6 +24,7 @@
 mod aborted;
 mod admission;
 mod append;
+mod backpressure;
 mod cache;
 mod checkpoint;
 mod cleanup_failures;
@@ -44,6 +45,7 @@ mod file_locks;
 mod flush;
 mod flush_files;
 mod flush_stall;
+mod heavy_topics;
 mod hold;
 mod leader_epochs;
 mod log;

@@ -172,6 +172,8 @@ pub(crate) struct WrittenLog {
     /// Tickets of submissions that are not durable yet and do not require a flush.
     pub(crate) unpinned_tickets: Vec<u64>,
     pub(crate) withheld: WithheldAppends,
+    /// Whether the last append was one of a heavy topic (`heavy_topics`).
+    pub(crate) is_heavy: bool,
     /// Whether [`CachedLogs`](crate::write_caching::CachedLogs) has this log.
     pub(crate) is_in_cached_logs: bool,
     pub(crate) sync_deadlines: SyncDeadlines,
@@ -215,6 +217,7 @@ impl WrittenLog {
             flush_ticket: 0,
             unpinned_tickets: Vec::new(),
             withheld: WithheldAppends::default(),
+            is_heavy: false,
             is_in_cached_logs: false,
             sync_deadlines: SyncDeadlines::default(),
             flushed_after_snapshot: 0,

@@ -13,6 +13,10 @@ pub struct StorageStats {
     pub unflushed_bytes: usize,
     /// Memory of flushed batches.
     pub cached_bytes: usize,
+    /// Bytes of bulk writes.
+    pub bulk_bytes: u64,
+    /// Volumes that limit the rate of their bulk writes now.
+    pub paced_volumes: u64,
     /// Open logs.
     pub open_logs: usize,
     /// Logs with unflushed records.
@@ -60,6 +64,8 @@ impl StorageStats {
             // They share the cache.
             cached_bytes: self.cached_bytes,
             unflushed_bytes: self.unflushed_bytes + other.unflushed_bytes,
+            bulk_bytes: self.bulk_bytes + other.bulk_bytes,
+            paced_volumes: self.paced_volumes + other.paced_volumes,
             open_logs: self.open_logs + other.open_logs,
             dirty_logs: self.dirty_logs + other.dirty_logs,
             flushed_logs: self.flushed_logs + other.flushed_logs,
@@ -87,6 +93,8 @@ impl Volume {
             journal: shared.journal.stats(),
             unflushed_bytes: shared.admission.used(),
             cached_bytes: shared.cache.bytes(),
+            bulk_bytes: shared.journal.bulk_budget().written(),
+            paced_volumes: shared.journal.bulk_budget().is_paced().into(),
             open_logs: shared.registry.read().open.len(),
             dirty_logs: shared.dirty.len(),
             flushed_logs: shared.counters.flushed_logs.load(Ordering::Relaxed),

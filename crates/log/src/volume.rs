@@ -45,6 +45,7 @@ use crate::dirty_logs::DirtyLogs;
 use crate::error::{AdmitError, DiskError, LogError, OpenError, StorageStopped};
 use crate::file_locks::FileLocks;
 use crate::flush_stall::FlushStall;
+use crate::heavy_topics::HeavyTopics;
 use crate::leader_epochs::LeaderEpochs;
 use crate::log::{Log, LogListener, LogState, WrittenLog};
 use crate::offsets::Offsets;
@@ -141,6 +142,7 @@ pub(crate) struct SharedVolume {
     pub(crate) options: Options,
     pub(crate) journal: Journal,
     pub(crate) admission: Arc<Admission>,
+    pub(crate) heavy_topics: Mutex<HeavyTopics>,
     pub(crate) files: OpenFiles,
     pub(crate) dirs: LogDirs,
     pub(crate) dirty: DirtyLogs,
@@ -686,6 +688,7 @@ impl PreparedVolume {
             options,
             journal,
             admission,
+            heavy_topics: Mutex::default(),
             dirs,
             dirty: DirtyLogs::default(),
             spread: SpreadFlush::default(),

@@ -131,7 +131,8 @@ async fn run(core: Arc<Core>, volume: &Volume, mut compaction: Compaction) {
                 let worked = clock.monotonic().since(started);
                 let syncs_before = std::mem::replace(&mut syncs, volume.journal_syncs());
                 is_busy = syncs != syncs_before || volume.is_flushing();
-                settings.pause(bytes, worked, is_busy)
+                let until_turn = volume.journal().bulk_budget().charge(bytes as usize);
+                settings.pause(bytes, worked, is_busy).max(until_turn)
             }
             Ok(CompactionStep::JournalPending) => JOURNAL_WAIT,
             Ok(CompactionStep::Finished) => {

@@ -246,10 +246,14 @@ impl DirMove {
         // Later bytes of the copy are left from an earlier attempt, and can differ from the source.
         let mut position = self.copied(&name).min(end);
         output.set_len(position).map_err(DiskError::io(&to))?;
+        let mut bulk = self.target.journal().bulk_budget().writer();
         while position < end {
-            let len = CHUNK_BYTES.min(end - position);
+            let bytes_max = bulk.wait_for_turn().map_or(CHUNK_BYTES, |limit| limit.bytes as u64);
+            let len = CHUNK_BYTES.min(bytes_max).min(end - position);
             let chunk = input.read_bytes(len as usize, position).map_err(DiskError::io(&from))?;
             output.write_all_at(&[IoSlice::new(&chunk)], position).map_err(DiskError::io(&to))?;
+            output.start_writeback(position..position + len);
+            bulk.wrote(chunk.len());
             position += len;
         }
 

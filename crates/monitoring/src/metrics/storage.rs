@@ -42,6 +42,12 @@ impl Collector for StorageMetrics {
                 journal.saved_bytes,
             ),
             ("journal_files_recycled", "Journal files reused", None, journal.files_recycled),
+            (
+                "bulk_written",
+                "Bytes of the writes that give way to light topics",
+                Some(Unit::Bytes),
+                stats.bulk_bytes,
+            ),
             ("flushed_logs", "Logs flushed to segments", None, stats.flushed_logs),
             ("flushed", "Bytes flushed to segments", Some(Unit::Bytes), stats.flushed_bytes),
             (
@@ -110,6 +116,9 @@ impl Collector for StorageMetrics {
         let help = "Time without flush progress while memory or the journal needs a flush";
         let stalled = self.storage.flush_stalled_for().as_secs();
         gauge(&mut encoder, "flush_stalled", help, Some(&Unit::Seconds), stalled)?;
+        let help =
+            "Volumes that limit the rate of bulk writes, because these have delayed light topics";
+        gauge(&mut encoder, "paced_volumes", help, None, stats.paced_volumes)?;
         gauge(&mut encoder, "open_logs", "Open logs", None, bytes(stats.open_logs))?;
         let help = "Logs that wait for a compaction";
         let waiting = bytes(stats.compaction_backlog_logs);

@@ -1,0 +1,171 @@
+//! The budget of a volume for bulk writes, which keeps their queue in the broker and not in the disk.
+//!
+//! *Light* writes are the appends of all classes of topics except [`WriteClass::Bulk`](crate::WriteClass::Bulk). *Bulk*
+//! writes are the appends of that class, and all that is written to segments. A disk serves writes in their order, so
+//! a light write waits for all bulk bytes that the disk has been given.
+//!
+//! **Invariants**
+//! - Without recent light writes or a [`BulkHold`], no bulk write waits here.
+//! - Writers take turns of one piece, in the order of their requests, so none is starved.
+//!
+//! **Not here:** which appends are bulk (`chronik-log`), the rate (`pace`).
+
+mod pace;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_env::Clock;
+use chronik_types::Monotonic;
+use parking_lot::{Condvar, Mutex};
+
+use self::pace::BulkPace;
+
+/// The pieces that all writers together give to a shared disk before they wait for a sync.
+const UNSYNCED_PIECES: usize = 5;
+/// The interval at which a writer that cannot block checks whether a hold has ended.
+const HOLD_CHECK_INTERVAL: Duration = Duration::from_millis(5);
+
+/// See the module.
+pub struct BulkBudget {
+    clock: Arc<dyn Clock>,
+    state: Mutex<BudgetState>,
+    hold_ended: Condvar,
+}
+
+#[derive(Default)]
+struct BudgetState {
+    pace: BulkPace,
+    writers: usize,
+    holds: usize,
+}
+
+impl BulkBudget {
+    pub(crate) fn new(clock: Arc<dyn Clock>) -> Arc<Self> {
+        Arc::new(Self { clock, state: Mutex::default(), hold_ended: Condvar::new() })
+    }
+
+    /// Whether the volume has had light writes in the last seconds.
+    pub fn is_shared(&self) -> bool {
+        self.state.lock().pace.is_shared(self.clock.monotonic())
+    }
+
+    /// Whether bulk writes have delayed light ones, so that their rate is limited now.
+    pub fn is_paced(&self) -> bool {
+        self.state.lock().pace.rate(self.clock.monotonic()).is_some()
+    }
+
+    /// All bulk bytes since the start.
+    pub fn written(&self) -> u64 {
+        self.state.lock().pace.written()
+    }
+
+    /// Adds a writer, for as long as the result exists.
+    pub fn writer(self: &Arc<Self>) -> BulkWriter {
+        self.state.lock().writers += 1;
+        BulkWriter { budget: Arc::clone(self), turn: Monotonic::default(), reserved: 0 }
+    }
+
+    /// Counts bytes that were written without a turn. Returns the time until the turn that they would have got.
+    pub fn charge(&self, bytes: usize) -> Duration {
+        let now = self.clock.monotonic();
+        let pace = &mut self.state.lock().pace;
+        pace.on_bulk_write(now, bytes);
+        pace.reserve(now, bytes).since(now)
+    }
+
+    /// Stops all writers for as long as the result exists, so that the disk can be measured without them.
+    pub fn hold(self: &Arc<Self>) -> BulkHold {
+        self.state.lock().holds += 1;
+        BulkHold(Arc::clone(self))
+    }
+
+    pub(crate) fn on_light_write(&self, time: Duration) {
+        self.state.lock().pace.on_light_write(self.clock.monotonic(), time);
+    }
+}
+
+/// See [`BulkBudget::hold`].
+#[must_use]
+pub struct BulkHold(Arc<BulkBudget>);
+
+impl Drop for BulkHold {
+    fn drop(&mut self) {
+        self.0.state.lock().holds -= 1;
+        self.0.hold_ended.notify_all();
+    }
+}
+
+/// What a writer may give to a shared disk now.
+#[derive(Clone, Copy, Debug)]
+pub struct BulkLimit {
+    /// The bytes until its next turn; more than zero.
+    pub bytes: usize,
+    /// With this many bytes that are not synced, it must wait for the disk.
+    pub unsynced_bytes: usize,
+}
+
+/// One source of bulk bytes. It asks for its turn, writes, and reports the bytes.
+pub struct BulkWriter {
+    budget: Arc<BulkBudget>,
+    turn: Monotonic,
+    /// The bytes that it may write from `turn` on.
+    reserved: usize,
+}
+
+impl BulkWriter {
+    /// The limit of the next write, which is `None` if the disk is not shared; or else the time until the turn.
+    pub(crate) fn try_turn(&mut self) -> Result<Option<BulkLimit>, Duration> {
+        let now = self.budget.clock.monotonic();
+        let mut state = self.budget.state.lock();
+        if state.holds > 0 {
+            return Err(HOLD_CHECK_INTERVAL);
+        }
+        if !state.pace.is_shared(now) {
+            return Ok(None);
+        }
+
+        let piece = state.pace.piece_bytes(now);
+        if self.reserved == 0 {
+            self.reserved = piece;
+            self.turn = state.pace.reserve(now, piece);
+        }
+        if now < self.turn {
+            return Err(self.turn.since(now));
+        }
+
+        let unsynced_bytes = piece * (UNSYNCED_PIECES / state.writers).max(1);
+        Ok(Some(BulkLimit { bytes: self.reserved.min(piece), unsynced_bytes }))
+    }
+
+    /// Blocks until the next turn. Returns the limit of the next write, which is `None` if the disk is not shared.
+    pub fn wait_for_turn(&mut self) -> Option<BulkLimit> {
+        loop {
+            match self.try_turn() {
+                Ok(limit) => return limit,
+                // The time of a simulation stands still while its only thread waits.
+                Err(_) if cfg!(chronik_sim) => return None,
+                Err(wait) => {
+                    self.budget.hold_ended.wait_for(&mut self.budget.state.lock(), wait);
+                }
+            }
+        }
+    }
+
+    /// Reports a write. Bytes beyond the limit postpone the next turns.
+    pub fn wrote(&mut self, bytes: usize) {
+        let now = self.budget.clock.monotonic();
+        let pace = &mut self.budget.state.lock().pace;
+        pace.on_bulk_write(now, bytes);
+        pace.reserve(now, bytes.saturating_sub(self.reserved));
+        self.reserved = self.reserved.saturating_sub(bytes);
+    }
+}
+
+impl Drop for BulkWriter {
+    fn drop(&mut self) {
+        let mut state = self.budget.state.lock();
+        state.writers -= 1;
+        state.pace.release(self.budget.clock.monotonic(), self.reserved);
+    }
+}

@@ -1,0 +1,234 @@
+//! The rate and the piece size of bulk writes, derived from the times of light writes. Pure.
+//!
+//! ```text
+//!            light writes are delayed in three intervals
+//! unpaced ──────────────────────────────────────────────► paced: falls with each delay, rises in between
+//!    ▲                                                      │
+//!    └───── no delay for seconds, or half the rate does not end the delay
+//! ```
+//!
+//! A cloud volume answers at once until its rate is used up, and then not at all for a tenth of a second. Small pieces
+//! alone therefore do not help light writes: bulk writes must stay below the rate.
+//!
+//! **Invariant:** the pace is at least half of a rate that the disk has shown. Busy cores or slow syncs also delay
+//! light writes, and no pace would end that.
+
+use std::time::Duration;
+
+use chronik_types::Monotonic;
+
+/// The disk counts as shared for this long after a light write. Consumers commit every 5 s by default.
+const SHARED_TIME: Duration = Duration::from_secs(6);
+/// The shortest time of one measurement. Cloud volumes grant their rate in portions, of which this covers two.
+const INTERVAL_MIN: Duration = Duration::from_millis(200);
+const INTERVAL_MAX: Duration = Duration::from_secs(2);
+/// With fewer pieces, the rate of an interval would be a matter of chance.
+const PIECES_PER_INTERVAL: u32 = 10;
+/// Pacing begins after this many consecutive intervals with delays.
+const DELAYED_INTERVALS: u32 = 3;
+/// A lower rate of bulk bytes per second explains no delay.
+const RATE_MIN: f64 = if cfg!(chronik_sim) { 20e3 } else { 4e6 };
+/// The pace after a delay, as a share of the rate that has caused it.
+const DECREASE: f64 = 0.9;
+/// The pace doubles in this time without a delay. It follows a cubic curve, and so stays near its start for long.
+const DOUBLING_TIME: Duration = Duration::from_secs(7);
+/// Pacing ends after this time without a delay.
+const PACED_TIME: Duration = Duration::from_secs(8);
+/// With a lower share of the pace, the disk is the limit and not the pace.
+const FOLLOWED_SHARE: f64 = 0.7;
+/// A writer that was late can make up for this much time.
+const CATCH_UP_TIME: Duration = Duration::from_millis(20);
+
+/// A piece has what the disk writes in this time, unless its syncs are slow.
+const PIECE_TIME_MIN: Duration = Duration::from_millis(10);
+/// A piece takes at least as long as this many syncs, so that syncs cost little of the rate.
+const SYNCS_PER_PIECE: u32 = 4;
+/// Smaller pieces would use up the operations of a cloud volume.
+const PIECE_BYTES_MIN: usize = if cfg!(chronik_sim) { 2 << 10 } else { 256 << 10 };
+const PIECE_BYTES_MAX: usize = 16 << 20;
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(super) struct BulkPace {
+    /// All bulk bytes so far.
+    written: u64,
+    /// The bulk bytes per second before `recent_end`.
+    recent_rate: f64,
+    recent_end: Reading,
+
+    last_light_write: Option<Monotonic>,
+    interval: Interval,
+    /// The time of a light write that waits for no bulk bytes.
+    latency: Duration,
+    mode: Mode,
+    /// The time from which the next piece may be written.
+    next_turn: Monotonic,
+}
+
+/// The value of [`BulkPace::written`] at one time.
+#[derive(Clone, Copy, Debug, Default)]
+struct Reading {
+    at: Monotonic,
+    written: u64,
+}
+
+impl Reading {
+    fn rate_since(self, earlier: Self) -> f64 {
+        (self.written - earlier.written) as f64 / self.at.since(earlier.at).as_secs_f64()
+    }
+}
+
+/// The light writes of the current measurement.
+#[derive(Debug, Default)]
+struct Interval {
+    begin: Reading,
+    writes: u32,
+    total_time: Duration,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+enum Mode {
+    #[default]
+    Unpaced,
+    /// The rate of the disk is measured from the end of the first delayed interval, when its burst is used up.
+    Delayed { since: Reading, intervals: u32 },
+    /// `rate` was set at the last delay. `best_rate` is the highest one that the disk has shown.
+    Paced { rate: f64, since: Monotonic, best_rate: f64 },
+}
+
+impl BulkPace {
+    /// Whether the disk has light writes.
+    pub fn is_shared(&self, now: Monotonic) -> bool {
+        self.last_light_write.is_some_and(|last| now.since(last) < SHARED_TIME)
+    }
+
+    /// The limit of bulk bytes per second, if there is one.
+    pub fn rate(&self, now: Monotonic) -> Option<f64> {
+        let Mode::Paced { rate, since, .. } = self.mode else { return None };
+        let calm = now.since(since);
+        let growth = calm.div_duration_f64(DOUBLING_TIME).powi(3);
+        (calm < PACED_TIME && self.is_shared(now)).then_some(rate * (1.0 + growth))
+    }
+
+    pub fn written(&self) -> u64 {
+        self.written
+    }
+
+    pub fn piece_bytes(&self, now: Monotonic) -> usize {
+        let rate = self.rate(now).unwrap_or(self.recent_rate);
+        let bytes = rate * self.piece_time().as_secs_f64();
+        (bytes as usize).clamp(PIECE_BYTES_MIN, PIECE_BYTES_MAX)
+    }
+
+    fn piece_time(&self) -> Duration {
+        PIECE_TIME_MIN.max(self.latency * SYNCS_PER_PIECE)
+    }
+
+    fn interval_time(&self) -> Duration {
+        (self.piece_time() * PIECES_PER_INTERVAL).clamp(INTERVAL_MIN, INTERVAL_MAX)
+    }
+
+    /// Reserves the next turn for `bytes`, and returns its time.
+    pub fn reserve(&mut self, now: Monotonic, bytes: usize) -> Monotonic {
+        let Some(rate) = self.rate(now) else { return now };
+        let turn = self.next_turn.max(Monotonic(now.0.saturating_sub(CATCH_UP_TIME)));
+        self.next_turn = turn.after(Duration::from_secs_f64(bytes as f64 / rate));
+        turn
+    }
+
+    /// Takes back reserved bytes that were not written.
+    pub fn release(&mut self, now: Monotonic, bytes: usize) {
+        let Some(rate) = self.rate(now) else { return };
+        let unused = Duration::from_secs_f64(bytes as f64 / rate);
+        self.next_turn = Monotonic(self.next_turn.0.saturating_sub(unused));
+    }
+
+    pub fn on_bulk_write(&mut self, now: Monotonic, bytes: usize) {
+        self.written += bytes as u64;
+        if now.since(self.recent_end.at) >= self.interval_time() {
+            let end = self.reading(now);
+            self.recent_rate = end.rate_since(self.recent_end);
+            self.recent_end = end;
+        }
+    }
+
+    /// Counts a light write whose write and sync have taken `time`.
+    pub fn on_light_write(&mut self, now: Monotonic, time: Duration) {
+        let reading = self.reading(now);
+        let next_interval = Interval { begin: reading, ..Interval::default() };
+        let was_shared = self.is_shared(now);
+        self.last_light_write = Some(now);
+        if !was_shared {
+            self.mode = Mode::Unpaced;
+            self.interval = next_interval;
+            return;
+        }
+
+        self.interval.writes += 1;
+        self.interval.total_time += time;
+        if now.since(self.interval.begin.at) >= self.interval_time() {
+            let ended = std::mem::replace(&mut self.interval, next_interval);
+            self.end_interval(
+                now,
+                ended.total_time / ended.writes,
+                reading.rate_since(ended.begin),
+            );
+        }
+    }
+
+    fn reading(&self, now: Monotonic) -> Reading {
+        Reading { at: now, written: self.written }
+    }
+
+    fn end_interval(&mut self, now: Monotonic, light_time: Duration, bulk_rate: f64) {
+        self.latency = self.latency.min(light_time);
+        let delay = light_time - self.latency;
+        let has_bulk = bulk_rate >= RATE_MIN;
+        if !has_bulk {
+            // The disk can have become slower for good. If it has not, the next interval corrects this.
+            self.latency += delay / 8;
+        }
+        if let Mode::Paced { best_rate, .. } = &mut self.mode {
+            *best_rate = best_rate.max(bulk_rate);
+        }
+
+        if has_bulk && delay > self.piece_time() {
+            self.on_delay(now, light_time, bulk_rate);
+        } else if self.rate(now).is_none() {
+            self.mode = Mode::Unpaced;
+        }
+    }
+
+    fn on_delay(&mut self, now: Monotonic, light_time: Duration, bulk_rate: f64) {
+        // The queue of the disk drains first. Otherwise its rest would count as a further delay.
+        self.next_turn = now.after(light_time.min(INTERVAL_MIN));
+
+        self.mode = match (self.mode, self.rate(now)) {
+            (Mode::Paced { best_rate, .. }, Some(pace)) => {
+                let rate = pace.min(best_rate) * DECREASE;
+                if rate >= best_rate / 2.0 {
+                    Mode::Paced { rate, since: now, best_rate }
+                } else {
+                    // Either bulk writes do not cause the delay, or the disk has lost rate and is measured again.
+                    if bulk_rate >= pace * FOLLOWED_SHARE {
+                        self.latency = light_time;
+                    }
+                    Mode::Unpaced
+                }
+            }
+            (Mode::Delayed { since, intervals }, _) if intervals + 1 < DELAYED_INTERVALS => {
+                Mode::Delayed { since, intervals: intervals + 1 }
+            }
+            (Mode::Delayed { since, .. }, _) => {
+                let best_rate = self.reading(now).rate_since(since);
+                Mode::Paced { rate: best_rate * DECREASE, since: now, best_rate }
+            }
+            (Mode::Unpaced | Mode::Paced { .. }, _) => {
+                Mode::Delayed { since: self.reading(now), intervals: 1 }
+            }
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,78 @@
+//! Backpressure on a volume with light writes: heavy topics wait first, so that memory remains for the others.
+//!
+//! ```text
+//! memory for unflushed records:  3/4              13/16               1              5/4
+//! from here on wait:             heavy producers  their replication   all producers  all replication
+//! ```
+//!
+//! **Not here:** the queues (`admission`), the rate of the disk (`BulkBudget` of `chronik-journal`).
+
+use std::time::Duration;
+
+use chronik_journal::WriteClass;
+use chronik_types::Monotonic;
+
+use crate::admission::AppendPermit;
+use crate::error::AdmitError;
+use crate::heavy_topics::Source;
+use crate::log::Log;
+
+/// After this time, a heavy producer waits like any other. Many light topics could otherwise keep it out for good.
+const HEAVY_WAIT_MAX: Duration = Duration::from_secs(2);
+
+impl Log {
+    /// Reserves append capacity for `bytes` of a client's batches.
+    ///
+    /// # Errors
+    /// See [`AdmitError`]. Nothing has been written in this case.
+    pub async fn admit_client(
+        &self,
+        bytes: usize,
+        deadline: Monotonic,
+    ) -> Result<AppendPermit, AdmitError> {
+        let volume = self.volume();
+        if let Some(permit) = volume.try_admit(WriteClass::Bulk, bytes) {
+            return Ok(permit);
+        }
+
+        // Boxed, so that this rare path does not enlarge the state of each request.
+        let admitted = Box::pin(async {
+            if self.gives_way() {
+                let limit = self.shared.env.clock.monotonic().after(HEAVY_WAIT_MAX);
+                match volume.admit(WriteClass::Bulk, bytes, limit.min(deadline)).await {
+                    Err(AdmitError::TimedOut) => {}
+                    result => return result,
+                }
+            }
+            volume.admit(WriteClass::Client, bytes, deadline).await
+        });
+        volume.unless_offline(admitted).await.unwrap_or(Err(AdmitError::Offline))
+    }
+
+    /// Whether the leader should send no further records of this log for now. All partitions of a leader share one
+    /// stream, which stops for all of them when the memory is full.
+    #[must_use]
+    pub fn needs_replication_pause(&self) -> bool {
+        let admission = &self.shared.admission;
+        admission.used() > admission.bytes_max() / 16 * 13 && self.gives_way()
+    }
+
+    fn gives_way(&self) -> bool {
+        let now = self.shared.env.clock.monotonic();
+        let source = Source::Topic(self.partition.topic_id);
+        self.shared.journal.bulk_budget().is_shared()
+            && self.shared.heavy_topics.lock().is_heavy(now, source)
+    }
+
+    /// Counts an append, and returns whether it is a bulk write. Those of coordinators and the metadata never are.
+    pub(crate) fn count_append(&self, permit: &AppendPermit, bytes: usize) -> bool {
+        if self.class != WriteClass::Client {
+            return false;
+        }
+
+        let topic = Source::Topic(self.partition.topic_id);
+        let source = if permit.is_for_backlog() { Source::Backlog } else { topic };
+        let now = self.shared.env.clock.monotonic();
+        self.shared.heavy_topics.lock().add(now, source, bytes)
+    }
+}
