@@ -69,7 +69,7 @@ pub enum ToLeader {
     Unsubscribe(Vec<PartitionUnsubscribe>),
     /// Grants credit for this many bytes of records on this stream.
     Credit(u64),
-    /// Pauses the records of subscriptions, because the follower has exceeded a quota.
+    /// Pauses the records of subscriptions, because the follower has exceeded a quota or is short of memory.
     Pause(Vec<PartitionPause>),
 }
 

@@ -7,7 +7,7 @@
 //!
 //! **Not here:** the streams of a link (`link`).
 
-pub(crate) mod catch_up_pace;
+pub(crate) mod catch_up_step;
 pub(crate) mod follower_partition;
 pub(crate) mod leader_stream;
 pub(crate) mod link;

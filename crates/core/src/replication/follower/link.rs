@@ -10,6 +10,7 @@
 //!
 //! **Not here:** which partitions to follow (`follower`), decisions (`chronik-replication`).
 
+mod heavy_pauses;
 mod image;
 mod incoming;
 
@@ -26,9 +27,10 @@ use chronik_replication::{
 };
 use chronik_types::{BrokerEpoch, Monotonic, TopicPartition};
 
+use self::heavy_pauses::HeavyPauses;
 use crate::Core;
 use crate::replication::codec::{from_leader, to_leader};
-use crate::replication::follower::catch_up_pace::CatchUpPace;
+use crate::replication::follower::catch_up_step::CatchUpStep;
 use crate::replication::follower::follower_partition::FollowerPartition;
 use crate::replication::follower::leader_stream::{LeaderStream, Received};
 use crate::replication::follower::link_inbox::{LinkInbox, take_front};
@@ -52,6 +54,8 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 const RECONNECT_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 /// The wait before a partition is subscribed again after an error.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
+/// The interval of checks of a catch-up step, in case a log is closed before its sync.
+const STEP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// See the module.
 pub(super) struct Link {
@@ -61,7 +65,7 @@ pub(super) struct Link {
     partitions: BTreeMap<TopicPartition, FollowerPartition>,
     /// Partitions to subscribe again after an error.
     retries: BTreeSet<(Monotonic, TopicPartition)>,
-    pace: CatchUpPace,
+    step: CatchUpStep,
 }
 
 /// The reason why a session with a leader ended.
@@ -97,6 +101,7 @@ struct Outgoing {
     subscribe_after: Monotonic,
     to_unsubscribe: Vec<PartitionUnsubscribe>,
     to_pause: Vec<PartitionPause>,
+    heavy: HeavyPauses,
 }
 
 enum Event {
@@ -110,7 +115,7 @@ impl Link {
     pub fn new(core: Arc<Core>, inbox: Arc<LinkInbox>) -> Self {
         let ids = SubscriptionIds::starting_at(core.env.rng.u64());
         let (partitions, retries) = (BTreeMap::new(), BTreeSet::new());
-        Self { core, inbox, ids, partitions, retries, pace: CatchUpPace::default() }
+        Self { core, inbox, ids, partitions, retries, step: CatchUpStep::default() }
     }
 
     /// Runs the link for as long as the broker runs.
@@ -211,6 +216,7 @@ impl Link {
             subscribe_after: core.now(),
             to_unsubscribe: Vec::new(),
             to_pause: Vec::new(),
+            heavy: HeavyPauses::default(),
         };
         let (leader, partitions) = (self.inbox.leader, self.partitions.len());
         tracing::info!(%leader, partitions, "connected to a leader");
@@ -220,22 +226,25 @@ impl Link {
                 out.to_subscribe.extend(changes.to_subscribe);
                 out.to_unsubscribe.extend(changes.to_unsubscribe);
             }
+            self.renew_pauses(&mut out);
             self.send_pending(&mut out).await?;
             if self.partitions.is_empty() {
                 return Ok(());
             }
             let next_retry = self.retries.first().map(|(at, _)| *at);
             let next_subscribe = (!out.to_subscribe.is_empty()).then_some(out.subscribe_after);
-            let paused_until = self.pace.paused_until(core.now(), |tp, end| {
+            let awaits_step = self.step.is_waiting(|tp, end| {
                 let replica = self.partitions.get(&tp).and_then(|it| it.replica.as_ref());
                 replica.is_some_and(|replica| replica.awaits_sync(end))
             });
-            let timer = next_retry.into_iter().chain(next_subscribe).chain(paused_until).min();
+            let next_check = awaits_step.then(|| core.after(STEP_CHECK_INTERVAL));
+            let timers = [next_retry, next_subscribe, next_check, out.heavy.next_renewal()];
+            let timer = timers.into_iter().flatten().min();
             let event = tokio::select! {
                 biased;
                 () = self.inbox.woken() => Event::Inbox,
                 received = live_in.next(&core.storage) => Event::Live(received),
-                received = catch_up_in.next(&core.storage), if paused_until.is_none() => {
+                received = catch_up_in.next(&core.storage), if !awaits_step => {
                     Event::CatchUp(received)
                 }
                 () = sleep_until(&core, timer) => Event::Timer,
@@ -304,7 +313,7 @@ impl Link {
 
     fn unsubscribe_all(&mut self) {
         self.retries.clear();
-        self.pace = CatchUpPace::default();
+        self.step = CatchUpStep::default();
         for partition in self.partitions.values_mut() {
             partition.unsubscribe();
         }

@@ -52,7 +52,7 @@ struct SessionState {
     waiting: BTreeMap<TopicPartition, PartitionSubscribe>,
     /// Subscriptions to process again, because their partition changed.
     retrying: Vec<PartitionSubscribe>,
-    /// Subscriptions whose records wait for a replication quota.
+    /// Subscriptions whose records wait for a replication quota, or for the memory of the follower.
     paused: BTreeMap<TopicPartition, Pause>,
     /// Whether there may be watermarks to send without records.
     watermarks_marked: bool,
@@ -291,8 +291,11 @@ impl FollowerSession {
         subscription: SubscriptionId,
         until: Monotonic,
     ) {
-        let pause = Pause { subscription, until };
-        if self.state.lock().paused.insert(tp, pause).is_none() {
+        let mut state = self.state.lock();
+        // A short pause for the memory of the follower must not end a long one for a quota.
+        let running = state.paused.get(&tp).filter(|pause| pause.subscription == subscription);
+        let until = running.map_or(until, |pause| pause.until.max(until));
+        if state.paused.insert(tp, Pause { subscription, until }).is_none() {
             let (session, clock) = (Arc::clone(self), Arc::clone(clock));
             tokio::spawn(async move { session.resume(&*clock, tp).await });
         }

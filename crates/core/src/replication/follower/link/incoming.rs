@@ -122,17 +122,20 @@ impl Link {
             }
         }
         let bytes = batches.len() as u64;
+        let backlog_end = *replica.backlog_end.get_or_insert(part.high_watermark);
+        let is_backlog = kind == StreamKind::CatchUp && part.base_offset < backlog_end;
+        permit.set_for_backlog(is_backlog);
         match replica.partition.append_replicated(permit, batches) {
             Ok(()) => {
                 core.metrics.traffic.replicated(&replica.partition.topic, bytes);
                 out.to_pause.extend(pause(core, &replica.partition, part.subscription, bytes));
                 let position = log_position(&replica.partition.log);
-                let backlog_end = *replica.backlog_end.get_or_insert(part.high_watermark);
-                if kind == StreamKind::CatchUp && part.base_offset < backlog_end {
-                    self.pace.on_appended(core.now(), tp, position.end, bytes);
+                if is_backlog {
+                    self.step.on_appended(tp, position.end, bytes);
                 }
                 let update = replica.follower.on_appended(part, position);
                 out.acks.extend(replica.apply(update));
+                self.pause_if_heavy(tp, out);
             }
             // The role term ended; the inbox contains the change.
             Err(refusal) if refusal.code == ErrorCode::NotLeaderOrFollower => {}

@@ -1,0 +1,61 @@
+//! A follower copies a backlog in steps, and reads the next one when the last one is synced.
+//!
+//! Otherwise it would accept old records until its memory is full, and new ones would wait behind them. The rate
+//! follows from the budget of the volume for bulk writes.
+//!
+//! **Invariant:** only records that were replicated before the subscription count. Otherwise a follower
+//! could stay behind fast producers forever.
+
+use chronik_types::{Offset, TopicPartition};
+
+/// A step ends with the message that reaches this size.
+const STEP_BYTES: u64 = 512 << 10;
+
+/// The current step of one catch-up stream.
+#[derive(Default)]
+pub(crate) struct CatchUpStep {
+    /// The log end offsets after the appends of this step.
+    ends: Vec<(TopicPartition, Offset)>,
+    bytes: u64,
+}
+
+impl CatchUpStep {
+    pub fn on_appended(&mut self, tp: TopicPartition, end: Offset, bytes: u64) {
+        self.ends.push((tp, end));
+        self.bytes += bytes;
+    }
+
+    /// Whether no further message may be read from the catch-up stream yet.
+    pub fn is_waiting(&mut self, awaits_sync: impl Fn(TopicPartition, Offset) -> bool) -> bool {
+        if self.bytes < STEP_BYTES {
+            return false;
+        }
+
+        self.ends.retain(|(tp, end)| awaits_sync(*tp, *end));
+        if self.ends.is_empty() {
+            self.bytes = 0;
+        }
+        !self.ends.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_step_waits_for_its_sync() {
+        let durable = |end| move |_, appended| appended > Offset(end);
+        let mut step = CatchUpStep::default();
+        let tp = TopicPartition::METADATA;
+        step.on_appended(tp, Offset(1), STEP_BYTES - 1);
+        assert!(!step.is_waiting(durable(0)));
+
+        step.on_appended(tp, Offset(2), 1);
+        assert!(step.is_waiting(durable(1)));
+        assert!(!step.is_waiting(durable(2)));
+
+        step.on_appended(tp, Offset(3), 1);
+        assert!(!step.is_waiting(durable(2)));
+    }
+}
