@@ -22,7 +22,9 @@ pub(crate) fn run_round(options: &Options, update: &mut MetadataUpdate) -> bool 
             let election = if !partition.has_leader() {
                 Election::Unclean
             } else if partition.leader != partition.preferred_leader()
-                && image.broker(partition.preferred_leader()).is_some_and(|it| !it.disk_stalled)
+                && image
+                    .broker(partition.preferred_leader())
+                    .is_some_and(|it| !it.disk_stalled && !it.is_excluded_or_returning())
             {
                 Election::Preferred
             } else {

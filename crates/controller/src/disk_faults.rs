@@ -11,11 +11,11 @@
 //!   that is too small for `acks=all` does not wait for that.
 //! - The first heartbeat after each commit repeats the check, because other replicas can have recovered or caught up.
 //!
-//! **Not here:** a fault of only one volume (`handlers::alter_offline_replicas`).
+//! **Not here:** a fault of only one volume (`handlers::alter_offline_replicas`), slow disks (`slow_disks`).
 
 use std::collections::BTreeMap;
 
-use chronik_metadata::record::{BrokerDisk, BrokerIdAndEpoch, Change};
+use chronik_metadata::record::{BrokerDisk, Change};
 use chronik_metadata::{BatchId, MetadataImage, Partition, Topic};
 use chronik_types::{BrokerId, TopicPartition};
 
@@ -28,6 +28,7 @@ use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
 use crate::options::Options;
 use crate::partition_change::TopicRules;
+use crate::slow_disks::exclusion;
 
 /// Treats a stall that the `committed` image does not show yet as one that has just ended. The broker then joins no
 /// further in-sync set, but leaves none.
@@ -50,13 +51,16 @@ pub fn disks_allow_in_isr(
         return false;
     };
 
-    let is_too_small =
-        || partition.isr.len() < TopicRules::of(options, image, topic).min_isr(partition);
+    let rules = || TopicRules::of(options, image, topic);
+    let is_too_small = || partition.isr.len() < rules().min_isr(partition);
+    let is_excluded =
+        || exclusion::is_excluded(image, id) && exclusion::is_spare(image, rules(), partition, id);
     let works = || {
         image.accepts_records(id)
             || (image.broker(id).is_some_and(|broker| !broker.disk_full) && is_too_small())
     };
-    partition.isr.contains(&id) || (!partition.offline_replicas().contains(&id) && works())
+    partition.isr.contains(&id)
+        || (!partition.offline_replicas().contains(&id) && works() && !is_excluded())
 }
 
 /// The last visits of all partitions for brokers with faulty disks.
@@ -91,17 +95,9 @@ pub(crate) fn apply(
     let ignores_case = heartbeat.ignores_case && level >= Some(MAINTENANCE_LEVEL);
 
     let Some(known) = update.image().broker(id) else { return };
-    if (known.disk_full, known.disk_stalled, known.cordoned, known.ignores_case)
-        != (full, stalled, cordoned, ignores_case)
-    {
-        let broker = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: known.epoch.0 };
-        update.push(Change::BrokerDisk(BrokerDisk {
-            broker,
-            full,
-            stalled,
-            cordoned,
-            ignores_case,
-        }));
+    let record = BrokerDisk { full, stalled, cordoned, ignores_case, ..known.disk_record() };
+    if record != known.disk_record() {
+        update.push(Change::BrokerDisk(record));
     }
 
     if !full && !heartbeat.disk_stalled {

@@ -79,6 +79,7 @@ mod request;
 mod request_bytes;
 mod schema_topic;
 mod sessions;
+mod slow_disks;
 mod tables;
 #[cfg(test)]
 mod testing;
@@ -111,6 +112,7 @@ pub use quorum_recovery::{RecoveredImage, recover_image};
 pub use request::{Context, Request, Response};
 pub use request_bytes::REQUEST_BYTES_MAX;
 pub use schema_topic::{GIVE_BACK, check_schemas_level, is_managed, is_managed_by};
+pub use slow_disks::{RETURN_WAIT_MAX, SLOW_SYNC_TIME};
 pub use tables::has_running_table;
 pub use tiers::{check_tier_level, is_compacted};
 pub use topic_name::{InvalidTopicName, validate_topic_name};

@@ -90,8 +90,9 @@ impl TopicRules {
 
 /// Builder for the change of one partition.
 pub(crate) struct PartitionChangeBuilder<'a> {
-    partition: &'a Partition,
-    rules: TopicRules,
+    /// The state before the change.
+    pub(crate) partition: &'a Partition,
+    pub(crate) rules: TopicRules,
     is_acceptable: &'a dyn Fn(BrokerId) -> bool,
     election: Election,
     isr: Vec<BrokerId>,

@@ -17,6 +17,7 @@ use chronik_types::{BrokerEpoch, BrokerId, Monotonic};
 
 use crate::disk_faults::DiskChecks;
 use crate::mutations;
+use crate::slow_disks::SlowDisks;
 
 /// The time after which a fencing that has to wait is tried again.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(20);
@@ -55,6 +56,7 @@ pub(crate) struct Sessions {
     /// Set while brokers wait to be fenced: the time of the next attempt.
     fence_at: Option<Monotonic>,
     pub(crate) disk_checks: DiskChecks,
+    pub(crate) slow_disks: SlowDisks,
 }
 
 impl Sessions {
@@ -68,6 +70,7 @@ impl Sessions {
             ended: BTreeMap::new(),
             fence_at: None,
             disk_checks: DiskChecks::default(),
+            slow_disks: SlowDisks::default(),
         }
     }
 

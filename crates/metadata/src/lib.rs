@@ -26,12 +26,13 @@ mod min_isr;
 mod mutations;
 pub mod record;
 mod replay;
+mod slow_replicas;
 pub mod snapshot;
 
 pub use batch::{DecodeBatchError, decode_batch, encode_batch};
 pub use delta::{MetadataDelta, TopicDelta};
 pub use image::{
-    BatchId, BrokerList, BrokerRegistration, ConfigMap, ConfigResource, ConsoleSessions,
+    BatchId, BrokerList, BrokerRegistration, ConfigMap, ConfigResource, ConsoleSessions, DiskSpeed,
     FeatureRange, GroupFeature, InternalEndpoint, Listener, MetadataImage, Mirror, Partition,
     PartitionExtra, Partitions, ProducerIdBlock, ScramUser, StorageHealth, Table, Topic,
     TopicMirror,
@@ -39,6 +40,7 @@ pub use image::{
 pub use min_isr::MinIsrRule;
 pub use record::{MetadataBatch, MetadataRecord};
 pub use replay::{BatchOutcome, ReplayError};
+pub use slow_replicas::SlowReplicas;
 
 /// The version of the records in the metadata log and of the other stored formats. `metadata.version`
 /// cannot express it, because its levels are defined by Kafka.

@@ -347,6 +347,9 @@ pub struct RegisterBroker {
     /// Whether a data directory of the broker takes names that differ only in case for the same name.
     #[prost(bool, tag = "15")]
     pub ignores_case: bool,
+    /// [`DiskSpeed`].
+    #[prost(enumeration = "DiskSpeed", tag = "16")]
+    pub disk_speed: i32,
 }
 
 /// The state of the disks of a broker.
@@ -367,6 +370,23 @@ pub struct BrokerDisk {
     /// See [`RegisterBroker::ignores_case`].
     #[prost(bool, tag = "5")]
     pub ignores_case: bool,
+    /// [`DiskSpeed`].
+    #[prost(enumeration = "DiskSpeed", tag = "6")]
+    pub speed: i32,
+}
+
+/// How the disks of a broker compare with those of the others, and what the cluster does about it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum DiskSpeed {
+    /// None is much slower.
+    Normal = 0,
+    /// One is much slower, and the broker keeps its partitions.
+    Slow = 1,
+    /// One is much slower, and the broker stays out of the in-sync sets that do not need it.
+    Excluded = 2,
+    /// The broker was excluded, and returns to all in-sync sets.
+    Returning = 3,
 }
 
 /// The recoveries from the loss of the quorum.

@@ -138,6 +138,7 @@ impl MetadataImage {
                 broker.disk_stalled = record.stalled;
                 broker.cordoned = record.cordoned;
                 broker.ignores_case = record.ignores_case;
+                broker.disk_speed = record.speed();
             })?,
             Change::QuorumRecovery(record) => self.recovery = Some(Arc::new(record.clone())),
             Change::Topic(record) => self.replay_topic(record)?,

@@ -4,6 +4,7 @@
 
 use std::io;
 
+use chronik_metadata::DiskSpeed;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{AccessControlEntry, Change, PartitionChange, WireUuid};
 use chronik_raft::{CommittedEntry, EntryContent};
@@ -90,6 +91,9 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
             let faults = [
                 (one.full, "full"),
                 (one.stalled, "stalled"),
+                (one.speed() == DiskSpeed::Slow, "slow"),
+                (one.speed() == DiskSpeed::Excluded, "excluded as slow"),
+                (one.speed() == DiskSpeed::Returning, "no longer excluded"),
                 (one.cordoned, "cordoned"),
                 (one.ignores_case, "case-insensitive"),
             ];

@@ -168,6 +168,10 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
             Request::BrokerHeartbeat(BrokerHeartbeat { ignores_case: true, ..heartbeat() });
         let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
         all.push(sample(kind::FORWARD, "ignores case", &request, version));
+
+        let slow = BrokerHeartbeat { sync_micros: Some(300_000), disk_slow: true, ..heartbeat() };
+        let request = ForwardedRequest { request: Request::BrokerHeartbeat(slow), ..request };
+        all.push(sample(kind::FORWARD, "slow disk", &request, version));
     }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());

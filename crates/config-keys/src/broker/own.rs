@@ -22,6 +22,8 @@ broker_table! { OWN;
         "The rate at which each broker receives the replicas that the controller moves, in bytes per second.";
     "auto.partition.rebalance.state": String = None, OneOf(&["waiting", "moving", "partly-moving", "replacing"]), PerBroker,
         "Set by the controller: the broker waits for its share of the replicas, is receiving all or a part of it, or is being replaced.";
+    "slow.disk.exclusion.enable": Bool = Some("true"), Any, ClusterWide,
+        "Whether a broker whose disk is much slower than those of the others hands over its leaderships, and leaves the in-sync sets that do not need it.";
     "super.users": String = Some(""), Any, ReadOnly,
         "The users with all rights, as User:NAME, separated by semicolons.";
     "allow.everyone.if.no.acl.found": Bool = Some("false"), Any, ReadOnly,

@@ -11,6 +11,7 @@ use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::outage;
 use crate::sessions::Sessions;
+use crate::slow_disks;
 
 /// Heartbeat of a broker.
 #[derive(Clone, Copy, Debug)]
@@ -37,6 +38,10 @@ pub struct BrokerHeartbeat {
     pub cordoned: bool,
     /// Whether a data directory of the broker ignores the case of names. Set from [`crate::MAINTENANCE_LEVEL`] on.
     pub ignores_case: bool,
+    /// The recent time of a write with its sync, on the slowest volume. Set from [`crate::MAINTENANCE_LEVEL`] on.
+    pub sync_micros: Option<u64>,
+    /// Whether that time has been above [`crate::SLOW_SYNC_TIME`] for seconds, also without bulk writes.
+    pub disk_slow: bool,
 }
 
 impl BrokerHeartbeat {
@@ -55,6 +60,8 @@ impl BrokerHeartbeat {
             has_crashed: false,
             cordoned: false,
             ignores_case: false,
+            sync_micros: None,
+            disk_slow: false,
         }
     }
 }
@@ -87,7 +94,9 @@ pub(super) fn handle(
     let stops = request.wants_shutdown || broker.in_controlled_shutdown;
     let leaves_partitions =
         stops || request.wants_fence || request.disk_full || request.disk_stalled;
-    if leaves_partitions && !outage::can_hand_over(update.image(), sessions, now, id) {
+    let awaits_unheard =
+        leaves_partitions && !outage::can_hand_over(update.image(), sessions, now, id);
+    if awaits_unheard || (stops && sessions.slow_disks.delays_stop(options, update, now, id)) {
         // A later heartbeat has the same request.
         return Ok(BrokerHeartbeatReply {
             is_caught_up: request.is_caught_up,
@@ -118,6 +127,7 @@ pub(super) fn handle(
         fence(options, update, &[id]);
     }
     disk_faults::apply(options, &mut sessions.disk_checks, update, &request);
+    slow_disks::apply(options, sessions, update, now, &request);
     let is_fenced = update.image().broker(id).is_none_or(|broker| broker.fenced);
     Ok(BrokerHeartbeatReply { is_caught_up: request.is_caught_up, is_fenced, should_shut_down })
 }

@@ -2,7 +2,8 @@
 
 use chronik_metadata::record::Change;
 use chronik_metadata::{
-    BrokerRegistration, FeatureRange, InternalEndpoint, Listener, MetadataImage, StorageHealth,
+    BrokerRegistration, DiskSpeed, FeatureRange, InternalEndpoint, Listener, MetadataImage,
+    StorageHealth,
 };
 use chronik_types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, Monotonic, TopicId, Uuid};
 
@@ -76,6 +77,7 @@ pub(super) fn handle(
         in_controlled_shutdown: false,
         disk_full: false,
         disk_stalled: false,
+        disk_speed: DiskSpeed::Normal,
         cordoned: update.image().is_cordoned(id),
         ignores_case: existing.as_ref().is_some_and(|existing| existing.ignores_case),
     };
@@ -87,6 +89,7 @@ pub(super) fn handle(
             registration.in_controlled_shutdown = existing.in_controlled_shutdown;
             registration.disk_full = existing.disk_full;
             registration.disk_stalled = existing.disk_stalled;
+            registration.disk_speed = existing.disk_speed;
         }
         Some(existing) => {
             let same_disk = existing

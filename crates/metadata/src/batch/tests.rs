@@ -28,6 +28,7 @@ fn broker() -> RegisterBroker {
         disk_stalled: false,
         cordoned: false,
         ignores_case: false,
+        disk_speed: 0,
         internal: Some(InternalEndpoint { host: "i".to_owned(), port: 9093 }),
     }
 }
@@ -162,7 +163,7 @@ fn level_3_matches_its_golden_file() {
     check_batch(3, "broker with a full disk", Change::RegisterBroker(full), vec![]);
     let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
     let disk =
-        BrokerDisk { broker, full: true, stalled: false, cordoned: false, ignores_case: false };
+        BrokerDisk { broker, full: true, stalled: false, cordoned: false, ..BrokerDisk::default() };
     check_batch(3, "record 23", Change::BrokerDisk(disk), vec![]);
     let recovery =
         QuorumRecovery { term: 7, lost: vec![LostNode { node_id: 2, directory: id(5) }] };
@@ -176,6 +177,12 @@ fn level_12_matches_its_golden_file() {
     let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
     let disk = BrokerDisk { broker, ignores_case: true, ..BrokerDisk::default() };
     check_batch(12, "record 23", Change::BrokerDisk(disk), vec![]);
+
+    let speed = DiskSpeed::Excluded.into();
+    let registration = RegisterBroker { disk_speed: speed, ..self::broker() };
+    check_batch(12, "excluded broker", Change::RegisterBroker(registration), vec![]);
+    let disk = BrokerDisk { broker, speed, ..BrokerDisk::default() };
+    check_batch(12, "slow disk", Change::BrokerDisk(disk), vec![]);
 }
 
 #[test]
@@ -184,7 +191,7 @@ fn level_11_matches_its_golden_file() {
     check_batch(11, "cordoned broker", Change::RegisterBroker(cordoned), vec![]);
     let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
     let disk =
-        BrokerDisk { broker, full: false, stalled: false, cordoned: true, ignores_case: false };
+        BrokerDisk { broker, full: false, stalled: false, cordoned: true, ..BrokerDisk::default() };
     check_batch(11, "record 23", Change::BrokerDisk(disk), vec![]);
 
     let role = RoleEntry { role: "payments".to_owned(), member: None };
@@ -202,7 +209,7 @@ fn level_10_matches_its_golden_file() {
     check_batch(10, "broker with a stalled disk", Change::RegisterBroker(stalled), vec![]);
     let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
     let disk =
-        BrokerDisk { broker, full: false, stalled: true, cordoned: false, ignores_case: false };
+        BrokerDisk { broker, full: false, stalled: true, cordoned: false, ..BrokerDisk::default() };
     check_batch(10, "record 23", Change::BrokerDisk(disk), vec![]);
     let partition = Partition { offline: vec![2], ..Default::default() };
     check_batch(10, "partition with an offline replica", Change::Partition(partition), vec![]);

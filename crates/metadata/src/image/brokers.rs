@@ -3,7 +3,7 @@
 use chronik_types::{BrokerEpoch, BrokerId, DirectoryId, Uuid};
 
 use crate::record;
-pub use crate::record::StorageHealth;
+pub use crate::record::{DiskSpeed, StorageHealth};
 
 /// An advertised listener of a broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,6 +74,8 @@ pub struct BrokerRegistration {
     pub cordoned: bool,
     /// Whether one of its data directories takes names that differ only in case for the same name.
     pub ignores_case: bool,
+    /// Whether one of its disks is much slower than those of the other brokers.
+    pub disk_speed: DiskSpeed,
 }
 
 impl BrokerRegistration {
@@ -87,6 +89,25 @@ impl BrokerRegistration {
     #[must_use]
     pub fn accepts_records(&self) -> bool {
         self.is_active() && !self.disk_full && !self.disk_stalled
+    }
+
+    /// Whether the broker is excluded from in-sync sets for a slow disk, or has not yet returned from that.
+    #[must_use]
+    pub fn is_excluded_or_returning(&self) -> bool {
+        matches!(self.disk_speed, DiskSpeed::Excluded | DiskSpeed::Returning)
+    }
+
+    /// The record that leaves the state of its disks as it is.
+    #[must_use]
+    pub fn disk_record(&self) -> record::BrokerDisk {
+        record::BrokerDisk {
+            broker: record::BrokerIdAndEpoch { broker_id: self.id.0, broker_epoch: self.epoch.0 },
+            full: self.disk_full,
+            stalled: self.disk_stalled,
+            cordoned: self.cordoned,
+            ignores_case: self.ignores_case,
+            speed: self.disk_speed.into(),
+        }
     }
 
     /// The record of this registration.
@@ -107,6 +128,7 @@ impl BrokerRegistration {
             disk_stalled: self.disk_stalled,
             cordoned: self.cordoned,
             ignores_case: self.ignores_case,
+            disk_speed: self.disk_speed.into(),
             internal: self.internal.as_ref().map(|internal| record::InternalEndpoint {
                 host: internal.host.clone(),
                 port: internal.port.into(),
@@ -170,6 +192,7 @@ impl TryFrom<&record::RegisterBroker> for BrokerRegistration {
             disk_stalled: record.disk_stalled,
             cordoned: record.cordoned,
             ignores_case: record.ignores_case,
+            disk_speed: record.disk_speed(),
             internal: record.internal.as_ref().map(internal).transpose()?,
         })
     }

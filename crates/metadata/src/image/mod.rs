@@ -27,7 +27,9 @@ use imbl::OrdMap;
 
 use crate::record::QuorumRecovery;
 
-pub use brokers::{BrokerRegistration, FeatureRange, InternalEndpoint, Listener, StorageHealth};
+pub use brokers::{
+    BrokerRegistration, DiskSpeed, FeatureRange, InternalEndpoint, Listener, StorageHealth,
+};
 pub(crate) use configs::empty_configs;
 pub use configs::{ConfigMap, ConfigResource};
 pub use console_sessions::ConsoleSessions;

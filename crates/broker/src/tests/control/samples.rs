@@ -244,6 +244,8 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
             has_crashed: false,
             cordoned: false,
             ignores_case: false,
+            sync_micros: None,
+            disk_slow: false,
         }),
         8 => Request::UnregisterBroker(g.broker()),
         9 => Request::AllocateProducerIds(AllocateProducerIds {

@@ -1,0 +1,92 @@
+//! The partitions of a broker that is excluded for its slow disk.
+//!
+//! **Invariant:** its replica stays out of an in-sync set only while two other members, and `min.insync.replicas` of
+//! them, accept records.
+
+use chronik_metadata::{DiskSpeed, MetadataImage, Partition, SlowReplicas, Topic};
+use chronik_types::BrokerId;
+
+use crate::broker_lifecycle::change_partitions;
+use crate::metadata_update::MetadataUpdate;
+use crate::options::Options;
+use crate::partition_change::TopicRules;
+
+pub(crate) fn is_excluded(image: &MetadataImage, id: BrokerId) -> bool {
+    image.broker(id).is_some_and(|broker| broker.disk_speed == DiskSpeed::Excluded)
+}
+
+/// Whether a partition can do without its replica on `slow`.
+pub(crate) fn is_spare(
+    image: &MetadataImage,
+    rules: TopicRules,
+    partition: &Partition,
+    slow: BrokerId,
+) -> bool {
+    SlowReplicas::can_exclude(partition, slow)
+        && !SlowReplicas::completes_move(partition, slow)
+        && has_enough_without(image, rules, partition, slow)
+}
+
+fn has_enough_without(
+    image: &MetadataImage,
+    rules: TopicRules,
+    partition: &Partition,
+    leaving: BrokerId,
+) -> bool {
+    let remaining =
+        partition.isr.iter().filter(|id| **id != leaving && image.accepts_records(**id));
+    remaining.count() >= rules.min_isr(partition).max(SlowReplicas::COPIES_MIN)
+}
+
+/// Moves the leaderships of `slow` to other brokers, and removes its spare replicas from their in-sync sets.
+pub(super) fn hand_over_partitions(options: &Options, update: &mut MetadataUpdate, slow: BrokerId) {
+    let image = update.image().clone();
+    let can_lead = |image: &MetadataImage, id: BrokerId| id != slow && image.accepts_records(id);
+    let is_affected = |_: &Topic, partition: &Partition| {
+        partition.has_leader()
+            && partition.isr.contains(&slow)
+            && partition.isr.iter().any(|id| can_lead(&image, *id))
+    };
+    change_partitions(options, update, is_affected, can_lead, |_, change| {
+        if is_spare(&image, change.rules, change.partition, slow) {
+            change.without(slow)
+        } else {
+            change
+        }
+    });
+}
+
+/// A slow broker that is not in an in-sync set which would be too small without `stopping`.
+pub(super) fn missing_successor(
+    options: &Options,
+    image: &MetadataImage,
+    stopping: BrokerId,
+) -> Option<BrokerId> {
+    let is_missing = |slow: &BrokerId| {
+        image.topics().any(|topic| {
+            let rules = TopicRules::of(options, image, topic);
+            topic.partitions.iter().any(|(_, partition)| {
+                can_return(partition, *slow)
+                    && partition.isr.contains(&stopping)
+                    && !has_enough_without(image, rules, partition, stopping)
+            })
+        })
+    };
+
+    let working =
+        image.brokers().filter(|broker| broker.id != stopping && broker.accepts_records());
+    let slow = working.filter(|broker| broker.disk_speed != DiskSpeed::Normal);
+    slow.map(|broker| broker.id).find(is_missing)
+}
+
+/// Whether a broker is in all in-sync sets from which it can have been excluded.
+pub(super) fn is_in_sync(image: &MetadataImage, id: BrokerId) -> bool {
+    !image.partitions().any(|(_, _, partition)| can_return(partition, id))
+}
+
+fn can_return(partition: &Partition, id: BrokerId) -> bool {
+    !partition.isr.contains(&id)
+        && SlowReplicas::can_exclude(partition, id)
+        && partition.has_leader()
+        && !partition.offline_replicas().contains(&id)
+}
