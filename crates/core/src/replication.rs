@@ -29,11 +29,12 @@ pub mod leader;
 pub(crate) mod log_position;
 pub(crate) mod quota;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_env::Clock;
-use chronik_metadata::Partition as PartitionState;
+use chronik_metadata::{DiskSpeed, MetadataImage, Partition as PartitionState};
 use chronik_peer::Peers;
 use chronik_types::{BrokerId, TopicPartition};
 use tokio::sync::watch;
@@ -105,6 +106,27 @@ impl Replication {
                 session.image_changed(tp);
             }
             LeaderLinks::image_changed(core, tp, old, new);
+        }
+    }
+
+    /// Handles a change of brokers or settings. Whether a slow replica is needed depends on both, also if its partition
+    /// has not changed.
+    pub async fn review_slow_replicas(core: &Core, old: &MetadataImage, new: &MetadataImage) {
+        let brokers = old.brokers().chain(new.brokers());
+        let slow = brokers.filter(|broker| broker.disk_speed != DiskSpeed::Normal);
+        let slow: BTreeSet<_> = slow.map(|broker| broker.id).collect();
+        if slow.is_empty() {
+            return;
+        }
+
+        for partition in core.partitions.all_open() {
+            if partition.is_leader() {
+                core.partitions.apply_image(partition.tp);
+            }
+            consume_budget().await;
+        }
+        for follower in slow {
+            Self::follower_active(core, follower).await;
         }
     }
 

@@ -27,6 +27,7 @@
 //! **Not here:** the records to send to a follower ([`crate::Outbox`]); waiting requests; validation of
 //! in-sync sets (`chronik-controller`).
 
+mod awaited_follower;
 mod deletion;
 mod high_watermark;
 mod isr;
@@ -37,6 +38,7 @@ use std::time::Duration;
 use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Monotonic, Offset};
 use smallvec::SmallVec;
 
+use self::awaited_follower::AwaitedFollower;
 use self::isr::ProposalState;
 pub use self::types::{
     FollowerStatus, IsrProposal, IsrView, LeaderEffects, LeaderInit, PartitionView,
@@ -80,6 +82,7 @@ pub struct Leader {
     proposal: ProposalState,
     /// Consecutive failed proposals.
     failures: u32,
+    awaited: Option<Box<AwaitedFollower>>,
 }
 
 impl Leader {
@@ -111,6 +114,7 @@ impl Leader {
             append_times: AppendTimes::default(),
             proposal: ProposalState::Idle,
             failures: 0,
+            awaited: None,
         };
         leader.set_replicas(init.partition.replicas);
         leader.set_isr(now, init.partition.isr.isr);
@@ -274,10 +278,10 @@ impl Leader {
     }
 
     /// The time of the next call of [`Leader::on_deadline`]. `None` while no member of the in-sync set
-    /// lags and no proposal has to be retried.
+    /// lags, no proposal has to be retried, and no follower is awaited.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Monotonic> {
-        match self.proposal {
+        let for_proposal = match self.proposal {
             ProposalState::InFlight { .. } => None,
             ProposalState::Backoff { until } => Some(until),
             ProposalState::Idle => self
@@ -287,7 +291,8 @@ impl Leader {
                 .filter_map(|follower| follower.lagging_since)
                 .map(|since| since.after(self.replica_lag_time_max))
                 .min(),
-        }
+        };
+        for_proposal.into_iter().chain(self.awaited_until()).min()
     }
 
     /// Proposes the removal of followers that lag for too long, and retries a failed proposal, if due.
@@ -381,7 +386,7 @@ impl Leader {
 
     /// Advances the high watermark and makes a proposal, if possible. Runs after every state change.
     fn update(&mut self, now: Monotonic) -> LeaderEffects {
-        let high_watermark = self.advance_high_watermark();
+        let high_watermark = self.advance_high_watermark(now);
         let push =
             if high_watermark.is_some() { PushContent::Watermarks } else { PushContent::Nothing };
         LeaderEffects { high_watermark, proposal: self.propose(now), push }

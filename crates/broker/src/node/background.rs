@@ -189,6 +189,9 @@ async fn follow_image(
                 Replication::follower_active(&broker, *id).await;
             }
         }
+        if !changes.brokers.is_empty() || !changes.configs.is_empty() {
+            Replication::review_slow_replicas(&broker, &seen, &image).await;
+        }
         seen = image;
     }
 }

@@ -31,10 +31,12 @@ impl Leader {
     }
 
     /// Advances the high watermark as far as the maximal in-sync set allows. Returns it if it changed.
-    pub(super) fn advance_high_watermark(&mut self) -> Option<Offset> {
+    pub(super) fn advance_high_watermark(&mut self, now: Monotonic) -> Option<Offset> {
         let inherited = self.inherited_high_watermark.min(self.durable);
         let lower_bound = self.high_watermark.max(self.log_start).max(inherited);
-        let advanced = self.replicated_end().unwrap_or(lower_bound).max(lower_bound);
+        let replicated = self.replicated_end().unwrap_or(lower_bound);
+        let awaited = self.awaited_end(now, replicated).unwrap_or(replicated);
+        let advanced = replicated.min(awaited).max(lower_bound);
         if advanced == self.high_watermark {
             return None;
         }

@@ -325,7 +325,7 @@ fn leader_uses_at_most_440_bytes() {
         let _ = leader.on_append(at(second), Offset(11 + second as i64));
     }
     let bytes = size_of::<Leader>() + leader.append_times.heap_bytes();
-    assert!(!leader.followers.spilled() && bytes <= 440, "{bytes} bytes");
+    assert!(!leader.followers.spilled() && bytes <= 448, "{bytes} bytes");
 }
 
 #[test]
@@ -438,4 +438,41 @@ fn a_leader_below_the_minimum_serves_what_its_predecessor_has_acknowledged() {
     assert!(!leader.is_high_watermark_current());
     assert!(!leader.shows_high_watermark(at(1)));
     assert!(leader.shows_high_watermark(at(2)));
+}
+
+/// Writes one record each second, which follower 3 syncs `lag` seconds late. Returns whether it is proposed.
+fn joins_under_steady_writes(lag: i64, is_awaited: bool) -> bool {
+    let mut leader = leader(&REPLICAS[..2]);
+    let (two, _) = subscribe(&mut leader, at(0), 2, 10);
+    let (three, _) = subscribe(&mut leader, at(0), 3, 10 - lag);
+    leader.set_awaited(at(0), is_awaited.then_some(BrokerId(3)));
+
+    (1..20).any(|second| {
+        let now = at(second as u64);
+        let end = Offset(10 + second);
+        let _ = leader.on_durable(now, end);
+        let _ = leader.on_ack(now, BrokerId(2), two, end, unread);
+        leader.on_ack(now, BrokerId(3), three, Offset(end.0 - lag), unread).proposal.is_some()
+    })
+}
+
+#[test]
+fn a_slow_follower_joins_only_if_it_is_awaited_and_near() {
+    assert!(joins_under_steady_writes(1, true));
+    assert!(!joins_under_steady_writes(1, false));
+    assert!(!joins_under_steady_writes(5, true));
+}
+
+#[test]
+fn the_wait_for_a_slow_follower_ends_without_its_acknowledgement() {
+    let mut leader = leader(&REPLICAS[..2]);
+    leader.set_awaited(at(0), Some(BrokerId(3)));
+    let _ = subscribe(&mut leader, at(0), 3, 8);
+    let _ = subscribe(&mut leader, at(0), 2, 10);
+    assert_eq!(leader.high_watermark(), Offset(8));
+
+    assert_eq!(leader.next_deadline(), Some(at(3)));
+    assert_eq!(leader.on_deadline(at(3)).high_watermark, Some(Offset(10)));
+    let _ = leader.on_deadline(at(3));
+    assert_eq!(leader.next_deadline(), None, "the same offset begins no further wait");
 }

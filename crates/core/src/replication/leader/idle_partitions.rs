@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::AlterPartitionData;
+use chronik_controller::{AlterPartitionData, Options, disks_allow_in_isr};
 use chronik_metadata::MetadataImage;
 use chronik_raft::CommittedImage;
 use chronik_types::{BrokerEpoch, TopicPartition};
@@ -23,6 +23,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 /// Proposes followers for as long as the broker runs, one request at a time.
 pub(crate) async fn run(core: &Core) {
     let runtime = &core.replication.leader;
+    let options = core.options.controller();
     loop {
         let mut proposals = Vec::new();
         for topic_id in runtime.idle_additions.next().await {
@@ -35,7 +36,7 @@ pub(crate) async fn run(core: &Core) {
                 let lacks = |session: &Arc<FollowerSession>| !state.isr.contains(&session.follower);
                 if state.leader == runtime.me && sessions.iter().any(lacks) {
                     let tp = TopicPartition { topic_id, partition };
-                    proposals.extend(propose(core, &image, &sessions, tp));
+                    proposals.extend(propose(core, &options, &image, &sessions, tp));
                     consume_budget().await;
                 }
                 if proposals.len() == PARTITIONS_MAX {
@@ -60,6 +61,7 @@ fn is_eligible(image: &MetadataImage, session: &FollowerSession) -> bool {
 /// The proposal for a partition, if it is idle and can get more in-sync replicas.
 fn propose(
     core: &Core,
+    options: &Options,
     image: &MetadataImage,
     sessions: &[Arc<FollowerSession>],
     tp: TopicPartition,
@@ -73,8 +75,8 @@ fn propose(
     for session in sessions {
         let id = session.follower;
         if !state.isr.contains(&id)
-            && !state.offline_replicas().contains(&id)
             && session.is_idle(tp, state.leader_epoch)
+            && disks_allow_in_isr(options, image, tp, id)
         {
             core.replication.leader.idle_additions.add(tp, state.partition_epoch, id);
             new_isr.push((id, session.broker_epoch));

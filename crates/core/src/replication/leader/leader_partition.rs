@@ -41,6 +41,10 @@ pub struct LeaderPartition {
     subscribers: Vec<Subscriber>,
     /// The earliest deadline of this partition in [`LeaderRuntime::timers`].
     timer: Option<Monotonic>,
+    /// `min.insync.replicas`.
+    configured_min_isr: usize,
+    /// See [`chronik_metadata::SlowReplicas::min_isr`].
+    lowest_min_isr: usize,
 }
 
 /// An accepted subscription and the session that serves it.
@@ -76,18 +80,30 @@ impl LeaderPartition {
         log: &Log,
     ) -> (Self, Option<Offset>) {
         let proposed = runtime.idle_additions.proposed(tp, committed.state.partition_epoch);
+        let lowest_min_isr = committed.slow_replicas.min_isr;
         let init = LeaderInit {
             broker_id: runtime.me,
             partition: view(committed),
-            min_isr,
+            min_isr: min_isr.max(lowest_min_isr),
             replica_lag_time_max: runtime.replica_lag_time_max,
             log: log_position(log),
             high_watermark: log.high_watermark(),
             proposed: if crate::mutations::forget_idle_additions() { &[] } else { &proposed },
         };
-        let (leader, effects) = Leader::new(runtime.clock.monotonic(), &init);
+        let now = runtime.clock.monotonic();
+        let (mut leader, effects) = Leader::new(now, &init);
+        leader.set_awaited(now, committed.slow_replicas.awaited);
+
         let runtime = Arc::clone(runtime);
-        let mut partition = Self { tp, runtime, leader, subscribers: Vec::new(), timer: None };
+        let mut partition = Self {
+            tp,
+            runtime,
+            leader,
+            subscribers: Vec::new(),
+            timer: None,
+            configured_min_isr: min_isr,
+            lowest_min_isr,
+        };
         let high_watermark = partition.run(effects);
         (partition, high_watermark)
     }
@@ -217,8 +233,17 @@ impl LeaderPartition {
 
     /// The partition changed in the committed image, but its leader epoch did not.
     pub fn on_committed(&mut self, committed: &CommittedState) -> Option<Offset> {
+        // The minimum comes first, because the same image can leave this leader alone in the in-sync set.
+        let mut advanced = None;
+        if self.lowest_min_isr != committed.slow_replicas.min_isr {
+            self.lowest_min_isr = committed.slow_replicas.min_isr;
+            advanced = self.set_min_isr(self.configured_min_isr);
+        }
+
+        self.leader.set_awaited(self.now(), committed.slow_replicas.awaited);
         let effects = self.leader.on_committed(self.now(), view(committed));
-        let high_watermark = self.run(effects);
+        let high_watermark = self.run(effects).or(advanced);
+
         let removed: Vec<_> = self
             .subscribers
             .iter()
@@ -259,7 +284,8 @@ impl LeaderPartition {
 
     /// `min.insync.replicas` changed.
     pub fn set_min_isr(&mut self, min_isr: usize) -> Option<Offset> {
-        let effects = self.leader.set_min_isr(self.now(), min_isr);
+        self.configured_min_isr = min_isr;
+        let effects = self.leader.set_min_isr(self.now(), min_isr.max(self.lowest_min_isr));
         self.run(effects)
     }
 
