@@ -33,9 +33,11 @@ mod volumes;
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_controller::RETURN_WAIT_MAX;
 use chronik_core::node::{directory_contents, volume_generations};
 use chronik_core::tasks::Backoff;
 use chronik_features::registry::SchemaRegistry;
+use chronik_metadata::DiskSpeed;
 use chronik_monitoring::{event_log, metrics};
 use chronik_types::BrokerId;
 use parking_lot::Mutex;
@@ -163,11 +165,17 @@ impl Node {
     }
 
     /// The number of replicas of this node that still must catch up with their leaders. New replicas of a move and those
-    /// of an offline directory do not count, and neither do partitions without a leader.
+    /// of an offline directory do not count, and neither do partitions without a leader. A node that keeps up although
+    /// it is excluded for its slow disk has none.
     pub fn lagging_replicas(&self) -> impl Future<Output = usize> + Send + use<> {
         let (me, image) =
             (self.broker.options.node_id, self.broker.committed.borrow().image.clone());
+        let is_only_excluded = image.broker(me).is_some_and(|own| own.is_excluded_or_returning())
+            && !self.broker.replication.links.is_behind(self.broker.now());
         chronik_env::blocking(move || {
+            if is_only_excluded {
+                return 0;
+            }
             let lagging = image.partitions().filter(|(_, _, partition)| {
                 let others =
                     [&*partition.isr, partition.adding_replicas(), partition.offline_replicas()];
@@ -203,7 +211,11 @@ impl Node {
         // When all nodes stop, only a node that still leads its partitions can write.
         self.write_logs().await;
         if self.broker.options.cluster.controlled_shutdown {
-            let deadline = self.broker.after(RETIREMENT_TIMEOUT);
+            let image = self.broker.image();
+            let has_slow_broker =
+                image.brokers().any(|broker| broker.disk_speed != DiskSpeed::Normal);
+            let return_wait = if has_slow_broker { RETURN_WAIT_MAX } else { Duration::ZERO };
+            let deadline = self.broker.after(RETIREMENT_TIMEOUT + return_wait);
             self.lifecycle.retire(deadline).await;
         }
     }

@@ -13,6 +13,7 @@ pub mod outdated_image;
 pub mod quorum_handover;
 pub mod releases;
 pub mod retention;
+pub mod sync_times;
 pub mod timed_flush;
 pub mod versioned_text;
 pub mod volume_generations;

@@ -8,7 +8,7 @@ use chronik_controller::{RECORD_VERSION, RECOVERY_LEVEL};
 use chronik_env::{Env, LogLimit};
 use chronik_log::VolumeHealth;
 use chronik_log::{AdmitError, AppendPermit, Storage};
-use chronik_metadata::MetadataImage;
+use chronik_metadata::{DiskSpeed, MetadataImage};
 use chronik_raft::{CommittedImage, MetadataNode};
 use chronik_security::Principal;
 use chronik_security::acl::{AclIndex, Action};
@@ -26,6 +26,7 @@ use crate::mutations;
 use crate::node::disk_watch::DiskWatch;
 use crate::node::options::Options;
 use crate::node::outdated_image::OutdatedImage;
+use crate::node::sync_times::SyncTimes;
 use crate::node::volume_list::VolumeListLock;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
@@ -54,6 +55,7 @@ pub struct Core {
     pub unclean_recovery: UncleanRecovery,
     pub outdated_image: OutdatedImage,
     pub disk_watch: DiskWatch,
+    pub sync_times: SyncTimes,
     pub volume_list: VolumeListLock,
     pub detours: Detours,
     pub features: FeatureList,
@@ -102,6 +104,7 @@ impl Core {
             unclean_recovery: UncleanRecovery::default(),
             outdated_image: OutdatedImage::default(),
             disk_watch: DiskWatch::default(),
+            sync_times: SyncTimes::default(),
             volume_list: VolumeListLock::default(),
             detours: Detours::default(),
             failures: Failures::default(),
@@ -147,6 +150,12 @@ impl Core {
     /// Whether all nodes support the messages of [`RECOVERY_LEVEL`].
     pub fn has_recovery_level(&self) -> bool {
         self.committed.borrow().image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL)
+    }
+
+    /// What the controller has found about the speed of this node's disks.
+    pub fn disk_speed(&self) -> DiskSpeed {
+        let committed = self.committed.borrow();
+        committed.image.broker(self.options.node_id).map_or(DiskSpeed::Normal, |own| own.disk_speed)
     }
 
     /// Whether this is the active broker with the lowest ID, which has the tasks that concern the whole cluster.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_env::Clock;
+use chronik_types::Monotonic;
 
 use crate::direct_io::FileHandle;
 use crate::frame::BLOCK_BYTES;
@@ -23,6 +24,7 @@ pub struct GroupWrite {
     pub(crate) handle: FileHandle,
     clock: Arc<dyn Clock>,
     pub(crate) stage: Stage,
+    pub(crate) began: Monotonic,
     pub(crate) write_time: Duration,
     pub(crate) sync_time: Duration,
 }
@@ -39,6 +41,7 @@ impl GroupWrite {
         Self {
             group,
             handle,
+            began: clock.monotonic(),
             clock,
             stage: Stage::Built,
             write_time: Duration::ZERO,

@@ -25,7 +25,9 @@ pub struct JournalStats {
     pub sync_times: Durations,
     /// The start of the write and sync that is in progress.
     pub writing_since: Option<chronik_types::Monotonic>,
-    /// The time of the write and the sync of the last durable group.
+    /// The start of the last durable group.
+    pub last_group_began: chronik_types::Monotonic,
+    /// The time of its write and its sync.
     pub last_group_time: std::time::Duration,
     /// Syncs that took at least a second.
     pub slow_syncs: u64,
@@ -56,6 +58,7 @@ impl JournalStats {
             write_times: self.write_times.plus(&other.write_times),
             sync_times: self.sync_times.plus(&other.sync_times),
             writing_since: self.writing_since.into_iter().chain(other.writing_since).min(),
+            last_group_began: self.last_group_began.max(other.last_group_began),
             last_group_time: self.last_group_time.max(other.last_group_time),
             slow_syncs: self.slow_syncs + other.slow_syncs,
             slow_sync_micros: self.slow_sync_micros + other.slow_sync_micros,

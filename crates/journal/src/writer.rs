@@ -267,7 +267,7 @@ impl JournalWriter {
             assert_consecutive(write.group.number, next.number);
         }
 
-        let GroupWrite { group, handle, write_time, sync_time, .. } = write;
+        let GroupWrite { group, handle, began, write_time, sync_time, .. } = write;
         let (write_micros, sync_micros) = (micros(write_time), micros(sync_time));
         self.files.release(handle);
         self.saturation.add_group(group.padded, write_time + sync_time);
@@ -300,6 +300,7 @@ impl JournalWriter {
             stats.saved_bytes += group.saved_bytes as u64;
             stats.write_times.add(write_micros);
             stats.sync_times.add(sync_micros);
+            stats.last_group_began = began;
             stats.last_group_time = write_time + sync_time;
             if sync_micros >= SLOW_SYNC_MICROS {
                 stats.slow_syncs += 1;

@@ -17,7 +17,7 @@ use chronik_core::node::flush_watch::watch_flush;
 use chronik_core::node::volume_generations;
 use chronik_core::node::{
     directory_contents, disk_watch, lost_quorum, offline_replicas, outdated_image, quorum_handover,
-    retention, timed_flush,
+    retention, sync_times, timed_flush,
 };
 use chronik_core::partition::cached_topics;
 use chronik_core::partition::orphaned_logs::OrphanedLogs;
@@ -54,6 +54,7 @@ pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
     broker.spawn(quorum_handover::after_disk_faults(core()));
     broker.spawn(unclean_recovery::run(core()));
     if broker.options.cluster.roles.broker {
+        broker.spawn(sync_times::run(core()));
         broker.spawn(outdated_image::run(core()));
         broker.spawn(offline_replicas::run(core()));
         broker.spawn(directory_contents::run(core()));

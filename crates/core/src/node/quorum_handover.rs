@@ -1,5 +1,5 @@
-//! Handover of the metadata quorum by a leader that runs, but has a fault: a full or stalled disk, or connections that
-//! other nodes cannot open.
+//! Handover of the metadata quorum by a leader that runs, but has a fault: a full, stalled or slow disk, or
+//! connections that other nodes cannot open.
 //!
 //! **Not here:** the partitions of the node, which the controller moves after a heartbeat (`disk_faults` in
 //! `chronik-controller`).
@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_metadata::DiskSpeed;
 use chronik_raft::{MetadataNode, TransferError};
 use chronik_types::Monotonic;
 
@@ -42,6 +43,8 @@ pub async fn after_disk_faults(core: Arc<Core>) {
             "disk is full"
         } else if core.disk_health().waited >= stall_time {
             "disk does not complete writes"
+        } else if core.disk_speed() == DiskSpeed::Excluded {
+            "disk is slow"
         } else {
             continue;
         };

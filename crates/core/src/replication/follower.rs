@@ -14,11 +14,13 @@ pub(crate) mod link;
 pub mod link_inbox;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use chronik_metadata::{MetadataImage, Partition as PartitionState};
 use chronik_peer::Peers;
-use chronik_types::{BrokerId, TopicPartition};
+use chronik_types::{BrokerId, Monotonic, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -27,17 +29,39 @@ use crate::partition::role::Role;
 use crate::replication::follower::link::Link;
 use crate::replication::follower::link_inbox::LinkInbox;
 
+/// Each change of a leader causes signs of being behind for a shorter time.
+const BEHIND_TIME_MIN: Duration = Duration::from_secs(5);
+/// After this time without such a sign, the broker keeps up.
+const BEHIND_GAP_MAX: Duration = Duration::from_secs(4);
+
 /// See the module.
 pub struct LeaderLinks {
     me: BrokerId,
     peers: Peers,
     stopped: watch::Receiver<bool>,
     links: Mutex<BTreeMap<BrokerId, Arc<LinkInbox>>>,
+    /// The last period with signs that this broker does not keep up with a leader.
+    behind: Mutex<Option<Range<Monotonic>>>,
 }
 
 impl LeaderLinks {
     pub fn new(me: BrokerId, peers: Peers, stopped: watch::Receiver<bool>) -> Self {
-        Self { me, peers, stopped, links: Mutex::default() }
+        Self { me, peers, stopped, links: Mutex::default(), behind: Mutex::default() }
+    }
+
+    /// Whether this broker has had old records to copy, or failed subscriptions, for some seconds. The in-sync sets
+    /// do not show that while it is excluded from them.
+    pub fn is_behind(&self, now: Monotonic) -> bool {
+        self.behind.lock().as_ref().is_some_and(|period| {
+            now.since(period.end) < BEHIND_GAP_MAX
+                && period.end.since(period.start) >= BEHIND_TIME_MIN
+        })
+    }
+
+    fn note_behind(&self, now: Monotonic) {
+        let mut behind = self.behind.lock();
+        let ongoing = behind.take().filter(|period| now.since(period.end) < BEHIND_GAP_MAX);
+        *behind = Some(ongoing.map_or(now, |period| period.start)..now);
     }
 
     /// Starts to follow all partitions of `image` in which this broker is a follower.

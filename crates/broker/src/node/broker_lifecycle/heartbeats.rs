@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use chronik_controller::BrokerHeartbeat;
+use chronik_metadata::{MAINTENANCE_LEVEL, RECORD_VERSION};
 use chronik_raft::Leadership;
 use chronik_types::Offset;
 
@@ -56,11 +57,15 @@ impl Lifecycle {
             let is_caught_up = required.is_some_and(|end| broker.committed.borrow().end() >= end);
 
             let reports_stalls = broker.has_recovery_level();
+            let level = broker.committed.borrow().image.feature(RECORD_VERSION);
+            let sync = broker.sync_times.slowest().filter(|_| level >= Some(MAINTENANCE_LEVEL));
             let sent = self.heartbeat(|plain| BrokerHeartbeat {
                 is_caught_up,
                 wants_fence,
                 disk_stalled: disks.is_stalled() && reports_stalls,
                 disk_was_stalled: disks.was_stalled && reports_stalls,
+                sync_micros: sync.as_ref().and_then(|sync| sync.time.as_micros().try_into().ok()),
+                disk_slow: sync.as_ref().is_some_and(|sync| sync.is_slow),
                 ..plain
             });
             match sent.await {

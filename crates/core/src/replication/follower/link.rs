@@ -139,6 +139,7 @@ impl Link {
                 }
                 end => tracing::info!(%leader, reason = %end, "disconnected from a leader"),
             }
+            self.note_behind();
             if self.core.now().since(started) > longest {
                 backoff.reset();
             }
@@ -259,6 +260,7 @@ impl Link {
                     gather(pin!(appends)).await?;
                 }
                 Event::CatchUp(received) => {
+                    self.note_behind();
                     self.process(StreamKind::CatchUp, received, &mut catch_up_in, &mut out).await?;
                 }
                 Event::Timer => self.retry_due(&mut out),
@@ -327,6 +329,11 @@ impl Link {
             .extend(ended.map(|subscription| PartitionUnsubscribe { tp, subscription }));
         let at = self.core.after(RETRY_BACKOFF);
         self.retries.insert((at, tp));
+        self.note_behind();
+    }
+
+    fn note_behind(&self) {
+        self.core.replication.links.note_behind(self.core.now());
     }
 
     fn retry_due(&mut self, out: &mut Outgoing) {

@@ -42,6 +42,7 @@ impl Link {
             return;
         }
 
+        self.note_behind();
         out.heavy.renew_at = self.core.after(RENEWAL_INTERVAL);
         for tp in std::mem::take(&mut out.heavy.partitions) {
             self.pause_if_heavy(tp, out);
