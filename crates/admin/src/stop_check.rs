@@ -19,12 +19,13 @@ use crate::{
 };
 
 /// The kinds of problems whose nodes cannot take over, although the metadata can still show them as in sync.
-const IMPAIRING: [&str; 6] = [
+const IMPAIRING: [&str; 7] = [
     NODE_DOWN,
     "node_inactive",
     "network_partition",
     "disk_stalled",
     "disk_full",
+    "slow_node_behind",
     "voter_abstains",
 ];
 
@@ -89,6 +90,8 @@ pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
     let mut causes = problems::reported(client).await?.unwrap_or_default();
     let has_quorum = causes.iter().all(|problem| problem.kind != NO_QUORUM);
     let missing_voters = causes.iter().find(|problem| problem.kind == "voters_missing").cloned();
+    let slow_disks = causes.iter().filter(|problem| problem.kind == "disk_slow");
+    let slow: BTreeSet<i32> = slow_disks.flat_map(Problem::nodes).collect();
     causes.retain(|problem| IMPAIRING.contains(&problem.kind.as_str()));
     if !has_quorum {
         // The metadata is then outdated, and no partition can get another leader.
@@ -107,7 +110,7 @@ pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
         }
         obstacles.push(obstacle);
     }
-    obstacles.extend(partitions::check(client, node, is_down, &impaired).await?);
+    obstacles.extend(partitions::check(client, node, is_down, &impaired, &slow).await?);
 
     let awaited: BTreeSet<i32> =
         obstacles.iter().flat_map(|obstacle| &obstacle.nodes).copied().collect();

@@ -21,6 +21,7 @@ pub mod kinds;
 pub mod local;
 pub mod partitions;
 pub mod report;
+mod slow_disk;
 mod topic_case;
 mod voters;
 pub mod watch;

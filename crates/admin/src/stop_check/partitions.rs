@@ -8,6 +8,8 @@ use super::{Obstacle, ObstacleKind, wait_for};
 use crate::{Result, min_isr::MinIsrLimits, settings, sizes, units::plural};
 
 const MIN_ISR: &str = "min.insync.replicas";
+/// The in-sync replicas that `acks=all` needs while another one is excluded for its slow disk.
+const COPIES_MIN: usize = 2;
 
 /// The partitions with the same [`Outage`].
 #[derive(Default)]
@@ -38,6 +40,7 @@ pub(super) async fn check(
     node: i32,
     is_down: bool,
     impaired: &BTreeSet<i32>,
+    slow: &BTreeSet<i32>,
 ) -> Result<Vec<Obstacle>> {
     let mut view = View::read(client, node, is_down).await?;
     if !view.unchecked.is_empty() {
@@ -49,7 +52,7 @@ pub(super) async fn check(
     // After the partitions: a move that ends meanwhile then raises the minimum, and cannot lower it.
     let limits = MinIsrLimits::read(client).await?;
 
-    let mut obstacles = view.outages(node, impaired, &limits);
+    let mut obstacles = view.outages(node, impaired, slow, &limits);
     if !view.unchecked.is_empty() {
         let text = format!(
             "{} of node {node} could not be checked.",
@@ -89,7 +92,13 @@ impl View {
         Ok(Self { metadata, configured, unchecked: names })
     }
 
-    fn outages(&self, node: i32, impaired: &BTreeSet<i32>, limits: &MinIsrLimits) -> Vec<Obstacle> {
+    fn outages(
+        &self,
+        node: i32,
+        impaired: &BTreeSet<i32>,
+        slow: &BTreeSet<i32>,
+        limits: &MinIsrLimits,
+    ) -> Vec<Obstacle> {
         let works = |id: &i32| self.metadata.broker(*id).is_some() && !impaired.contains(id);
         let mut outages: BTreeMap<Outage, Affected> = BTreeMap::new();
         for topic in &self.metadata.topics {
@@ -97,13 +106,20 @@ impl View {
             let configured = self.configured.get(&*topic.name).copied().unwrap_or(1);
             for partition in topic.partitions.iter().filter(|one| one.replicas.contains(&node)) {
                 let others = partition.replicas.iter().copied().filter(|id| *id != node);
-                let (remaining, awaited): (Vec<_>, Vec<_>) =
-                    others.partition(|id| partition.in_sync.contains(id) && works(id));
+
+                // A replica that is excluded for its slow disk returns before the stop, and must not be missing then.
+                let can_be_excluded =
+                    |id: &i32| slow.contains(id) && partition.replicas.len() > COPIES_MIN;
+                let copies_min =
+                    if others.clone().any(|id| can_be_excluded(&id)) { COPIES_MIN } else { 1 };
+                let minimum = limits.minimum(configured.max(copies_min), &topic.name, partition);
+                let takes_over =
+                    |id: &i32| (partition.in_sync.contains(id) || can_be_excluded(id)) && works(id);
+
+                let (remaining, awaited): (Vec<_>, Vec<_>) = others.partition(takes_over);
                 let kind = match remaining.len() {
                     0 => ObstacleKind::PartitionsOffline,
-                    count if count < limits.minimum(configured, &topic.name, partition) => {
-                        ObstacleKind::BelowMinIsr
-                    }
+                    count if count < minimum => ObstacleKind::BelowMinIsr,
                     _ => continue,
                 };
 

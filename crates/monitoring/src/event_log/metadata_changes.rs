@@ -284,18 +284,22 @@ enum Cause {
     ShuttingDown,
     DiskFull,
     DiskStalled,
+    DiskSlow,
     DirectoryOffline,
     Lag,
     Preferred,
     Requested,
 }
 
-/// The cause if a node is not active, or has a full, stalled or failed disk.
+/// The cause if a node is not active, or has a full, stalled, slow or failed disk.
 fn inactivity(image: &MetadataImage, partition: &Partition, id: BrokerId) -> Option<Cause> {
     match image.broker(id) {
         _ if partition.offline_replicas().contains(&id) => Some(Cause::DirectoryOffline),
         Some(broker) if broker.is_active() && broker.disk_stalled => Some(Cause::DiskStalled),
-        Some(broker) if broker.is_active() => broker.disk_full.then_some(Cause::DiskFull),
+        Some(broker) if broker.is_active() && broker.disk_full => Some(Cause::DiskFull),
+        Some(broker) if broker.is_active() => {
+            broker.is_excluded_or_returning().then_some(Cause::DiskSlow)
+        }
         Some(broker) if broker.in_controlled_shutdown => Some(Cause::ShuttingDown),
         _ => Some(Cause::NotActive),
     }
@@ -398,6 +402,7 @@ impl PartitionEvent {
                         Severity::Warn,
                         "one of its data directories is offline or full".to_owned(),
                     ),
+                    Cause::DiskSlow => (Severity::Warn, "its disk is slow".to_owned()),
                     Cause::DiskFull => (Severity::Warn, "its disk is full".to_owned()),
                     Cause::DiskStalled => {
                         (Severity::Warn, "its disk does not complete writes".to_owned())
@@ -444,6 +449,7 @@ impl PartitionEvent {
                     Cause::DirectoryOffline => {
                         format!(" because a data directory of node {before} is offline or full")
                     }
+                    Cause::DiskSlow => format!(" because the disk of node {before} is slow"),
                     Cause::DiskFull => format!(" because the disk of node {before} is full"),
                     Cause::DiskStalled => {
                         format!(" because the disk of node {before} does not complete writes")

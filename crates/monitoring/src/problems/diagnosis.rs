@@ -9,7 +9,7 @@ use chronik_types::internal_topics::TRANSACTION_STATE;
 use chronik_types::{BrokerId, Timestamp};
 
 use super::kinds::{
-    DIRECTORY_OFFLINE, DISK_FULL, DISK_STALLED, HANGING_TRANSACTION, MIXED_VERSIONS,
+    DIRECTORY_OFFLINE, DISK_FULL, DISK_SLOW, DISK_STALLED, HANGING_TRANSACTION, MIXED_VERSIONS,
     NETWORK_PARTITION, NO_QUORUM, NODE_DOWN, NODE_INACTIVE,
 };
 use super::partitions;
@@ -249,8 +249,15 @@ fn mixed_versions(evidence: &Evidence<'_>) -> Option<Problem> {
 
 /// The ID of the problem that explains why one of `nodes` does not do its work.
 fn cause_among(problems: &[Problem], nodes: &BTreeSet<BrokerId>) -> Option<String> {
-    let causes =
-        [NODE_DOWN, DIRECTORY_OFFLINE, DISK_STALLED, DISK_FULL, NETWORK_PARTITION, NODE_INACTIVE];
+    let causes = [
+        NODE_DOWN,
+        DIRECTORY_OFFLINE,
+        DISK_STALLED,
+        DISK_FULL,
+        NETWORK_PARTITION,
+        NODE_INACTIVE,
+        DISK_SLOW,
+    ];
     let cause = causes.iter().find_map(|kind| {
         let mut of_kind = problems.iter().filter(|problem| problem.is(kind));
         of_kind.find(|problem| problem.affected_nodes().any(|node| nodes.contains(&node)))

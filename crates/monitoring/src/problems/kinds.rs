@@ -47,6 +47,13 @@ kinds! {
     DISK_STALLED: "disk_stalled", Bad,
         "Look for I/O errors with `dmesg` on the machine. Other replicas take over where enough of them are in \
          sync. If the disk does not recover, replace it (docs/operations.md#a-failed-disk).";
+    DISK_SLOW: "disk_slow", Warn,
+        "Check the disk with `iostat -x` on the machine, and its limits and other users. The node returns by itself \
+         when the disk is fast again (docs/shared-disks.md#one-slow-disk).",
+        "chronik why latency";
+    SLOW_NODE_BEHIND: "slow_node_behind", Warn,
+        "Stop no other node. Repair or replace the slow disk, or limit the heaviest producers with a quota.",
+        "chronik why latency";
     DIRECTORY_OFFLINE: "directory_offline", Bad,
         "Repair or mount the disk, and restart the node. If it is lost, replace it \
          (docs/operations.md#a-failed-disk).";

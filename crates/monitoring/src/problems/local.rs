@@ -16,7 +16,7 @@ use super::kinds::{
     DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA, HANGING_TRANSACTION,
     JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
-use super::{topic_case, voters};
+use super::{slow_disk, topic_case, voters};
 use crate::Monitoring;
 
 /// Less free space is little for any node.
@@ -32,6 +32,7 @@ pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
     let node = monitoring.core.options.node_id;
     let now = monitoring.core.env.clock.wall();
     let mut faults = Vec::from_iter(stalled_disk(monitoring));
+    faults.extend(slow_disk::problems(&monitoring.core));
     faults.extend(offline_directories(monitoring));
     faults.extend(awaited_replicas(monitoring));
     faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.known_problems()));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use chronik_core::problem::{Kind, Problem, by_count};
-use chronik_metadata::{MetadataImage, MinIsrRule};
+use chronik_metadata::{MetadataImage, MinIsrRule, SlowReplicas};
 use chronik_types::BrokerId;
 
 use super::diagnosis::Evidence;
@@ -48,9 +48,13 @@ pub(super) fn problems(
             let in_sync = partition.isr.iter().filter(|node| !down.contains(node)).count();
             // Without a quorum, a leader cannot remove a replica from the in-sync replicas, and waits for it.
             let is_waiting = !has_quorum && in_sync < partition.isr.len();
+            let is_only_copy = || {
+                in_sync < SlowReplicas::COPIES_MIN
+                    && in_sync < SlowReplicas::of(evidence.image, partition).min_isr
+            };
             let affected = if !partition.has_leader() || down.contains(&partition.leader) {
                 &mut offline
-            } else if is_waiting || in_sync < rule.minimum(min_isr, partition) {
+            } else if is_waiting || in_sync < rule.minimum(min_isr, partition) || is_only_copy() {
                 &mut blocked
             } else if in_sync + partition.adding_replicas().len() < partition.replicas.len() {
                 // The new replicas of a move are additional ones.

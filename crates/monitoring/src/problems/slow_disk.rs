@@ -1,0 +1,39 @@
+//! The problems of this node while the controller finds one of its disks much slower than those of the others.
+
+use chronik_controller::SLOW_SYNC_TIME;
+use chronik_core::Core;
+use chronik_core::problem::Problem;
+use chronik_metadata::DiskSpeed;
+
+use super::kinds::{DISK_SLOW, SLOW_NODE_BEHIND};
+
+pub(super) fn problems(core: &Core) -> Vec<Problem> {
+    let node = core.options.node_id;
+    let state = match core.disk_speed() {
+        DiskSpeed::Normal => return Vec::new(),
+        DiskSpeed::Slow => "Writes to the partitions of the node wait for it.",
+        DiskSpeed::Excluded => {
+            "Where enough other replicas are in sync, writes do not wait for it."
+        }
+        DiskSpeed::Returning => "Its replicas are returning to the in-sync sets.",
+    };
+
+    let cause = match core.sync_times.slowest().filter(|sync| sync.time >= SLOW_SYNC_TIME / 2) {
+        Some(sync) => format!(
+            "The disk of node {node} ({}) takes {} ms for a sync, much longer than those of the other nodes.",
+            sync.directory.display(),
+            sync.time.as_millis()
+        ),
+        None => format!("A disk of node {node} was slow, and has just recovered."),
+    };
+    let slow = Problem::of_node(&DISK_SLOW, node, format!("{cause} {state}"));
+    if !core.replication.links.is_behind(core.now()) {
+        return vec![slow];
+    }
+
+    let text =
+        format!("Node {node} does not keep up with its leaders, so it cannot take over soon.");
+    let behind =
+        Problem { cause: Some(slow.root()), ..Problem::of_node(&SLOW_NODE_BEHIND, node, text) };
+    vec![slow, behind]
+}
