@@ -1,13 +1,17 @@
 //! Reasons why requests are slow, from their phases and the disks of the nodes.
 
+use std::collections::BTreeMap;
+
 use super::{Finding, short_time};
 use crate::{
     history::MinuteSummary,
-    measurements::{ApiLatency, Latency},
+    measurements::{ApiLatency, ClientUsage, Latency},
+    units,
 };
 
 /// What [`findings_of_latency`] checks.
-pub const LATENCY_CHECKS: &[&str] = &["nodes", "disk syncs", "network", "memory", "followers"];
+pub const LATENCY_CHECKS: &[&str] =
+    &["nodes", "disk syncs", "network", "memory", "followers", "heavy clients"];
 
 /// Requests that take less on average are not slow.
 const SLOW_REQUEST_MS: f64 = 20.0;
@@ -15,6 +19,10 @@ const SLOW_REQUEST_MS: f64 = 20.0;
 const SLOW_SYNC_MS: f64 = 10.0;
 const SLOW_SYNC_EFFECT: &str =
     "Each acknowledged record waits for a sync. journal.dir on a faster disk shortens it.";
+/// A client that sends fewer bytes per second is not heavy.
+const HEAVY_RATE_MIN: f64 = 1e6;
+/// A heavy client sends at least this share of the bytes of all clients.
+const HEAVY_SHARE_MIN: f64 = 0.25;
 /// The APIs whose time applications notice, the most important first.
 const APIS: [&str; 3] = ["Produce", "Fetch", "OffsetCommit"];
 /// The phases except the wait that a client requests, with their meaning and a command that helps.
@@ -43,7 +51,7 @@ pub fn state_of_latency(latency: &Latency) -> String {
 
 /// The reasons for slow requests, the most urgent ones first.
 #[must_use]
-pub fn findings_of_latency(latency: &Latency) -> Vec<Finding> {
+pub fn findings_of_latency(latency: &Latency, clients: &[ClientUsage]) -> Vec<Finding> {
     let missing =
         latency.missing.iter().map(|node| {
             Finding::new(format!("Node {node} does not respond. Its requests are missing."))
@@ -55,7 +63,37 @@ pub fn findings_of_latency(latency: &Latency) -> Vec<Finding> {
         Some(Finding::new(text).evidence(SLOW_SYNC_EFFECT.to_owned()))
     });
     let slow = important(latency).filter(|api| work(api) >= SLOW_REQUEST_MS).filter_map(explain);
-    missing.chain(disks).chain(slow).collect()
+    let delays: Vec<_> = disks.chain(slow).collect();
+
+    let has_busy_disk = latency.disks.iter().any(|disk| disk.write_p99 >= Some(SLOW_REQUEST_MS));
+    let heavy = heaviest_client(clients).filter(|_| has_busy_disk || !delays.is_empty());
+    missing.chain(delays).chain(heavy).collect()
+}
+
+/// The client that sends a large part of all bytes, to all nodes together.
+fn heaviest_client(clients: &[ClientUsage]) -> Option<Finding> {
+    let mut rates: BTreeMap<_, f64> = BTreeMap::new();
+    for client in clients {
+        if let (Some(id), Some(user), Some(host)) =
+            (&client.client_id, &client.principal, &client.host)
+        {
+            *rates.entry((id, user, host)).or_default() += client.received_rate;
+        }
+    }
+
+    let ((id, user, host), rate) = rates.into_iter().max_by(|a, b| a.1.total_cmp(&b.1))?;
+    let share = rate / clients.iter().map(|client| client.received_rate).sum::<f64>();
+    if rate < HEAVY_RATE_MIN || share < HEAVY_SHARE_MIN {
+        return None;
+    }
+
+    let text = format!(
+        "Client {id} of {user} at {host} writes {}/s, which is {:.0} % of all writes.",
+        units::bytes(rate as i64),
+        share * 100.0
+    );
+    let evidence = "On a busy disk, the topics that write most wait first. Their requests count in the averages.";
+    Some(Finding::new(text).evidence(evidence.to_owned()).command(&["top"]))
 }
 
 /// The operations that were slow in a past minute, with their milliseconds.
@@ -105,17 +143,46 @@ mod tests {
         }
     }
 
+    fn client(node: i32, id: &str, received_rate: f64) -> ClientUsage {
+        ClientUsage {
+            node,
+            client_id: Some(id.to_owned()),
+            principal: Some("User:etl".to_owned()),
+            host: Some("192.0.2.7".to_owned()),
+            software: None,
+            connections: 1,
+            request_rate: 1.0,
+            received_rate,
+            sent_rate: 0.0,
+            segment_rate: 0.0,
+            errors: 0,
+            throttled: 0.0,
+            fetch_pause_ms: None,
+            fetch_response_ms: None,
+        }
+    }
+
+    #[test]
+    fn the_heaviest_client_of_all_nodes_is_named_if_requests_are_slow() {
+        let clients = [client(1, "import", 3e6), client(2, "import", 3e6), client(1, "shop", 4e6)];
+        let text = findings_of_latency(&latency(90.0, 2.0, &[]), &clients).pop().unwrap().text;
+        assert!(text.starts_with("Client import of User:etl at 192.0.2.7 writes "), "{text}");
+        assert!(text.ends_with("60 % of all writes."), "{text}");
+
+        assert_eq!(heaviest_client(&[client(1, "shop", 1e4)]), None);
+    }
+
     #[test]
     fn a_requested_wait_is_not_slow() {
         let latency = latency(0.2, 0.4, &[]);
-        assert_eq!(findings_of_latency(&latency), []);
+        assert_eq!(findings_of_latency(&latency, &[client(1, "import", 50e6)]), []);
         let state = "Produce requests take 0.7 ms on average. The largest part is the sync of the journal: 0.5 ms.";
         assert_eq!(state_of_latency(&latency), state);
     }
 
     #[test]
     fn lost_nodes_slow_disks_and_slow_requests_are_found() {
-        let findings = findings_of_latency(&latency(211.5, 210.0, &[2]));
+        let findings = findings_of_latency(&latency(211.5, 210.0, &[2]), &[]);
         let texts: Vec<_> = findings.iter().map(|finding| &finding.text).collect();
         let expected = [
             "Node 2 does not respond. Its requests are missing.",

@@ -30,7 +30,9 @@ pub(crate) fn routes() -> OpenApiRouter {
 /// Describes the latency of requests.
 #[utoipa::path(get, path = "/latency", responses((status = OK, body = LatencyDetail)))]
 async fn describe(Extension(view): Caller) -> Result<Json<LatencyDetail>> {
-    let latency = own_node::of(&view, "the latency of requests").await?.latency().await?;
-    let (state, findings) = (state_of_latency(&latency), findings_of_latency(&latency));
+    let node = own_node::of(&view, "the latency of requests").await?;
+    let (latency, clients) = tokio::try_join!(node.latency(), node.clients())?;
+    let state = state_of_latency(&latency);
+    let findings = findings_of_latency(&latency, &clients);
     Ok(Json(LatencyDetail { latency, state, findings }))
 }
