@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes continue while a node is half dead: its disk hangs or fails, or only some of its links work.
+"""Writes continue while a node is half dead: its disk hangs, fails or is slow, or only some of its links work.
 
     half_dead.py [--only CASE] [--at-once N] [--list] [--keep]
 
@@ -127,6 +127,7 @@ class Case:
     run: Callable[["HalfDeadCluster"], str]
     has_second_disk: bool = False
     settings: dict[str, str] | None = None
+    before_start: Callable[["HalfDeadCluster"], None] = lambda _: None
 
 
 def cases() -> dict[str, Case]:
@@ -136,6 +137,9 @@ def cases() -> dict[str, Case]:
         "read-full-disks": Case(read_full_disks, settings=FULL_SETTINGS),
         "read-hung-first-disk": Case(partial(read_hung_leader, is_second_disk=False), has_second_disk=True),
         "read-hung-second-disk": Case(partial(read_hung_leader, is_second_disk=True), has_second_disk=True),
+        "slow-disk": Case(exclude_slow_disk, before_start=preload_delays),
+        "evenly-slow-disks": Case(keep_evenly_slow_disks, before_start=preload_delays),
+        "busy-cores": Case(keep_with_busy_cores),
     }
 
 
@@ -144,6 +148,7 @@ def run_case(name: str, keep: bool) -> str:
     with Workspace(name, keep) as workspace:
         enter_private_network()
         with HalfDeadCluster(workspace, case.has_second_disk, case.settings) as cluster:
+            case.before_start(cluster)
             cluster.start()
             cluster.await_health()
             summary = case.run(cluster)
@@ -206,6 +211,7 @@ if __name__ == "__main__":
     from half_faults import FAULTS, Fault, HalfDeadCluster, Struck
     from half_load import TOPICS, Load, committing_groups
     from half_reads import fill_disks, read_full_disks, read_hung_leader
+    from half_slow_disks import exclude_slow_disk, keep_evenly_slow_disks, keep_with_busy_cores, preload_delays
     from hosts import enter_private_network
 
     sys.exit(main())

@@ -4,6 +4,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
+from functools import partial
 from typing import Self
 
 from confluent_kafka import (
@@ -19,6 +20,7 @@ from rig import Failure, await_state
 ALL, LEADER, TRANSACTIONS = TOPICS = "acks-all", "acks-1", "transactions"
 PARTITIONS = range(3)
 PAUSE_S = 0.3
+STEADY_PAUSE_S = 0.03
 TIMEOUT_S = 120
 
 
@@ -67,6 +69,27 @@ class Writer(threading.Thread):
         if errors := self.send(value):
             raise KafkaException(errors[0])
         return True
+
+
+class SteadyWriter(Writer):
+    """Writes to one partition without waiting for acknowledgements, so that a slow replica is always behind."""
+
+    def run(self) -> None:
+        [partition] = self.partitions
+        number = 0
+        while not self.stopping.wait(STEADY_PAUSE_S):
+            number += 1
+            value = f"{self.name}:{number}"
+            on_delivery = partial(self.on_delivery, value, time.monotonic())
+            self.producer.produce(self.topic, value, partition=partition, on_delivery=on_delivery)
+            self.producer.poll(0)
+        self.producer.flush()
+
+    def on_delivery(self, value: str, sent: float, error: KafkaError | None, _: object) -> None:
+        if error:
+            self.error = KafkaException(error)
+        else:
+            self.acknowledged[value] = self.last_sent = sent
 
 
 class TransactionWriter(Writer):
