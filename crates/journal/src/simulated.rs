@@ -11,7 +11,7 @@ use std::time::Duration;
 use chronik_env::{blocking, wait_for_disk_time};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::group_write::GroupWrite;
 use crate::open::OpenedJournal;
@@ -84,9 +84,17 @@ async fn write(state: Arc<Mutex<SimulatedState>>, number: u64, finished: Arc<Not
     let advance = |state: Arc<Mutex<SimulatedState>>| {
         move || state.lock().running.get_mut(&number).is_some_and(GroupWrite::advance)
     };
-    while blocking(advance(Arc::clone(&state))).await {}
+    let began = Instant::now();
+    let mut write_time = Duration::ZERO;
+    while blocking(advance(Arc::clone(&state))).await {
+        write_time = began.elapsed();
+    }
+
     let mut state = state.lock();
-    if let Some(write) = state.running.remove(&number) {
+    if let Some(mut write) = state.running.remove(&number) {
+        // The time of a simulated call passes after it has returned, so the group itself has measured nothing.
+        write.write_time = write_time;
+        write.sync_time = began.elapsed().saturating_sub(write_time);
         state.writer.finish(write);
     }
     finished.notify_one();
