@@ -31,6 +31,8 @@ chronik_types::define_mutations! {
     elect_without_comparison;
     /// A broker whose disk is stalled keeps its partitions.
     ignore_stalled_disks;
+    /// A broker whose disk is much slower than the others keeps its partitions.
+    ignore_slow_disks;
     /// A controller that receives no heartbeats fences all other brokers.
     never_suspect_the_controller;
     /// A complete replica leaves its claim to brokers that the controller does not hear.
@@ -44,13 +46,19 @@ mod tests {
     use crate::handlers::{
         allocate_producer_ids, alter_mirror, alter_partition, alter_table, alter_tier,
     };
-    use crate::{broker_lifecycle, disk_faults, durability, outage, sessions, unclean_recovery};
+    use crate::{
+        broker_lifecycle, disk_faults, durability, outage, sessions, slow_disks, unclean_recovery,
+    };
 
     #[test]
     fn every_mutation_is_detected_by_a_test() {
         let pointers =
             alter_tier::tests::a_pointer_needs_the_current_epochs_and_the_next_generation;
-        let detected_by: [(&str, fn()); 17] = [
+        let detected_by: [(&str, fn()); 18] = [
+            (
+                "ignore_slow_disks",
+                slow_disks::tests::a_stop_waits_until_the_slow_broker_has_returned,
+            ),
             ("leave_claims_to_unheard", outage::tests::the_survivors_of_an_outage_lead),
             ("ignore_table_generation", alter_table::tests::a_commit_needs_the_next_generation),
             (

@@ -28,8 +28,8 @@ use crate::features::{MAINTENANCE_LEVEL, RECORD_VERSION};
 use crate::handlers::BrokerHeartbeat;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
-use crate::outage;
 use crate::sessions::Sessions;
+use crate::{mutations, outage};
 
 /// A disk is slow if a small write and its sync take this long.
 pub const SLOW_SYNC_TIME: Duration = Duration::from_millis(50);
@@ -87,7 +87,7 @@ pub(crate) fn apply(
 ) {
     let id = heartbeat.broker_id;
     let image = update.image();
-    if image.feature(RECORD_VERSION) < Some(MAINTENANCE_LEVEL) {
+    if image.feature(RECORD_VERSION) < Some(MAINTENANCE_LEVEL) || mutations::ignore_slow_disks() {
         return;
     }
     let Some(micros) = heartbeat.sync_micros else { return };
@@ -229,4 +229,4 @@ impl SlowDisks {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -27,4 +27,6 @@ chronik_types::define_mutations! {
     wait_for_unreachable_followers;
     /// Calls between two brokers fail for as long as their link does.
     take_no_detours;
+    /// A leader acknowledges records alone while another replica is excluded for its slow disk.
+    acknowledge_alone_during_exclusion;
 }

@@ -96,7 +96,7 @@ fn after_a_failure_the_slow_broker_returns_and_one_copy_is_not_enough() {
 }
 
 #[test]
-fn a_stop_waits_until_the_slow_broker_has_returned() {
+pub(crate) fn a_stop_waits_until_the_slow_broker_has_returned() {
     let (mut cluster, partition) = with_excluded_broker();
     for _ in 0..5 {
         assert!(!may_stop(&mut cluster, 3));

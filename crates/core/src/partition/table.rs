@@ -382,7 +382,10 @@ impl Partitions {
         let role = Role::of(state, self.node_id)?;
         let mode = self.mode_of(&committed.image, topic, tp);
         let min_isr_rule = MinIsrRule::of(&committed.image);
-        let slow_replicas = SlowReplicas::of(&committed.image, state);
+        let mut slow_replicas = SlowReplicas::of(&committed.image, state);
+        if crate::mutations::acknowledge_alone_during_exclusion() {
+            slow_replicas.min_isr = 1;
+        }
         Some((CommittedState { state: state.clone(), mode, min_isr_rule, slow_replicas }, role))
     }
 
