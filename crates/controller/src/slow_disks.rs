@@ -172,7 +172,13 @@ impl SlowDisks {
         }
 
         self.forget_ended_stops(now);
+
+        // One lucky measurement of another broker must not exclude one of three equally slow ones.
+        let far_faster = others()
+            .filter_map(|other| self.sync_times.get(&other.id))
+            .filter(|time| time.saturating_mul(SLOWER_FACTOR) <= own_time);
         let may_exclude = is_much_slower
+            && far_faster.count() > others().count() / 2
             && unchanged_for >= EXCLUSION_DELAY
             && self.waiting_stops.is_empty()
             && others().all(|other| other.disk_speed == DiskSpeed::Normal);

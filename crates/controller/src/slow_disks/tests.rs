@@ -64,7 +64,7 @@ fn a_slow_broker_leaves_only_sets_that_keep_two_members_and_their_minimum() {
 
 #[test]
 fn nothing_moves_unless_exactly_one_disk_is_much_slower() {
-    for millis in [[300, 300, 300], [300, 40, 40], [49, 1, 1], [300, 300, 2]] {
+    for millis in [[300, 300, 300], [300, 40, 40], [300, 40, 2], [49, 1, 1], [300, 300, 2]] {
         let mut cluster = Cluster::new_cluster_of(3);
         let partition = cluster.create_on(1, &[1, 2, 3]);
         report(&mut cluster, 2, FAST);
