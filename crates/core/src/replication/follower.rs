@@ -49,8 +49,8 @@ impl LeaderLinks {
         Self { me, peers, stopped, links: Mutex::default(), behind: Mutex::default() }
     }
 
-    /// Whether this broker has had old records to copy, or failed subscriptions, for some seconds. The in-sync sets
-    /// do not show that while it is excluded from them.
+    /// Whether this broker has had old records to copy, no append capacity, or failed subscriptions, for some seconds.
+    /// The in-sync sets do not show that while it is excluded from them.
     pub fn is_behind(&self, now: Monotonic) -> bool {
         self.behind.lock().as_ref().is_some_and(|period| {
             now.since(period.end) < BEHIND_GAP_MAX

@@ -7,13 +7,19 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_log::{ReplicaPermits, Storage};
+use chronik_log::ReplicaPermits;
 use chronik_peer::StreamReceiver;
 use chronik_replication::{CreditWindow, DataHeader, DecodeError, ToFollower};
+use chronik_types::Monotonic;
 
+use crate::Core;
 use crate::replication::codec::from_leader;
+
+/// A wait for append capacity of this length is a sign that the broker does not keep up.
+const LONG_WAIT: Duration = Duration::from_secs(1);
 
 /// See the module.
 pub(crate) struct LeaderStream {
@@ -29,6 +35,22 @@ struct WaitingData {
     data: DataHeader,
     body: Bytes,
     admission: Admission,
+    since: Monotonic,
+}
+
+impl WaitingData {
+    /// Waits for the capacity. No records arrive meanwhile, so only this wait can show that the broker is behind.
+    async fn admitted(&mut self, core: &Core) -> ReplicaPermits {
+        loop {
+            let now = core.now();
+            if now.since(self.since) >= LONG_WAIT {
+                core.replication.links.note_behind(now);
+            }
+            if let Ok(permits) = tokio::time::timeout(LONG_WAIT, self.admission.as_mut()).await {
+                return permits;
+            }
+        }
+    }
 }
 
 /// A received message, or the end of the stream.
@@ -51,7 +73,7 @@ impl LeaderStream {
         Self { receiver, window: CreditWindow::new(window), waiting: None }
     }
 
-    pub async fn next(&mut self, storage: &Storage) -> Received {
+    pub async fn next(&mut self, core: &Core) -> Received {
         if self.waiting.is_none() {
             let Some(message) = self.receiver.next().await else { return Received::Closed };
             let data = match from_leader(&message) {
@@ -62,11 +84,11 @@ impl LeaderStream {
             let body = message.body();
             let parts: Vec<_> =
                 data.parts.iter().map(|part| (part.tp, part.bytes as usize)).collect();
-            let admission = Box::pin(storage.admit_replicas(parts.into_iter(), body.len()));
-            self.waiting = Some(WaitingData { data, body, admission });
+            let admission = Box::pin(core.storage.admit_replicas(parts.into_iter(), body.len()));
+            self.waiting = Some(WaitingData { data, body, admission, since: core.now() });
         }
         let Some(waiting) = &mut self.waiting else { return Received::Closed };
-        let permits = waiting.admission.as_mut().await;
+        let permits = waiting.admitted(core).await;
         match self.waiting.take() {
             Some(WaitingData { data, body, .. }) => Received::Data { data, body, permits },
             None => Received::Closed,

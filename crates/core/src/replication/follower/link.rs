@@ -244,8 +244,8 @@ impl Link {
             let event = tokio::select! {
                 biased;
                 () = self.inbox.woken() => Event::Inbox,
-                received = live_in.next(&core.storage) => Event::Live(received),
-                received = catch_up_in.next(&core.storage), if !awaits_step => {
+                received = live_in.next(&core) => Event::Live(received),
+                received = catch_up_in.next(&core), if !awaits_step => {
                     Event::CatchUp(received)
                 }
                 () = sleep_until(&core, timer) => Event::Timer,
