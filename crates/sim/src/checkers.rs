@@ -10,6 +10,7 @@
 
 pub mod commits;
 pub mod epochs;
+pub mod exclusions;
 pub mod honesty;
 pub mod leaders;
 pub mod ownership;

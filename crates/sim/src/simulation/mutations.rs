@@ -162,6 +162,8 @@ table! {
     leave_claims_to_unheard: "a complete replica leaves its claim to brokers that the controller does not hear";
     fill_node_with_one_volume: "a node with one full volume reports itself as full";
     ignore_stalled_disks: "a broker whose disk is stalled keeps its partitions";
+    ignore_slow_disks: "a broker whose disk is much slower than the others keeps its partitions";
+    acknowledge_alone_during_exclusion: "a leader acknowledges records alone while another replica is excluded for its slow disk";
     never_suspect_the_controller: "a controller that receives no heartbeats fences all other brokers";
     lead_with_outdated_image: "a broker whose image cannot follow the controller keeps its partitions and its clients";
     wait_for_unreachable_followers: "a follower that its leader cannot reach stays in sync for `replica.lag.time.max.ms`";

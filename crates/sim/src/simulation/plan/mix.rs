@@ -13,6 +13,8 @@ pub enum Part {
     Damage,
     /// Faults that remain, and actions of an operator.
     HalfFailures,
+    /// The scenarios of [`Self::HalfFailures`] are those with slow disks.
+    SlowDisks,
     Schemas,
     Tier,
     /// Iceberg tables, in the store of [`Self::Tier`].
@@ -37,11 +39,13 @@ pub enum Part {
 }
 
 /// All parts, with their names on the command line and the share of the seeds that draw them.
-const PARTS: [(Part, &str, f64); 16] = [
+const PARTS: [(Part, &str, f64); 17] = [
     (Part::Faults, "faults", 0.9),
     (Part::CutLinks, "cut-links", 0.2),
     (Part::Damage, "damage", 0.25),
     (Part::HalfFailures, "half-failures", 0.15),
+    // Of the seeds that have half failures.
+    (Part::SlowDisks, "slow-disks", 0.2),
     (Part::Schemas, "schemas", 0.25),
     (Part::Tier, "tier", 0.3),
     // Of the seeds that have a store.
@@ -79,6 +83,8 @@ impl Mix {
         let mut parts: Vec<Part> = drawn.map(|(part, ..)| *part).filter(fits).collect();
         if parts.contains(&Part::HalfFailures) {
             parts.retain(|part| !TIMED_FAULTS.contains(part));
+        } else {
+            parts.retain(|part| *part != Part::SlowDisks);
         }
         if OWN_CRASHES.iter().any(|part| parts.contains(part)) {
             parts.retain(|part| *part != Part::WriteCaching);
@@ -110,6 +116,9 @@ impl Mix {
         let mut mix = Self(names.map(part).collect::<Result<_, _>>()?);
         if mix.has(Part::Tables) {
             mix.0.push(Part::Tier);
+        }
+        if mix.has(Part::SlowDisks) {
+            mix.0.push(Part::HalfFailures);
         }
         if mix.has(Part::HalfFailures) && TIMED_FAULTS.iter().any(|part| mix.has(*part)) {
             return Err(
@@ -151,7 +160,7 @@ impl Mix {
 impl Part {
     fn allows(self, nodes: u64) -> bool {
         match self {
-            Self::Damage | Self::HalfFailures => nodes == 3,
+            Self::Damage | Self::HalfFailures | Self::SlowDisks => nodes == 3,
             Self::CutLinks | Self::WriteCaching | Self::Reassignments => nodes >= 3,
             _ if PAST.contains(&self) => nodes == 3,
             _ => true,

@@ -29,11 +29,16 @@ pub enum Scenario {
     DamagedMetadata,
     Outage,
     FullVolume,
+    SlowDisk,
+    SlowDiskCrash,
+    SlowDiskRestarts,
+    TwoSlowDisks,
+    EvenlySlowDisks,
 }
 
 impl Scenario {
     /// All scenarios, with their names on the command line.
-    pub const ALL: [(&str, Self); 18] = [
+    pub const ALL: [(&str, Self); 23] = [
         ("one-way-link", Self::OneWayLink),
         ("new-connections", Self::NewConnections),
         ("controller-firewall", Self::ControllerFirewall),
@@ -52,6 +57,20 @@ impl Scenario {
         ("damaged-metadata", Self::DamagedMetadata),
         ("outage", Self::Outage),
         ("full-volume", Self::FullVolume),
+        ("slow-disk", Self::SlowDisk),
+        ("slow-disk-crash", Self::SlowDiskCrash),
+        ("slow-disk-restarts", Self::SlowDiskRestarts),
+        ("two-slow-disks", Self::TwoSlowDisks),
+        ("evenly-slow-disks", Self::EvenlySlowDisks),
+    ];
+
+    /// These need larger buffers than the others, so a run has only one of the two kinds.
+    const SLOW_DISKS: [Self; 5] = [
+        Self::SlowDisk,
+        Self::SlowDiskCrash,
+        Self::SlowDiskRestarts,
+        Self::TwoSlowDisks,
+        Self::EvenlySlowDisks,
     ];
 }
 
@@ -60,6 +79,7 @@ impl Plan {
     pub(super) fn add_scenarios(&mut self, rng: &Rng, args: &Args) {
         let mut possible = Scenario::ALL.map(|(_, scenario)| scenario).to_vec();
         possible.retain(|one| *one != Scenario::NewAddresses || !args.mix.has(Part::Mirror));
+        possible.retain(|one| Scenario::SLOW_DISKS.contains(one) == args.mix.has(Part::SlowDisks));
         let any = |_| possible[rng.below(possible.len() as u64) as usize];
         self.scenarios = match args.scenario {
             Some(scenario) => vec![scenario; 1 + usize::from(rng.chance(0.25))],
@@ -89,6 +109,12 @@ impl Plan {
         }
         if self.scenarios.contains(&Scenario::FullVolume) {
             self.settings = self.settings.replace("floor=0", "floor=1");
+        }
+        if self.scenarios.iter().any(|one| Scenario::SLOW_DISKS.contains(one)) {
+            // A simulated flush makes its syncs one after the other, which can take a slow disk a minute. The node keeps
+            // up only if its buffers have room for the records of that time.
+            self.sizes.unflushed_bytes = 16 << 20;
+            self.sizes.journal_max_bytes = 32 << 20;
         }
         self.keep_defaults(&TIME_LIMITS);
     }

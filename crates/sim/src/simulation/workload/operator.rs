@@ -10,6 +10,7 @@ mod lasting_faults;
 mod lost_state;
 pub mod past;
 mod probes;
+mod slow_disks;
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -78,6 +79,11 @@ impl Operator {
             Scenario::DamagedMetadata => self.damage_metadata().await,
             Scenario::Outage => self.lose_node_in_outage().await,
             Scenario::FullVolume => self.fill_volumes().await,
+            Scenario::SlowDisk => self.slow_down_one_disk().await,
+            Scenario::SlowDiskCrash => self.crash_beside_slow_disk().await,
+            Scenario::SlowDiskRestarts => self.restart_beside_slow_disk().await,
+            Scenario::TwoSlowDisks => self.slow_down_two_disks().await,
+            Scenario::EvenlySlowDisks => self.slow_down_all_disks().await,
         }
     }
 

@@ -16,9 +16,9 @@ use crate::simulation::trace;
 use crate::simulation::workload::{note, settle};
 
 /// Duration of a fault. It includes a whole outage that begins only after a timeout.
-const FAULT_MS: u64 = 35_000;
+pub(super) const FAULT_MS: u64 = 35_000;
 /// The latency of a disk that hangs.
-const NEVER: Duration = Duration::from_secs(1 << 20);
+pub(super) const NEVER: Duration = Duration::from_secs(1 << 20);
 const EIO: i32 = 5;
 
 impl Operator {
@@ -140,7 +140,15 @@ impl Operator {
         &self,
         partitions: impl IntoIterator<Item = TopicPartition>,
     ) {
-        let end = trace::now() + FAULT_MS;
+        self.start_probes(partitions, trace::now() + FAULT_MS).join_all().await;
+    }
+
+    /// The clients write until the time `end`, or until the result is dropped.
+    pub(super) fn start_probes(
+        &self,
+        partitions: impl IntoIterator<Item = TopicPartition>,
+        end: u64,
+    ) -> JoinSet<()> {
         let mut probes = JoinSet::new();
         for tp in partitions {
             let name = &self.cluster.topics[&tp.topic_id.0].name;
@@ -151,6 +159,7 @@ impl Operator {
                 probes.spawn_local(probes::replaced_leader_refuses(Rc::clone(stage), rng, tp, end));
             }
         }
-        assert!(!probes.join_all().await.is_empty(), "the permanent topics are known");
+        assert!(!probes.is_empty(), "the permanent topics are known");
+        probes
     }
 }

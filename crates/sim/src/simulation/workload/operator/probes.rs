@@ -15,6 +15,7 @@ use crate::simulation::workload::batch::{Batch, BatchSize};
 /// The longest time without an acknowledged write to a partition.
 const OUTAGE_MS_MAX: u64 = 20_000;
 const INTERVAL: Duration = Duration::from_millis(400);
+const STEADY_INTERVAL: Duration = Duration::from_millis(30);
 
 /// Writes with `acks=all` to the latest leader, until the time `end`.
 pub async fn writes_resume(stage: Rc<Stage>, rng: Rng, tp: TopicPartition, end: u64) {
@@ -67,7 +68,19 @@ pub async fn replaced_leader_refuses(stage: Rc<Stage>, rng: Rng, tp: TopicPartit
     }
 }
 
-async fn write(stage: &Stage, cluster: &mut Cluster, tp: TopicPartition, acks: Acks) -> bool {
+/// Writes small records with `acks=1`, several during each sync of a slow disk. Never ends.
+pub async fn write_steadily(stage: Rc<Stage>, rng: Rng, tp: TopicPartition) {
+    let mut cluster = stage.client(&rng, "steady");
+    let size = BatchSize { records: 1, value_bytes_max: 0 };
+    loop {
+        let batch = Batch::new(&stage, &rng, Sent::new(tp, Acks::Leader), None, size);
+        batch.produce(&stage, &mut cluster, "steady", None, 1).await;
+        tokio::time::sleep(STEADY_INTERVAL).await;
+    }
+}
+
+/// Sends one record once. Returns whether it was acknowledged.
+pub async fn write(stage: &Stage, cluster: &mut Cluster, tp: TopicPartition, acks: Acks) -> bool {
     let size = BatchSize { records: 1, value_bytes_max: 2_000 };
     let batch = Batch::new(stage, &cluster.rng, Sent::new(tp, acks), None, size);
     batch.produce(stage, cluster, "probe", None, 1).await
