@@ -54,6 +54,8 @@ pub const SUITES: &[Stage] = &[
     .privileged(),
     suite("image", "tests/packages/run image", &["programs", "clients"]).privileged(),
     suite("chaos", "tests/chaos/run --quick", &["programs", "clients"]).privileged(),
+    suite("slow-disk", "tests/chaos/half_dead.py --only slow-disk", &["programs", "clients"])
+        .privileged(),
     suite(
         "releases",
         "tests/upgrade/run --fixtures --quick",
@@ -109,6 +111,12 @@ pub const SOAK: &[Stage] = &[
         "vote-mutations",
         60,
         "cargo xtask sim --with half-failures --groups none --scenario journal-skip --detect vote_after_loss",
+    ),
+    Stage::new(
+        "slow-disk-mutations",
+        60,
+        "cargo xtask sim --groups none --scenario slow-disk-crash --detect ignore_slow_disks,\
+         acknowledge_alone_during_exclusion",
     ),
     Stage::new(
         "group-mutations",
