@@ -115,6 +115,8 @@ impl Plan {
             // up only if its buffers have room for the records of that time.
             self.sizes.unflushed_bytes = 16 << 20;
             self.sizes.journal_max_bytes = 32 << 20;
+            // The size of a file limits that of a group, and so the bytes for each sync.
+            self.sizes.journal_file_bytes = 1 << 20;
         }
         self.keep_defaults(&TIME_LIMITS);
     }

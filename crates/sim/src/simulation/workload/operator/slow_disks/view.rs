@@ -1,4 +1,4 @@
-//! What clients can see of slow disks: the problem `disk_slow`, the leaders and the in-sync sets.
+//! The signs of slow disks that clients can see: the problem `disk_slow`, the leaders and the in-sync sets.
 
 use std::time::Duration;
 
