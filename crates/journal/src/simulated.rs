@@ -11,7 +11,7 @@ use std::time::Duration;
 use chronik_env::{blocking, wait_for_disk_time};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use crate::group_write::GroupWrite;
 use crate::open::OpenedJournal;
@@ -84,17 +84,18 @@ async fn write(state: Arc<Mutex<SimulatedState>>, number: u64, finished: Arc<Not
     let advance = |state: Arc<Mutex<SimulatedState>>| {
         move || state.lock().running.get_mut(&number).is_some_and(GroupWrite::advance)
     };
-    let began = Instant::now();
+    let clock = Arc::clone(&state.lock().writer.shared.clock);
+    let began = clock.monotonic();
     let mut write_time = Duration::ZERO;
     while blocking(advance(Arc::clone(&state))).await {
-        write_time = began.elapsed();
+        write_time = clock.monotonic().since(began);
     }
 
     let mut state = state.lock();
     if let Some(mut write) = state.running.remove(&number) {
         // The time of a simulated call passes after it has returned, so the group itself has measured nothing.
         write.write_time = write_time;
-        write.sync_time = began.elapsed().saturating_sub(write_time);
+        write.sync_time = clock.monotonic().since(began).saturating_sub(write_time);
         state.writer.finish(write);
     }
     finished.notify_one();
