@@ -186,6 +186,24 @@ groups:
           description: >-
             Start the time service (NTP) of the machine. Timestamps, retention, certificates and tokens depend on its clock.
 
+      - alert: ChronikDiskSlow
+        expr: max by (job) (chronik_problems{kind="disk_slow"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: the disk of a node is much slower than the others"
+          description: >-
+            `chronik cluster health` names the disk. Check it with iostat -x. The node returns by itself when the disk is fast again.
+
+      - alert: ChronikSlowNodeBehind
+        expr: max by (job) (chronik_problems{kind="slow_node_behind"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a node with a slow disk does not keep up"
+          description: >-
+            Stop no other node. Repair or replace the disk, or limit the heaviest producers with a quota.
+
       - alert: ChronikFileLimit
         expr: max by (job) (chronik_problems{kind="file_limit"}) > 0
         for: 1m
