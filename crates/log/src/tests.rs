@@ -1,3 +1,4 @@
+mod backpressure;
 mod checkpoints;
 mod conditional_appends;
 mod deletion;

@@ -49,15 +49,15 @@ fn a_light_append_passes_the_bulk_of_other_logs_but_not_that_of_its_own() {
 
 #[test]
 fn only_a_shared_disk_gets_bulk_in_pieces() {
-    for (is_shared, groups, appends) in [(false, 1, 20), (true, 5, 10)] {
+    for (is_shared, groups, appends) in [(false, 1, 6), (true, 3, 3)] {
         let (mut test, [heavy, light]) = journal();
         if is_shared {
             submit(&test, WriteClass::Client, light, small(0));
             test.step();
             take_durable(&test);
         }
-        for offset in 0..20 {
-            submit(&test, WriteClass::Bulk, heavy, append(offset, batch(offset, 128 << 10)));
+        for offset in 0..6 {
+            submit(&test, WriteClass::Bulk, heavy, append(offset, batch(offset, 512 << 10)));
         }
 
         let in_flight: Vec<_> = std::iter::from_fn(|| test.writer.begin().ok()).collect();
