@@ -237,7 +237,7 @@ impl JournalWriter {
 }
 
 /// Upper bound for the bytes that a submission adds to a group.
-fn submission_bytes(submission: &Submission) -> usize {
+pub(crate) fn submission_bytes(submission: &Submission) -> usize {
     match &submission.content {
         SubmissionContent::Vote(vote) => entry::VOTE_BYTES + vote.len(),
         SubmissionContent::Probe => 0,

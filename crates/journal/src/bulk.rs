@@ -115,7 +115,8 @@ pub struct BulkWriter {
 
 impl BulkWriter {
     /// The limit of the next write, which is `None` if the disk is not shared; or else the time until the turn.
-    pub(crate) fn try_turn(&mut self) -> Result<Option<BulkLimit>, Duration> {
+    /// The turn is long enough for `whole_bytes`, which the writer cannot split.
+    pub(crate) fn try_turn(&mut self, whole_bytes: usize) -> Result<Option<BulkLimit>, Duration> {
         let now = self.budget.clock.monotonic();
         let mut state = self.budget.state.lock();
         if state.holds > 0 {
@@ -126,9 +127,10 @@ impl BulkWriter {
         }
 
         let piece = state.pace.piece_bytes(now);
-        if self.reserved == 0 {
-            self.reserved = piece;
-            self.turn = state.pace.reserve(now, piece);
+        if self.reserved < whole_bytes.max(1) {
+            let bytes = piece.max(whole_bytes);
+            self.turn = state.pace.reserve(now, bytes - self.reserved);
+            self.reserved = bytes;
         }
         if now < self.turn {
             return Err(self.turn.since(now));
@@ -141,7 +143,7 @@ impl BulkWriter {
     /// Blocks until the next turn. Returns the limit of the next write, which is `None` if the disk is not shared.
     pub fn wait_for_turn(&mut self) -> Option<BulkLimit> {
         loop {
-            match self.try_turn() {
+            match self.try_turn(1) {
                 Ok(limit) => return limit,
                 // The time of a simulation stands still while its only thread waits.
                 Err(_) if cfg!(chronik_sim) => return None,

@@ -26,7 +26,7 @@ pub struct FairQueue {
 
 impl FairQueue {
     pub fn is_empty(&self) -> bool {
-        !self.has_urgent() && !self.has_bulk()
+        !self.has_urgent() && self.bulk.is_empty()
     }
 
     /// Whether there are submissions that wait for no budget.
@@ -34,8 +34,8 @@ impl FairQueue {
         !self.metadata.is_empty() || !self.arrivals.is_empty() || !self.overflow.is_empty()
     }
 
-    pub fn has_bulk(&self) -> bool {
-        !self.bulk.is_empty()
+    pub fn next_bulk(&self) -> Option<&Submission> {
+        self.bulk.by_log.get(self.bulk.rotation.front()?)?.front()
     }
 
     /// Moves all submissions of both queues to this one.

@@ -6,6 +6,7 @@
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_env::{Disk, OpenMode};
@@ -120,8 +121,9 @@ struct PreparerState {
     file_bytes: u32,
     /// The part of that file that should be written by now.
     due_bytes: u32,
-    /// While the thread pauses, the part that it has written.
-    paused_at: Option<u32>,
+    /// The part that is written.
+    written_bytes: u32,
+    is_paused: bool,
     /// Whether the journal has begun a group since it was last found idle.
     is_journal_busy: bool,
 }
@@ -157,6 +159,7 @@ impl FilePreparer {
             let file = file();
             state.file_bytes = file.bytes;
             state.due_bytes = 0;
+            state.written_bytes = 0;
             state.requested = Some(file);
             self.changed.notify_all();
         }
@@ -171,9 +174,15 @@ impl FilePreparer {
         let deadline = (u64::from(current_bytes) / 4 * 3).max(1);
         let due_bytes = u64::from(state.file_bytes) * u64::from(used) / deadline;
         state.due_bytes = u32::try_from(due_bytes).unwrap_or(u32::MAX);
-        if state.paused_at.is_some_and(|written| written < state.due_bytes) {
+        if state.is_paused && state.written_bytes < state.due_bytes {
             self.changed.notify_all();
         }
+    }
+
+    /// Whether the next file has grown much less than the use of the current one requires.
+    pub fn is_behind(&self) -> bool {
+        let state = self.state.lock();
+        state.in_progress && state.next_write(state.written_bytes) == Some(NextWrite::Large)
     }
 
     /// Waits for the requested file; `None` if there is no request.
@@ -195,7 +204,7 @@ impl FilePreparer {
 
     /// Prepares requested files until [`FilePreparer::stop`].
     #[cfg_attr(chronik_sim, expect(dead_code, reason = "a simulation has no threads"))]
-    pub fn run(&self, disk: &dyn Disk, mut direct_io: DirectIo, budget: &BulkBudget) {
+    pub fn run(&self, disk: &dyn Disk, mut direct_io: DirectIo, budget: &Arc<BulkBudget>) {
         let mut state = self.state.lock();
         while !state.stopped {
             match state.requested.take() {
@@ -203,12 +212,8 @@ impl FilePreparer {
                 Some(file) => {
                     state.in_progress = true;
                     drop(state);
-                    let next_write = |written| {
-                        let next = self.wait_for_turn(written);
-                        // Other bulk writes wait instead, because a late file would stop all groups.
-                        budget.charge(next.bytes().unwrap_or(0) as usize);
-                        next
-                    };
+                    let next_write =
+                        |written| self.wait_for_budget(budget, self.wait_for_turn(written));
                     let result =
                         create_file(disk, &mut direct_io, &file.path, file.bytes, next_write);
                     state = self.state.lock();
@@ -224,17 +229,36 @@ impl FilePreparer {
 
     fn wait_for_turn(&self, written: u32) -> NextWrite {
         let mut state = self.state.lock();
+        state.written_bytes = written;
         loop {
             if let Some(next) = state.next_write(written) {
-                state.paused_at = None;
+                state.is_paused = false;
                 return next;
             }
 
             // A group during the pause sets this again.
             state.is_journal_busy = false;
-            state.paused_at = Some(written);
+            state.is_paused = true;
             self.changed.wait_for(&mut state, IDLE_TIME);
         }
+    }
+
+    /// Zeros are bulk writes, unless the journal already waits for them.
+    fn wait_for_budget(&self, budget: &Arc<BulkBudget>, wanted: NextWrite) -> NextWrite {
+        let Some(wanted_bytes) = wanted.bytes() else { return wanted };
+        let mut writer = budget.writer();
+        let next = loop {
+            let turn = writer.try_turn(SMALL_WRITE_BYTES as usize);
+            let mut state = self.state.lock();
+            match turn {
+                _ if state.stopped || state.due_bytes == u32::MAX => break wanted,
+                Ok(Some(limit)) if limit.bytes < wanted_bytes as usize => break NextWrite::Small,
+                Ok(_) => break wanted,
+                Err(wait) => _ = self.changed.wait_for(&mut state, wait),
+            }
+        };
+        writer.wrote(next.bytes().unwrap_or(0) as usize);
+        next
     }
 
     /// Ends [`FilePreparer::run`].
@@ -266,5 +290,20 @@ mod tests {
         assert_eq!(next_write(63 << 20), Some(NextWrite::Large));
         preparer.stop();
         assert_eq!(next_write(0), Some(NextWrite::Cancel));
+    }
+
+    #[test]
+    fn zeros_are_small_on_a_shared_disk_until_the_journal_waits_for_them() {
+        let clock = chronik_env::ManualClock::default();
+        let budget = BulkBudget::new(Arc::new(clock));
+        let preparer = FilePreparer::default();
+        assert_eq!(preparer.wait_for_budget(&budget, NextWrite::Large), NextWrite::Large);
+
+        budget.on_light_write(Duration::ZERO);
+        assert_eq!(preparer.wait_for_budget(&budget, NextWrite::Large), NextWrite::Small);
+
+        let _hold = budget.hold();
+        assert!(preparer.take().is_none());
+        assert_eq!(preparer.wait_for_budget(&budget, NextWrite::Large), NextWrite::Large);
     }
 }

@@ -6,12 +6,15 @@
 
 use std::time::Duration;
 
+use crate::assemble::submission_bytes;
 use crate::file_header::GROUPS_IN_FLIGHT_MAX;
 use crate::group_write::GroupWrite;
 use crate::writer::{JournalWriter, StepOutcome};
 
 /// Delay before the writer retries a write to a full disk.
 const FULL_DISK_BACKOFF: Duration = Duration::from_millis(100);
+/// The interval at which bulk submissions check whether the preparation of the next file has caught up.
+const PREPARATION_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 /// Allows 2,000 groups per second, where a small cloud volume has 3,000 operations.
 const DISTANCE_MIN: Duration = Duration::from_micros(500);
 /// A faster disk takes less time for a second sync than threads take to pass a group on.
@@ -78,13 +81,15 @@ impl JournalWriter {
     }
 
     pub(crate) fn next_bulk_turn(&mut self, stopping: bool) -> BulkTurn {
-        if !self.queue.has_bulk() {
-            return BulkTurn::Now { bytes: 0 };
-        }
+        let Some(next) = self.queue.next_bulk() else { return BulkTurn::Now { bytes: 0 } };
 
-        let limit = if stopping { Ok(None) } else { self.bulk.try_turn() };
+        let limit = if stopping { Ok(None) } else { self.bulk.try_turn(submission_bytes(next)) };
         match limit {
             Ok(None) => BulkTurn::Now { bytes: usize::MAX },
+            // If the current file ended before the next one is ready, light writes would wait for that too.
+            Ok(Some(_)) if self.files.preparer.is_behind() => {
+                BulkTurn::After(PREPARATION_CHECK_INTERVAL)
+            }
             Ok(Some(limit)) => {
                 let unsynced: usize = self.in_flight.iter().map(|flight| flight.bulk_bytes).sum();
                 BulkTurn::Now {

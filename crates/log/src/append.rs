@@ -235,7 +235,8 @@ impl Log {
                 none.insert(Box::new(WrittenLog::new(id, memory, state.offsets.start())))
             }
         };
-        written.is_heavy = is_heavy;
+        // Withheld appends can still go to the journal, and a small one after them must not make them all light.
+        written.is_heavy = is_heavy || (written.is_heavy && !written.withheld.is_empty());
         let now = self.shared.env.clock.wall().0;
         for (prepared, marker) in prepared {
             let header = prepared.header;

@@ -172,7 +172,7 @@ pub(crate) struct WrittenLog {
     /// Tickets of submissions that are not durable yet and do not require a flush.
     pub(crate) unpinned_tickets: Vec<u64>,
     pub(crate) withheld: WithheldAppends,
-    /// Whether the last append was one of a heavy topic (`heavy_topics`).
+    /// Whether the last append, or a withheld one, was one of a heavy topic (`heavy_topics`).
     pub(crate) is_heavy: bool,
     /// Whether [`CachedLogs`](crate::write_caching::CachedLogs) has this log.
     pub(crate) is_in_cached_logs: bool,

@@ -1,7 +1,7 @@
 //! The rate and the piece size of bulk writes, derived from the times of light writes. Pure.
 //!
 //! ```text
-//!            light writes are delayed in three intervals
+//!            light writes are delayed in two intervals
 //! unpaced ──────────────────────────────────────────────► paced: falls with each delay, rises in between
 //!    ▲                                                      │
 //!    └───── no delay for seconds, or half the rate does not end the delay
@@ -24,8 +24,6 @@ const INTERVAL_MIN: Duration = Duration::from_millis(200);
 const INTERVAL_MAX: Duration = Duration::from_secs(2);
 /// With fewer pieces, the rate of an interval would be a matter of chance.
 const PIECES_PER_INTERVAL: u32 = 10;
-/// Pacing begins after this many consecutive intervals with delays.
-const DELAYED_INTERVALS: u32 = 3;
 /// A lower rate of bulk bytes per second explains no delay.
 const RATE_MIN: f64 = if cfg!(chronik_sim) { 20e3 } else { 4e6 };
 /// The pace after a delay, as a share of the rate that has caused it.
@@ -52,8 +50,8 @@ const PIECE_BYTES_MAX: usize = 16 << 20;
 pub(super) struct BulkPace {
     /// All bulk bytes so far.
     written: u64,
-    /// The bulk bytes per second before `recent_end`.
-    recent_rate: f64,
+    /// The bulk bytes per second in the two intervals before `recent_end`. One of them can include a burst.
+    recent_rates: [f64; 2],
     recent_end: Reading,
 
     last_light_write: Option<Monotonic>,
@@ -84,14 +82,23 @@ struct Interval {
     begin: Reading,
     writes: u32,
     total_time: Duration,
+    shortest_time: Option<Duration>,
+}
+
+/// The result of an interval.
+#[derive(Clone, Copy)]
+struct Measurement {
+    mean_time: Duration,
+    shortest_time: Duration,
+    bulk_rate: f64,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 enum Mode {
     #[default]
     Unpaced,
-    /// The rate of the disk is measured from the end of the first delayed interval, when its burst is used up.
-    Delayed { since: Reading, intervals: u32 },
+    /// The rate of the disk is measured in the second delayed interval, when its burst is used up.
+    Delayed,
     /// `rate` was set at the last delay. `best_rate` is the highest one that the disk has shown.
     Paced { rate: f64, since: Monotonic, best_rate: f64 },
 }
@@ -115,7 +122,8 @@ impl BulkPace {
     }
 
     pub fn piece_bytes(&self, now: Monotonic) -> usize {
-        let rate = self.rate(now).unwrap_or(self.recent_rate);
+        let [older, newer] = self.recent_rates;
+        let rate = self.rate(now).unwrap_or(older.min(newer));
         let bytes = rate * self.piece_time().as_secs_f64();
         (bytes as usize).clamp(PIECE_BYTES_MIN, PIECE_BYTES_MAX)
     }
@@ -147,7 +155,8 @@ impl BulkPace {
         self.written += bytes as u64;
         if now.since(self.recent_end.at) >= self.interval_time() {
             let end = self.reading(now);
-            self.recent_rate = end.rate_since(self.recent_end);
+            let [_, newer] = self.recent_rates;
+            self.recent_rates = [newer, end.rate_since(self.recent_end)];
             self.recent_end = end;
         }
     }
@@ -166,13 +175,13 @@ impl BulkPace {
 
         self.interval.writes += 1;
         self.interval.total_time += time;
+        let shortest = self.interval.shortest_time.map_or(time, |other| other.min(time));
+        self.interval.shortest_time = Some(shortest);
         if now.since(self.interval.begin.at) >= self.interval_time() {
             let ended = std::mem::replace(&mut self.interval, next_interval);
-            self.end_interval(
-                now,
-                ended.total_time / ended.writes,
-                reading.rate_since(ended.begin),
-            );
+            let mean_time = ended.total_time / ended.writes;
+            let bulk_rate = reading.rate_since(ended.begin);
+            self.end_interval(now, Measurement { mean_time, shortest_time: shortest, bulk_rate });
         }
     }
 
@@ -180,53 +189,47 @@ impl BulkPace {
         Reading { at: now, written: self.written }
     }
 
-    fn end_interval(&mut self, now: Monotonic, light_time: Duration, bulk_rate: f64) {
-        self.latency = self.latency.min(light_time);
-        let delay = light_time - self.latency;
-        let has_bulk = bulk_rate >= RATE_MIN;
+    fn end_interval(&mut self, now: Monotonic, measured: Measurement) {
+        self.latency = self.latency.min(measured.mean_time);
+        let delay = measured.mean_time - self.latency;
+        let has_bulk = measured.bulk_rate >= RATE_MIN;
         if !has_bulk {
             // The disk can have become slower for good. If it has not, the next interval corrects this.
-            self.latency += delay / 8;
+            self.latency += measured.shortest_time.saturating_sub(self.latency) / 8;
         }
         if let Mode::Paced { best_rate, .. } = &mut self.mode {
-            *best_rate = best_rate.max(bulk_rate);
+            // An average, because a single interval can include a burst.
+            *best_rate += (measured.bulk_rate - *best_rate).max(0.0) / 2.0;
         }
 
         if has_bulk && delay > self.piece_time() {
-            self.on_delay(now, light_time, bulk_rate);
+            self.mode = self.mode_after_delay(now, measured);
+            // The queue of the disk drains first. Otherwise its rest would count as a further delay.
+            self.next_turn = self.next_turn.max(now.after(delay.min(INTERVAL_MIN)));
         } else if self.rate(now).is_none() {
             self.mode = Mode::Unpaced;
         }
     }
 
-    fn on_delay(&mut self, now: Monotonic, light_time: Duration, bulk_rate: f64) {
-        // The queue of the disk drains first. Otherwise its rest would count as a further delay.
-        self.next_turn = now.after(light_time.min(INTERVAL_MIN));
-
-        self.mode = match (self.mode, self.rate(now)) {
-            (Mode::Paced { best_rate, .. }, Some(pace)) => {
-                let rate = pace.min(best_rate) * DECREASE;
-                if rate >= best_rate / 2.0 {
-                    Mode::Paced { rate, since: now, best_rate }
-                } else {
-                    // Either bulk writes do not cause the delay, or the disk has lost rate and is measured again.
-                    if bulk_rate >= pace * FOLLOWED_SHARE {
-                        self.latency = light_time;
-                    }
-                    Mode::Unpaced
-                }
-            }
-            (Mode::Delayed { since, intervals }, _) if intervals + 1 < DELAYED_INTERVALS => {
-                Mode::Delayed { since, intervals: intervals + 1 }
-            }
-            (Mode::Delayed { since, .. }, _) => {
-                let best_rate = self.reading(now).rate_since(since);
-                Mode::Paced { rate: best_rate * DECREASE, since: now, best_rate }
-            }
-            (Mode::Unpaced | Mode::Paced { .. }, _) => {
-                Mode::Delayed { since: self.reading(now), intervals: 1 }
-            }
+    fn mode_after_delay(&mut self, now: Monotonic, measured: Measurement) -> Mode {
+        let bulk_rate = measured.bulk_rate;
+        let (pace, best_rate) = match (self.mode, self.rate(now)) {
+            (Mode::Paced { best_rate, .. }, Some(pace)) => (pace, best_rate),
+            (Mode::Delayed, _) => (bulk_rate, bulk_rate),
+            (Mode::Unpaced | Mode::Paced { .. }, _) => return Mode::Delayed,
         };
+        let rate = pace.min(best_rate) * DECREASE;
+        if rate >= best_rate / 2.0 {
+            return Mode::Paced { rate, since: now, best_rate };
+        }
+
+        // Either the disk has lost rate and is measured again, or bulk writes do not cause the delay. The latency then
+        // rises only in steps, because a value that is too high makes the pieces large, and so confirms itself.
+        if bulk_rate >= pace * FOLLOWED_SHARE {
+            let doubled = self.piece_time() * 2 / SYNCS_PER_PIECE;
+            self.latency = measured.mean_time.min(doubled).max(measured.shortest_time);
+        }
+        Mode::Unpaced
     }
 }
 
