@@ -10,7 +10,7 @@
 //!
 //! **Invariants**
 //! - At most one active broker is excluded. If all disks are slow, none is much slower.
-//! - Each heartbeat decides anew, also under a new controller. A restart of the broker makes it `Normal`.
+//! - Each heartbeat decides again, also under a new controller. A restart of the broker makes it `Normal`.
 //! - With `slow.disk.exclusion.enable=false`, a broker is only `Normal` or `Slow`.
 //!
 //! **Not here:** the changes of partitions (`exclusion`), the measurement (`chronik-core`).

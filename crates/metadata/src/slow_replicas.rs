@@ -1,4 +1,4 @@
-//! What brokers with slow disks mean for one partition. Its leader and the controller both take that from here.
+//! The effects of slow disks on one partition. Its leader and the controller both take them from here.
 
 use chronik_types::BrokerId;
 

@@ -3,7 +3,7 @@
 //! It joins when it has reached the high watermark. Under steady writes it never does, because the faster replicas
 //! have synced further records by then. So the high watermark waits for it, once it is only a little behind.
 //!
-//! **Invariant:** this only delays the high watermark, and by at most [`LAG_MAX`].
+//! **Invariant:** this only delays the high watermark, and by at most [`WAIT_MAX`].
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use chronik_types::{BrokerId, Monotonic, Offset};
 use super::Leader;
 
 /// The high watermark waits for a follower that reaches it within this time, and for no longer than this.
-const LAG_MAX: Duration = Duration::from_secs(3);
+const WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// See the module.
 #[derive(Debug)]
@@ -46,9 +46,9 @@ impl Leader {
 
         let measuring = Phase::Measuring { target: replicated, since: now };
         awaited.phase = match awaited.phase {
-            Phase::Measuring { since, .. } if now.since(since) > LAG_MAX => measuring,
+            Phase::Measuring { since, .. } if now.since(since) > WAIT_MAX => measuring,
             Phase::Measuring { target, .. } if durable >= Some(target) => {
-                Phase::Waiting { until: now.after(LAG_MAX) }
+                Phase::Waiting { until: now.after(WAIT_MAX) }
             }
             Phase::Waiting { until } if now >= until => measuring,
             unchanged => unchanged,
