@@ -49,7 +49,7 @@ impl LeaderLinks {
         Self { me, peers, stopped, links: Mutex::default(), behind: Mutex::default() }
     }
 
-    /// Whether this broker has had old records to copy, no append capacity, or failed subscriptions, for some seconds.
+    /// Whether this broker has had old records to copy, late syncs, no append capacity, or failed subscriptions, for some seconds.
     /// The in-sync sets do not show that while it is excluded from them.
     pub fn is_behind(&self, now: Monotonic) -> bool {
         self.behind.lock().as_ref().is_some_and(|period| {

@@ -9,7 +9,8 @@ use super::kinds::{DISK_SLOW, SLOW_NODE_BEHIND};
 
 pub(super) fn problems(core: &Core) -> Vec<Problem> {
     let node = core.options.node_id;
-    let state = match core.disk_speed() {
+    let speed = core.disk_speed();
+    let state = match speed {
         DiskSpeed::Normal => return Vec::new(),
         DiskSpeed::Slow => "Writes to the partitions of the node wait for it.",
         DiskSpeed::Excluded => {
@@ -24,6 +25,8 @@ pub(super) fn problems(core: &Core) -> Vec<Problem> {
             sync.directory.display(),
             sync.time.as_millis()
         ),
+        // Nothing has moved. When all disks recover together, the last one looks slow for a moment.
+        None if speed == DiskSpeed::Slow => return Vec::new(),
         None => format!("A disk of node {node} was slow, and has just recovered."),
     };
     let slow = Problem::of_node(&DISK_SLOW, node, format!("{cause} {state}"));

@@ -25,7 +25,7 @@ use chronik_replication::{
     AckBatch, DecodeError, OpenRequest, PartitionPause, PartitionUnsubscribe, StreamKind,
     SubscriptionIds, ToFollower, ToLeader,
 };
-use chronik_types::{BrokerEpoch, Monotonic, TopicPartition};
+use chronik_types::{BrokerEpoch, Monotonic, Offset, TopicPartition};
 
 use self::heavy_pauses::HeavyPauses;
 use crate::Core;
@@ -56,6 +56,8 @@ const RECONNECT_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Dura
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 /// The interval of checks of a catch-up step, in case a log is closed before its sync.
 const STEP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// A follower whose appends take this long until their sync does not keep up.
+const LATE_SYNC_TIME: Duration = Duration::from_secs(3);
 
 /// See the module.
 pub(super) struct Link {
@@ -66,6 +68,15 @@ pub(super) struct Link {
     /// Partitions to subscribe again after an error.
     retries: BTreeSet<(Monotonic, TopicPartition)>,
     step: CatchUpStep,
+    timed_append: Option<TimedAppend>,
+}
+
+/// One append at a time is timed until its sync, which shows whether the disk keeps up.
+#[derive(Clone, Copy)]
+struct TimedAppend {
+    tp: TopicPartition,
+    end: Offset,
+    at: Monotonic,
 }
 
 /// The reason why a session with a leader ended.
@@ -115,7 +126,15 @@ impl Link {
     pub fn new(core: Arc<Core>, inbox: Arc<LinkInbox>) -> Self {
         let ids = SubscriptionIds::starting_at(core.env.rng.u64());
         let (partitions, retries) = (BTreeMap::new(), BTreeSet::new());
-        Self { core, inbox, ids, partitions, retries, step: CatchUpStep::default() }
+        Self {
+            core,
+            inbox,
+            ids,
+            partitions,
+            retries,
+            step: CatchUpStep::default(),
+            timed_append: None,
+        }
     }
 
     /// Runs the link for as long as the broker runs.
@@ -227,6 +246,7 @@ impl Link {
                 out.to_subscribe.extend(changes.to_subscribe);
                 out.to_unsubscribe.extend(changes.to_unsubscribe);
             }
+            self.check_timed_append();
             self.renew_pauses(&mut out);
             self.send_pending(&mut out).await?;
             if self.partitions.is_empty() {
@@ -330,6 +350,16 @@ impl Link {
         let at = self.core.after(RETRY_BACKOFF);
         self.retries.insert((at, tp));
         self.note_behind();
+    }
+
+    fn check_timed_append(&mut self) {
+        let Some(TimedAppend { tp, end, at }) = self.timed_append else { return };
+        let replica = self.partitions.get(&tp).and_then(|partition| partition.replica.as_ref());
+        if !replica.is_some_and(|replica| replica.awaits_sync(end)) {
+            self.timed_append = None;
+        } else if self.core.now().since(at) >= LATE_SYNC_TIME {
+            self.note_behind();
+        }
     }
 
     fn note_behind(&self) {

@@ -17,7 +17,7 @@ use crate::partition::{Partition, Truncation};
 use crate::replication::codec::to_leader;
 use crate::replication::follower::follower_partition::{FollowerPartition, OpenReplica};
 use crate::replication::follower::leader_stream::{LeaderStream, Received};
-use crate::replication::follower::link::{Link, Outgoing, SessionEnd};
+use crate::replication::follower::link::{Link, Outgoing, SessionEnd, TimedAppend};
 use crate::replication::log_position::log_position;
 use crate::replication::quota::{FOLLOWER_KEY, ReplicationQuota};
 
@@ -130,6 +130,11 @@ impl Link {
                 core.metrics.traffic.replicated(&replica.partition.topic, bytes);
                 out.to_pause.extend(pause(core, &replica.partition, part.subscription, bytes));
                 let position = log_position(&replica.partition.log);
+                self.timed_append.get_or_insert_with(|| TimedAppend {
+                    tp,
+                    end: position.end,
+                    at: core.now(),
+                });
                 if is_backlog {
                     self.step.on_appended(tp, position.end, bytes);
                 }
