@@ -132,8 +132,9 @@ impl BulkWriter {
             self.turn = state.pace.reserve(now, bytes - self.reserved);
             self.reserved = bytes;
         }
-        if now < self.turn {
-            return Err(self.turn.since(now));
+        let turn = self.turn.max(state.pace.pause_end());
+        if now < turn {
+            return Err(turn.since(now));
         }
 
         let unsynced_bytes = piece * (UNSYNCED_PIECES / state.writers).max(1);

@@ -8,7 +8,8 @@
 //! ```
 //!
 //! A cloud volume answers at once until its rate is used up, and then not at all for a tenth of a second. Small pieces
-//! alone therefore do not help light writes: bulk writes must stay below the rate.
+//! alone therefore do not help light writes: bulk writes must stay below the rate. After such a *stall*, they also
+//! pause at once. Otherwise those that have waited would use up the next portion in its first moment.
 //!
 //! **Invariant:** the pace is at least half of a rate that the disk has shown. Busy cores or slow syncs also delay
 //! light writes, and no pace would end that.
@@ -37,6 +38,14 @@ const FOLLOWED_SHARE: f64 = 0.7;
 /// A writer that was late can make up for this much time.
 const CATCH_UP_TIME: Duration = Duration::from_millis(20);
 
+/// A light write has met a stall if it is delayed by this many pieces, shortly after one that was not delayed.
+const STALL_PIECES: u32 = 2;
+/// The pause after a stall, as a share of its time.
+const PAUSE_SHARE: f64 = 0.7;
+const PAUSE_MAX: Duration = Duration::from_millis(60);
+/// An interval with this many stalls counts as delayed, whatever its mean is.
+const STALLS_PER_DELAY: u32 = 2;
+
 /// A piece has what the disk writes in this time, unless its syncs are slow.
 const PIECE_TIME_MIN: Duration = Duration::from_millis(10);
 /// A piece takes at least as long as this many syncs, so that syncs cost little of the rate.
@@ -55,12 +64,14 @@ pub(super) struct BulkPace {
     recent_end: Reading,
 
     last_light_write: Option<Monotonic>,
+    last_fast_write: Monotonic,
     interval: Interval,
     /// The time of a light write that waits for no bulk bytes.
     latency: Duration,
     mode: Mode,
     /// The time from which the next piece may be written.
     next_turn: Monotonic,
+    pause_end: Monotonic,
 }
 
 /// The value of [`BulkPace::written`] at one time.
@@ -81,6 +92,7 @@ impl Reading {
 struct Interval {
     begin: Reading,
     writes: u32,
+    stalls: u32,
     total_time: Duration,
     shortest_time: Option<Duration>,
 }
@@ -90,6 +102,7 @@ struct Interval {
 struct Measurement {
     mean_time: Duration,
     shortest_time: Duration,
+    stalls: u32,
     bulk_rate: f64,
 }
 
@@ -115,6 +128,11 @@ impl BulkPace {
         let calm = now.since(since);
         let growth = calm.div_duration_f64(DOUBLING_TIME).powi(3);
         (calm < PACED_TIME && self.is_shared(now)).then_some(rate * (1.0 + growth))
+    }
+
+    /// Nothing may be written before this time, not even in a turn that was reserved earlier.
+    pub fn pause_end(&self) -> Monotonic {
+        self.pause_end
     }
 
     pub fn written(&self) -> u64 {
@@ -173,6 +191,7 @@ impl BulkPace {
             return;
         }
 
+        self.pause_after_stall(now, time);
         self.interval.writes += 1;
         self.interval.total_time += time;
         let shortest = self.interval.shortest_time.map_or(time, |other| other.min(time));
@@ -181,7 +200,26 @@ impl BulkPace {
             let ended = std::mem::replace(&mut self.interval, next_interval);
             let mean_time = ended.total_time / ended.writes;
             let bulk_rate = reading.rate_since(ended.begin);
-            self.end_interval(now, Measurement { mean_time, shortest_time: shortest, bulk_rate });
+            self.end_interval(
+                now,
+                Measurement { mean_time, shortest_time: shortest, stalls: ended.stalls, bulk_rate },
+            );
+        }
+    }
+
+    fn pause_after_stall(&mut self, now: Monotonic, time: Duration) {
+        let delay = time.saturating_sub(self.latency);
+        if delay <= self.piece_time() {
+            self.last_fast_write = now;
+        }
+
+        // One stall delays several writes. And no pause helps a disk on which all of them are slow.
+        let is_new = now.since(self.pause_end) >= time;
+        let was_fast = now.since(self.last_fast_write) < INTERVAL_MIN * 2;
+        if delay > self.piece_time() * STALL_PIECES && is_new && was_fast {
+            self.interval.stalls += 1;
+            self.pause_end = now.after(delay.mul_f64(PAUSE_SHARE).min(PAUSE_MAX));
+            self.next_turn = self.next_turn.max(self.pause_end);
         }
     }
 
@@ -202,7 +240,7 @@ impl BulkPace {
             *best_rate += (measured.bulk_rate - *best_rate).max(0.0) / 2.0;
         }
 
-        if has_bulk && delay > self.piece_time() {
+        if has_bulk && (delay > self.piece_time() || measured.stalls >= STALLS_PER_DELAY) {
             self.mode = self.mode_after_delay(now, measured);
             // The queue of the disk drains first. Otherwise its rest would count as a further delay.
             self.next_turn = self.next_turn.max(now.after(delay.min(INTERVAL_MIN)));

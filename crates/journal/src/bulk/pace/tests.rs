@@ -100,7 +100,7 @@ impl Model {
                 *writer = Writer::Waiting { turn: self.pace.reserve(now, bytes), bytes };
             }
             if let Writer::Waiting { turn, bytes } = *writer
-                && turn <= now
+                && turn.max(self.pace.pause_end()) <= now
             {
                 self.pace.on_bulk_write(now, bytes);
                 self.queue.push_back(Write {
