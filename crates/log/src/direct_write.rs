@@ -241,6 +241,13 @@ impl Log {
                 && can_wait())
     }
 
+    /// Whether this is a log of a heavy topic whose clients wait for withheld appends.
+    pub(crate) fn awaits_direct_write(&self) -> bool {
+        self.lock().written.as_ref().is_some_and(|written| {
+            written.is_heavy && !written.withheld.is_empty() && written.withheld.due().is_none()
+        })
+    }
+
     /// Withholds an append from the journal.
     pub(crate) fn withhold(self: &Arc<Self>, written: &mut WrittenLog, append: WithheldAppend) {
         let end = append.end;

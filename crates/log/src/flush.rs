@@ -235,9 +235,16 @@ impl SharedVolume {
         extent: FlushExtent,
         report: &mut FlushReport,
     ) {
+        // This flush would send their withheld appends to the journal, and so write them twice. With paced writes
+        // those are many megabytes. The direct write flushes the whole log anyway.
+        let skips_direct =
+            extent == FlushExtent::Background && self.journal.bulk_budget().is_shared();
+        let mut logs = logs.to_vec();
+        logs.retain(|log| !(skips_direct && log.awaits_direct_write()));
+
         let files = self.file_locks.of(logs.iter().map(Arc::as_ref));
         if !self.is_stopped() {
-            self.flush_batch(logs, extent, report);
+            self.flush_batch(&logs, extent, report);
         }
         drop(files);
         self.admission.grant_waiting();
