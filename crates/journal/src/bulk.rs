@@ -55,6 +55,13 @@ impl BulkBudget {
         self.state.lock().pace.rate(self.clock.monotonic()).is_some()
     }
 
+    /// The size of a piece, which follows the rate of the disk; `None` if the disk is not shared.
+    pub fn piece_bytes(&self) -> Option<usize> {
+        let now = self.clock.monotonic();
+        let pace = &self.state.lock().pace;
+        pace.is_shared(now).then(|| pace.piece_bytes(now))
+    }
+
     /// All bulk bytes since the start.
     pub fn written(&self) -> u64 {
         self.state.lock().pace.written()

@@ -5,6 +5,9 @@
 //! from here on wait:             heavy producers  their replication   all producers  all replication
 //! ```
 //!
+//! A heavy producer also waits while its log has a long queue for the disk. Otherwise its whole buffer would arrive in
+//! one burst, and light records would wait behind that on their way to the followers.
+//!
 //! **Not here:** the queues (`admission`), the rate of the disk (`BulkBudget` of `chronik-journal`).
 
 use std::time::Duration;
@@ -19,6 +22,8 @@ use crate::log::Log;
 
 /// After this time, a heavy producer waits like any other. Many light topics could otherwise keep it out for good.
 const HEAVY_WAIT_MAX: Duration = Duration::from_secs(2);
+/// The queue of a heavy log for a shared disk, in pieces of bulk writes.
+const QUEUED_PIECES_MAX: usize = 8;
 
 impl Log {
     /// Reserves append capacity for `bytes` of a client's batches.
@@ -31,22 +36,47 @@ impl Log {
         deadline: Monotonic,
     ) -> Result<AppendPermit, AdmitError> {
         let volume = self.volume();
-        if let Some(permit) = volume.try_admit(WriteClass::Bulk, bytes) {
+        if !self.has_long_queue()
+            && let Some(permit) = volume.try_admit(WriteClass::Bulk, bytes)
+        {
             return Ok(permit);
         }
 
         // Boxed, so that this rare path does not enlarge the state of each request.
         let admitted = Box::pin(async {
             if self.gives_way() {
-                let limit = self.shared.env.clock.monotonic().after(HEAVY_WAIT_MAX);
-                match volume.admit(WriteClass::Bulk, bytes, limit.min(deadline)).await {
-                    Err(AdmitError::TimedOut) => {}
-                    result => return result,
+                let wait = deadline.since(self.shared.env.clock.monotonic()).min(HEAVY_WAIT_MAX);
+                match tokio::time::timeout(wait, self.admit_heavy(bytes, deadline)).await {
+                    Err(_) | Ok(Err(AdmitError::TimedOut)) => {}
+                    Ok(result) => return result,
                 }
             }
             volume.admit(WriteClass::Client, bytes, deadline).await
         });
         volume.unless_offline(admitted).await.unwrap_or(Err(AdmitError::Offline))
+    }
+
+    async fn admit_heavy(
+        &self,
+        bytes: usize,
+        deadline: Monotonic,
+    ) -> Result<AppendPermit, AdmitError> {
+        loop {
+            let progress = self.shared.progress.notified();
+            if !self.has_long_queue() {
+                return self.volume().admit(WriteClass::Bulk, bytes, deadline).await;
+            }
+            progress.await;
+        }
+    }
+
+    fn has_long_queue(&self) -> bool {
+        let Some(piece) = self.shared.journal.bulk_budget().piece_bytes() else { return false };
+        let state = self.lock();
+        state.written.as_ref().is_some_and(|written| {
+            let queued = written.tail.bytes(state.offsets.acknowledged(), state.offsets.end());
+            queued > piece * QUEUED_PIECES_MAX
+        })
     }
 
     /// Whether the leader should send no further records of this log for now. All partitions of a leader share one

@@ -31,6 +31,8 @@ const RATE_MIN: f64 = if cfg!(chronik_sim) { 20e3 } else { 4e6 };
 const DECREASE: f64 = 0.9;
 /// The pace doubles in this time without a delay. It follows a cubic curve, and so stays near its start for long.
 const DOUBLING_TIME: Duration = Duration::from_secs(7);
+/// The same for the first pace, which comes from one short measurement and can be much too low.
+const FIRST_DOUBLING_TIME: Duration = Duration::from_secs(2);
 /// Pacing ends after this time without a delay.
 const PACED_TIME: Duration = Duration::from_secs(8);
 /// With a lower share of the pace, the disk is the limit and not the pace.
@@ -113,7 +115,7 @@ enum Mode {
     /// The rate of the disk is measured in the second delayed interval, when its burst is used up.
     Delayed,
     /// `rate` was set at the last delay. `best_rate` is the highest one that the disk has shown.
-    Paced { rate: f64, since: Monotonic, best_rate: f64 },
+    Paced { rate: f64, since: Monotonic, best_rate: f64, doubling_time: Duration },
 }
 
 impl BulkPace {
@@ -124,9 +126,9 @@ impl BulkPace {
 
     /// The limit of bulk bytes per second, if there is one.
     pub fn rate(&self, now: Monotonic) -> Option<f64> {
-        let Mode::Paced { rate, since, .. } = self.mode else { return None };
+        let Mode::Paced { rate, since, doubling_time, .. } = self.mode else { return None };
         let calm = now.since(since);
-        let growth = calm.div_duration_f64(DOUBLING_TIME).powi(3);
+        let growth = calm.div_duration_f64(doubling_time).powi(3);
         (calm < PACED_TIME && self.is_shared(now)).then_some(rate * (1.0 + growth))
     }
 
@@ -251,14 +253,14 @@ impl BulkPace {
 
     fn mode_after_delay(&mut self, now: Monotonic, measured: Measurement) -> Mode {
         let bulk_rate = measured.bulk_rate;
-        let (pace, best_rate) = match (self.mode, self.rate(now)) {
-            (Mode::Paced { best_rate, .. }, Some(pace)) => (pace, best_rate),
-            (Mode::Delayed, _) => (bulk_rate, bulk_rate),
+        let (pace, best_rate, doubling_time) = match (self.mode, self.rate(now)) {
+            (Mode::Paced { best_rate, .. }, Some(pace)) => (pace, best_rate, DOUBLING_TIME),
+            (Mode::Delayed, _) => (bulk_rate, bulk_rate, FIRST_DOUBLING_TIME),
             (Mode::Unpaced | Mode::Paced { .. }, _) => return Mode::Delayed,
         };
         let rate = pace.min(best_rate) * DECREASE;
         if rate >= best_rate / 2.0 {
-            return Mode::Paced { rate, since: now, best_rate };
+            return Mode::Paced { rate, since: now, best_rate, doubling_time };
         }
 
         // Either the disk has lost rate and is measured again, or bulk writes do not cause the delay. The latency then

@@ -12,15 +12,21 @@ use crate::{Log, LogRead, ReadLimit};
 
 const NEVER: Monotonic = Monotonic(Duration::from_secs(1_000));
 
-/// The first append is light, and the others fill 85 % of the memory.
-fn nearly_full() -> TestStorage {
+fn with_light_write(memory_bytes: usize) -> TestStorage {
     let mut test = TestStorage::with_options(SimDisk::new(1), |options| {
-        options.unflushed_bytes_max = 1_000_000;
+        options.unflushed_bytes_max = memory_bytes;
         options.journal.file_bytes = 1 << 20;
         options.journal.max_bytes = 8 << 20;
     })
     .unwrap();
     test.append(0);
+    test.sync_journal();
+    test
+}
+
+/// A heavy topic has 85 % of the memory.
+fn nearly_full() -> TestStorage {
+    let mut test = with_light_write(1_000_000);
     for number in 0..5 {
         test.append_value(0, &(0..170_000).map(|at| (at % 251) as u8 ^ number).collect::<Vec<_>>());
     }
@@ -42,6 +48,19 @@ async fn the_last_memory_is_kept_for_light_topics() {
 
     test.storage.flush_all().unwrap();
     assert!(is_admitted_at_once(&test.log) && !test.log.needs_replication_pause());
+}
+
+#[tokio::test]
+async fn a_heavy_producer_waits_while_its_log_has_a_long_queue() {
+    let mut test = with_light_write(100_000_000);
+    for _ in 0..5 {
+        assert!(is_admitted_at_once(&test.log));
+        test.append_value(0, &vec![0; 500_000]);
+    }
+    assert!(!is_admitted_at_once(&test.log));
+
+    test.sync_journal();
+    assert!(is_admitted_at_once(&test.log));
 }
 
 #[tokio::test]

@@ -155,7 +155,7 @@ fn slow_syncs_cost_bulk_writes_no_rate() {
         let mut model = Model::new();
         let disk = Disk { mb_per_s: 125, ..CLOUD };
         model.run(disk, 10);
-        model.run(Disk { sync_ms, ..disk }, 10);
+        model.run(Disk { sync_ms, ..disk }, 20);
         let outcome = model.run(Disk { sync_ms, ..disk }, 30);
         assert!(outcome.share_of_rate > 0.8, "{sync_ms} {outcome:?}");
     }
