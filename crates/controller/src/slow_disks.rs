@@ -101,19 +101,22 @@ pub(crate) fn apply(
     let speed = disks.next_speed(options, image, now, broker, heartbeat.disk_slow);
     disks.set_speed(update, now, id, speed);
 
+    if speed != DiskSpeed::Excluded || !outage::can_hand_over(update.image(), sessions, now, id) {
+        return;
+    }
+
     // Each commit can have added a partition, or a replica that can take over.
-    let committed = sessions.disk_checks.committed;
-    if speed == DiskSpeed::Excluded
-        && outage::can_hand_over(update.image(), sessions, now, id)
-        && sessions.slow_disks.episode(now, id).visited.replace(committed) != Some(committed)
-    {
+    let committed = Some(sessions.disk_checks.committed);
+    let episode = sessions.slow_disks.episode(now, id);
+    if episode.visited != committed {
+        episode.visited = committed;
         exclusion::hand_over_partitions(options, update, id);
     }
 }
 
 impl SlowDisks {
-    /// Whether the shutdown of `stopping` must wait, because partitions need a slow broker first. Calls that one back.
-    pub(crate) fn delays_stop(
+    /// Calls a slow broker back if partitions need it in place of `stopping`. Returns whether the shutdown must wait.
+    pub(crate) fn recall_for_stop(
         &mut self,
         options: &Options,
         update: &mut MetadataUpdate,

@@ -96,7 +96,7 @@ pub(super) fn handle(
         stops || request.wants_fence || request.disk_full || request.disk_stalled;
     let awaits_unheard =
         leaves_partitions && !outage::can_hand_over(update.image(), sessions, now, id);
-    if awaits_unheard || (stops && sessions.slow_disks.delays_stop(options, update, now, id)) {
+    if awaits_unheard || (stops && sessions.slow_disks.recall_for_stop(options, update, now, id)) {
         // A later heartbeat has the same request.
         return Ok(BrokerHeartbeatReply {
             is_caught_up: request.is_caught_up,

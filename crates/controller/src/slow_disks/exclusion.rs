@@ -1,7 +1,7 @@
 //! The partitions of a broker that is excluded for its slow disk.
 //!
 //! **Invariant:** its replica stays out of an in-sync set only while two other members, and `min.insync.replicas` of
-//! them, accept records.
+//! them, accept records, and only if the records then still reach a second rack.
 
 use chronik_metadata::{DiskSpeed, MetadataImage, Partition, SlowReplicas, Topic};
 use chronik_types::BrokerId;
@@ -25,6 +25,15 @@ pub(crate) fn is_spare(
     SlowReplicas::can_exclude(partition, slow)
         && !SlowReplicas::completes_move(partition, slow)
         && has_enough_without(image, rules, partition, slow)
+        && !is_in_only_other_rack(image, partition, slow)
+}
+
+/// Whether all other in-sync replicas are in one rack, whose loss only the replica on `slow` would survive.
+fn is_in_only_other_rack(image: &MetadataImage, partition: &Partition, slow: BrokerId) -> bool {
+    let rack = |id: BrokerId| image.broker(id).and_then(|broker| broker.rack.as_deref());
+    let mut others = partition.isr.iter().filter(|id| **id != slow).map(|id| rack(*id));
+    let Some(first) = others.next() else { return false };
+    first != rack(slow) && others.all(|other| other == first)
 }
 
 fn has_enough_without(

@@ -165,3 +165,17 @@ fn nothing_is_recorded_before_the_upgrade_is_finished() {
     report(&mut cluster, 10, ONE_SLOW);
     assert_eq!(speed(&cluster, 1), DiskSpeed::Normal);
 }
+
+#[test]
+fn a_slow_broker_stays_where_all_other_copies_are_in_one_rack() {
+    let mut cluster = Cluster::new_cluster_of(4);
+    for (broker, rack) in [(1, "b"), (2, "a"), (3, "a"), (4, "b")] {
+        cluster.start(broker, Some(rack));
+    }
+    let needed = cluster.create_on(1, &[1, 2, 3]);
+    let spare = cluster.create_on(2, &[1, 2, 4]);
+
+    report(&mut cluster, 5, &[300, 2, 2, 2]);
+    assert_eq!(cluster.leader_state(needed).2, [1, 2, 3]);
+    assert_eq!(cluster.leader_state(spare).2, [2, 4]);
+}
