@@ -87,8 +87,13 @@ impl BulkBudget {
         BulkHold(Arc::clone(self))
     }
 
-    pub(crate) fn on_light_write(&self, time: Duration) {
-        self.state.lock().pace.on_light_write(self.clock.monotonic(), time);
+    pub(crate) fn on_group(&self, time: Duration, has_light: bool) {
+        let now = self.clock.monotonic();
+        let pace = &mut self.state.lock().pace;
+        pace.on_group(now, time);
+        if has_light {
+            pace.on_light_write(now, time);
+        }
     }
 }
 

@@ -299,7 +299,7 @@ mod tests {
         let preparer = FilePreparer::default();
         assert_eq!(preparer.wait_for_budget(&budget, NextWrite::Large), NextWrite::Large);
 
-        budget.on_light_write(Duration::ZERO);
+        budget.on_group(Duration::ZERO, true);
         assert_eq!(preparer.wait_for_budget(&budget, NextWrite::Large), NextWrite::Small);
 
         let _hold = budget.hold();

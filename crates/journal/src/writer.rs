@@ -271,9 +271,7 @@ impl JournalWriter {
         let (write_micros, sync_micros) = (micros(write_time), micros(sync_time));
         self.files.release(handle);
         self.saturation.add_group(group.padded, write_time + sync_time);
-        if group.load.has_light {
-            self.shared.bulk.on_light_write(write_time + sync_time);
-        }
+        self.shared.bulk.on_group(write_time + sync_time, group.load.has_light);
         self.shared.last_durable_group.store(group.number, Ordering::Release);
         if !group.effects.is_empty() {
             let mut table = self.shared.table.lock();

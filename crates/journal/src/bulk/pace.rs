@@ -70,6 +70,9 @@ pub(super) struct BulkPace {
     interval: Interval,
     /// The time of a light write that waits for no bulk bytes.
     latency: Duration,
+    /// The shortest time of a recent group of any kind. It shows the latency also if light writes are rare.
+    fastest_group: Option<Duration>,
+    last_bulk_write: Option<Monotonic>,
     mode: Mode,
     /// The time from which the next piece may be written.
     next_turn: Monotonic,
@@ -149,7 +152,8 @@ impl BulkPace {
     }
 
     fn piece_time(&self) -> Duration {
-        PIECE_TIME_MIN.max(self.latency * SYNCS_PER_PIECE)
+        let latency = self.latency.max(self.fastest_group.unwrap_or_default());
+        PIECE_TIME_MIN.max(latency * SYNCS_PER_PIECE)
     }
 
     fn interval_time(&self) -> Duration {
@@ -173,12 +177,23 @@ impl BulkPace {
 
     pub fn on_bulk_write(&mut self, now: Monotonic, bytes: usize) {
         self.written += bytes as u64;
+        self.last_bulk_write = Some(now);
         if now.since(self.recent_end.at) >= self.interval_time() {
             let end = self.reading(now);
             let [_, newer] = self.recent_rates;
             self.recent_rates = [newer, end.rate_since(self.recent_end)];
             self.recent_end = end;
         }
+    }
+
+    /// Counts any group of the journal.
+    pub fn on_group(&mut self, now: Monotonic, time: Duration) {
+        let mut fastest = self.fastest_group.map_or(time, |fastest| fastest.min(time));
+        // The disk can become slower for good, but only a group without bulk bytes before it shows that.
+        if self.last_bulk_write.is_none_or(|last| now.since(last) > time + INTERVAL_MAX) {
+            fastest += (time - fastest) / 8;
+        }
+        self.fastest_group = Some(fastest);
     }
 
     /// Counts a light write whose write and sync have taken `time`.

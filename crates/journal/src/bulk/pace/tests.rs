@@ -170,3 +170,16 @@ fn nothing_is_paced_without_light_writes() {
     let later = model.now().after(SHARED_TIME);
     assert_eq!([0, 1].map(|_| model.pace.reserve(later, 1 << 30)), [later; 2]);
 }
+
+#[test]
+fn pieces_follow_slow_syncs_before_the_first_light_write() {
+    let mut pace = BulkPace::default();
+    let mut now = Monotonic::default();
+    pace.on_group(now, Duration::from_millis(20));
+    for _ in 0..100 {
+        now = now.after(Duration::from_millis(100));
+        pace.on_bulk_write(now, 5_000_000);
+        pace.on_group(now, Duration::from_millis(500));
+    }
+    assert_eq!(pace.piece_bytes(now).div_ceil(1_000), 4_000, "four syncs at 50 MB/s");
+}
