@@ -170,7 +170,9 @@ impl SlowDisks {
         }
         let has_recovered = now.since(episode.last_slow_at) >= episode.recovery_time;
         let unchanged_for = now.since(episode.changed_at);
-        if !options.dynamic_flag(image, EXCLUSION_KEY) {
+        // A value for one broker applies to that broker, and not to the controller.
+        let of_broker = Options { node_id: id, ..options.clone() };
+        if !of_broker.dynamic_flag(image, EXCLUSION_KEY) {
             return if has_recovered { DiskSpeed::Normal } else { DiskSpeed::Slow };
         }
 

@@ -179,3 +179,13 @@ fn a_slow_broker_stays_where_all_other_copies_are_in_one_rack() {
     assert_eq!(cluster.leader_state(needed).2, [1, 2, 3]);
     assert_eq!(cluster.leader_state(spare).2, [2, 4]);
 }
+
+#[test]
+fn the_key_of_one_broker_applies_to_that_broker() {
+    for (configured, expected) in [("2", DiskSpeed::Slow), ("1", DiskSpeed::Excluded)] {
+        let mut cluster = Cluster::new_cluster_of(3);
+        cluster.configure_broker(configured, EXCLUSION_KEY, "false");
+        report(&mut cluster, 5, &[2, 300, 2]);
+        assert_eq!(speed(&cluster, 2), expected);
+    }
+}
