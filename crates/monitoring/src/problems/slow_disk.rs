@@ -14,7 +14,7 @@ pub(super) fn problems(core: &Core) -> Vec<Problem> {
         DiskSpeed::Normal => return Vec::new(),
         DiskSpeed::Slow => "Writes to the partitions of the node wait for it.",
         DiskSpeed::Excluded => {
-            "Where enough other replicas are in sync, writes do not wait for it."
+            "The node is excluded from the in-sync sets that have enough other replicas. All other partitions still wait for it."
         }
         DiskSpeed::Returning => "Its replicas are returning to the in-sync sets.",
     };
@@ -36,7 +36,6 @@ pub(super) fn problems(core: &Core) -> Vec<Problem> {
 
     let text =
         format!("Node {node} does not keep up with its leaders, so it cannot take over soon.");
-    let behind =
-        Problem { cause: Some(slow.root()), ..Problem::of_node(&SLOW_NODE_BEHIND, node, text) };
-    vec![slow, behind]
+    // Not a consequence of the first problem, because the remedies of those are not shown.
+    vec![slow, Problem::of_node(&SLOW_NODE_BEHIND, node, text)]
 }
