@@ -13,7 +13,7 @@ const METADATA_VERSION: i16 = 13;
 const DESCRIBE_CLUSTER_VERSION: i16 = 2;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// The words with which `disk_slow` reports an exclusion. The scenarios wait for them, so a change is noticed.
-const EXCLUDED_TEXT: &str = "writes do not wait for it";
+const EXCLUDED_TEXT: &str = "is excluded from";
 
 /// What an active broker reports about its own disks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
