@@ -294,12 +294,15 @@ mod tests {
 
     #[test]
     fn zeros_are_small_on_a_shared_disk_until_the_journal_waits_for_them() {
-        let clock = chronik_env::ManualClock::default();
-        let budget = BulkBudget::new(Arc::new(clock));
+        let clock = Arc::new(chronik_env::ManualClock::default());
+        let budget = BulkBudget::new(Arc::clone(&clock) as _);
         let preparer = FilePreparer::default();
         assert_eq!(preparer.wait_for_budget(&budget, NextWrite::Large), NextWrite::Large);
 
-        budget.on_group(Duration::ZERO, true);
+        for _ in 0..2 {
+            clock.advance(Duration::from_secs(1));
+            budget.on_group(Duration::ZERO, true);
+        }
         assert_eq!(preparer.wait_for_budget(&budget, NextWrite::Large), NextWrite::Small);
 
         let _hold = budget.hold();

@@ -18,8 +18,11 @@ use std::time::Duration;
 
 use chronik_types::Monotonic;
 
-/// The disk counts as shared for this long after a light write. Consumers commit every 5 s by default.
-const SHARED_TIME: Duration = Duration::from_secs(6);
+/// The disk counts as shared while light writes follow each other within this time. Rarer ones say too little about
+/// the disk: a wrong pace would last for many seconds.
+const SHARED_TIME: Duration = Duration::from_secs(2);
+/// The time of the fastest group can double after each such period.
+const FASTEST_GROUP_PERIOD: Duration = Duration::from_secs(1);
 /// The shortest time of one measurement. Cloud volumes grant their rate in portions, of which this covers two.
 const INTERVAL_MIN: Duration = Duration::from_millis(200);
 const INTERVAL_MAX: Duration = Duration::from_secs(2);
@@ -66,12 +69,16 @@ pub(super) struct BulkPace {
     recent_end: Reading,
 
     last_light_write: Option<Monotonic>,
+    /// Whether the light writes up to the last one have lasted for an interval.
+    has_steady_light_writes: bool,
     last_fast_write: Monotonic,
     interval: Interval,
     /// The time of a light write that waits for no bulk bytes.
     latency: Duration,
     /// The shortest time of a recent group of any kind. It shows the latency also if light writes are rare.
     fastest_group: Option<Duration>,
+    /// The start of the current period, and its shortest time of a group.
+    group_period: Option<(Monotonic, Duration)>,
     last_bulk_write: Option<Monotonic>,
     mode: Mode,
     /// The time from which the next piece may be written.
@@ -122,8 +129,12 @@ enum Mode {
 }
 
 impl BulkPace {
-    /// Whether the disk has light writes.
+    /// Whether the disk has steady light writes.
     pub fn is_shared(&self, now: Monotonic) -> bool {
+        self.has_steady_light_writes && self.has_recent_light_write(now)
+    }
+
+    fn has_recent_light_write(&self, now: Monotonic) -> bool {
         self.last_light_write.is_some_and(|last| now.since(last) < SHARED_TIME)
     }
 
@@ -188,21 +199,32 @@ impl BulkPace {
 
     /// Counts any group of the journal.
     pub fn on_group(&mut self, now: Monotonic, time: Duration) {
-        let mut fastest = self.fastest_group.map_or(time, |fastest| fastest.min(time));
-        // The disk can become slower for good, but only a group without bulk bytes before it shows that.
-        if self.last_bulk_write.is_none_or(|last| now.since(last) > time + INTERVAL_MAX) {
-            fastest += (time - fastest) / 8;
-        }
+        let fastest = self.fastest_group.map_or(time, |fastest| fastest.min(time));
+        let (since, shortest) = self.group_period.unwrap_or((now, time));
+        let shortest = shortest.min(time);
         self.fastest_group = Some(fastest);
+        self.group_period = Some((since, shortest));
+        if now.since(since) < FASTEST_GROUP_PERIOD {
+            return;
+        }
+
+        // The disk can become slower for good. Behind unpaced bulk writes, though, all groups are slow.
+        self.group_period = None;
+        let is_idle = self.last_bulk_write.is_none_or(|last| since.since(last) > INTERVAL_MAX);
+        if is_idle || self.rate(now).is_some() {
+            let doubled = fastest.max(PIECE_TIME_MIN / SYNCS_PER_PIECE) * 2;
+            self.fastest_group = Some(shortest.min(doubled));
+        }
     }
 
     /// Counts a light write whose write and sync have taken `time`.
     pub fn on_light_write(&mut self, now: Monotonic, time: Duration) {
         let reading = self.reading(now);
         let next_interval = Interval { begin: reading, ..Interval::default() };
-        let was_shared = self.is_shared(now);
+        let continues = self.has_recent_light_write(now);
         self.last_light_write = Some(now);
-        if !was_shared {
+        if !continues {
+            self.has_steady_light_writes = false;
             self.mode = Mode::Unpaced;
             self.interval = next_interval;
             return;
@@ -214,6 +236,7 @@ impl BulkPace {
         let shortest = self.interval.shortest_time.map_or(time, |other| other.min(time));
         self.interval.shortest_time = Some(shortest);
         if now.since(self.interval.begin.at) >= self.interval_time() {
+            self.has_steady_light_writes = true;
             let ended = std::mem::replace(&mut self.interval, next_interval);
             let mean_time = ended.total_time / ended.writes;
             let bulk_rate = reading.rate_since(ended.begin);

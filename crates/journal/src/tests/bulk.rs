@@ -51,8 +51,10 @@ fn a_light_append_passes_the_bulk_of_other_logs_but_not_that_of_its_own() {
 fn only_a_shared_disk_gets_bulk_in_pieces() {
     for (is_shared, groups, appends) in [(false, 1, 6), (true, 3, 3)] {
         let (mut test, [heavy, light]) = journal();
-        if is_shared {
-            submit(&test, WriteClass::Client, light, small(0));
+        let light_writes = if is_shared { 2 } else { 1 };
+        for offset in 0..light_writes {
+            test.clock.advance(std::time::Duration::from_secs(1));
+            submit(&test, WriteClass::Client, light, small(offset));
             test.step();
             take_durable(&test);
         }

@@ -19,8 +19,11 @@ fn with_light_write(memory_bytes: usize) -> TestStorage {
         options.journal.max_bytes = 8 << 20;
     })
     .unwrap();
-    test.append(0);
-    test.sync_journal();
+    for _ in 0..2 {
+        test.clock.advance(Duration::from_secs(1));
+        test.append(0);
+        test.sync_journal();
+    }
     test
 }
 

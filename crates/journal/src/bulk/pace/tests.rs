@@ -46,8 +46,11 @@ struct Outcome {
 
 impl Model {
     fn new() -> Self {
+        // A node writes its first groups before any bulk bytes.
+        let mut pace = BulkPace::default();
+        pace.on_group(Monotonic::default(), Duration::from_millis(CLOUD.sync_ms));
         Self {
-            pace: BulkPace::default(),
+            pace,
             now_ms: 0,
             writers: [Writer::Free; 4],
             queue: VecDeque::new(),
@@ -120,6 +123,7 @@ impl Model {
             } else {
                 let millis = self.now_ms - write.began_ms;
                 light_times.push(millis);
+                self.pace.on_group(self.now(), Duration::from_millis(millis));
                 self.pace.on_light_write(self.now(), Duration::from_millis(millis));
             }
         }
@@ -182,4 +186,15 @@ fn pieces_follow_slow_syncs_before_the_first_light_write() {
         pace.on_group(now, Duration::from_millis(500));
     }
     assert_eq!(pace.piece_bytes(now).div_ceil(1_000), 4_000, "four syncs at 50 MB/s");
+}
+
+#[test]
+fn a_light_write_every_few_seconds_limits_nothing() {
+    let mut pace = BulkPace::default();
+    for second in (0..60).step_by(5) {
+        let now = Monotonic(Duration::from_secs(second));
+        pace.on_bulk_write(now, 75_000_000);
+        pace.on_light_write(now, Duration::from_millis(50));
+        assert!(!pace.is_shared(now) && pace.rate(now).is_none());
+    }
 }
