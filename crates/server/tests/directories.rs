@@ -215,8 +215,10 @@ fn a_node_serves_its_other_replicas_until_a_volume_returns() {
             "{leaders}"
         );
         let verified = node.shell("chronik partition verify orders", &machine.0.0);
-        let is_named = verified.text.contains(&format!("orders-{offline} is offline"))
-            && !verified.text.contains("intact");
+        // One of the offline replicas is named. It can be one that has had no flush, and so no directory.
+        let is_named =
+            leaders.lines().any(|name| verified.text.contains(&format!("{name} is offline")))
+                && !verified.text.contains("intact");
         assert!(
             verified.code != 0 && is_named && verified.text.contains("Checked 2 replicas"),
             "{}",
