@@ -216,9 +216,11 @@ fn a_node_serves_its_other_replicas_until_a_volume_returns() {
         );
         let verified = node.shell("chronik partition verify orders", &machine.0.0);
         // One of the offline replicas is named. It can be one that has had no flush, and so no directory.
-        let is_named =
-            leaders.lines().any(|name| verified.text.contains(&format!("{name} is offline")))
-                && !verified.text.contains("intact");
+        let names_replica = |name: String| {
+            leaders.contains(&name) && verified.text.contains(&format!("{name} is offline"))
+        };
+        let is_named = (0..4).map(|partition| format!("orders-{partition}")).any(names_replica)
+            && !verified.text.contains("intact");
         assert!(
             verified.code != 0 && is_named && verified.text.contains("Checked 2 replicas"),
             "{}",
