@@ -215,11 +215,7 @@ fn a_node_serves_its_other_replicas_until_a_volume_returns() {
             "{leaders}"
         );
         let verified = node.shell("chronik partition verify orders", &machine.0.0);
-        // One of the offline replicas is named. It can be one that has had no flush, and so no directory.
-        let names_replica = |name: String| {
-            leaders.contains(&name) && verified.text.contains(&format!("{name} is offline"))
-        };
-        let is_named = (0..4).map(|partition| format!("orders-{partition}")).any(names_replica)
+        let is_named = verified.text.contains(&format!("orders-{offline} is offline"))
             && !verified.text.contains("intact");
         assert!(
             verified.code != 0 && is_named && verified.text.contains("Checked 2 replicas"),
