@@ -393,6 +393,18 @@ async fn denied_and_failed_changes_of_tables_are_recorded() {
 }
 
 #[tokio::test]
+async fn the_start_of_the_audit_writer_ends_no_period() {
+    let cluster = cluster(&[]).await;
+    let core = &cluster.broker(1).core;
+    core.audit(Kind::Denied, "User:alice", [127, 0, 0, 1].into(), "Read Topic:open");
+
+    let writer = chronik_core::audit::run(std::sync::Arc::clone(core));
+    tokio::time::timeout(std::time::Duration::from_secs(1), writer).await.unwrap_err();
+    assert_eq!(core.audit_log.actions(Kind::Denied), ["Read Topic:open"]);
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn released_audit_actions_keep_their_text() {
     let cluster = cluster(&[]).await;
     let election =
