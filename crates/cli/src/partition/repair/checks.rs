@@ -92,6 +92,8 @@ pub(super) struct Checks {
     results: BTreeMap<(String, i32, i32), Replica>,
     /// The nodes that have not responded or have offline replicas, and the errors.
     failures: BTreeMap<i32, String>,
+    /// The offline replicas of each node. A response names only those whose check has just ended.
+    offline: BTreeMap<i32, BTreeSet<PartitionName>>,
     /// The damage in the journals of each node that was repaired, and that which remains.
     pub repaired_journals: BTreeMap<i32, String>,
     pub damaged_journals: BTreeMap<i32, String>,
@@ -133,6 +135,7 @@ impl Checks {
         let mut running = self.by_node.clone();
         let mut action = action;
         self.failures.clear();
+        self.offline.clear();
         loop {
             for (node, names) in &mut running {
                 *names = self.send(client, *node, request(names, action)).await?;
@@ -196,16 +199,8 @@ impl Checks {
                 topic.partitions.iter().map(|log| (&*topic.name, log.partition_index))
             })
             .collect();
-        if let Some((topic, partition)) = offline.first() {
-            let others = match offline.len() - 1 {
-                0 => String::new(),
-                count => format!(", like that of {count} more"),
-            };
-            let why = format!(
-                "the data directory of {topic}-{partition} is offline{others}; see \
-                 `chronik cluster health`"
-            );
-            self.failures.insert(node, why);
+        for (topic, partition) in &offline {
+            self.add_offline(node, PartitionName::new(*topic, *partition));
         }
 
         let mut running = Vec::new();
@@ -232,6 +227,21 @@ impl Checks {
         }
         Ok(running)
     }
+
+    fn add_offline(&mut self, node: i32, name: PartitionName) {
+        let offline = self.offline.entry(node).or_default();
+        offline.insert(name);
+        let Some(first) = offline.first() else { return };
+
+        let others = match offline.len() - 1 {
+            0 => String::new(),
+            count => format!(", like that of {count} more"),
+        };
+        let why = format!(
+            "the data directory of {first} is offline{others}; see `chronik cluster health`"
+        );
+        self.failures.insert(node, why);
+    }
 }
 
 fn request(names: &[PartitionName], damage_action: i8) -> DescribeLogDirsRequest<'_> {
@@ -240,4 +250,18 @@ fn request(names: &[PartitionName], damage_action: i8) -> DescribeLogDirsRequest
         Some(DescribableLogDirTopic { topic: (&*names.first()?.topic).into(), partitions })
     });
     DescribeLogDirsRequest { topics: Some(topics.collect()), damage_action, ..Default::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn offline_replicas_of_several_responses_add_up() {
+        let mut checks = Checks::default();
+        for partition in [0, 2, 2] {
+            checks.add_offline(1, PartitionName::new("orders", partition));
+        }
+        assert!(checks.failures[&1].contains("orders-0 is offline, like that of 1 more"));
+    }
 }
