@@ -74,8 +74,11 @@ impl Log {
         let Some(piece) = self.shared.journal.bulk_budget().piece_bytes() else { return false };
         let state = self.lock();
         state.written.as_ref().is_some_and(|written| {
-            let queued = written.tail.bytes(state.offsets.acknowledged(), state.offsets.end());
-            queued > piece * QUEUED_PIECES_MAX
+            let durable = state.offsets.durable();
+            let unsynced = written.tail.bytes(durable, state.offsets.end());
+            // Cached appends wait on purpose until they are enough for a write. Only further ones are a queue.
+            let cached = written.tail.bytes(durable, state.offsets.acknowledged());
+            unsynced > piece * QUEUED_PIECES_MAX + cached.min(self.shared.early_write_bytes())
         })
     }
 

@@ -125,6 +125,11 @@ impl SharedVolume {
             || self.journal.reserved_bytes() > self.options.journal.max_bytes / 8
     }
 
+    /// This amount of cached appends of a log is written before it is due.
+    pub(crate) fn early_write_bytes(&self) -> usize {
+        self.options.unsynced_bytes_max * WRITE_FACTOR
+    }
+
     /// A smaller amount of cached appends is not worth a sync of its own, and goes to the journal.
     fn cached_write_bytes_min(&self) -> usize {
         self.options.flush_small_bytes / 2
@@ -229,7 +234,7 @@ impl Log {
     /// also requests a direct write at once.
     pub(crate) fn schedule_cached(self: &Arc<Self>, written: &mut WrittenLog, bytes: usize) {
         let shared = &self.shared;
-        if bytes >= shared.options.unsynced_bytes_max * WRITE_FACTOR && written.is_all_durable() {
+        if bytes >= shared.early_write_bytes() && written.is_all_durable() {
             shared.direct_writes.push_cached(self);
         }
 

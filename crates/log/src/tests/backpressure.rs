@@ -8,13 +8,14 @@ use chronik_env::{CrashKind, SimDisk};
 use chronik_types::{Monotonic, Offset};
 
 use super::flushing::TestStorage;
-use crate::{Log, LogRead, ReadLimit};
+use crate::{Log, LogConfig, LogRead, ReadLimit, WriteCaching};
 
 const NEVER: Monotonic = Monotonic(Duration::from_secs(1_000));
 
 fn with_light_write(memory_bytes: usize) -> TestStorage {
     let mut test = TestStorage::with_options(SimDisk::new(1), |options| {
         options.unflushed_bytes_max = memory_bytes;
+        options.unsynced_bytes_max = 500_000;
         options.journal.file_bytes = 1 << 20;
         options.journal.max_bytes = 8 << 20;
     })
@@ -62,6 +63,23 @@ async fn a_heavy_producer_waits_while_its_log_has_a_long_queue() {
     }
     assert!(!is_admitted_at_once(&test.log));
 
+    test.sync_journal();
+    assert!(is_admitted_at_once(&test.log));
+}
+
+#[tokio::test]
+async fn cached_appends_beyond_one_write_are_a_queue_too() {
+    let mut test = with_light_write(100_000_000);
+    test.log
+        .set_config(LogConfig { write_caching: WriteCaching::All, ..LogConfig::default() }.into());
+    for _ in 0..7 {
+        assert!(is_admitted_at_once(&test.log));
+        test.append_value(0, &vec![0; 500_000]);
+    }
+    assert_eq!(test.acknowledged(), test.log.end());
+    assert!(!is_admitted_at_once(&test.log));
+
+    test.storage.write_directly();
     test.sync_journal();
     assert!(is_admitted_at_once(&test.log));
 }
