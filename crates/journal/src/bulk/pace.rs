@@ -55,6 +55,8 @@ const STALLS_PER_DELAY: u32 = 2;
 const PIECE_TIME_MIN: Duration = Duration::from_millis(10);
 /// A piece takes at least as long as this many syncs, so that syncs cost little of the rate.
 const SYNCS_PER_PIECE: u32 = 4;
+/// The pieces that a disk has at once must not look like a stalled disk. Only the time of one sync overrides this.
+const PIECE_WRITE_TIME_MAX: Duration = Duration::from_millis(400);
 /// Smaller pieces would use up the operations of a cloud volume.
 const PIECE_BYTES_MIN: usize = if cfg!(chronik_sim) { 2 << 10 } else { 256 << 10 };
 const PIECE_BYTES_MAX: usize = 16 << 20;
@@ -158,13 +160,18 @@ impl BulkPace {
     pub fn piece_bytes(&self, now: Monotonic) -> usize {
         let [older, newer] = self.recent_rates;
         let rate = self.rate(now).unwrap_or(older.min(newer));
-        let bytes = rate * self.piece_time().as_secs_f64();
+        let write_time = self.piece_time().min(PIECE_WRITE_TIME_MAX).max(self.sync_time());
+        let bytes = rate * write_time.as_secs_f64();
         (bytes as usize).clamp(PIECE_BYTES_MIN, PIECE_BYTES_MAX)
     }
 
     fn piece_time(&self) -> Duration {
-        let latency = self.latency.max(self.fastest_group.unwrap_or_default());
-        PIECE_TIME_MIN.max(latency * SYNCS_PER_PIECE)
+        PIECE_TIME_MIN.max(self.sync_time() * SYNCS_PER_PIECE)
+    }
+
+    /// Both estimates begin too low, and which one rises first depends on the load.
+    fn sync_time(&self) -> Duration {
+        self.latency.max(self.fastest_group.unwrap_or_default())
     }
 
     fn interval_time(&self) -> Duration {

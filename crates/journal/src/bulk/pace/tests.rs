@@ -198,3 +198,14 @@ fn a_light_write_every_few_seconds_limits_nothing() {
         assert!(!pace.is_shared(now) && pace.rate(now).is_none());
     }
 }
+
+#[test]
+fn a_disk_with_slow_syncs_and_a_low_rate_gets_a_short_queue() {
+    let disk = Disk { mb_per_s: 5, sync_ms: 300, ..CLOUD };
+    let mut model = Model::new();
+    model.pace.fastest_group = Some(Duration::from_millis(disk.sync_ms));
+    model.run(disk, 30);
+
+    let outcome = model.run(disk, 120);
+    assert!(outcome.share_of_rate > 0.7 && outcome.p99_ms < 2_500, "{outcome:?}");
+}
