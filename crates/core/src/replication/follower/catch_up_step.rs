@@ -25,17 +25,21 @@ impl CatchUpStep {
         self.bytes += bytes;
     }
 
-    /// Whether no further message may be read from the catch-up stream yet.
-    pub fn is_waiting(&mut self, awaits_sync: impl Fn(TopicPartition, Offset) -> bool) -> bool {
-        if self.bytes < STEP_BYTES {
-            return false;
+    /// Begins the next step if this one is full and synced.
+    pub fn advance(&mut self, awaits_sync: impl Fn(TopicPartition, Offset) -> bool) {
+        if !self.is_full() {
+            return;
         }
 
         self.ends.retain(|(tp, end)| awaits_sync(*tp, *end));
         if self.ends.is_empty() {
             self.bytes = 0;
         }
-        !self.ends.is_empty()
+    }
+
+    /// Whether no further message may be read from the catch-up stream yet.
+    pub fn is_full(&self) -> bool {
+        self.bytes >= STEP_BYTES
     }
 }
 
@@ -49,13 +53,17 @@ mod tests {
         let mut step = CatchUpStep::default();
         let tp = TopicPartition::METADATA;
         step.on_appended(tp, Offset(1), STEP_BYTES - 1);
-        assert!(!step.is_waiting(durable(0)));
+        step.advance(durable(0));
+        assert!(!step.is_full());
 
         step.on_appended(tp, Offset(2), 1);
-        assert!(step.is_waiting(durable(1)));
-        assert!(!step.is_waiting(durable(2)));
+        step.advance(durable(1));
+        assert!(step.is_full());
+        step.advance(durable(2));
+        assert!(!step.is_full());
 
         step.on_appended(tp, Offset(3), 1);
-        assert!(!step.is_waiting(durable(2)));
+        step.advance(durable(2));
+        assert!(!step.is_full());
     }
 }

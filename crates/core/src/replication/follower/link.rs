@@ -254,10 +254,11 @@ impl Link {
             }
             let next_retry = self.retries.first().map(|(at, _)| *at);
             let next_subscribe = (!out.to_subscribe.is_empty()).then_some(out.subscribe_after);
-            let awaits_step = self.step.is_waiting(|tp, end| {
+            self.step.advance(|tp, end| {
                 let replica = self.partitions.get(&tp).and_then(|it| it.replica.as_ref());
                 replica.is_some_and(|replica| replica.awaits_sync(end))
             });
+            let awaits_step = self.step.is_full();
             let next_check = awaits_step.then(|| core.after(STEP_CHECK_INTERVAL));
             let timers = [next_retry, next_subscribe, next_check, out.heavy.next_renewal()];
             let timer = timers.into_iter().flatten().min();
