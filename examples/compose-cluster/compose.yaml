@@ -4,6 +4,8 @@ name: chronik-example
 x-image: &image
   image: chronik
   pull_policy: never
+  # A node hands over its partitions before it stops, which can take longer than the default of 10 s.
+  stop_grace_period: 30s
 
 x-passwords: &passwords
   SHOP_PASSWORD: ${SHOP_PASSWORD:?use ./run first}

@@ -82,8 +82,9 @@ pub(super) fn missing_successor(
         })
     };
 
-    let working =
-        image.brokers().filter(|broker| broker.id != stopping && broker.accepts_records());
+    // A slow disk often stalls for some seconds, and can still return in time.
+    let others = image.brokers().filter(|broker| broker.id != stopping);
+    let working = others.filter(|broker| broker.is_active() && !broker.disk_full);
     let slow = working.filter(|broker| broker.disk_speed != DiskSpeed::Normal);
     slow.map(|broker| broker.id).find(is_missing)
 }

@@ -189,3 +189,14 @@ fn the_key_of_one_broker_applies_to_that_broker() {
         assert_eq!(speed(&cluster, 2), expected);
     }
 }
+
+#[test]
+fn a_stall_of_the_slow_disk_does_not_end_the_wait_of_a_stop() {
+    let (mut cluster, _) = with_excluded_broker();
+    for _ in 0..3 {
+        cluster.send(BrokerHeartbeat { disk_stalled: true, ..cluster.heartbeat(1) }).unwrap();
+        cluster.commit();
+    }
+    assert!(cluster.committed.broker(BrokerId(1)).unwrap().disk_stalled);
+    assert!(!may_stop(&mut cluster, 3));
+}

@@ -9,14 +9,13 @@
 
 pub(crate) mod catch_up_step;
 pub(crate) mod follower_partition;
+mod lag_signs;
 pub(crate) mod leader_stream;
 pub(crate) mod link;
 pub mod link_inbox;
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
 use chronik_metadata::{MetadataImage, Partition as PartitionState};
 use chronik_peer::Peers;
@@ -26,13 +25,9 @@ use tokio::sync::watch;
 
 use crate::Core;
 use crate::partition::role::Role;
+use crate::replication::follower::lag_signs::LagSigns;
 use crate::replication::follower::link::Link;
 use crate::replication::follower::link_inbox::LinkInbox;
-
-/// Each change of a leader causes signs of being behind for a shorter time.
-const BEHIND_TIME_MIN: Duration = Duration::from_secs(5);
-/// After this time without such a sign, the broker keeps up.
-const BEHIND_GAP_MAX: Duration = Duration::from_secs(4);
 
 /// See the module.
 pub struct LeaderLinks {
@@ -40,28 +35,22 @@ pub struct LeaderLinks {
     peers: Peers,
     stopped: watch::Receiver<bool>,
     links: Mutex<BTreeMap<BrokerId, Arc<LinkInbox>>>,
-    /// The last period with signs that this broker does not keep up with a leader.
-    behind: Mutex<Option<Range<Monotonic>>>,
+    lag_signs: Mutex<LagSigns>,
 }
 
 impl LeaderLinks {
     pub fn new(me: BrokerId, peers: Peers, stopped: watch::Receiver<bool>) -> Self {
-        Self { me, peers, stopped, links: Mutex::default(), behind: Mutex::default() }
+        Self { me, peers, stopped, links: Mutex::default(), lag_signs: Mutex::default() }
     }
 
     /// Whether this broker has had old records to copy, late syncs, no append capacity, or failed subscriptions, for some seconds.
     /// The in-sync sets do not show that while it is excluded from them.
     pub fn is_behind(&self, now: Monotonic) -> bool {
-        self.behind.lock().as_ref().is_some_and(|period| {
-            now.since(period.end) < BEHIND_GAP_MAX
-                && period.end.since(period.start) >= BEHIND_TIME_MIN
-        })
+        self.lag_signs.lock().is_behind(now)
     }
 
     fn note_behind(&self, now: Monotonic) {
-        let mut behind = self.behind.lock();
-        let ongoing = behind.take().filter(|period| now.since(period.end) < BEHIND_GAP_MAX);
-        *behind = Some(ongoing.map_or(now, |period| period.start)..now);
+        self.lag_signs.lock().add(now);
     }
 
     /// Starts to follow all partitions of `image` in which this broker is a follower.

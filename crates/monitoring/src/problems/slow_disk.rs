@@ -30,7 +30,9 @@ pub(super) fn problems(core: &Core) -> Vec<Problem> {
         None => format!("A disk of node {node} was slow, and has just recovered."),
     };
     let slow = Problem::of_node(&DISK_SLOW, node, format!("{cause} {state}"));
-    if !core.replication.links.is_behind(core.now()) {
+
+    // After a stall, the controller keeps the node out of the in-sync sets for a while.
+    if !core.replication.links.is_behind(core.now()) && !core.disk_health().was_stalled {
         return vec![slow];
     }
 
