@@ -163,9 +163,13 @@ impl SlowDisks {
             return DiskSpeed::Slow;
         }
 
-        // Half of the limits applies to the way back, so that a disk near them does not come and go.
+        // Half of the limits applies to the way back, so that a disk near them does not come and go. But
+        // that must not keep a disk out in place of a slower one.
+        let is_only_slow_one = others().all(|other| other.disk_speed == DiskSpeed::Normal);
+        let slow_time = SLOW_SYNC_TIME.max(limit.unwrap_or_default());
+        let fast_time = if is_only_slow_one { slow_time / 2 } else { slow_time };
         let episode = self.episode(now, id);
-        if own_time >= SLOW_SYNC_TIME.max(limit.unwrap_or_default()) / 2 {
+        if own_time >= fast_time {
             episode.last_slow_at = now;
         }
         let has_recovered = now.since(episode.last_slow_at) >= episode.recovery_time;
@@ -186,7 +190,7 @@ impl SlowDisks {
             && far_faster.count() > others().count() / 2
             && unchanged_for >= EXCLUSION_DELAY
             && self.waiting_stops.is_empty()
-            && others().all(|other| other.disk_speed == DiskSpeed::Normal);
+            && is_only_slow_one;
         // Another broker can have been excluded while this one was fenced.
         let is_second = others().any(|other| other.disk_speed == DiskSpeed::Excluded);
         let has_returned = || unchanged_for >= RETURN_TIME_MAX || exclusion::is_in_sync(image, id);

@@ -200,3 +200,15 @@ fn a_stall_of_the_slow_disk_does_not_end_the_wait_of_a_stop() {
     assert!(cluster.committed.broker(BrokerId(1)).unwrap().disk_stalled);
     assert!(!may_stop(&mut cluster, 3));
 }
+
+#[test]
+fn a_disk_that_is_nearly_fast_returns_for_a_slow_one() {
+    let (mut cluster, partition) = with_excluded_broker();
+    report(&mut cluster, 30, &[30, 2, 2]);
+    assert_eq!(speed(&cluster, 1), DiskSpeed::Excluded);
+
+    report(&mut cluster, 15, &[30, 400, 2]);
+    cluster.join(partition, 1);
+    report(&mut cluster, 5, &[30, 400, 2]);
+    assert_eq!(cluster.leader_state(partition).2, [3, 1]);
+}
