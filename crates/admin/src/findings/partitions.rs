@@ -142,7 +142,8 @@ impl Affected<'_> {
             }
             Replica::Stored { missing: ..=0, .. } => {
                 let text = format!("Node {node} has almost caught up with the leader of {name}.");
-                Finding::new(text).evidence("The logs have the same size.".to_owned())
+                let evidence = "The logs have the same size. A node stays out of sync while it is excluded for a slow disk.";
+                Finding::new(text).evidence(evidence.to_owned())
             }
             Replica::Stored { missing, growth: Some(growth) } if growth <= -1.0 => {
                 let time = duration((missing as f64 * 1000.0 / -growth) as i64);

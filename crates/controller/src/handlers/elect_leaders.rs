@@ -9,6 +9,7 @@ use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::partition_change::{Election, PartitionChangeBuilder, TopicRules};
+use crate::slow_disks::exclusion::is_excluded;
 
 /// The kind of a requested election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,6 +115,12 @@ fn elect(
     if is_not_needed {
         let message = "Leader election not needed for topic partition.";
         return Err(ApiError::new(ErrorCode::ElectionNotNeeded, message));
+    }
+    let preferred = partition.preferred_leader();
+    if election == ElectionType::Preferred && is_excluded(image, preferred) {
+        let message =
+            format!("The preferred leader, node {preferred}, is excluded for its slow disk.");
+        return Err(ApiError::new(ErrorCode::PreferredLeaderNotAvailable, message));
     }
     let best = best.get(&TopicPartition { topic_id: topic.id, partition: number });
     let is_acceptable = |replica| {

@@ -3,6 +3,7 @@ use chronik_types::TopicPartition;
 
 use super::*;
 use crate::testing::Cluster;
+use crate::{ElectLeaders, ElectionType, Request};
 
 const ONE_SLOW: &[u64] = &[300, 2, 2];
 const FAST: &[u64] = &[2, 2, 2];
@@ -211,4 +212,17 @@ fn a_disk_that_is_nearly_fast_returns_for_a_slow_one() {
     cluster.join(partition, 1);
     report(&mut cluster, 5, &[30, 400, 2]);
     assert_eq!(cluster.leader_state(partition).2, [3, 1]);
+}
+
+#[test]
+fn an_election_of_the_excluded_broker_is_refused_with_the_reason() {
+    let (mut cluster, _) = with_excluded_broker();
+    let pair = cluster.create_on(2, &[1, 2]);
+    report(&mut cluster, 2, ONE_SLOW);
+
+    let request =
+        ElectLeaders { election: ElectionType::Preferred, partitions: None, best: Vec::new() };
+    let results = format!("{:?}", cluster.commit_request(Request::ElectLeaders(request)));
+    assert_eq!(results.matches("node 1, is excluded for its slow disk").count(), 2, "{results}");
+    assert_eq!(cluster.leader_state(pair).0, 2);
 }

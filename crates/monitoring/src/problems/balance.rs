@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use chronik_core::problem::Problem;
-use chronik_metadata::{MetadataImage, MinIsrRule, Partition};
+use chronik_metadata::{DiskSpeed, MetadataImage, MinIsrRule, Partition};
 use chronik_types::BrokerId;
 
 use super::kinds::UNEVEN;
@@ -14,6 +14,11 @@ const DIFFERENCE_MIN: usize = 4;
 
 /// `None` also while replicas move or a broker is not active, because no rebalance can start then.
 pub(super) fn uneven(image: &MetadataImage, min_isr: &MinIsr) -> Option<Problem> {
+    // A rebalance would move replicas back to a node that was drained for its slow disk.
+    if image.brokers().any(|broker| broker.disk_speed != DiskSpeed::Normal) {
+        return None;
+    }
+
     let counts = ReplicaCounts::of(image)?;
     let brokers = counts.by_broker.keys().copied();
     let fullest = brokers.clone().max_by_key(|id| counts.count(*id))?;
