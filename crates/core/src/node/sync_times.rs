@@ -3,9 +3,13 @@
 //! The groups of the journal show that at no cost, but they are also slow behind this node's own bulk writes. So a
 //! volume that has looked slow for seconds is tested: bulk writes stop, and a few groups are timed without them.
 //!
-//! **Invariant:** only a test finds a volume slow.
+//! A volume that is slow only in bursts would pass that test. `bursts` finds it in times with few bulk writes.
+//!
+//! **Invariant:** no time counts as slow that the bulk writes of this node can explain.
 //!
 //! **Not here:** writes that do not complete (`disk_watch`), the comparison (`slow_disks` in `chronik-controller`).
+
+mod bursts;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,6 +23,7 @@ use chronik_metadata::DiskSpeed;
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
+use self::bursts::{Bursts, Sample};
 use crate::Core;
 use crate::node::disk_watch::STALL_TIME;
 
@@ -42,7 +47,7 @@ pub struct SyncTime {
     pub directory: PathBuf,
     /// The recent time of a write with its sync.
     pub time: Duration,
-    /// Whether a test has found it slow.
+    /// Whether it is slow also without bulk writes.
     pub is_slow: bool,
 }
 
@@ -76,7 +81,8 @@ pub async fn run(core: Arc<Core>) {
 
             let journal_dir = core.options.journal_dir.clone().filter(|_| index == 0);
             let directory = journal_dir.or_else(|| volume.dirs().into_iter().next());
-            let Estimate { time, is_slow, .. } = watch.estimate;
+            let time = watch.estimate.time.max(watch.bursts.mean_time());
+            let is_slow = watch.estimate.is_slow || watch.bursts.is_slow();
             results.push(SyncTime { directory: directory.unwrap_or_default(), time, is_slow });
         }
         let slowest = results.into_iter().max_by_key(|result| (result.is_slow, result.time));
@@ -88,6 +94,7 @@ pub async fn run(core: Arc<Core>) {
 struct VolumeWatch {
     checked: JournalStats,
     estimate: Estimate,
+    bursts: Bursts,
 }
 
 impl VolumeWatch {
@@ -96,8 +103,16 @@ impl VolumeWatch {
         let before = std::mem::replace(&mut self.checked, journal.stats());
         let total = |stats: &JournalStats| stats.write_times.micros + stats.sync_times.micros;
         let micros = total(&self.checked) - total(&before);
-        match micros.checked_div(self.checked.groups - before.groups) {
-            Some(mean) => self.estimate.observe(core.now(), Duration::from_micros(mean)),
+        let mean =
+            micros.checked_div(self.checked.groups - before.groups).map(Duration::from_micros);
+
+        // In a burst, no group completes, or hundreds of fast ones hide the one that has waited.
+        let waited = self.checked.writing_since.map(|since| core.now().since(since));
+        let time = mean.max(waited.filter(|waited| *waited >= SLOW_SYNC_TIME));
+        self.bursts.add(Sample { time, bulk_written: journal.bulk_budget().written() });
+
+        match mean {
+            Some(mean) => self.estimate.observe(core.now(), mean),
             // Without any write, the controller would never learn that the disk has recovered. A full journal refuses
             // the probe, and then has other writes.
             None if core.disk_speed() != DiskSpeed::Normal => _ = journal.probe(),

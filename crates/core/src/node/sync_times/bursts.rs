@@ -1,0 +1,94 @@
+//! A volume that is slow again and again, with fast times in between, as it is beside a backup. Pure.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use chronik_controller::SLOW_SYNC_TIME;
+
+/// The samples that count, one for each second.
+const WINDOW: usize = 30;
+/// A slow volume has this many bursts in the window, with this many samples together.
+const BURSTS_MIN: usize = 3;
+const SLOW_SAMPLES_MIN: usize = 10;
+/// More bulk bytes in the window can have caused the bursts.
+const BULK_BYTES_MAX: u64 = 32 << 20;
+
+/// The state of a volume at one check.
+#[derive(Clone, Copy)]
+pub(super) struct Sample {
+    /// The time of its writes since the last check; `None` without writes.
+    pub time: Option<Duration>,
+    /// All its bulk bytes since the start.
+    pub bulk_written: u64,
+}
+
+/// The recent samples of a volume.
+#[derive(Default)]
+pub(super) struct Bursts(VecDeque<Sample>);
+
+impl Bursts {
+    pub fn add(&mut self, sample: Sample) {
+        if self.0.len() == WINDOW {
+            self.0.pop_front();
+        }
+        self.0.push_back(sample);
+    }
+
+    pub fn is_slow(&self) -> bool {
+        let slow_samples = self.times().filter(|time| *time >= SLOW_SYNC_TIME).count();
+        self.count() >= BURSTS_MIN
+            && slow_samples >= SLOW_SAMPLES_MIN
+            && self.mean_time() >= SLOW_SYNC_TIME
+    }
+
+    /// Zero unless bursts repeat. It shows them before the volume is slow, so that of several disks with equal bursts
+    /// none looks much slower. After one long burst, a disk is fast again at once.
+    pub fn mean_time(&self) -> Duration {
+        if self.count() < 2 || self.bulk_bytes() > BULK_BYTES_MAX {
+            return Duration::ZERO;
+        }
+        self.times().sum::<Duration>().div_f64(WINDOW as f64)
+    }
+
+    fn count(&self) -> usize {
+        let are_slow: Vec<bool> = self.times().map(|time| time >= SLOW_SYNC_TIME).collect();
+        are_slow.split(|is_slow| !is_slow).filter(|burst| !burst.is_empty()).count()
+    }
+
+    fn times(&self) -> impl Iterator<Item = Duration> {
+        self.0.iter().filter_map(|sample| sample.time)
+    }
+
+    fn bulk_bytes(&self) -> u64 {
+        let ends = self.0.front().zip(self.0.back());
+        ends.map_or(0, |(first, last)| last.bulk_written.saturating_sub(first.bulk_written))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The seconds in which a volume is slow, if its writes take a second whenever `waits` holds.
+    fn slow_seconds(bulk_rate: u64, waits: impl Fn(u64) -> bool) -> Vec<u64> {
+        let mut bursts = Bursts::default();
+        let is_slow = |second: &u64| {
+            let time = Duration::from_millis(if waits(*second) { 1_000 } else { 2 });
+            bursts.add(Sample { time: Some(time), bulk_written: second * bulk_rate });
+            bursts.is_slow()
+        };
+        (0..100).filter(is_slow).collect()
+    }
+
+    #[test]
+    fn a_volume_beside_a_backup_is_slow_also_in_its_pauses() {
+        assert_eq!(slow_seconds(0, |second| second < 60 && second % 5 < 3), Vec::from_iter(15..72));
+    }
+
+    #[test]
+    fn rare_bursts_a_single_one_and_those_of_bulk_writes_do_not_count() {
+        assert!(slow_seconds(0, |second| second % 5 == 0).is_empty());
+        assert!(slow_seconds(0, |second| second < 20).is_empty());
+        assert!(slow_seconds(5_000_000, |second| second % 5 < 3).is_empty());
+    }
+}
