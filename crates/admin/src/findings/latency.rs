@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Finding, short_time};
 use crate::{
     history::MinuteSummary,
-    measurements::{ApiLatency, ClientUsage, Latency},
+    measurements::{ApiLatency, ClientUsage, DiskTimes, Latency},
     units,
 };
 
@@ -19,6 +19,8 @@ const SLOW_REQUEST_MS: f64 = 20.0;
 const SLOW_SYNC_MS: f64 = 10.0;
 const SLOW_SYNC_EFFECT: &str =
     "Each acknowledged record waits for a sync. journal.dir on a faster disk shortens it.";
+/// A disk stands out if its slowest writes take this multiple of those of most other nodes.
+const SLOWER_FACTOR: f64 = 4.0;
 /// A client that sends fewer bytes per second is not heavy.
 const HEAVY_RATE_MIN: f64 = 1e6;
 /// A heavy client sends at least this share of the bytes of all clients.
@@ -57,17 +59,43 @@ pub fn findings_of_latency(latency: &Latency, clients: &[ClientUsage]) -> Vec<Fi
             Finding::new(format!("Node {node} does not respond. Its requests are missing."))
                 .command(&["events", "--about", &format!("node/{node}")])
         });
-    let disks = latency.disks.iter().filter_map(|disk| {
-        let (node, sync) = (disk.node, disk.sync.filter(|sync| *sync >= SLOW_SYNC_MS)?);
-        let text = format!("Disk syncs on node {node} take {}.", short_time(sync));
-        Some(Finding::new(text).evidence(SLOW_SYNC_EFFECT.to_owned()))
-    });
+    let disks = latency.disks.iter();
+    let disks =
+        disks.filter_map(|disk| slow_syncs(disk).or_else(|| slow_writes(disk, &latency.disks)));
     let slow = important(latency).filter(|api| work(api) >= SLOW_REQUEST_MS).filter_map(explain);
     let delays: Vec<_> = disks.chain(slow).collect();
 
     let has_busy_disk = latency.disks.iter().any(|disk| disk.write_p99 >= Some(SLOW_REQUEST_MS));
     let heavy = heaviest_client(clients).filter(|_| has_busy_disk || !delays.is_empty());
     missing.chain(delays).chain(heavy).collect()
+}
+
+fn slow_syncs(disk: &DiskTimes) -> Option<Finding> {
+    let sync = disk.sync.filter(|sync| *sync >= SLOW_SYNC_MS)?;
+    let text = format!("Disk syncs on node {} take {}.", disk.node, short_time(sync));
+    Some(Finding::new(text).evidence(SLOW_SYNC_EFFECT.to_owned()))
+}
+
+/// A disk at its limit has fast syncs, but some of its writes wait for long.
+fn slow_writes(disk: &DiskTimes, all: &[DiskTimes]) -> Option<Finding> {
+    let p99 = |disk: &DiskTimes| Some(disk.write_p99?.max(disk.sync_p99?));
+    let own = p99(disk)?;
+    let mut others: Vec<f64> =
+        all.iter().filter(|other| other.node != disk.node).filter_map(p99).collect();
+    others.sort_by(f64::total_cmp);
+    let usual = *others.get(others.len() / 2)?;
+    if own < SLOW_REQUEST_MS.max(usual * SLOWER_FACTOR) {
+        return None;
+    }
+
+    let text = format!(
+        "The slowest disk writes take {} on node {}, and {} on other nodes.",
+        short_time(own),
+        disk.node,
+        short_time(usual)
+    );
+    let evidence = "The disk can be at its limit of bytes or operations, or have another user. See `iostat -x` on the machine.";
+    Some(Finding::new(text).evidence(evidence.to_owned()))
 }
 
 /// The client that sends a large part of all bytes, to all nodes together.
@@ -130,7 +158,6 @@ fn explain(api: &ApiLatency) -> Option<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::measurements::DiskTimes;
 
     fn latency(followers: f64, sync: f64, missing: &[i32]) -> Latency {
         let phases = [("journal", 0.5), ("followers", followers), ("wait", 500.0)];
@@ -190,5 +217,23 @@ mod tests {
             "Produce requests take 212 ms on average.",
         ];
         assert_eq!(texts, expected);
+    }
+
+    #[test]
+    fn a_disk_at_its_limit_is_named_if_the_others_are_not() {
+        let texts = |writes: [f64; 3]| {
+            let disk = |(node, write)| DiskTimes {
+                node,
+                sync: Some(0.5),
+                sync_p99: Some(1.0),
+                write_p99: Some(write),
+            };
+            let disks = (1..).zip(writes).map(disk).collect();
+            let findings = findings_of_latency(&Latency { disks, ..latency(0.2, 0.5, &[]) }, &[]);
+            Vec::from_iter(findings.into_iter().map(|finding| finding.text))
+        };
+        let expected = "The slowest disk writes take 190 ms on node 3, and 2.5 ms on other nodes.";
+        assert_eq!(texts([2.0, 2.5, 190.0]), [expected]);
+        assert!(texts([80.0, 90.0, 190.0]).is_empty() && texts([1.0, 1.0, 15.0]).is_empty());
     }
 }
