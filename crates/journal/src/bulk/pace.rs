@@ -55,7 +55,7 @@ const STALLS_PER_DELAY: u32 = 2;
 const PIECE_TIME_MIN: Duration = Duration::from_millis(10);
 /// A piece takes at least as long as this many syncs, so that syncs cost little of the rate.
 const SYNCS_PER_PIECE: u32 = 4;
-/// The pieces that a disk has at once must not look like a stalled disk. Only the time of one sync overrides this.
+/// The pieces that a disk has at once must not look like a stalled disk.
 const PIECE_WRITE_TIME_MAX: Duration = Duration::from_millis(400);
 /// Smaller pieces would use up the operations of a cloud volume.
 const PIECE_BYTES_MIN: usize = if cfg!(chronik_sim) { 2 << 10 } else { 256 << 10 };
@@ -159,19 +159,20 @@ impl BulkPace {
 
     pub fn piece_bytes(&self, now: Monotonic) -> usize {
         let [older, newer] = self.recent_rates;
-        let rate = self.rate(now).unwrap_or(older.min(newer));
-        let write_time = self.piece_time().min(PIECE_WRITE_TIME_MAX).max(self.sync_time());
+        let rate = match (self.rate(now), self.mode) {
+            // Between two long intervals, the pace can rise far above the rate of the disk.
+            (Some(pace), Mode::Paced { best_rate, .. }) => pace.min(best_rate),
+            _ => older.min(newer),
+        };
+        let write_time = self.piece_time().min(PIECE_WRITE_TIME_MAX);
         let bytes = rate * write_time.as_secs_f64();
         (bytes as usize).clamp(PIECE_BYTES_MIN, PIECE_BYTES_MAX)
     }
 
     fn piece_time(&self) -> Duration {
-        PIECE_TIME_MIN.max(self.sync_time() * SYNCS_PER_PIECE)
-    }
-
-    /// Both estimates begin too low, and which one rises first depends on the load.
-    fn sync_time(&self) -> Duration {
-        self.latency.max(self.fastest_group.unwrap_or_default())
+        // Both estimates begin too low, and which one rises first depends on the load.
+        let latency = self.latency.max(self.fastest_group.unwrap_or_default());
+        PIECE_TIME_MIN.max(latency * SYNCS_PER_PIECE)
     }
 
     fn interval_time(&self) -> Duration {
