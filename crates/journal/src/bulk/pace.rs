@@ -21,6 +21,8 @@ use chronik_types::Monotonic;
 /// The disk counts as shared while light writes follow each other within this time. Rarer ones say too little about
 /// the disk: a wrong pace would last for many seconds.
 const SHARED_TIME: Duration = Duration::from_secs(2);
+/// On a disk with slow syncs, it is the time of this many pieces.
+const SHARED_PIECES: u32 = 10;
 /// The time of the fastest group can double after each such period.
 const FASTEST_GROUP_PERIOD: Duration = Duration::from_secs(1);
 /// The shortest time of one measurement. Cloud volumes grant their rate in portions, of which this covers two.
@@ -137,7 +139,9 @@ impl BulkPace {
     }
 
     fn has_recent_light_write(&self, now: Monotonic) -> bool {
-        self.last_light_write.is_some_and(|last| now.since(last) < SHARED_TIME)
+        // Light writes that wait behind large pieces must not count as absent, which would end all limits.
+        let gap_max = SHARED_TIME.max(self.piece_write_time() * SHARED_PIECES);
+        self.last_light_write.is_some_and(|last| now.since(last) < gap_max)
     }
 
     /// The limit of bulk bytes per second, if there is one.
@@ -164,9 +168,12 @@ impl BulkPace {
             (Some(pace), Mode::Paced { best_rate, .. }) => pace.min(best_rate),
             _ => older.min(newer),
         };
-        let write_time = self.piece_time().min(PIECE_WRITE_TIME_MAX);
-        let bytes = rate * write_time.as_secs_f64();
+        let bytes = rate * self.piece_write_time().as_secs_f64();
         (bytes as usize).clamp(PIECE_BYTES_MIN, PIECE_BYTES_MAX)
+    }
+
+    fn piece_write_time(&self) -> Duration {
+        self.piece_time().min(PIECE_WRITE_TIME_MAX)
     }
 
     fn piece_time(&self) -> Duration {

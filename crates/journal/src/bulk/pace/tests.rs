@@ -208,4 +208,7 @@ fn a_disk_with_slow_syncs_and_a_low_rate_gets_a_short_queue() {
 
     let outcome = model.run(disk, 120);
     assert!(outcome.share_of_rate > 0.7 && outcome.p99_ms < 2_500, "{outcome:?}");
+
+    let after_queue = model.now().after(Duration::from_millis(2_500));
+    assert!(model.pace.is_shared(after_queue), "light writes are only waiting");
 }
