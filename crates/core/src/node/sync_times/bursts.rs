@@ -10,8 +10,8 @@ const WINDOW: usize = 30;
 /// A slow volume has this many bursts in the window, with this many samples together.
 const BURSTS_MIN: usize = 3;
 const SLOW_SAMPLES_MIN: usize = 10;
-/// More bulk bytes in the window can have caused the bursts.
-const BULK_BYTES_MAX: u64 = 32 << 20;
+/// More bulk bytes in the window can have caused the bursts. The zeros of a new journal file stay below this.
+const BULK_BYTES_MAX: u64 = 96 << 20;
 
 /// The state of a volume at one check.
 #[derive(Clone, Copy)]
