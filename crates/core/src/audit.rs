@@ -218,10 +218,12 @@ impl Core {
 /// Writes the events until the node stops.
 pub async fn run(core: Arc<Core>) {
     let log = &core.audit_log;
-    // A plain interval ticks at once, which would end the first period in the middle of the first requests.
-    let ends_of = |period| tokio::time::interval_at(tokio::time::Instant::now() + period, period);
-    let mut period = ends_of(PERIOD);
-    let mut routine_period = ends_of(ROUTINE_PERIOD);
+    let mut period = tokio::time::interval(PERIOD);
+    let mut routine_period = tokio::time::interval(ROUTINE_PERIOD);
+    // A new interval ticks at once, which would end the first period in the middle of the first requests.
+    period.reset();
+    routine_period.reset();
+
     let mut retry = core.retry("write the audit log", Backoff::new(LINGER, LINGER));
     loop {
         tokio::select! {
