@@ -10,8 +10,10 @@ const WINDOW: usize = 30;
 /// A slow volume has this many bursts in the window, with this many samples together.
 const BURSTS_MIN: usize = 3;
 const SLOW_SAMPLES_MIN: usize = 10;
-/// More bulk bytes in the window can have caused the bursts. The zeros of a new journal file stay below this.
-const BULK_BYTES_MAX: u64 = 96 << 20;
+/// More bulk bytes per second can have caused the bursts. The zeros of new journal files stay below this.
+const BULK_RATE_MAX: u64 = 3 << 20;
+/// The bulk writes that cause a burst can be this many samples older.
+const CAUSE_SAMPLES: usize = 2;
 
 /// The state of a volume at one check.
 #[derive(Clone, Copy)]
@@ -44,7 +46,7 @@ impl Bursts {
     /// Zero unless bursts repeat. It shows them before the volume is slow, so that of several disks with equal bursts
     /// none looks much slower. After one long burst, a disk is fast again at once.
     pub fn mean_time(&self) -> Duration {
-        if self.count() < 2 || self.bulk_bytes() > BULK_BYTES_MAX {
+        if self.count() < 2 || self.bulk_rate() > Some(BULK_RATE_MAX) {
             return Duration::ZERO;
         }
         self.times().sum::<Duration>().div_f64(WINDOW as f64)
@@ -59,9 +61,12 @@ impl Bursts {
         self.0.iter().filter_map(|sample| sample.time)
     }
 
-    fn bulk_bytes(&self) -> u64 {
-        let ends = self.0.front().zip(self.0.back());
-        ends.map_or(0, |(first, last)| last.bulk_written.saturating_sub(first.bulk_written))
+    /// The bulk bytes per second since the first burst.
+    fn bulk_rate(&self) -> Option<u64> {
+        let first_slow = self.0.iter().position(|sample| sample.time >= Some(SLOW_SYNC_TIME))?;
+        let from = first_slow.saturating_sub(CAUSE_SAMPLES);
+        let bytes = self.0.back()?.bulk_written.saturating_sub(self.0.get(from)?.bulk_written);
+        Some(bytes / (self.0.len() - from) as u64)
     }
 }
 
