@@ -103,16 +103,6 @@ SEPARATE_TABLES = {
     "small": SeparateTable(["small"], ROWS["small"]),
     "new-nodes": SeparateTable(["new-fast", "new-cloud"], NEW_NODES),
 }
-HEADLINES = {
-    "fast": [JAVA, Row("transactions per second, four clients", "transactions", "per_s")],
-    "cloud": [
-        LATENCY,
-        Row("Java, 24 partitions, sustained MB/s", JAVA.load),
-        Row("librdkafka, 6 partitions, sustained MB/s", "librdkafka-6"),
-        BURST,
-    ],
-    "small": [KEYED, Row("that p99 without the first 36 s of the new topic, ms", "java-keyed", "later_p99_ms")],
-}
 KILLS = {"kill-leader": "a leader", "kill-controller": "a leader and controller"}
 
 
@@ -169,20 +159,3 @@ class Results:
             if measured := [result for result in self.results if separate.needs(result["setup"], result["load"])]:
                 tables[name] += f"\n\n{self.machine(measured)}"
         return tables
-
-    def headlines(self) -> str:
-        """The table of the README, with the default settings of both systems."""
-        defaults = SETUPS["fast"].targets
-        rows = [(f"{setup} disk: {row.text}", setup, row) for setup, chosen in HEADLINES.items() for row in chosen]
-        rows += [
-            (MEMORY.text, "fast", MEMORY),
-            (
-                "three nodes: seconds without writes after `kill -9` of a leader",
-                "failover",
-                Row("", "kill-leader", "java"),
-            ),
-        ]
-        return table(
-            ["", "Chronik, on disk", "Kafka, page cache"],
-            [[text, *self.cells(setup, row, defaults)] for text, setup, row in rows],
-        )
