@@ -31,6 +31,8 @@ KNOWN_KEYS = {
     "ports",
     "profiles",
     "pull_policy",
+    # The tests only kill containers, for which an engine does not wait either.
+    "stop_grace_period",
     "volumes",
 }
 
