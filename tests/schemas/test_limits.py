@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from nodes import LONG, TIMEOUT_S, fixed, versions
+from runner.common import await_state
 
 DEPTH = 100_000
 # The memory that the node can add to that after its start. The limit counts reserved addresses, not only used ones.
@@ -86,7 +87,7 @@ def test_silent_connections_displace_each_other_and_are_closed(single):
     registry.ok("GET", "/subjects")
     silent = [socket.create_connection(("127.0.0.1", node.registry_port), TIMEOUT_S) for _ in range(100)]
     assert silent[0].recv(1) == b""
-    assert "the limit of connections is reached" in node.log()
+    await_state("the warning", lambda: "the limit of connections is reached" in node.log(), TIMEOUT_S)
     assert registry.ok("GET", "/subjects") == single.registry().ok("GET", "/subjects") == []
     if LONG:
         assert silent[-1].recv(1) == b"" and registry.ok("GET", "/subjects") == []
