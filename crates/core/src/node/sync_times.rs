@@ -81,8 +81,17 @@ pub async fn run(core: Arc<Core>) {
 
             let journal_dir = core.options.journal_dir.clone().filter(|_| index == 0);
             let directory = journal_dir.or_else(|| volume.dirs().into_iter().next());
-            let time = watch.estimate.time.max(watch.bursts.mean_time());
             let is_slow = watch.estimate.is_slow || watch.bursts.is_slow();
+
+            // Bursts beside bulk writes prove neither a slow disk nor a fast one. If all disks have equal bursts, a
+            // node with few writes must not look slower than the busy ones.
+            let is_suspected = is_slow || core.disk_speed() != DiskSpeed::Normal;
+            let burst_time = if is_suspected {
+                watch.bursts.unexplained_time()
+            } else {
+                watch.bursts.mean_time()
+            };
+            let time = watch.estimate.time.max(burst_time);
             results.push(SyncTime { directory: directory.unwrap_or_default(), time, is_slow });
         }
         let slowest = results.into_iter().max_by_key(|result| (result.is_slow, result.time));

@@ -40,16 +40,21 @@ impl Bursts {
         let slow_samples = self.times().filter(|time| *time >= SLOW_SYNC_TIME).count();
         self.count() >= BURSTS_MIN
             && slow_samples >= SLOW_SAMPLES_MIN
-            && self.mean_time() >= SLOW_SYNC_TIME
+            && self.unexplained_time() >= SLOW_SYNC_TIME
     }
 
     /// Zero unless bursts repeat. It shows them before the volume is slow, so that of several disks with equal bursts
     /// none looks much slower. After one long burst, a disk is fast again at once.
     pub fn mean_time(&self) -> Duration {
-        if self.count() < 2 || self.bulk_rate() > Some(BULK_RATE_MAX) {
+        if self.count() < 2 {
             return Duration::ZERO;
         }
         self.times().sum::<Duration>().div_f64(WINDOW as f64)
+    }
+
+    /// The mean time, or zero if the bulk writes of this node can have caused the bursts.
+    pub fn unexplained_time(&self) -> Duration {
+        if self.bulk_rate() > Some(BULK_RATE_MAX) { Duration::ZERO } else { self.mean_time() }
     }
 
     fn count(&self) -> usize {
@@ -95,5 +100,16 @@ mod tests {
         assert!(slow_seconds(0, |second| second % 5 == 0).is_empty());
         assert!(slow_seconds(0, |second| second < 20).is_empty());
         assert!(slow_seconds(5_000_000, |second| second % 5 < 3).is_empty());
+    }
+
+    #[test]
+    fn a_busy_volume_with_bursts_does_not_look_fast() {
+        let mut bursts = Bursts::default();
+        for second in 0..30 {
+            let time = Duration::from_secs(u64::from(second % 5 < 3));
+            bursts.add(Sample { time: Some(time), bulk_written: second * 5_000_000 });
+        }
+        assert_eq!(bursts.mean_time(), Duration::from_millis(600));
+        assert_eq!(bursts.unexplained_time(), Duration::ZERO);
     }
 }
