@@ -117,7 +117,11 @@ fn elect(
         return Err(ApiError::new(ErrorCode::ElectionNotNeeded, message));
     }
     let preferred = partition.preferred_leader();
-    if election == ElectionType::Preferred && is_excluded(image, preferred) {
+    // A slow leader is better than none.
+    if election == ElectionType::Preferred
+        && partition.has_leader()
+        && is_excluded(image, preferred)
+    {
         let message =
             format!("The preferred leader, node {preferred}, is excluded for its slow disk.");
         return Err(ApiError::new(ErrorCode::PreferredLeaderNotAvailable, message));
