@@ -25,6 +25,8 @@ pub fn load_backlog(core: &Core) {
         Ok(lines) => {
             *core.audit_log.has_loaded_backlog.lock() = !lines.is_empty();
             core.audit_log.state.lock().lines.extend(lines);
+            // The writer would otherwise wait for the next event, or for the end of its first period.
+            core.audit_log.added.notify_one();
         }
         Err(error) => tracing::error!(%error, "cannot read the saved records of the audit log"),
     }
