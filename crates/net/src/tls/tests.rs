@@ -95,6 +95,10 @@ struct TestServer {
 
 impl TestServer {
     async fn start(tls: Tls) -> Self {
+        Self::with_handshake_timeout(tls, Duration::from_secs(60)).await
+    }
+
+    async fn with_handshake_timeout(tls: Tls, handshake_timeout: Duration) -> Self {
         let listener = ListenerOptions {
             name: "SSL".into(),
             host: "127.0.0.1".into(),
@@ -107,7 +111,6 @@ impl TestServer {
             nodes: None,
             sasl: false,
         };
-        let handshake_timeout = Duration::from_millis(300);
         let options =
             Options { listeners: vec![listener], handshake_timeout, ..Options::default() };
         let server = Server::bind(options, &env()).await.unwrap();
@@ -275,6 +278,9 @@ async fn clients_without_tls_and_silent_clients_are_disconnected() {
     let mut plain = TcpStream::connect(server.address).await.unwrap();
     send(&mut plain, &[(Behavior::Echo, 1)]).await;
     server.wait_for_closed(CloseReason::Handshake).await;
+
+    let settings = settings("server.pem", "ca.pem", ClientAuth::None);
+    let server = TestServer::with_handshake_timeout(settings, Duration::from_millis(50)).await;
     let _silent = TcpStream::connect(server.address).await.unwrap();
     server.wait_for_closed(CloseReason::HandshakeTimeout).await;
 }
