@@ -42,6 +42,8 @@ pub const CORDON_LEVEL: i16 = 11;
 pub const TABLES_2_LEVEL: i16 = 11;
 /// The level of [`RECORD_VERSION`] from which nodes write journal format 4.
 pub const JOURNAL_4_LEVEL: i16 = 11;
+/// The level of [`RECORD_VERSION`] from which all brokers accept the callers of other nodes.
+pub const CALLERS_LEVEL: i16 = 12;
 
 /// Checks that all nodes have the release with [`RECOVERY_LEVEL`].
 ///

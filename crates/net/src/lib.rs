@@ -16,6 +16,8 @@
 //! On an internal listener, a connection whose first frame has the internal API key belongs to another
 //! node. [`Service::internal_connection`] takes it over with all bytes received so far.
 //!
+//! The users of HTTP listeners connect in memory, through [`Callers`]. Their connections begin after the login.
+//!
 //! **Invariants**
 //! - Responses are sent in the order of the requests.
 //! - `Service::call` runs for one request of a connection at a time, in request order. Only
@@ -58,7 +60,7 @@ pub use limits::Limits;
 pub use memory::{MemoryPermit, RequestMemory};
 pub use metrics::Metrics;
 pub use options::{ListenerOptions, Options};
-pub use server::{BindError, Server, serve};
+pub use server::{BindError, CallerConnection, CallerLogin, CallerRefusal, Callers, Server, serve};
 pub use service::{
     DeferredResponse, NodeConnection, NodeHandshake, RequestFrame, Service, ServiceResponse,
 };

@@ -3,6 +3,8 @@
 //! Binding is a separate step, so that a port in use is reported before other parts of the node start,
 //! and an automatically chosen port is known before it is advertised.
 
+mod callers;
+
 use std::{future::Future, io, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
@@ -10,15 +12,18 @@ use chronik_env::{
     Clock, Env, LogLimit,
     net::{self, TcpStream},
 };
-use futures_util::future::{OptionFuture, join, join_all};
+use futures_util::future::{OptionFuture, join, join_all, join3};
 use rustls::ClientConfig;
+use tokio::sync::mpsc;
 
+use self::callers::PendingCaller;
+pub use self::callers::{CallerConnection, CallerLogin, CallerRefusal, Callers};
 use crate::{
     CloseReason, Connection, ListenerInfo, ListenerOptions, Metrics, NodeHandshake, Options,
     RequestMemory, Service, Stream, TlsError,
     driver::{self, ConnectionOutcome, Stage},
     handshakes::{HandshakeFailure, Handshakes, PendingConnection, PendingConnections},
-    limits::{AddressLimit, Limits, Place},
+    limits::{AddressLimit, AddressSlot, Limits, Place},
     listener::{self, Listener},
     metrics::add,
     open_connections::OpenConnections,
@@ -118,6 +123,8 @@ fn describe(options: &ListenerOptions) -> String {
 pub struct Server {
     listeners: Vec<Listener>,
     context: Arc<ServerContext>,
+    callers: Callers,
+    pending_callers: mpsc::Receiver<PendingCaller>,
 }
 
 /// State shared by all connections.
@@ -201,7 +208,14 @@ impl Server {
             client_log: LogLimit::default(),
             options,
         };
-        Ok(Self { listeners, context: Arc::new(context) })
+        let (callers, pending_callers) = Callers::new();
+        Ok(Self { listeners, context: Arc::new(context), callers, pending_callers })
+    }
+
+    /// Opens connections in memory.
+    #[must_use]
+    pub fn callers(&self) -> Callers {
+        self.callers.clone()
     }
 
     /// The listeners, in the order of the options.
@@ -252,12 +266,13 @@ impl Server {
         service: Arc<S>,
         shutdown: impl Future<Output = ()> + Send,
     ) {
-        let Self { listeners, context } = self;
+        let Self { listeners, context, pending_callers, .. } = self;
         let accepting = join_all(listeners.iter().map(|listener| {
             let accept = |stream, peer| context.accept(stream, peer, listener, &service);
             let accepting = listener.accept_loop(accept, |error| context.accept_failed(error));
             join(accepting, context.watch_stores(listener))
         }));
+        let accepting_callers = context.accept_callers(pending_callers, &listeners, &service);
         let disconnecting = async {
             loop {
                 service.clients_must_leave().await;
@@ -265,7 +280,7 @@ impl Server {
             }
         };
         tokio::select! {
-            _ = join(accepting, disconnecting) => {}
+            _ = join3(accepting, accepting_callers, disconnecting) => {}
             () = shutdown => {}
         }
         drop(listeners);
@@ -287,15 +302,11 @@ impl ServerContext {
         service: &Arc<S>,
     ) {
         let Listener { info, tls, .. } = listener;
-        let (rate, now) = (service.connection_rate(peer.ip()), self.clock.monotonic());
-        let address = match self.limits.addresses.acquire(peer, rate, now) {
-            Ok(address) => address,
-            Err(limit) => return self.reject(limit, peer),
-        };
+        let Ok(address) = self.address_slot(peer, &**service) else { return };
         // Clients must not prevent connections between nodes. With only one listener, nodes cannot be
         // distinguished from clients (as in Kafka).
         let is_for_nodes = info.internal && self.options.listeners.len() > 1;
-        let place = if is_for_nodes { None } else { Some(self.wait_for_place(listener).await) };
+        let place = if is_for_nodes { None } else { Some(self.wait_for_place(info).await) };
         listener::set_socket_options(&stream);
         add(&self.metrics.accepted, 1);
         let connection = self.connections.add(peer, info, &*self.clock);
@@ -309,10 +320,10 @@ impl ServerContext {
     }
 
     /// Waits until the broker and the listener can have another connection.
-    async fn wait_for_place(&self, listener: &Listener) -> ConnectionPlace {
+    async fn wait_for_place(&self, listener: &ListenerInfo) -> ConnectionPlace {
         let (limits, clock) = (&self.limits, &*self.clock);
         let of_listener = OptionFuture::from(
-            limits.listeners.get(&listener.info.name).map(|places| places.take(clock)),
+            limits.listeners.get(&listener.name).map(|places| places.take(clock)),
         );
         let mut places = pin!(join(of_listener, limits.broker.take(clock)));
         let (listener, broker) = tokio::select! {
@@ -322,7 +333,7 @@ impl ServerContext {
                 add(&self.metrics.delayed, 1);
                 if self.should_warn() {
                     tracing::warn!(
-                        listener = listener.info.name,
+                        listener = listener.name,
                         "new connections wait: max.connections or max.connection.creation.rate reached"
                     );
                 }
@@ -353,6 +364,17 @@ impl ServerContext {
         } else {
             self.handshake(stream, tls, &connection, &service).await
         };
+        self.serve_ready(ready, connection, place, service).await;
+    }
+
+    /// Serves a connection from the end of its handshake until it is closed.
+    async fn serve_ready<S: Service + ?Sized>(
+        self: Arc<Self>,
+        ready: ConnectionOutcome<Stream>,
+        connection: Arc<Connection>,
+        place: ConnectionPlace,
+        service: Arc<S>,
+    ) {
         let outcome = match ready {
             ConnectionOutcome::LoggedIn { io, already_read } => {
                 let memory = Arc::clone(&self.memory);
@@ -498,7 +520,18 @@ impl ServerContext {
         }
     }
 
-    fn reject(&self, limit: AddressLimit, peer: SocketAddr) {
+    /// Counts a connection against the limits of its address. The error is the setting of the limit that is reached.
+    fn address_slot<S: Service + ?Sized>(
+        &self,
+        peer: SocketAddr,
+        service: &S,
+    ) -> Result<AddressSlot, &'static str> {
+        let rate = service.connection_rate(peer.ip());
+        let limit = match self.limits.addresses.acquire(peer, rate, self.clock.monotonic()) {
+            Ok(slot) => return Ok(slot),
+            Err(limit) => limit,
+        };
+
         let (counter, setting) = match limit {
             AddressLimit::Connections => (&self.metrics.refused_per_ip, "max.connections.per.ip"),
             AddressLimit::Rate => (&self.metrics.refused_by_rate, "connection_creation_rate"),
@@ -507,6 +540,7 @@ impl ServerContext {
         if self.should_warn() {
             tracing::warn!(%peer, "connection rejected: {setting} reached");
         }
+        Err(setting)
     }
 
     fn accept_failed(&self, error: &io::Error) {

@@ -1,4 +1,4 @@
-//! Stream of an accepted connection: plain TCP or TLS.
+//! Stream of an accepted connection: plain TCP, TLS, or memory.
 
 use std::{
     io::{self, IoSlice},
@@ -7,7 +7,7 @@ use std::{
 };
 
 use chronik_env::net::{self, TcpStream};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio_rustls::server::TlsStream;
 
 use crate::quick_acks::Socket;
@@ -19,6 +19,8 @@ pub enum Stream {
     Plain(TcpStream),
     /// After the TLS handshake.
     Tls(Box<TlsStream<TcpStream>>),
+    /// Of a user of an HTTP listener.
+    Memory(DuplexStream),
 }
 
 macro_rules! delegate {
@@ -32,16 +34,21 @@ macro_rules! delegate {
                 let $stream = Pin::new(&mut **stream);
                 $call
             }
+            Self::Memory(stream) => {
+                let $stream = Pin::new(stream);
+                $call
+            }
         }
     };
 }
 
 impl Socket for Stream {
     fn acknowledge(&self) {
-        net::acknowledge(match self {
-            Self::Plain(stream) => stream,
-            Self::Tls(stream) => stream.get_ref().0,
-        });
+        match self {
+            Self::Plain(stream) => net::acknowledge(stream),
+            Self::Tls(stream) => net::acknowledge(stream.get_ref().0),
+            Self::Memory(_) => {}
+        }
     }
 }
 

@@ -16,11 +16,14 @@ pub enum Channel {
     Live,
     /// Replication of the records that a follower missed.
     CatchUp,
+    /// Requests of the users of HTTP listeners, from protocol version 13 on.
+    Callers,
 }
 
 impl Channel {
     /// All channels.
-    pub const ALL: [Self; 4] = [Self::Raft, Self::Control, Self::Live, Self::CatchUp];
+    pub const ALL: [Self; 5] =
+        [Self::Raft, Self::Control, Self::Live, Self::CatchUp, Self::Callers];
 
     pub(crate) fn from_code(number: u32) -> Option<Self> {
         Self::ALL.into_iter().find(|channel| channel.code() == number)
@@ -32,6 +35,7 @@ impl Channel {
             Self::Control => 2,
             Self::Live => 3,
             Self::CatchUp => 4,
+            Self::Callers => 5,
         }
     }
 }

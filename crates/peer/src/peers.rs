@@ -419,8 +419,8 @@ impl InboundConnection {
         if let Err(error) = served.await {
             tracing::debug!(%node, ?channel, %error, "node disconnected");
         }
-        // Other nodes also connect for a single call.
-        if purpose == ConnectionPurpose::Stream {
+        // Other nodes also connect for a single call, and the streams of callers end with their work.
+        if purpose == ConnectionPurpose::Stream && channel != Channel::Callers {
             local_node.suspects.add(node, Symptom::Disconnected);
         }
     }

@@ -158,6 +158,12 @@ kinds! {
         ASK_TABLE_WRITER = 0x02B2,
         /// The response, the optional reason why the last round has failed.
         TABLE_WRITER = 0x02B3,
+        /// A `RemoteCaller`: opens the stream of a user of an HTTP listener, from protocol version 13 on.
+        OPEN_CALLER = 0x02C0,
+        /// The response, the optional reason why the node refuses the stream.
+        CALLER_OPENED = 0x02C1,
+        /// The next bytes of Kafka's protocol in such a stream, as the payload.
+        CALLER_BYTES = 0x02C2,
     }
 
     /// Messages between the leader and the followers of a partition: `0x03xx`.

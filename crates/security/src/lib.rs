@@ -3,6 +3,7 @@
 //! **Not here:** TLS of listeners (`chronik-net`).
 
 pub mod acl;
+mod caller;
 pub mod certificate_name;
 mod der;
 pub mod envelope;
@@ -16,6 +17,7 @@ pub mod quota;
 pub mod sasl;
 pub mod tls;
 
+pub use caller::{Caller, ClientAddress, Credential};
 pub use groups::{GROUPS_MAX, Groups, InvalidGroups};
 pub use mapping_rules::{InvalidRules, PrincipalMapping};
 pub use principal::{InvalidName, Principal};

@@ -41,6 +41,12 @@ impl Principal {
         Ok(Self { user: format!("{USER_TYPE}{name}").into(), groups: Groups::default() })
     }
 
+    /// Whether the client has not authenticated.
+    #[must_use]
+    pub fn is_anonymous(&self) -> bool {
+        self.name() == ANONYMOUS
+    }
+
     /// The same user with these groups.
     #[must_use]
     pub fn with_groups(self, groups: Groups) -> Self {

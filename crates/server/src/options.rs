@@ -157,6 +157,7 @@ pub(crate) fn broker(
         node_client: server.node_client(),
         certificates: server.certificates(),
         connection_limits: server.limits(),
+        callers: server.callers(),
         controller_listeners: controllers.map(|(listener, _)| listener.name.clone()).collect(),
         node_listeners: listeners()
             .filter(|(listener, _)| listener.nodes_only)

@@ -6,7 +6,7 @@
 //!   depends on them to start.
 //! - A client request waits until the node serves clients; on a controller listener, until the metadata
 //!   quorum runs.
-//! - Only nodes of the same cluster can use the controller and replication.
+//! - Only nodes of the same cluster can use the controller and replication, and name a caller.
 //!
 //! **Not here:** sockets (`chronik-net`), framing and handshake (`chronik-peer`).
 
@@ -41,7 +41,7 @@ use tokio::sync::watch;
 
 use crate::Broker;
 use crate::request::processing_time::measured;
-use crate::request::{client_relay, router};
+use crate::request::{callers, client_relay, router};
 
 /// The stage of the node start.
 enum StartStage {
@@ -303,7 +303,7 @@ impl PeerService for NodeService {
 
     fn stream<'s>(
         &'s self,
-        _channel: Channel,
+        channel: Channel,
         first: Message,
         stream: PeerStream,
     ) -> BoxFuture<'s, ()> {
@@ -314,8 +314,14 @@ impl PeerService for NodeService {
             }
             if is_for_quorum(&first) {
                 broker.metadata.stream(first, stream).await;
-            } else if stream.peer.cluster_id == Some(broker.cluster_id) {
-                replication::serve(Arc::clone(&broker.core), first, stream).await;
+                return;
+            }
+            if stream.peer.cluster_id != Some(broker.cluster_id) {
+                return;
+            }
+            match channel {
+                Channel::Callers => callers::serve(&broker, &first, stream).await,
+                _ => replication::serve(Arc::clone(&broker.core), first, stream).await,
             }
         })
     }

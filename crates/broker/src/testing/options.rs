@@ -40,6 +40,7 @@ pub(super) fn of_node(id: i32, replica_lag_time_max: Duration, cached_bytes_max:
         node_authentication: NodeAuthentication::None,
         node_client: None,
         connection_limits: Limits::new(&chronik_net::Options::default()),
+        callers: chronik_net::Callers::default(),
         controller_listeners: BTreeSet::new(),
         node_listeners: BTreeSet::new(),
         log_dirs: vec![PathBuf::from("/data")],

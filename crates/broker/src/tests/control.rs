@@ -172,6 +172,7 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         let slow = BrokerHeartbeat { sync_micros: Some(300_000), disk_slow: true, ..heartbeat() };
         let request = ForwardedRequest { request: Request::BrokerHeartbeat(slow), ..request };
         all.push(sample(kind::FORWARD, "slow disk", &request, version));
+        all.extend(caller_samples(version));
     }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
@@ -606,6 +607,22 @@ fn role_samples(version: u32) -> Vec<Sample> {
         sample(kind::CLIENT_REQUEST, "with groups", &client, version),
     ];
     changes.into_iter().chain(others).collect()
+}
+
+fn caller_samples(version: u32) -> [Sample; 3] {
+    let caller = crate::request::callers::RemoteCaller {
+        listener: "l".to_owned(),
+        address: "a".to_owned(),
+        user: Some("u".to_owned()),
+        groups: vec!["g".to_owned()],
+        scram_mechanism: Some(2),
+        expiry_ms: Some(3),
+    };
+    [
+        sample(kind::OPEN_CALLER, "", &caller, version),
+        sample(kind::CALLER_OPENED, "", &Some("reason".to_owned()), version),
+        sample(kind::CALLER_BYTES, "", &(), version),
+    ]
 }
 
 fn console_session_samples(version: u32) -> [Sample; 3] {

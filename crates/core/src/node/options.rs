@@ -10,7 +10,7 @@ use chronik_config_keys::ConfigMap;
 use chronik_coordinator::group::GroupCoordinatorConfig;
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
 use chronik_env::DecompressionBudget;
-use chronik_net::{Certificates, Limits};
+use chronik_net::{Callers, Certificates, Limits};
 use chronik_peer::TlsClient;
 use chronik_raft::ElectionTimeouts;
 use chronik_types::BrokerId;
@@ -60,6 +60,8 @@ pub struct Options {
     pub certificates: Certificates,
     /// The limits of client connections. The broker changes them with the dynamic configuration.
     pub connection_limits: Arc<Limits>,
+    /// Opens connections to this node in memory.
+    pub callers: Callers,
     /// The names of the listeners that serve controller requests only.
     pub controller_listeners: BTreeSet<String>,
     /// The names of the listeners on which clients can only request the addresses of the controllers.

@@ -19,7 +19,10 @@ use tokio::{
 };
 
 use super::support::{Behavior, THROTTLE, TestService, expect_ids, request, response, send};
-use crate::{BindError, CloseReason, Limits, ListenerOptions, Metrics, Options, Server};
+use crate::{
+    BindError, CallerLogin, CallerRefusal, Callers, CloseReason, Limits, ListenerOptions, Metrics,
+    Options, Server,
+};
 
 fn listener(name: &str) -> ListenerOptions {
     ListenerOptions {
@@ -47,6 +50,7 @@ struct TestServer {
     service: Arc<TestService>,
     metrics: Arc<Metrics>,
     limits: Arc<Limits>,
+    callers: Callers,
     shutdown: oneshot::Sender<()>,
     task: JoinHandle<()>,
 }
@@ -58,11 +62,12 @@ impl TestServer {
         let addresses = bound.listeners().iter().map(|info| info.address).collect();
         let (service, metrics) = (Arc::<TestService>::default(), bound.metrics());
         let limits = bound.limits();
+        let callers = bound.callers();
         let (shutdown, requested) = oneshot::channel();
         let task = tokio::spawn(bound.serve(Arc::clone(&service), async {
             let _ = requested.await;
         }));
-        Self { addresses, service, metrics, limits, shutdown, task }
+        Self { addresses, service, metrics, limits, callers, shutdown, task }
     }
 
     async fn connect(&self) -> TcpStream {
@@ -253,4 +258,36 @@ async fn bind_errors_are_distinguished() {
     assert!(matches!(bind(in_use).await, Some(BindError::InUse { .. })));
     assert!(matches!(bind(not_local).await, Some(BindError::AddressNotAvailable { .. })));
     assert!(matches!(bind(unknown).await, Some(BindError::Unresolved { .. })));
+}
+
+fn caller(listener: &str, lifetime: Option<Duration>) -> CallerLogin {
+    let address = [192, 0, 2, 1].into();
+    CallerLogin { listener: listener.to_owned(), address, principal: None, lifetime }
+}
+
+#[tokio::test]
+async fn callers_have_the_limits_of_their_address_and_end_with_their_login_or_the_server() {
+    let addresses = AddressLimits { each: 2, ..Default::default() };
+    let limits = ConnectionLimits { addresses, ..Default::default() };
+    let server = TestServer::start(Options { limits, ..Options::default() }).await;
+    let connect = async |login| server.callers.connect(login).await.map(|accepted| accepted.io);
+
+    let mut lasting = connect(caller("OTHER", None)).await.unwrap();
+    let mut expiring = connect(caller("OTHER", Some(Duration::from_millis(50)))).await.unwrap();
+    assert_eq!(response(&mut expiring).await, None);
+    send(&mut lasting, &[(Behavior::Echo, 1)]).await;
+    expect_ids(&mut lasting, &[1]).await;
+
+    // The expired connection can still have its slot, so the limit is reached by the first or second attempt.
+    let attempts = [connect(caller("OTHER", None)).await, connect(caller("OTHER", None)).await];
+    assert!(attempts.iter().any(|attempt| matches!(attempt, Err(CallerRefusal::Limit { .. }))));
+    assert!(matches!(connect(caller("NONE", None)).await, Err(CallerRefusal::UnknownListener(_))));
+
+    server.shutdown.send(()).unwrap();
+    server.task.await.unwrap();
+    assert_eq!(response(&mut lasting).await, None);
+    assert!(matches!(
+        server.callers.connect(caller("OTHER", None)).await,
+        Err(CallerRefusal::Stopped)
+    ));
 }

@@ -76,7 +76,8 @@ impl Host {
     }
 
     /// Whether a client belongs to the host. An IPv4 client must have an IPv4 address, not a mapped one.
-    pub(super) fn contains(self, client: IpAddr) -> bool {
+    #[must_use]
+    pub fn contains(self, client: IpAddr) -> bool {
         match self {
             Self::Any => true,
             Self::Range { network, bits } => masked(client, bits) == network,
