@@ -290,7 +290,7 @@ fn group_offsets<'r>(
     Ok(all)
 }
 
-/// Commits offsets, as a member with this ID and generation, or without members.
+/// Commits offsets as a member with this ID and generation. Without a member, it is a seek by an operator.
 pub(crate) async fn commit(
     coordinator: &Connection,
     group: &str,
@@ -320,6 +320,7 @@ pub(crate) async fn commit(
         generation_id_or_member_epoch: generation,
         member_id: member_id.into(),
         topics,
+        is_seek: member.is_none(),
         ..Default::default()
     };
     let reply = coordinator.call_up_to(BY_NAME, &request, Duration::ZERO).await?;

@@ -1,6 +1,7 @@
 //! Changes in the audit log and the event log of a real node.
 
 mod classes;
+mod requests;
 mod shutdown;
 
 use serde_json::{Value, json};
@@ -96,6 +97,9 @@ fn deletions_leave_a_record_and_an_event_with_their_user() {
         "move offsets of group workers in orders",
         "delete offsets of group workers in orders",
     ]);
+
+    let seek = "move offsets of group billing in orders-0 to offset 1,payments-0 to offset 0";
+    node.wait_for(READ_AUDIT_LOG, &[record(seek, "done")]);
 
     node.run("topic alter payments -c retention.ms=1000 --yes");
     node.wait_for(READ_AUDIT_LOG, &["alter config of topic/payments retention.ms".to_owned()]);

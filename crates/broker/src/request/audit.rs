@@ -53,6 +53,24 @@ impl RequestContext {
         self.broker.audit_change(self.principal().as_str(), address, change, outcome);
     }
 
+    /// Adds a change whose objects have these error codes. After a partial success, it names those without an error.
+    pub fn record_results(
+        &self,
+        change: &Change,
+        results: impl IntoIterator<Item = (String, i16)>,
+    ) {
+        let results = Vec::from_iter(results);
+        let outcome = Outcome::of(results.iter().map(|(_, code)| *code));
+        let accepted = results.iter().filter(|(_, code)| *code == ErrorCode::None.code());
+        match outcome {
+            Outcome::Partial => {
+                let limited = change.clone().limited_to(accepted.map(|(object, _)| object));
+                self.record_change(&limited, outcome);
+            }
+            _ => self.record_change(change, outcome),
+        }
+    }
+
     /// Begins the wait for the outcome of a change.
     pub fn begin_change<'a>(&'a self, change: &'a Change) -> PendingChange<'a> {
         PendingChange { ctx: self, change: Some(change) }
@@ -71,6 +89,10 @@ impl RequestContext {
                 let action = change.descriptions().into_iter().next().unwrap_or_default();
                 Change::new("delete acl", deleted.iter().flatten().map(entry)).with_action(&action)
             }
+            Ok(response) if outcome == Outcome::Partial => match accepted(&change, response) {
+                Some(objects) => change.limited_to(objects),
+                None => change,
+            },
             _ => change,
         };
         self.record_change(&change, outcome);
@@ -280,6 +302,45 @@ fn quota_entity(parts: &[(String, Option<String>)]) -> String {
         Some(name) => format!("{kind}/{name}"),
         None => format!("default {kind}"),
     }))
+}
+
+/// The objects that the controller has accepted; `None` if its response does not list them.
+fn accepted(change: &Change, response: &Response) -> Option<Vec<String>> {
+    fn names<T>(all: &[T], name_if_accepted: impl Fn(&T) -> Option<String>) -> Option<Vec<String>> {
+        Some(all.iter().filter_map(name_if_accepted).collect())
+    }
+    // These responses have one result for each object, in the order of the request.
+    let by_position = |results: Vec<bool>| {
+        let pairs = change.objects().iter().zip(&results);
+        let objects = pairs.filter(|(_, is_ok)| **is_ok).map(|(object, _)| object.clone());
+        (results.len() == change.objects().len()).then(|| objects.collect())
+    };
+
+    match response {
+        Response::Throttled { response, .. } => accepted(change, response),
+        Response::CreateTopics(Ok(all)) => {
+            names(all, |one| one.result.is_ok().then(|| one.name.clone()))
+        }
+        Response::DeleteTopics(Ok(all)) => {
+            names(all, |one| one.name.clone().filter(|_| one.result.is_ok()))
+        }
+        Response::CreatePartitions(all) | Response::AlterScramCredentials(all) => {
+            names(all, |(name, result)| result.is_ok().then(|| name.clone()))
+        }
+        Response::AlterConfigs(all) | Response::IncrementalAlterConfigs(all) => {
+            names(all, |one| one.result.is_ok().then(|| typed_name(&one.resource)))
+        }
+        Response::ElectLeaders(all) => {
+            names(all, |one| one.result.is_ok().then(|| format!("{}-{}", one.topic, one.partition)))
+        }
+        Response::AlterPartitionReassignments(all) => {
+            by_position(all.iter().map(|one| one.result.is_ok()).collect())
+        }
+        Response::CreateAcls(all) | Response::AlterClientQuotas(all) => {
+            by_position(all.iter().map(Result::is_ok).collect())
+        }
+        _ => None,
+    }
 }
 
 fn outcome_of(response: &Response) -> Outcome {

@@ -1,5 +1,6 @@
 //! InitProducerId: assigns a new identity to a producer, and fences the previous one.
 
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use chronik_types::internal_topics::TRANSACTION_STATE;
@@ -25,6 +26,9 @@ pub struct InitProducerId {
     /// An unused producer ID, for a new transactional ID, when the epochs of the current ID are exhausted, or
     /// when only the new ID is in the cluster range.
     pub new_id: ProducerId,
+    /// Set to the previous producer if the request aborts its open transaction. The response cannot say so: it comes
+    /// only after the markers, when the client can have left.
+    pub displaced: Arc<OnceLock<ProducerId>>,
 }
 
 impl ProducerRequest for InitProducerId {
@@ -55,6 +59,10 @@ impl ProducerRequest for InitProducerId {
                 Some(Err(ErrorCode::ProducerFenced.into()))
             }
             State::Ongoing => {
+                // With an expected identity, a producer ends its own transaction.
+                if self.expected.is_none() {
+                    self.displaced.get_or_init(|| current.id);
+                }
                 call.fence(&self.transactional_id, self.expected);
                 None
             }

@@ -119,6 +119,21 @@ impl Change {
         Self { action: Some(shortened(action, TEXT_MAX)), ..self }
     }
 
+    /// The same request, of which only these objects were accepted. Its records keep their action, and their `detail` and
+    /// the event name what has changed.
+    #[must_use]
+    pub fn limited_to<T: ToString>(self, accepted: impl IntoIterator<Item = T>) -> Self {
+        let requested = self.descriptions().into_iter().next().unwrap_or_default();
+        let action = self.action.clone().unwrap_or(requested);
+        Self { objects: Self::new(&self.verb, accepted).objects, action: Some(action), ..self }
+    }
+
+    /// The requested objects, in the order of the request.
+    #[must_use]
+    pub fn objects(&self) -> &[String] {
+        &self.objects
+    }
+
     /// One description for each record. A long list is split, so that it hides none of its objects.
     #[must_use]
     pub fn descriptions(&self) -> Vec<String> {
@@ -140,7 +155,7 @@ impl Change {
         let about = self.about.clone().filter(|_| !self.objects.is_empty())?;
         let remark = match outcome {
             Outcome::Done => "",
-            Outcome::Partial => " A part of the request was refused.",
+            Outcome::Partial => " The rest of the request was refused.",
             Outcome::Unknown => " The outcome is unknown.",
             Outcome::Unchanged => return None,
         };

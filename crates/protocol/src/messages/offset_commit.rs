@@ -1,4 +1,6 @@
 //! OffsetCommit API (key 8): commits offsets of a group.
+//!
+//! The tag 10000 is not part of Kafka's protocol. With it, Chronik's tools mark a seek by an operator for the audit log.
 
 use std::borrow::Cow;
 
@@ -17,6 +19,7 @@ messages! {
         group_instance_id: Option<Cow<'a, str>>, 7+;
         retention_time_ms: i64, 2-4 ignorable, default -1;
         topics: Vec<OffsetCommitRequestTopic<'a>>;
+        is_seek: bool, 8+ ignorable, tag 10000;
     }
 
     struct OffsetCommitRequestTopic<'a> {

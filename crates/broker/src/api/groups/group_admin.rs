@@ -142,8 +142,12 @@ pub(crate) async fn delete_offsets(
 
     pending.settle();
     if response.error_code == ErrorCode::None.code() {
-        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-        ctx.record_change(&change, Outcome::of(partitions.map(|one| one.error_code)));
+        let results = response.topics.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions
+                .map(|one| (format!("{}-{}", topic.name, one.partition_index), one.error_code))
+        });
+        ctx.record_results(&change, results);
         merge(&mut response.topics, unknown);
     } else {
         ctx.record_change(&change, Outcome::of([response.error_code]));

@@ -1,5 +1,6 @@
 //! OffsetCommit: stores offsets of a consumer group.
 
+use chronik_core::audit::Change;
 use chronik_protocol::messages::{
     OffsetCommitRequest, OffsetCommitResponse, OffsetCommitResponsePartition,
     OffsetCommitResponseTopic,
@@ -7,6 +8,7 @@ use chronik_protocol::messages::{
 use chronik_types::ErrorCode;
 
 use crate::Broker;
+use crate::api::groups::group_admin::offsets_change;
 use crate::api::groups::{TOPIC_IDS_FROM, topic_name};
 use crate::request::context::RequestContext;
 
@@ -26,13 +28,35 @@ pub(crate) async fn handle(
     if request.topics.is_empty() && !response.topics.is_empty() {
         return response;
     }
+
+    let seek = request.is_seek.then(|| describe_seek(&request));
+    let pending = seek.as_ref().map(|change| ctx.begin_change(change));
     let committed = broker
         .coordinators
         .groups
         .request(&broker.coordinators, ctx.into(), &request.group_id, &request)
         .await;
+    if let Some(pending) = pending {
+        pending.settle();
+    }
+
+    if let Some(change) = &seek {
+        let partitions = committed.topics.iter().flat_map(|topic| &topic.partitions);
+        let codes = partitions.map(|partition| partition.error_code);
+        ctx.record_results(change, change.objects().iter().cloned().zip(codes));
+    }
     set_codes(&mut response, &committed);
     response
+}
+
+/// The commits of applications are no changes for the audit log, so only a request that says so counts as a seek.
+fn describe_seek(request: &OffsetCommitRequest<'_>) -> Change {
+    let moves = request.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|one| {
+            format!("{}-{} to offset {}", topic.name, one.partition_index, one.committed_offset)
+        })
+    });
+    offsets_change("move", &request.group_id, moves)
 }
 
 /// Removes the partitions that do not exist. Returns the response that contains an error for all partitions of the

@@ -173,13 +173,16 @@ pub(crate) async fn alter(
     let altered = alter_topics(ctx, &request).await;
     pending.settle();
 
-    let outcome = match &altered {
+    match &altered {
         Ok(topics) => {
-            Outcome::of(topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
+            let results = topics.iter().flat_map(|topic| {
+                let name = |index| format!("{}-{index}", topic.topic_name);
+                topic.partitions.iter().map(move |one| (name(one.partition_index), one.error_code))
+            });
+            ctx.record_results(&change, results);
         }
-        Err(error) => Outcome::of([error.code()]),
-    };
-    ctx.record_change(&change, outcome);
+        Err(error) => ctx.record_change(&change, Outcome::of([error.code()])),
+    }
 
     let (error_code, error_message) =
         error_fields(altered.as_ref().map(drop).map_err(|code| *code));
@@ -237,11 +240,13 @@ pub(crate) async fn delete(
     let deleted = delete_topics(ctx, &request).await;
     pending.settle();
 
-    let outcome = match &deleted {
-        Ok(topics) => Outcome::of(topics.iter().map(|topic| topic.error_code)),
-        Err(error) => Outcome::of([error.code()]),
-    };
-    ctx.record_change(&change, outcome);
+    match &deleted {
+        Ok(topics) => {
+            let results = topics.iter().map(|one| (one.topic_name.to_string(), one.error_code));
+            ctx.record_results(&change, results);
+        }
+        Err(error) => ctx.record_change(&change, Outcome::of([error.code()])),
+    }
 
     let (error_code, error_message) =
         error_fields(deleted.as_ref().map(drop).map_err(|code| *code));

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use chronik_coordinator_runtime::transaction::markers;
 use chronik_coordinator_runtime::transaction::messages::TransactionMarker;
-use chronik_core::audit::{Change, Outcome};
+use chronik_core::audit::Change;
 use chronik_protocol::messages::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult,
     WritableTxnMarkerTopicResult, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
@@ -55,7 +55,9 @@ fn record_marker(
     let end = if marker.transaction_result { "commit" } else { "abort" };
     let verb = format!("{end} transaction of producer {} in", marker.producer_id);
     let change = Change::new(&verb, [name]).about("topic", name);
-    ctx.record_change(&change, Outcome::of(partitions.iter().map(|one| one.error_code)));
+    let results =
+        partitions.iter().map(|one| (format!("{name}-{}", one.partition_index), one.error_code));
+    ctx.record_results(&change, results);
 }
 
 /// Writes a marker to partitions of one topic.

@@ -196,6 +196,7 @@ impl Scenario {
             }
         });
         let request = OffsetCommitRequest {
+            is_seek: false,
             group_id: group.as_str().into(),
             generation_id_or_member_epoch: match client.member.is_empty() {
                 true => -1,

@@ -158,8 +158,13 @@ impl History {
                 let expected = self.clients[*client].producer.filter(|_| !is_new);
                 let transactional_id = ID.into();
                 let new_id = self.new_id();
-                let init =
-                    InitProducerId { transactional_id, timeout_ms: 60_000, expected, new_id };
+                let init = InitProducerId {
+                    displaced: Default::default(),
+                    transactional_id,
+                    timeout_ms: 60_000,
+                    expected,
+                    new_id,
+                };
                 // A late copy without an identity cannot be distinguished from a new client.
                 let has_late_copy = *has_late_copy && expected.is_some();
                 self.request(*client, Sent::Init(init), has_late_copy);

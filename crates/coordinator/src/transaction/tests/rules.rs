@@ -53,8 +53,13 @@ fn response<R: Response + Clone>(events: &[Event]) -> Option<R> {
 
 fn init(harness: &mut Harness, expected: Option<ProducerIdentity>) -> Option<Ended> {
     let transactional_id = ID.into();
-    let request =
-        InitProducerId { transactional_id, timeout_ms: 60_000, expected, new_id: ProducerId(9) };
+    let request = InitProducerId {
+        displaced: Default::default(),
+        transactional_id,
+        timeout_ms: 60_000,
+        expected,
+        new_id: ProducerId(9),
+    };
     response(&harness.send_on("init", 1, &request))
 }
 
@@ -87,7 +92,13 @@ fn an_id_outside_the_cluster_range_is_replaced_once_and_its_producer_is_fenced()
     let start = ProducerId::CLUSTER_RANGES_START.0;
     let init = |harness: &mut Harness, expected, new_id| -> Option<Ended> {
         let (transactional_id, new_id) = (ID.into(), ProducerId(new_id));
-        let request = InitProducerId { transactional_id, timeout_ms: 60_000, expected, new_id };
+        let request = InitProducerId {
+            displaced: Default::default(),
+            transactional_id,
+            timeout_ms: 60_000,
+            expected,
+            new_id,
+        };
         response(&harness.send_on("init", 1, &request))
     };
     let (old, new) = (producer(8, 5), producer(start, 0));
@@ -265,6 +276,7 @@ fn a_transaction_of_an_external_coordinator_has_no_timeout() {
     let mut harness = Harness::new();
     harness.shard.config.timeout_max = std::time::Duration::from_millis(i32::MAX as u64);
     let request = InitProducerId {
+        displaced: Default::default(),
         transactional_id: ID.into(),
         timeout_ms: i32::MAX,
         expected: None,
@@ -283,7 +295,13 @@ fn unused_ids_are_removed_in_bounded_batches() {
     for id in ["a", "b", "c"] {
         let transactional_id = id.into();
         let new_id = ProducerId(8);
-        let request = InitProducerId { transactional_id, timeout_ms: 1, expected: None, new_id };
+        let request = InitProducerId {
+            displaced: Default::default(),
+            transactional_id,
+            timeout_ms: 1,
+            expected: None,
+            new_id,
+        };
         harness.send_on("init", 1, &request);
     }
     let checks = harness.advance(8 * 24 * 3_600_000);

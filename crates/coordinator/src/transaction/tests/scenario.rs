@@ -86,6 +86,7 @@ impl Scenario {
 
     fn init(&mut self, client: &str, mut arguments: Arguments<'_>) -> Vec<Event> {
         let request = InitProducerId {
+            displaced: Default::default(),
             transactional_id: arguments.take("id").unwrap_or("x").into(),
             timeout_ms: arguments.number("timeout", 60_000),
             expected: arguments.take("expected").map(identity),
