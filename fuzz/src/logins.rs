@@ -75,7 +75,12 @@ impl Credentials for Users {
     }
 
     fn tokens(&self) -> Option<TokenVerifier<'_>> {
-        Some(TokenVerifier { keys: &self.keys, rules: &self.rules, now: NOW })
+        Some(TokenVerifier {
+            keys: &self.keys,
+            are_keys_outdated: false,
+            rules: &self.rules,
+            now: NOW,
+        })
     }
 }
 

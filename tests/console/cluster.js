@@ -79,8 +79,12 @@ const LOGIN_SETTINGS = [
   `bootstrap.scram.credentials=SCRAM-SHA-512=[name=${USER.name},password=${USER.password}]`,
 ];
 
-/** Starts a node that requires a login and checks rights. @param {string} issuer the identity provider */
-export async function startWithLogin(issuer) {
+/**
+ * Starts a node that requires a login and checks rights.
+ * @param {string} issuer the identity provider
+ * @param {string[]} further settings
+ */
+export async function startWithLogin(issuer, further = []) {
   const directory = mkdtempSync(join(tmpdir(), "chronik-console-"));
   const port = await freePort();
   const provider = [
@@ -88,7 +92,7 @@ export async function startWithLogin(issuer) {
     `console.oidc.issuer=${issuer}`,
     `console.oidc.client.id=${CLIENT_ID}`,
   ];
-  const all = [...LOGIN_SETTINGS, ...provider, `admin.listener=127.0.0.1:${port}`];
+  const all = [...LOGIN_SETTINGS, ...provider, ...further, `admin.listener=127.0.0.1:${port}`];
   const settings = all.flatMap((setting) => ["--override", setting]);
   const child = spawn(binary, ["start", "--data-dir", directory, ...settings]);
   const ended = new Promise((resolve) => child.once("exit", resolve));

@@ -6,9 +6,13 @@ import { createInterface } from "node:readline";
 
 export const CLIENT_ID = "console";
 
-/** @param {string} user @returns {Promise<{ issuer: string, stop: () => Promise<void> }>} */
-export async function startIdentityProvider(user) {
-  const child = spawn("python3", ["-B", "-m", "security.identity_provider", user], {
+/**
+ * @param {string} user
+ * @param {number} seconds the lifetime of an access token
+ * @returns {Promise<{ issuer: string, stop: () => Promise<void> }>}
+ */
+export async function startIdentityProvider(user, seconds = 600) {
+  const child = spawn("python3", ["-B", "-m", "security.identity_provider", user, String(seconds)], {
     cwd: new URL("../clients", import.meta.url),
     stdio: ["pipe", "pipe", "inherit"],
   });

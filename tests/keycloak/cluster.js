@@ -2,6 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { binary } from "../console/cluster.js";
+import { nginxFile } from "../console/proxy.js";
 import { AUTHORITY, CLIENT_SECRET, ISSUER, PASSWORD } from "./keycloak.js";
 import { Background, WORK, run, until } from "./processes.js";
 
@@ -29,6 +30,7 @@ function settings(node) {
     "default.replication.factor": 3,
     "journal.file.bytes": 16 << 20,
     "audit.enable": true,
+    "http.trusted.proxies": "127.0.0.1",
 
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:admin",
@@ -57,23 +59,8 @@ export function createProfile(name, properties = []) {
 }
 
 async function startProxy() {
-  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${WORK};`);
-  const servers = NODES.map((node) => `server ${address("ADMIN", node)} max_fails=0;`);
-  const configuration = `daemon off; master_process off; pid ${WORK}/nginx.pid; events {}
-    http {
-      access_log off; ${paths.join(" ")}
-      upstream consoles { ${servers.join(" ")} }
-      server {
-        listen ${new URL(CONSOLE).host};
-        location / {
-          proxy_pass http://consoles;
-          proxy_set_header Host $http_host;
-          proxy_buffering off;
-          add_header X-Node $upstream_addr always;
-        }
-      }
-    }`;
-  writeFileSync(`${WORK}/nginx.conf`, configuration);
+  const nodes = NODES.map((node) => address("ADMIN", node));
+  writeFileSync(`${WORK}/nginx.conf`, nginxFile({ nodes, listen: new URL(CONSOLE).host, prefix: "", folder: WORK }));
   new Background("nginx", "nginx", ["-e", "stderr", "-c", `${WORK}/nginx.conf`]);
   await until("nginx", () => fetch(`${CONSOLE}/livez`).catch(() => null));
 }

@@ -80,7 +80,9 @@ impl Broker {
         let coordinators = Arc::new(Coordinators::new(&core));
         let token_keys = options.sasl.iter().filter_map(|(listener, sasl)| {
             let provider = sasl.identity_provider.clone()?;
-            Some((listener.clone(), Arc::new(ProviderKeys::new(env.clone(), provider))))
+            let keys =
+                ProviderKeys::new(env.clone(), listener, provider, options.log_dirs.first()?);
+            Some((listener.clone(), Arc::new(keys)))
         });
         let has_records =
             core.storage.written_logs().iter().any(|tp| *tp != TopicPartition::METADATA);

@@ -88,6 +88,12 @@ impl Node {
         }
     }
 
+    /// The ID of this node.
+    #[must_use]
+    pub fn id(&self) -> BrokerId {
+        self.broker.options.node_id
+    }
+
     /// The metrics of this node.
     #[must_use]
     pub fn registry(&self) -> Arc<Mutex<Registry>> {

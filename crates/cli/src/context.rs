@@ -91,6 +91,7 @@ impl Context {
         let connection = ConnectionOptions {
             decompression: None,
             cluster_id: None,
+            route: chronik_client::Route::Advertised,
             client_id: properties.get("client.id").map_or(CLIENT_ID, String::as_str).to_owned(),
             timeout: global.timeout.or(timeout).unwrap_or(DEFAULT_TIMEOUT),
             security: security::resolve(&env, &properties, name.as_deref())?,

@@ -14,7 +14,7 @@ use crate::{
     output::{Output, warn, write_error},
     profile::{Profiles, login_file},
     properties,
-    security::tokens::{CLIENT_ID, ISSUER, SCOPE, TRUST_STORE, URL},
+    security::tokens::{CLIENT_ID, ISSUER, PARAMETERS, SCOPE, TRUST_STORE, URL},
 };
 
 const NEW_PROFILE: &str = "Add `-P NAME`. `chronik profile set NAME -b HOST:PORT --set \
@@ -23,7 +23,7 @@ const NEW_PROFILE: &str = "Add `-P NAME`. `chronik profile set NAME -b HOST:PORT
 /// Arguments of `login`.
 #[derive(Args, Debug)]
 pub struct LoginArgs {
-    /// URL of the OpenID Connect provider; the profile keeps this and the next three options
+    /// URL of the OpenID Connect provider; the profile keeps this and the next four options
     #[arg(long, value_name = "URL")]
     issuer: Option<String>,
     /// ID of the command line at the provider
@@ -32,6 +32,9 @@ pub struct LoginArgs {
     /// Scopes to request, separated by spaces; the default is openid
     #[arg(long)]
     scope: Option<String>,
+    /// Further parameters of the login, separated by spaces, such as audience=API for Auth0
+    #[arg(long, value_name = "NAME=VALUE")]
+    parameters: Option<String>,
     /// Certificate of the provider's authority, if the operating system does not trust it
     #[arg(long, value_name = "FILE")]
     ca: Option<String>,
@@ -39,7 +42,7 @@ pub struct LoginArgs {
     #[arg(long)]
     no_browser: bool,
     /// Print a valid access token of the existing login, for other programs
-    #[arg(long, conflicts_with_all = ["issuer", "client_id", "scope", "ca", "no_browser"])]
+    #[arg(long, conflicts_with_all = ["issuer", "client_id", "scope", "parameters", "ca", "no_browser"])]
     print_token: bool,
 }
 
@@ -53,7 +56,7 @@ pub(crate) async fn log_in(global: &Global, args: &LoginArgs) -> Result<()> {
     let context = Context::with_profiles(global, &changed_profiles(&env, &name, args)?)?;
     let login = personal_login(&context)?;
 
-    let device = DeviceLogin::start(&env, login.client.clone(), login.scope.clone()).await?;
+    let device = DeviceLogin::start(&env, login.client.clone()).await?;
     // Also with `--quiet`, because the login cannot complete without these lines.
     write_error(&format!("Open {}\nand confirm the code {}.\n", device.url, device.user_code));
     if !args.no_browser {
@@ -129,6 +132,7 @@ fn changed_profiles(env: &Env, name: &str, args: &LoginArgs) -> Result<Profiles>
         (ISSUER, &args.issuer),
         (CLIENT_ID, &args.client_id),
         (SCOPE, &args.scope),
+        (PARAMETERS, &args.parameters),
         (TRUST_STORE, &args.ca),
     ];
     for (property, value) in options {
@@ -171,8 +175,9 @@ fn after_login(mut failure: Failure) -> Failure {
         format!("logged in at the provider, but not at the cluster: {}", failure.message);
     match failure.exit {
         Exit::NotAuthorized => failure.help(
-            "The tokens of this client need the audience in sasl.oauthbearer.expected.audience. \
-             The log of the node contains the reason.",
+            "The cluster needs a signed token (JWT) with an audience in \
+             sasl.oauthbearer.expected.audience. Providers issue one for a scope of the cluster \
+             (`--scope`), or with `--parameters audience=API`.",
         ),
         _ => failure,
     }

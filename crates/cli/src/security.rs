@@ -31,6 +31,7 @@ pub(crate) const PROPERTIES: &[&str] = &[
     tokens::CLIENT_ID,
     tokens::CLIENT_SECRET,
     tokens::SCOPE,
+    tokens::PARAMETERS,
     tokens::EXTENSIONS,
     tokens::TRUST_STORE,
     tokens::TRUST_PASSWORD,

@@ -7,7 +7,6 @@ use chronik_protocol::{
     codec::{Request, Versioned},
     messages::{MetadataRequest, MetadataRequestTopic, MetadataResponse},
 };
-use chronik_security::sasl::ClientCredentials;
 use chronik_types::HostPort;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -17,6 +16,7 @@ use crate::{
     error::Error,
     metadata::{Broker, LeaderEpochs, Metadata, PartitionName},
     race::first_success,
+    route::Destination,
 };
 
 /// Options of a client.
@@ -41,31 +41,12 @@ pub enum Topics<'a> {
     Created(&'a str),
 }
 
-/// The address at which this machine reaches a broker, if that advertises one for other machines.
-#[derive(Clone)]
-pub struct AddressMap(Arc<MapAddress>);
-
-type MapAddress = dyn Fn(&Broker) -> Option<HostPort> + Send + Sync;
-
-impl AddressMap {
-    /// `map` must not block.
-    pub fn new(map: impl Fn(&Broker) -> Option<HostPort> + Send + Sync + 'static) -> Self {
-        Self(Arc::new(map))
-    }
-}
-
-impl std::fmt::Debug for AddressMap {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("AddressMap")
-    }
-}
-
 /// A client of a cluster. Clones share their connections.
 #[derive(Clone)]
 pub struct Client {
     cluster: Arc<Cluster>,
-    /// The connections of this client and its clones, by address.
-    connections: Arc<Mutex<HashMap<HostPort, Slot>>>,
+    /// The connections of this client and its clones.
+    connections: Arc<Mutex<HashMap<Destination, Slot>>>,
 }
 
 /// A connection, or `None` before it is established. Locked while it is being established.
@@ -84,9 +65,7 @@ struct Cluster {
 struct Known {
     /// The broker that responded first.
     contact: HostPort,
-    brokers: HashMap<i32, HostPort>,
-    /// Addresses that this machine uses instead of advertised ones.
-    addresses: Option<AddressMap>,
+    brokers: HashMap<i32, Destination>,
     controller: Option<i32>,
     /// The leader of each partition, by topic.
     leaders: HashMap<Arc<str>, Vec<Option<i32>>>,
@@ -103,7 +82,6 @@ impl Client {
         let known = Known {
             contact: address.clone(),
             brokers: HashMap::new(),
-            addresses: None,
             controller: None,
             leaders: HashMap::new(),
         };
@@ -116,7 +94,7 @@ impl Client {
                 connection: Mutex::new(options.connection),
                 known: Mutex::new(known),
             }),
-            connections: Arc::new(Mutex::new(HashMap::from([(address, slot)]))),
+            connections: Arc::new(Mutex::new(HashMap::from([(Destination::at(&address), slot)]))),
         })
     }
 
@@ -173,13 +151,13 @@ impl Client {
     /// [`Error::Unreachable`] and [`Error::Login`].
     pub async fn any(&self) -> Result<Connection, Error> {
         let contact = self.contact();
-        let slot = self.slot(&contact);
+        let slot = self.slot(Destination::at(&contact));
         let slot = slot.lock().await;
         if let Some(connection) = slot.as_ref().filter(|connection| !connection.is_closed()) {
             return Ok(connection.clone());
         }
         let mut addresses = vec![contact];
-        addresses.extend(self.cluster.known.lock().brokers.values().cloned());
+        addresses.extend(self.broker_addresses());
         addresses.extend(self.cluster.bootstrap.iter().cloned());
         let mut distinct = Vec::new();
         for address in addresses {
@@ -191,7 +169,7 @@ impl Client {
         let connection = Self::connect_to_any(&distinct, &options).await?;
         // Requests for the broker at an address use its slot, so the slot must not lead to another broker.
         drop(slot);
-        *self.slot(connection.address()).lock().await = Some(connection.clone());
+        *self.slot(Destination::at(connection.address())).lock().await = Some(connection.clone());
         self.cluster.known.lock().contact = connection.address().clone();
         Ok(connection)
     }
@@ -202,31 +180,38 @@ impl Client {
     /// [`Error::Advertised`], if the broker is not reachable.
     pub async fn broker(&self, id: i32) -> Result<Connection, Error> {
         let known = self.cluster.known.lock().brokers.get(&id).cloned();
-        let address = match known {
-            Some(address) => address,
+        let destination = match known {
+            Some(destination) => destination,
             None => {
                 self.metadata(Topics::None).await?;
-                let address = self.cluster.known.lock().brokers.get(&id).cloned();
+                let known = self.cluster.known.lock().brokers.get(&id).cloned();
                 // The broker has left the cluster, and any other one reports the current state.
-                let Some(address) = address else { return self.any().await };
-                address
+                let Some(destination) = known else { return self.any().await };
+                destination
             }
         };
-        let slot = self.slot(&address);
+        let slot = self.slot(destination.clone());
         let mut slot = slot.lock().await;
         if let Some(connection) = slot.as_ref().filter(|connection| !connection.is_closed()) {
             return Ok(connection.clone());
         }
         let options = self.cluster.connection.lock().clone();
-        let opened = Connection::open(&address, &options).await;
+        let opened = Connection::open_to(destination, &options).await;
         let connection =
             opened.map_err(|error| Error::Advertised { via: self.contact(), broker: id, error })?;
         *slot = Some(connection.clone());
         Ok(connection)
     }
 
-    fn slot(&self, address: &HostPort) -> Slot {
-        Arc::clone(self.connections.lock().entry(address.clone()).or_default())
+    fn slot(&self, destination: Destination) -> Slot {
+        Arc::clone(self.connections.lock().entry(destination).or_default())
+    }
+
+    /// The addresses of the known brokers that a socket can reach.
+    fn broker_addresses(&self) -> Vec<HostPort> {
+        let known = self.cluster.known.lock();
+        let with_socket = known.brokers.values().filter(|destination| destination.broker.is_none());
+        with_socket.map(|destination| destination.address.clone()).collect()
     }
 
     /// A connection to the controller, to which Kafka requires administrative requests to be sent before
@@ -323,25 +308,19 @@ impl Client {
         Ok((metadata, extracted))
     }
 
-    /// Uses other addresses than the advertised ones.
-    pub fn map_addresses(&self, addresses: AddressMap) {
-        self.cluster.known.lock().addresses = Some(addresses);
-    }
-
-    /// Uses another login from now on, for example before a token expires. Requests that are already sent keep their
-    /// connections; other clients of the cluster with own connections must replace their login too.
-    pub fn replace_login(&self, login: ClientCredentials) {
-        self.cluster.connection.lock().security.login = Some(login);
+    /// Uses other options from now on, for example with the next token. Requests that are already sent keep their
+    /// connections; other clients of the cluster with own connections must replace their options too.
+    pub fn replace_options(&self, options: ConnectionOptions) {
+        *self.cluster.connection.lock() = options;
         self.connections.lock().clear();
     }
 
     /// Stores the addresses of brokers.
     pub(crate) fn set_known(&self, brokers: &[Broker]) {
+        let route = self.cluster.connection.lock().route.clone();
         let mut known = self.cluster.known.lock();
         for broker in brokers {
-            let mapped = known.addresses.as_ref().and_then(|map| (map.0)(broker));
-            let address = mapped.unwrap_or_else(|| broker.address.clone());
-            known.brokers.insert(broker.id, address);
+            known.brokers.insert(broker.id, route.destination(broker));
         }
     }
 

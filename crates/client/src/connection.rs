@@ -36,6 +36,7 @@ use crate::{
     error::{ConnectError, ConnectFailure, Error},
     handshake::{Handshake, SupportedVersions, authenticate_version},
     race::first_success,
+    route::{Destination, Route},
     socket::{IN_FLIGHT_MAX, NewSocket, Outgoing, Session, drive},
     tls::ClientTls,
     tokens::Tokens,
@@ -54,6 +55,8 @@ pub struct ConnectionOptions {
     pub decompression: Option<Arc<DecompressionBudget>>,
     /// The ID of the cluster. A connection to a broker of another one fails.
     pub cluster_id: Option<String>,
+    /// The way to the brokers.
+    pub route: Route,
 }
 
 impl ConnectionOptions {
@@ -66,6 +69,7 @@ impl ConnectionOptions {
             security: Security::default(),
             decompression: None,
             cluster_id: None,
+            route: Route::Advertised,
         }
     }
 }
@@ -152,15 +156,25 @@ impl Connection {
         address: &'a HostPort,
         options: &'a ConnectionOptions,
     ) -> BoxFuture<'a, Result<Self, ConnectError>> {
+        Self::open_to(Destination::at(address), options)
+    }
+
+    pub(crate) fn open_to(
+        destination: Destination,
+        options: &ConnectionOptions,
+    ) -> BoxFuture<'_, Result<Self, ConnectError>> {
         Box::pin(async move {
+            let address = &destination.address;
             let opening = async {
-                let stream = dial(address).await?;
-                let inner = match &options.security.tls {
-                    Some(tls) => {
-                        let stream = tls.connect(&address.host, stream).await;
+                let inner = match (&options.route, &options.security.tls) {
+                    (Route::Node(node), _) => {
+                        Inner::open(node.open(destination.broker).await?, address, options).await?
+                    }
+                    (_, Some(tls)) => {
+                        let stream = tls.connect(&address.host, dial(address).await?).await;
                         Inner::open(stream.map_err(ConnectFailure::Tls)?, address, options).await?
                     }
-                    None => Inner::open(stream, address, options).await?,
+                    (_, None) => Inner::open(dial(address).await?, address, options).await?,
                 };
                 Ok(Self { inner: Arc::new(inner) })
             };

@@ -12,7 +12,9 @@ use chronik_protocol::{
         ApiVersionsRequest, MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
     },
 };
-use chronik_security::sasl::{ClientCredentials, ClientExchange, NONCE_BYTES, SaltedPassword};
+use chronik_security::sasl::{
+    ClientCredentials, ClientExchange, Mechanism, NONCE_BYTES, SaltedPassword,
+};
 use chronik_types::ErrorCode;
 
 use crate::Security;
@@ -27,6 +29,10 @@ const HANDSHAKE_VERSION: i16 = 1;
 pub(crate) const SESSION_VERSION: i16 = 1;
 /// Responses are assigned by their order, so these requests need no IDs of their own.
 const CORRELATION_ID: i32 = 0;
+
+/// The reason if a broker neither accepts nor refuses a token.
+const TOKEN_NOT_VERIFIED: &str = "the broker closed the connection before it verified the token; \
+    it does so while it cannot read the keys of the identity provider";
 
 /// Minimum and maximum supported version, by API key.
 pub(crate) type SupportedVersions = BTreeMap<i16, (i16, i16)>;
@@ -132,7 +138,15 @@ impl<T: Transport> Handshake<'_, T> {
 
         loop {
             let request = SaslAuthenticateRequest { auth_bytes: message.into() };
-            let frame = self.exchange(version, &request).await?;
+            let frame = self.exchange(version, &request).await.map_err(|error| {
+                let has_token = credentials.mechanism == Mechanism::OAuthBearer;
+                match error.kind() {
+                    io::ErrorKind::UnexpectedEof if has_token => {
+                        io::Error::other(TOKEN_NOT_VERIFIED)
+                    }
+                    _ => error,
+                }
+            })?;
             let response = header::decode_response::<SaslAuthenticateRequest<'_>>(&frame, version);
             let (_, response) = response.map_err(malformed)?;
             Rejection::check(response.error_code, response.error_message.as_deref())

@@ -52,6 +52,7 @@ mod race;
 mod reader;
 mod record;
 mod retry;
+mod route;
 mod routing;
 mod share;
 mod socket;
@@ -60,7 +61,7 @@ mod tasks;
 mod tls;
 mod tokens;
 
-pub use client::{AddressMap, Client, Options, Topics};
+pub use client::{Client, Options, Topics};
 pub use connection::{
     Connection, ConnectionOptions, EncodedRequest, Reply, Security, StartedRequest,
 };
@@ -78,6 +79,7 @@ pub use partitioner::{Partitioner, partition_of_key};
 pub use producer::{Acknowledgement, Producer, ProducerOptions};
 pub use reader::{Fetched, Range, ReadOptions, Reader};
 pub use record::{ConsumedRecord, Record, RecordHeader};
+pub use route::{NodeTransport, Route};
 pub use routing::Results;
 pub use share::{Confirmations, Delivery, Outcome, ShareConsumer, ShareOptions};
 pub use source::InvalidSource;

@@ -8,6 +8,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use chronik_env::http::{self, ProviderClient};
+use chronik_security::sasl::LoginParameters;
 use chronik_types::Secret;
 use serde_json::Value;
 
@@ -23,6 +24,10 @@ pub struct OidcClient {
     pub id: String,
     /// Its secret; `None` for a public client.
     pub secret: Option<Secret>,
+    /// The requested scopes, separated by spaces.
+    pub scope: String,
+    /// Further parameters of the request for a login.
+    pub parameters: LoginParameters,
     /// The certificates that are trusted besides those of the operating system, in DER.
     pub authorities: Vec<Vec<u8>>,
 }
@@ -75,7 +80,15 @@ impl OidcError {
     /// needs the person, as for a second factor (OpenID Connect Core, 3.1.2.6).
     #[must_use]
     pub fn needs_new_login(&self) -> bool {
-        let codes = ["invalid_grant", "interaction_required", "login_required", "consent_required"];
+        self.has_code(&[
+            "invalid_grant",
+            "interaction_required",
+            "login_required",
+            "consent_required",
+        ])
+    }
+
+    fn has_code(&self, codes: &[&str]) -> bool {
         matches!(self, Self::Refused { code, .. } if codes.contains(&code.as_str()))
     }
 }
@@ -138,7 +151,16 @@ impl OidcClient {
     /// See [`OidcError`].
     pub fn refresh(&self, endpoints: &Endpoints, token: &str) -> Result<IssuedTokens, OidcError> {
         let grant = [("grant_type", "refresh_token"), ("refresh_token", token)];
-        let mut tokens = self.request_tokens(endpoints, &grant)?;
+        let with_scope = [grant.as_slice(), &[("scope", &self.scope)]].concat();
+
+        // Entra needs the scope. Other providers refuse it if the login has been granted less (RFC 6749, section 6).
+        let mut tokens = match self.request_tokens(endpoints, &with_scope) {
+            Err(error) if error.has_code(&["invalid_scope", "invalid_request"]) => {
+                let second = self.request_tokens(endpoints, &grant);
+                second.map_err(|second| if second.needs_new_login() { second } else { error })?
+            }
+            result => result?,
+        };
         // Without a new refresh token, the previous one remains valid.
         tokens.refresh.get_or_insert_with(|| Secret::new(token));
         Ok(tokens)
@@ -147,19 +169,42 @@ impl OidcClient {
     /// Sends a form in the name of this client. A response that is not JSON counts as `null`.
     pub(crate) fn post(&self, url: &str, fields: &[(&str, &str)]) -> Result<Value, OidcError> {
         let id = self.id.as_str();
-        let mut fields = fields.to_vec();
-        if self.secret.is_none() {
-            fields.push(("client_id", id));
-        }
-        let form = Secret::new(http::encode_form(&fields));
-        let authorization = self.secret.as_ref().map(|secret| {
-            // Both parts are encoded as in a form, but separated by a colon.
-            let credentials = http::encode_form(&[(id, secret.expose())]).replacen('=', ":", 1);
-            Secret::new(format!("Basic {}", STANDARD.encode(credentials)))
-        });
+        let Some(secret) = &self.secret else {
+            return self.send(url, &[fields, &[("client_id", id)]].concat(), None);
+        };
 
+        // Both parts are encoded as in a form, but separated by a colon.
+        let credentials = http::encode_form(&[(id, secret.expose())]).replacen('=', ":", 1);
+        let authorization = Secret::new(format!("Basic {}", STANDARD.encode(credentials)));
+        self.send(url, fields, Some(&authorization))
+    }
+
+    /// Like [`Self::post`], but first with the secret in the form. For the codes of a device, Dex and Google read the
+    /// client only there, whereas other providers can restrict a client to the header.
+    pub(crate) fn post_with_client_in_form(
+        &self,
+        url: &str,
+        fields: &[(&str, &str)],
+    ) -> Result<Value, OidcError> {
+        let Some(secret) = &self.secret else { return self.post(url, fields) };
+        let client = [("client_id", self.id.as_str()), ("client_secret", secret.expose())];
+        match self.send(url, &[fields, &client].concat(), None) {
+            Err(error) if error.has_code(&["invalid_client", "unauthorized_client"]) => {
+                self.post(url, fields)
+            }
+            result => result,
+        }
+    }
+
+    fn send(
+        &self,
+        url: &str,
+        fields: &[(&str, &str)],
+        authorization: Option<&Secret>,
+    ) -> Result<Value, OidcError> {
+        let form = Secret::new(http::encode_form(fields));
         let response = ProviderClient::new(&self.authorities)
-            .post_form(url, authorization.as_ref().map(Secret::expose), form.expose())
+            .post_form(url, authorization.map(Secret::expose), form.expose())
             .map_err(|reason| failed(url, &reason))?;
 
         let document: Value = serde_json::from_slice(&response.body).unwrap_or_default();

@@ -73,6 +73,8 @@ pub struct NodeConfig {
     pub console: ConsoleMode,
     /// `console.oidc.*`; `None` if users log in only with passwords.
     pub oidc_client: Option<OidcClient>,
+    /// `http.trusted.proxies`.
+    pub trusted_proxies: Vec<chronik_security::acl::Host>,
     /// `log.dirs`, or `log.dir`; at least one.
     pub log_dirs: Vec<PathBuf>,
     /// Connections.
@@ -287,6 +289,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     );
     let authorizer = listener_security::authorizer(&mut values);
     let oidc_client = console::oidc_client(&mut values, &listeners.all);
+    let trusted_proxies = http_address::trusted_proxies(&mut values);
     let admin_listener = admin_listener::resolve(&mut values, &listeners.all);
     let in_image = image::is_image(&sources.environment);
     let registry_listener = registry_listener::resolve(&mut values, &listeners.all, in_image);
@@ -332,6 +335,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         registry_listener,
         console: console::mode(&values),
         oidc_client,
+        trusted_proxies,
         log_dirs,
         network: network(&mut values, memory_bytes),
         authorizer,

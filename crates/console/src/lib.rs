@@ -7,8 +7,8 @@
 //!                             └► Schemas ─► subjects, decoded records
 //! ```
 //!
-//! The console is a Kafka client, so it serves the node on which it runs, the whole cluster and other clusters
-//! in the same way, and every request runs with the rights of its user.
+//! The console speaks Kafka's protocol, so it serves the cluster of its node and other clusters in the same way. In a
+//! node, its connections carry the user and the address of the browser (`OwnNode::access`).
 //!
 //! **Invariants**
 //! - A console that no browser uses sends no requests.
@@ -44,14 +44,13 @@ mod traffic;
 mod typescript;
 mod view;
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 use axum::{Router, http::HeaderMap};
 use chronik_admin::{
     schemas::Registry,
     settings::{self, Target},
 };
-use chronik_client::{AddressMap, Client, Error};
 use chronik_env::Env;
 use chronik_security::sasl::Mechanism;
 
@@ -61,23 +60,19 @@ pub use chronik_admin::{
     measurements,
 };
 pub use failure::ApiError;
-pub use own_node::{NodeResponse, OwnNode};
+pub use own_node::{Access, ListenerLogin, NodeResponse, OwnNode};
 pub use provider::IdentityProvider;
 pub use search::run_filter_process;
-pub use session::store::{PutOutcome, Scope, SessionStore, StoredSession};
+pub use session::store::{AcceptedToken, PutOutcome, Scope, SessionStore, StoredSession};
 pub use traffic::NodeTraffic;
 
 /// Settings of a console.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The cluster.
+    /// The cluster. The console of a node takes only the address from it, which users see.
     pub client: chronik_client::Options,
-    /// The addresses at which this machine reaches the brokers.
-    pub addresses: Option<AddressMap>,
     /// The mechanisms of the login, which can be none; `None` if the console needs no login.
     pub login: Option<Vec<Mechanism>>,
-    /// The claim that names the user, if the password can be a token.
-    pub subject_claim: Option<String>,
     /// The identity provider at which users can log in, too.
     pub provider: Option<IdentityProvider>,
     /// Whether changes are rejected.
@@ -92,16 +87,6 @@ pub struct Options {
     pub registry: Option<Registry>,
 }
 
-impl Options {
-    async fn connect(&self, env: &Env) -> Result<Client, Error> {
-        let client = Client::connect(env, self.client.clone()).await?;
-        if let Some(addresses) = self.addresses.clone() {
-            client.map_addresses(addresses);
-        }
-        Ok(client)
-    }
-}
-
 /// A console. Clones share their state.
 #[derive(Clone)]
 pub struct Console {
@@ -111,8 +96,7 @@ pub struct Console {
 impl Console {
     /// A console, which connects when it is used.
     #[must_use]
-    pub fn new(env: Env, mut options: Options) -> Self {
-        options.login.iter_mut().for_each(|mechanisms| session::order(mechanisms));
+    pub fn new(env: Env, options: Options) -> Self {
         Self { sessions: Arc::new(session::Sessions::new(env, options)) }
     }
 
@@ -123,8 +107,9 @@ impl Console {
     pub async fn check_administrator(
         &self,
         headers: &HeaderMap,
+        address: IpAddr,
     ) -> Result<Option<String>, ApiError> {
-        let view = self.sessions.view(headers).await?;
+        let view = self.sessions.view(headers, address).await?;
         let change = [("log.level".to_owned(), None)];
         settings::alter(view.client().await?, &Target::Cluster, &change, true).await?;
         Ok(view.user().map(str::to_owned))

@@ -1,4 +1,5 @@
-//! The node that serves the console, as the source of data that Kafka's protocol does not contain.
+//! The node that serves the console, as its way to the brokers, and the source of data that Kafka's protocol does not
+//! contain.
 
 use std::{fmt, net::IpAddr, pin::Pin};
 
@@ -8,7 +9,10 @@ use chronik_admin::{
     quorum,
 };
 use chronik_registry::{Request, Response};
-use chronik_security::Principal;
+use chronik_security::{
+    Caller, Principal,
+    sasl::{ClientCredentials, SaltedPassword},
+};
 
 use crate::{
     api::metadata::MetadataEntry,
@@ -20,8 +24,30 @@ use crate::{
 /// The response of the node.
 pub type NodeResponse<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
-/// See the module.
+/// The way in which a user of the console reaches the brokers.
+#[derive(Clone, Debug)]
+pub struct Access {
+    /// The user, as the brokers see it.
+    pub caller: Caller,
+    /// The options of a client with the rights of that user.
+    pub client: chronik_client::Options,
+}
+
+/// The login of a user at a listener, for brokers that do not accept callers before an upgrade is finished.
+#[derive(Clone, Debug)]
+pub struct ListenerLogin {
+    /// The mechanism, the name and the password or token.
+    pub credentials: ClientCredentials,
+    /// The value that replaces the password of SCRAM.
+    pub salted_password: Option<SaltedPassword>,
+    /// The listener that has accepted the token.
+    pub listener: Option<String>,
+}
+
+/// The node that serves the console.
 pub trait OwnNode: Send + Sync {
+    /// The way to the brokers for a caller. `login` is `None` for an anonymous one.
+    fn access(&self, caller: Caller, login: Option<ListenerLogin>) -> NodeResponse<'_, Access>;
     /// The measured requests of all nodes.
     fn latency(&self) -> NodeResponse<'_, Latency>;
     /// The clients of all nodes that respond.

@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use chronik_client::oidc::{Endpoints, IssuedTokens, OidcClient, OidcError, code_challenge};
 use chronik_env::{Env, blocking, http};
-use chronik_security::sasl::{InvalidToken, TokenKeys, TokenRules, TokenVerifier};
+use chronik_security::sasl::{InvalidToken, LoginParameters, TokenKeys, TokenRules, TokenVerifier};
 use chronik_types::{Monotonic, Secret};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -28,7 +28,7 @@ const RENEWAL_MARGIN_MS: i64 = 60_000;
 /// Reads certificates in DER. Blocks.
 type ReadAuthorities = dyn Fn(&Env) -> Result<Vec<Vec<u8>>, String> + Send + Sync;
 
-/// An identity provider at which users can log in, and the listener that accepts its access tokens.
+/// An identity provider at which users can log in.
 #[derive(Clone)]
 pub struct IdentityProvider {
     /// The URL that identifies the provider.
@@ -39,13 +39,11 @@ pub struct IdentityProvider {
     pub client_secret: Option<Secret>,
     /// The requested scopes, separated by spaces.
     pub scope: String,
-    /// The listener for logins with access tokens.
-    pub client: chronik_client::Options,
-    /// See [`Options::addresses`](crate::Options::addresses).
-    pub addresses: Option<chronik_client::AddressMap>,
-    /// The rules of this listener.
-    pub rules: TokenRules,
-    /// The authorities that this listener trusts for the provider. They are read for each request, so that a new file
+    /// Further parameters of the request for a login.
+    pub parameters: LoginParameters,
+    /// The maximum difference between the clocks.
+    pub clock_skew: Duration,
+    /// The authorities that the listener with its tokens trusts for the provider. They are read for each request, so that a new file
     /// needs no restart.
     pub authorities: Arc<ReadAuthorities>,
 }
@@ -101,16 +99,20 @@ impl Provider {
     /// The URL at which the user logs in.
     pub async fn login_url(&self, login: &LoginValues) -> Result<String> {
         let endpoint = self.endpoints().await?.url("authorization_endpoint")?;
-        let query = http::encode_form(&[
+        let challenge = code_challenge(&login.code_verifier);
+        let mut fields: Vec<(&str, &str)> = vec![
             ("response_type", "code"),
             ("client_id", &self.options.client_id),
             ("scope", &self.options.scope),
             ("redirect_uri", &login.redirect_uri),
             ("state", &login.state),
             ("nonce", &login.nonce),
-            ("code_challenge", &code_challenge(&login.code_verifier)),
+            ("code_challenge", &challenge),
             ("code_challenge_method", "S256"),
-        ]);
+        ];
+        fields.extend(self.options.parameters.fields());
+
+        let query = http::encode_form(&fields);
         let separator = if endpoint.contains('?') { '&' } else { '?' };
         Ok(format!("{endpoint}{separator}{query}"))
     }
@@ -175,15 +177,29 @@ impl Provider {
     ) -> Result<T, OidcError> {
         let _permit = self.requests.acquire().await;
         let env = self.env.clone();
-        let IdentityProvider { issuer, client_id, client_secret, authorities, .. } =
-            self.options.clone();
+        let IdentityProvider {
+            issuer,
+            client_id,
+            client_secret,
+            scope,
+            parameters,
+            authorities,
+            ..
+        } = self.options.clone();
 
         blocking(move || {
             let authorities = authorities(&env).map_err(|error| OidcError::Failed {
                 url: issuer.clone(),
                 reason: format!("its trust store: {error}"),
             })?;
-            send(&OidcClient { issuer, id: client_id, secret: client_secret, authorities })
+            send(&OidcClient {
+                issuer,
+                id: client_id,
+                secret: client_secret,
+                scope,
+                parameters,
+                authorities,
+            })
         })
         .await
     }
@@ -199,18 +215,20 @@ impl Provider {
             audiences: Some(BTreeSet::from([self.options.client_id.clone()])),
             subject_claim: "sub".to_owned(),
             groups_claim: None,
-            clock_skew: self.options.rules.clock_skew,
+            clock_skew: self.options.clock_skew,
         };
-        let verifier = TokenVerifier { keys, rules: &rules, now: self.env.clock.wall() };
-        verifier.verify_id_token(token, nonce)
+        let now = self.env.clock.wall();
+        let verifier = TokenVerifier { keys, are_keys_outdated: false, rules: &rules, now };
+        verifier.verify_id_token(token, &self.options.client_id, nonce)
     }
 
     fn tokens(&self, issued: IssuedTokens) -> Result<Tokens> {
         let access = issued.access.expose().to_owned();
         let expiry_ms = expiry_of(&access).ok_or_else(|| {
-            let text = format!("the access token of {} is not a signed token (JWT)", self.host());
-            let hint = "The cluster cannot verify it. Providers often issue signed tokens for another scope; see \
-                        console.oidc.scope.";
+            let host = self.host();
+            let text = format!("the access token of {host} is opaque, and not a signed token (JWT)");
+            let hint = "The cluster cannot verify it. Providers issue a signed token for a scope of the cluster \
+                        (console.oidc.scope), or with console.oidc.parameters=audience=API.";
             ApiError::new(StatusCode::BAD_GATEWAY, text).hint(hint)
         })?;
 
@@ -232,8 +250,7 @@ impl Tokens {
             claim("aud")
         );
         ApiError::new(StatusCode::UNAUTHORIZED, text).hint(
-            "Compare them with sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience. The log of \
-             the node contains the reason.",
+            "Compare them with sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience.",
         )
     }
 }
@@ -261,15 +278,14 @@ impl From<OidcError> for ApiError {
 }
 
 /// The end of a token in milliseconds since the Unix epoch, without a verification.
-pub(crate) fn expiry_of(token: &str) -> Option<i64> {
+fn expiry_of(token: &str) -> Option<i64> {
     let seconds = claims(token)?.get("exp")?.as_f64()?;
     Some((seconds * 1_000.0) as i64)
 }
 
-/// The user of a token that the cluster has verified.
-pub(crate) fn subject_of(token: &str, claim: &str) -> String {
-    let subject = claims(token).and_then(|claims| Some(claims.get(claim)?.as_str()?.to_owned()));
-    subject.unwrap_or_default()
+/// Whether a text has the form of a signed token.
+pub(crate) fn is_signed_token(text: &str) -> bool {
+    claims(text).is_some()
 }
 
 /// The claims of a signed token, without a verification.

@@ -8,7 +8,7 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::State,
     http::{
         HeaderMap, StatusCode,
@@ -17,6 +17,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use chronik_security::{ClientAddress, sasl::HttpCredentials};
 use chronik_types::{Secret, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -25,7 +26,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use crate::{
     failure::{ApiError, Result},
     prefix,
-    provider::{LoginValues, subject_of},
+    provider::LoginValues,
     session::{
         Session, Sessions,
         proof::Proof,
@@ -115,6 +116,7 @@ async fn start(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Res
 #[utoipa::path(post, path = "/login/callback", responses((status = OK, body = Session)))]
 async fn complete(
     State(sessions): State<Arc<Sessions>>,
+    Extension(ClientAddress(address)): Extension<ClientAddress>,
     headers: HeaderMap,
     Json(callback): Json<Callback>,
 ) -> Result<Response> {
@@ -131,8 +133,11 @@ async fn complete(
     };
 
     let tokens = provider.exchange(login, code).await?;
-    let user = subject_of(&tokens.access, &provider.options.rules.subject_claim);
-    sessions.begin(user, Proof::Provider(tokens), &cookie).await
+    let credentials = HttpCredentials::token(&tokens.access);
+    let proof = Proof::Provider(tokens);
+    let login = sessions.store()?.log_in(credentials, address).await?;
+    let login = login.map_err(|error| proof.refused(&error))?;
+    sessions.begin(login.principal.name().to_owned(), proof, &cookie, address).await
 }
 
 #[cfg(test)]

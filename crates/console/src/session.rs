@@ -1,7 +1,7 @@
 //! Sessions: the users of the console, each with an own view of the cluster.
 //!
-//! A login is a real one at a listener of the cluster. Its session is stored for all nodes. Each node that the browser
-//! reaches connects with the proof in the session, so that every request has the rights of its user.
+//! The node checks a login with the users of its listeners, and stores the session for all nodes. Each node that the
+//! browser reaches learns the user from the proof in the session, and passes it to the brokers with the browser's address.
 //!
 //! **Invariant:** each request looks up its session and checks the proof. The memory of the console is only a cache.
 
@@ -12,18 +12,20 @@ pub(crate) mod state;
 pub(crate) mod store;
 mod views;
 
-use std::{sync::Arc, time::Duration};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::{Request, State},
     http::{HeaderMap, StatusCode, header::SET_COOKIE},
     middleware::Next,
     response::{IntoResponse, Response},
 };
-use chronik_client::Error;
 use chronik_env::Env;
-use chronik_security::sasl::{ClientCredentials, Mechanism};
+use chronik_security::{
+    Caller, ClientAddress,
+    sasl::{HttpCredentials, Mechanism},
+};
 use chronik_types::Secret;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
@@ -32,7 +34,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use self::{
     cookie::{Cookie, NAME_PREFIX},
-    proof::Proof,
+    proof::{Proof, ProvenUser, failed_login},
     state::{LIFETIME, SessionKey, SessionState},
     store::{PutOutcome, Scope, SessionStore},
     views::Views,
@@ -41,22 +43,17 @@ use crate::{
     Options,
     api::Done,
     failure::{ApiError, Result},
-    provider::{Provider, REQUESTS_MAX, subject_of},
+    own_node::{Access, ListenerLogin},
+    provider::{Provider, REQUESTS_MAX, is_signed_token},
     view::View,
 };
-
-/// Logins that are checked at the same time.
-const LOGINS_MAX: usize = 2;
 
 /// The sessions of a console.
 pub(crate) struct Sessions {
     pub env: Env,
     options: Options,
     provider: Option<Provider>,
-    /// The view of all users, if the console needs no login.
-    open: Option<Arc<View>>,
     views: Views,
-    logins: Semaphore,
     renewals: Semaphore,
 }
 
@@ -97,22 +94,10 @@ pub(crate) struct Login {
 
 impl Sessions {
     pub fn new(env: Env, options: Options) -> Self {
-        let open = options
-            .login
-            .is_none()
-            .then(|| Arc::new(View::new(&env, options.clone(), None, &Arc::default())));
         let provider = options.provider.clone();
         let provider = provider.map(|provider| Provider::new(env.clone(), provider));
         let views = Views::new(env.clone());
-        Self {
-            env,
-            options,
-            provider,
-            open,
-            views,
-            logins: Semaphore::new(LOGINS_MAX),
-            renewals: Semaphore::new(REQUESTS_MAX),
-        }
+        Self { env, options, provider, views, renewals: Semaphore::new(REQUESTS_MAX) }
     }
 
     pub fn options(&self) -> &Options {
@@ -138,14 +123,20 @@ impl Sessions {
     }
 
     /// The view of the user who sends a request.
-    pub async fn view(self: &Arc<Self>, headers: &HeaderMap) -> Result<Arc<View>> {
-        self.view_if_logged_in(headers).await?.ok_or_else(not_logged_in)
+    pub async fn view(self: &Arc<Self>, headers: &HeaderMap, address: IpAddr) -> Result<Arc<View>> {
+        self.view_if_logged_in(headers, address).await?.ok_or_else(not_logged_in)
     }
 
     /// Begins a session. Returns the response to its login.
-    pub async fn begin(&self, user: String, proof: Proof, cookie: &Cookie) -> Result<Response> {
+    pub async fn begin(
+        &self,
+        user: String,
+        proof: Proof,
+        cookie: &Cookie,
+        address: IpAddr,
+    ) -> Result<Response> {
         let mut session = SessionState::new(user, proof, self.env.clock.wall())?;
-        let view = self.view_of(&session).await?;
+        let view = self.view_of(&session, address).await?;
 
         if let Err(error) = self.put(&session).await {
             tracing::info!(reason = error.text(), "a console session is valid only on this node");
@@ -168,16 +159,21 @@ impl Sessions {
     }
 
     /// `None` without a login. Fails if the login is no longer valid.
-    async fn view_if_logged_in(self: &Arc<Self>, headers: &HeaderMap) -> Result<Option<Arc<View>>> {
-        if let Some(view) = &self.open {
-            return Ok(Some(Arc::clone(view)));
+    async fn view_if_logged_in(
+        self: &Arc<Self>,
+        headers: &HeaderMap,
+        address: IpAddr,
+    ) -> Result<Option<Arc<View>>> {
+        if self.options.login.is_none() {
+            let access = self.access(Caller::anonymous(address), None).await?;
+            return Ok(Some(self.views.of(None, access, &self.options)));
         }
         let cookie = self.cookie_of(headers).await?;
         let Some(key) = self.key_of(&cookie)? else { return Ok(None) };
         let Some(session) = self.find(&key).await? else { return Ok(None) };
 
         let session = renewal::keep_valid(self, session).await?;
-        let view = self.view_of(&session).await?;
+        let view = self.view_of(&session, address).await?;
 
         // A claim has just extended its session, so this does not interfere with a renewal.
         let now = self.env.clock.wall();
@@ -205,18 +201,28 @@ impl Sessions {
         Ok(Some(key))
     }
 
-    async fn view_of(&self, session: &SessionState) -> Result<Arc<View>> {
+    async fn view_of(&self, session: &SessionState, address: IpAddr) -> Result<Arc<View>> {
         let proof = &session.content.proof;
-        let options = proof.options(&session.user, &self.options, self.store()?).await?;
-        let options = options.ok_or_else(user_changed)?;
+        let proven = proof.check(&session.user, address, self.mechanisms(), self.store()?).await;
+        let ProvenUser { caller, login } = proven?;
 
-        self.views.of(session, options).await.map_err(|error| match (error, proof) {
-            (Error::Login(error), Proof::Provider(tokens)) => tokens.rejected(&error.to_string()),
-            (error, _) => error.into(),
-        })
+        let access = self.access(caller, Some(login)).await?;
+        Ok(self.views.of(Some(session), access, &self.options))
     }
 
-    fn store(&self) -> Result<&dyn SessionStore> {
+    async fn access(&self, caller: Caller, login: Option<ListenerLogin>) -> Result<Access> {
+        match &self.options.own_node {
+            Some(node) => node.access(caller, login).await,
+            // Another cluster sees only the client of this process.
+            None => Ok(Access { caller, client: self.options.client.clone() }),
+        }
+    }
+
+    fn mechanisms(&self) -> &[Mechanism] {
+        self.options.login.as_deref().unwrap_or_default()
+    }
+
+    pub fn store(&self) -> Result<&dyn SessionStore> {
         match &self.options.sessions {
             Some(store) => Ok(store.as_ref()),
             None => Err(ApiError::invalid("this console has no logins")),
@@ -241,42 +247,28 @@ impl Sessions {
         })
     }
 
-    /// The credentials with the first mechanism for which the cluster accepts the password.
-    async fn check_password(&self, login: Login) -> Result<ClientCredentials> {
-        let mechanisms = self.options.login.as_deref().unwrap_or_default();
-        if mechanisms.is_empty() {
+    /// The user of a password or a token, and the proof for its session.
+    async fn check_password(&self, login: Login, address: IpAddr) -> Result<(String, Proof)> {
+        if self.mechanisms().is_empty() {
             return Err(ApiError::invalid("this console accepts no passwords").hint(
                 "Clients log in with certificates. Add a listener with SASL for the console.",
             ));
         }
 
-        let _permit = self.logins.acquire().await;
+        // The command line sends a token without a name. A name beside a token must not decide about rights.
         let password = Secret::new(login.password);
-        let claim = self.options.subject_claim.as_deref().unwrap_or_default();
-        let mut options = self.options.clone();
-        let mut refusal = "the user or the password is wrong".to_owned();
-        for &mechanism in mechanisms {
-            let user = match mechanism {
-                // The cluster ignores the name beside a token, so it must not decide about rights.
-                Mechanism::OAuthBearer => subject_of(password.expose(), claim),
-                // The command line sends a token without a name, which must not count as a failed login.
-                _ if login.user.is_empty() => continue,
-                _ => login.user.clone(),
-            };
+        let is_token = self.mechanisms().contains(&Mechanism::OAuthBearer)
+            && (login.user.is_empty() || is_signed_token(password.expose()));
+        let credentials = match is_token {
+            true => HttpCredentials::token(password.expose()),
+            false => Ok(HttpCredentials::password(login.user, password.clone())),
+        };
 
-            // The causes for which a token is refused would mislead a user who has mistyped a password.
-            let is_token =
-                login.user.is_empty() || (mechanism == Mechanism::OAuthBearer && !user.is_empty());
-            let credentials = ClientCredentials { mechanism, user, password: password.clone() };
-            options.client.connection.security.login = Some(credentials.clone());
-            match options.connect(&self.env).await {
-                Ok(_) => return Ok(credentials),
-                Err(Error::Login(cause)) if is_token => refusal = cause.to_string(),
-                Err(Error::Login(_)) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Err(ApiError::new(StatusCode::UNAUTHORIZED, refusal))
+        let store = self.store()?;
+        let login = store.log_in(credentials, address).await?;
+        let login = login.map_err(|error| failed_login(&error))?;
+        let proof = Proof::of(&login, password, store).await?;
+        Ok((login.principal.name().to_owned(), proof))
     }
 
     async fn describe(&self, view: Result<Option<Arc<View>>>) -> Session {
@@ -284,7 +276,7 @@ impl Sessions {
             Ok(view) => (view, None),
             Err(error) => (None, Some(error)),
         };
-        let mut mechanisms = self.options.login.iter().flatten();
+        let mut mechanisms = self.mechanisms().iter();
         let addresses = self.options.client.bootstrap.iter().map(ToString::to_string);
         Session {
             cluster_id: match &view {
@@ -309,11 +301,6 @@ fn not_logged_in() -> ApiError {
     ApiError::new(StatusCode::UNAUTHORIZED, "log in first")
 }
 
-fn user_changed() -> ApiError {
-    ApiError::new(StatusCode::UNAUTHORIZED, "your user was deleted, or has a new password")
-        .hint("Log in again.")
-}
-
 pub(crate) fn routes() -> OpenApiRouter<Arc<Sessions>> {
     OpenApiRouter::new().routes(routes!(describe)).routes(routes!(login)).routes(routes!(logout))
 }
@@ -322,36 +309,36 @@ pub(crate) fn routes() -> OpenApiRouter<Arc<Sessions>> {
 #[utoipa::path(get, path = "/session", responses((status = OK, body = Session)))]
 async fn describe(
     State(sessions): State<Arc<Sessions>>,
+    Extension(ClientAddress(address)): Extension<ClientAddress>,
     headers: HeaderMap,
 ) -> Result<Json<Session>> {
     // A node that starts or stops knows no sessions. Its status lets a proxy try the next node.
-    if sessions.open.is_none()
+    if sessions.options.login.is_some()
         && let Ok(store) = sessions.store()
     {
         store.cluster_id().await?;
     }
-    Ok(Json(sessions.describe(sessions.view_if_logged_in(&headers).await).await))
+    let view = sessions.view_if_logged_in(&headers, address).await;
+    Ok(Json(sessions.describe(view).await))
 }
 
 /// Logs in with a password and sets the session cookie.
 #[utoipa::path(post, path = "/login", responses((status = OK, body = Session)))]
 async fn login(
     State(sessions): State<Arc<Sessions>>,
+    Extension(ClientAddress(address)): Extension<ClientAddress>,
     headers: HeaderMap,
     Json(login): Json<Login>,
 ) -> Result<Response> {
-    let credentials = sessions.check_password(login).await?;
-    let user = credentials.user.clone();
-    let proof = Proof::of(credentials, sessions.store()?).await?.ok_or_else(user_changed)?;
-
+    let (user, proof) = sessions.check_password(login, address).await?;
     let cookie = sessions.cookie_of(&headers).await?;
-    sessions.begin(user, proof, &cookie).await
+    sessions.begin(user, proof, &cookie, address).await
 }
 
 /// Ends the session on all nodes.
 #[utoipa::path(post, path = "/logout", responses((status = OK, body = Done)))]
 async fn logout(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Result<Response> {
-    if sessions.open.is_some() {
+    if sessions.options.login.is_none() {
         return Ok(Json(Done::default()).into_response());
     }
 
@@ -364,10 +351,11 @@ async fn logout(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Re
 /// Adds the view of the user to a request, or rejects it.
 pub(crate) async fn identify(
     State(sessions): State<Arc<Sessions>>,
+    Extension(ClientAddress(address)): Extension<ClientAddress>,
     mut request: Request,
     next: Next,
 ) -> Response {
-    let view = match sessions.view(request.headers()).await {
+    let view = match sessions.view(request.headers(), address).await {
         Ok(view) => view,
         Err(error) => return error.into_response(),
     };
@@ -378,11 +366,6 @@ pub(crate) async fn identify(
         sessions.views.forget(&view);
     }
     response
-}
-
-/// The mechanisms in the order of the attempts. With SCRAM, the cluster does not receive the password.
-pub(crate) fn order(mechanisms: &mut [Mechanism]) {
-    mechanisms.sort_by_key(|mechanism| *mechanism == Mechanism::Plain);
 }
 
 #[cfg(test)]
@@ -398,23 +381,14 @@ pub(crate) mod tests {
                 bootstrap: vec![HostPort { host: "h".to_owned(), port: 9092 }],
                 connection: ConnectionOptions::new("test", Duration::from_secs(1)),
             },
-            addresses: None,
             login: Some(vec![Mechanism::Plain]),
             provider: None,
             is_read_only: false,
             warnings: Vec::new(),
             own_node: None,
             sessions: None,
-            subject_claim: None,
             registry: None,
         };
         Sessions::new(Env::real(), options)
-    }
-
-    #[test]
-    fn passwords_are_sent_only_if_necessary() {
-        let mut mechanisms = Mechanism::ALL.to_vec();
-        order(&mut mechanisms);
-        assert_eq!(mechanisms.last(), Some(&Mechanism::Plain));
     }
 }

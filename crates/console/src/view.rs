@@ -7,10 +7,10 @@ use std::{
 };
 
 use axum::{Extension, http::StatusCode};
-use chronik_admin::schemas::Decoder;
-use chronik_client::{Client, Security, Topics};
+use chronik_admin::{schemas::Decoder, tables::ReaderLogin};
+use chronik_client::{Client, Topics};
 use chronik_env::Env;
-use chronik_security::sasl::ClientCredentials;
+use chronik_security::Credential;
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OnceCell, Semaphore, watch};
@@ -23,7 +23,7 @@ use crate::{
     failure::{ApiError, Result},
     history::{History, Key},
     mirrors::RecentMirrors,
-    own_node::OwnNode,
+    own_node::{Access, OwnNode},
     sampler::Sampler,
     schemas::Schemas,
     snapshot::{Snapshot, sum},
@@ -52,6 +52,8 @@ pub(crate) struct View {
     options: Options,
     /// The name of the user who has logged in.
     user: Option<String>,
+    /// Replaced with each new token of the user.
+    access: watch::Sender<Access>,
     client: OnceCell<Client>,
     /// The same client with other connections, for reading records.
     reading_client: OnceCell<Client>,
@@ -102,20 +104,18 @@ enum Latest {
 }
 
 impl View {
-    /// `login` contains the name and the client of a user who has logged in.
-    pub fn new(
-        env: &Env,
-        options: Options,
-        login: Option<(String, Client)>,
-        series: &Arc<AtomicUsize>,
-    ) -> Self {
-        let (user, client) = login.unzip();
+    /// A view, which connects when it is used.
+    pub fn new(env: &Env, options: Options, access: Access, series: &Arc<AtomicUsize>) -> Self {
+        let principal = &access.caller.principal;
+        let user = (!principal.is_anonymous()).then(|| principal.name().to_owned());
+        let access = watch::Sender::new(access);
         Self {
             env: env.clone(),
-            schemas: Schemas::new(env, &options, user.as_deref(), client.as_ref()),
+            schemas: Schemas::new(env, &options, access.subscribe()),
             options,
             user,
-            client: OnceCell::new_with(client),
+            access,
+            client: OnceCell::new(),
             reading_client: OnceCell::new(),
             usage: Mutex::default(),
             latest: watch::Sender::new(Latest::Waiting),
@@ -140,15 +140,21 @@ impl View {
         self.user.as_deref()
     }
 
-    /// The encryption and the first login of the user's client.
-    pub fn security(&self) -> &Security {
-        &self.options.client.connection.security
+    /// The login at the catalog of tables for which the user has the credentials.
+    pub fn reader_login(&self) -> ReaderLogin {
+        let access = self.access.borrow();
+        match access.caller.credential {
+            Credential::Token { .. } => ReaderLogin::Token,
+            _ => ReaderLogin::of_client(&access.client.connection.security),
+        }
     }
 
-    /// Uses another login from now on.
-    pub fn replace_login(&self, login: &ClientCredentials) {
+    /// Uses another token from now on.
+    pub fn replace_access(&self, access: Access) {
+        let options = access.client.connection.clone();
+        self.access.send_replace(access);
         for client in [self.client.get(), self.reading_client.get()].into_iter().flatten() {
-            client.replace_login(login.clone());
+            client.replace_options(options.clone());
         }
     }
 
@@ -164,8 +170,19 @@ impl View {
 
     /// The client of the user, which connects with the first request.
     pub async fn client(&self) -> Result<&Client> {
-        let connect = || self.options.connect(&self.env);
-        Ok(self.client.get_or_try_init(connect).await?)
+        if let Some(client) = self.client.get() {
+            return Ok(client);
+        }
+
+        let mut access = self.access.subscribe();
+        let options = access.borrow().client.clone();
+        let client = self.client.get_or_try_init(|| Client::connect(&self.env, options)).await?;
+        // A token that has arrived meanwhile has found no client to change.
+        let present = access.borrow_and_update();
+        if present.has_changed() {
+            client.replace_options(present.client.connection.clone());
+        }
+        Ok(client)
     }
 
     /// A client whose connections are used only to read records.

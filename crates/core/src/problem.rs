@@ -1,8 +1,9 @@
 //! Problem: one entry in the list of what is wrong in a cluster, and the definition of its kinds.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_types::{BrokerId, Timestamp};
+use parking_lot::Mutex;
 
 /// The maximum number of topics that a problem names.
 const TOPICS_MAX: usize = 100;
@@ -125,6 +126,25 @@ impl Problem {
         self.objects
             .iter()
             .filter_map(|object| object.strip_prefix("node/")?.parse().ok().map(BrokerId))
+    }
+}
+
+/// The problems of the listeners of a node, which are above monitoring and so cannot be asked. By the name of the listener.
+#[derive(Default)]
+pub struct ListenerProblems(Mutex<BTreeMap<String, Problem>>);
+
+impl ListenerProblems {
+    /// Replaces or ends the problem of a listener.
+    pub fn set(&self, listener: &str, problem: Option<Problem>) {
+        let mut problems = self.0.lock();
+        match problem {
+            Some(problem) => problems.insert(listener.to_owned(), problem),
+            None => problems.remove(listener),
+        };
+    }
+
+    pub fn all(&self) -> Vec<Problem> {
+        self.0.lock().values().cloned().collect()
     }
 }
 

@@ -33,6 +33,7 @@ use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
 use crate::partition::table::Partitions;
 use crate::partition::topic_settings::SettingsSource;
+use crate::problem::ListenerProblems;
 use crate::reader::LogReader;
 use crate::replication::Replication;
 use crate::replication::quota::ReplicationQuotas;
@@ -60,6 +61,7 @@ pub struct Core {
     pub detours: Detours,
     pub features: FeatureList,
     pub failures: Failures,
+    pub listener_problems: ListenerProblems,
     pub metrics: CoreMetrics,
     pub events: Arc<dyn EventSink>,
     pub audit_log: AuditLog,
@@ -108,6 +110,7 @@ impl Core {
             volume_list: VolumeListLock::default(),
             detours: Detours::default(),
             failures: Failures::default(),
+            listener_problems: ListenerProblems::default(),
             audit_log: AuditLog::default(),
             client_log: LogLimit::default(),
             features,

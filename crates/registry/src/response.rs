@@ -64,6 +64,8 @@ pub mod code {
     pub const TIMEOUT: u32 = 50002;
     /// The leader of the topic does not respond, so the image can be outdated.
     pub const UNKNOWN_LEADER: u32 = 50004;
+    /// The node cannot verify a token now.
+    pub const UNAVAILABLE: u32 = 503;
 }
 
 /// A failed request, and the body of its response.

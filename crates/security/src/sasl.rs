@@ -13,6 +13,7 @@ mod client;
 pub(crate) mod groups_claim;
 mod http;
 mod login;
+mod login_parameters;
 mod plain;
 mod scram;
 mod scram_message;
@@ -22,6 +23,7 @@ mod token_keys;
 pub use client::{ClientCredentials, ClientExchange, InvalidServer, SaltedPassword};
 pub use http::{HttpCredentials, HttpLogin, Password};
 pub use login::{FrameKind, Login, LoginResponse, RequestKind, Session};
+pub use login_parameters::{InvalidParameter, LoginParameters};
 pub use plain::PlainUsers;
 pub use scram::{
     ITERATIONS_MAX, ITERATIONS_MIN, ScramCredential, ScramMechanism, base_36, salt_password,
@@ -140,12 +142,16 @@ pub enum LoginError {
 }
 
 impl LoginError {
-    /// The cause, if the client may see it. Groups are read only from a token that is valid in all other respects.
+    /// The cause, if the client may see it. The fault of a token reveals nothing about other users.
     #[must_use]
     pub fn public_cause(&self) -> Option<String> {
-        let is_public =
-            matches!(self, Self::DelegationToken | Self::Token(InvalidToken::Groups { .. }));
-        is_public.then(|| self.to_string())
+        matches!(self, Self::DelegationToken | Self::Token(_)).then(|| self.to_string())
+    }
+
+    /// Whether the credentials can be valid, so that the client must try again instead of giving up.
+    #[must_use]
+    pub fn is_temporary(&self) -> bool {
+        *self == Self::Token(InvalidToken::KeysUnavailable)
     }
 }
 

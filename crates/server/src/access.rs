@@ -19,6 +19,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use chronik_config::AdminUsers;
+use chronik_security::ClientAddress;
 
 use crate::listener::Peer;
 
@@ -29,10 +30,12 @@ const FOR_MONITORING: [&str; 3] = ["/livez", "/readyz", "/metrics"];
 pub(crate) async fn check(
     State(users): State<AdminUsers>,
     Extension(peer): Extension<Arc<Peer>>,
+    Extension(ClientAddress(client)): Extension<ClientAddress>,
     request: Request,
     next: Next,
 ) -> Response {
-    let is_local = peer.address.ip().to_canonical().is_loopback();
+    // A proxy on another machine can have a client on its own loopback address.
+    let is_local = peer.address.ip().to_canonical().is_loopback() && client.is_loopback();
     match reason_to_reject(
         users,
         is_local,

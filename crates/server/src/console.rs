@@ -1,27 +1,31 @@
 //! Web console: of this node on the admin listener, and of any cluster with `chronik console`.
 
+mod clients;
 mod node_data;
 mod session_store;
 
-use std::{net::Ipv4Addr, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    net::Ipv4Addr,
+    sync::{Arc, OnceLock},
+};
 
 use chronik_broker::Node;
 use chronik_cli::{ConsoleArgs, Failure, Global};
-use chronik_client::AddressMap;
 use chronik_config::{AdminUsers, ConsoleMode, HttpAddress, Listener, NodeConfig, OidcClient};
 pub(crate) use chronik_console::{Console, run_filter_process};
 use chronik_console::{IdentityProvider, Options};
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::ListenerInfo;
-use chronik_security::sasl::Mechanism;
-use chronik_types::CONSOLE_CLIENT_ID;
+use chronik_security::{Caller, sasl::Mechanism};
 use tokio::sync::RwLock;
 
-use self::{node_data::NodeData, session_store::NodeSessions};
+use self::{clients::ConsoleClients, node_data::NodeData, session_store::NodeSessions};
 use crate::{
     http,
     listener::{HttpListener, HttpListenerError},
-    own_client,
+    node_client::{ClientListener, NodeHandle},
+    options,
 };
 
 /// Limit of the connections of `chronik console`.
@@ -38,66 +42,72 @@ pub(crate) fn of_node(
     if config.console == ConsoleMode::Off {
         return None;
     }
-    let needs_login = config.admin_listener.as_ref()?.users == AdminUsers::LoggedIn;
-    let listeners = config.listeners.iter().zip(bound);
-    let usable = listeners.filter(|(listener, _)| listener.is_for_clients());
-    // Passwords are checked by a listener with SASL. TLS is not necessary within this machine.
-    let (listener, bound) = usable.clone().min_by_key(|(listener, bound)| {
-        let accepts_passwords = mechanisms(listener).any(|one| one != Mechanism::OAuthBearer);
-        let is_suitable = accepts_passwords || !needs_login;
-        let is_for_outside = bound.advertised_port != bound.address.port()
-            || ["localhost", "127.0.0.1", "::1"].contains(&&*bound.advertised_host);
-        (
-            !is_suitable,
-            needs_login && listener.sasl.is_none(),
-            listener.tls.is_some(),
-            is_for_outside,
-        )
-    })?;
-    let addresses = |bound: &ListenerInfo| own_client::addresses(config.node_id, bound, node);
+    let admin = config.admin_listener.as_ref()?;
+    let needs_login = admin.users == AdminUsers::LoggedIn;
 
-    // Two listeners can accept the same token. Without its groups, a denial would be missed.
-    let needs_groups = usable.clone().any(|(listener, _)| reads_groups(listener));
-    let mut login_mechanisms: Vec<Mechanism> = mechanisms(listener).collect();
-    if needs_groups && !reads_groups(listener) {
-        login_mechanisms.retain(|mechanism| *mechanism != Mechanism::OAuthBearer);
-    }
+    let listeners = client_listeners(config, bound, needs_login);
+    let shown = listeners.first()?.clone();
+    let mut login_listeners = listeners;
+    login_listeners.retain(|listener| admin.logins.contains(&listener.settings.name));
+    let login_mechanisms: BTreeSet<Mechanism> =
+        login_listeners.iter().flat_map(|listener| mechanisms(&listener.settings)).collect();
+    let provider =
+        config.oidc_client.as_ref().and_then(|client| identity_provider(client, &login_listeners));
 
-    let provider = config.oidc_client.as_ref().and_then(|client| {
-        let accepts_tokens =
-            |listener| mechanisms(listener).any(|one| one == Mechanism::OAuthBearer);
-        let accepting = usable.filter(|(listener, _)| accepts_tokens(listener));
-        let (listener, bound) = accepting
-            .min_by_key(|(listener, _)| (!reads_groups(listener), listener.tls.is_some()))?;
-        identity_provider(env, client, listener, bound, addresses(bound))
-    });
+    let node = NodeHandle::new(node);
     let sessions = NodeSessions {
-        node: NodeData::new(node),
+        node: node.clone(),
         node_id: config.node_id,
-        plain_users: listener
-            .sasl
-            .as_ref()
-            .map(|sasl| sasl.plain_users.clone())
-            .unwrap_or_default(),
+        listeners: login_listeners.clone(),
+        hashing_threads: options::handshake_threads(config),
+        logins: OnceLock::new(),
     };
-    let mut options = Options {
-        client: own_client::options(env, CONSOLE_CLIENT_ID, listener, bound),
-        addresses: Some(addresses(bound)),
-        login: needs_login.then_some(login_mechanisms),
-        subject_claim: (listener.sasl.as_ref())
-            .and_then(|sasl| Some(sasl.identity_provider.as_ref()?.rules.subject_claim.clone())),
+    let anonymous = Caller::anonymous(shown.local_address());
+    let clients = ConsoleClients {
+        env: env.clone(),
+        node: node.clone(),
+        shown,
+        login_listeners,
+        decompression: Arc::clone(decompression),
+    };
+    let options = Options {
+        client: clients.with_caller(anonymous).client,
+        login: needs_login.then(|| Vec::from_iter(login_mechanisms)),
         provider,
         is_read_only: config.console == ConsoleMode::ReadOnly,
         warnings: warnings(config),
-        own_node: Some(Arc::new(NodeData::new(node))),
+        own_node: Some(Arc::new(NodeData { node, clients })),
         sessions: Some(Arc::new(sessions)),
         registry: None,
     };
-    let of_provider = options.provider.iter_mut().map(|provider| &mut provider.client);
-    for client in of_provider.chain([&mut options.client]) {
-        client.connection.decompression = Some(Arc::clone(decompression));
-    }
     Some(Console::new(env.clone(), options))
+}
+
+/// The listeners for clients. The first is the one that a user of the console most likely gives to `chronik -b` on this
+/// machine: it accepts the same password, and needs no certificate.
+fn client_listeners(
+    config: &NodeConfig,
+    bound: &[Arc<ListenerInfo>],
+    needs_login: bool,
+) -> Vec<ClientListener> {
+    let all = config.listeners.iter().zip(bound);
+    let mut listeners: Vec<ClientListener> = all
+        .filter(|(settings, _)| settings.is_for_clients())
+        .map(|(settings, bound)| ClientListener::new(settings, bound))
+        .collect();
+
+    listeners.sort_by_key(|ClientListener { settings, bound, .. }| {
+        let accepts_passwords = mechanisms(settings).any(|one| one != Mechanism::OAuthBearer);
+        let is_for_outside = bound.advertised_port != bound.address.port()
+            || ["localhost", "127.0.0.1", "::1"].contains(&&*bound.advertised_host);
+        (
+            needs_login && !accepts_passwords,
+            needs_login && settings.sasl.is_none(),
+            settings.tls.is_some(),
+            is_for_outside,
+        )
+    });
+    listeners
 }
 
 fn mechanisms(listener: &Listener) -> impl Iterator<Item = Mechanism> {
@@ -105,28 +115,27 @@ fn mechanisms(listener: &Listener) -> impl Iterator<Item = Mechanism> {
     mechanisms.map(|(mechanism, _)| *mechanism)
 }
 
-fn reads_groups(listener: &Listener) -> bool {
-    let provider = listener.sasl.as_ref().and_then(|sasl| sasl.identity_provider.as_ref());
-    provider.is_some_and(|provider| provider.rules.groups_claim.is_some())
-}
-
-/// The provider at which users of the console log in, whose tokens this listener accepts.
+/// The provider at which users of the console log in. It has the trust store of a listener that accepts its tokens.
 fn identity_provider(
-    env: &Env,
     client: &OidcClient,
-    listener: &Listener,
-    bound: &ListenerInfo,
-    addresses: AddressMap,
+    listeners: &[ClientListener],
 ) -> Option<IdentityProvider> {
-    let of_listener = listener.sasl.as_ref()?.identity_provider.clone()?;
+    let settings = listeners.iter().filter_map(|listener| listener.settings.sasl.as_ref());
+    let providers = settings.filter_map(|sasl| sasl.identity_provider.as_ref());
+    let of_listener = providers.min_by_key(|provider| {
+        let has_other_issuer =
+            provider.rules.issuer.as_ref().is_some_and(|one| *one != client.issuer);
+        (has_other_issuer, provider.rules.groups_claim.is_none())
+    });
+
+    let of_listener = of_listener?.clone();
     Some(IdentityProvider {
         issuer: client.issuer.clone(),
         client_id: client.id.clone(),
         client_secret: client.secret.clone(),
         scope: client.scope.clone(),
-        client: own_client::options(env, CONSOLE_CLIENT_ID, listener, bound),
-        addresses: Some(addresses),
-        rules: of_listener.rules.clone(),
+        parameters: client.parameters.clone(),
+        clock_skew: of_listener.rules.clock_skew,
         authorities: Arc::new(move |env: &Env| of_listener.authorities(env)),
     })
 }
@@ -142,7 +151,7 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
     let host = Ipv4Addr::LOCALHOST.to_string();
     let address = HttpAddress { key: "--port", host, port: args.port, tls: None };
     let listener =
-        HttpListener::bind(&cluster.env, &address).await.map_err(|error| match error {
+        HttpListener::bind(&cluster.env, &address, &[]).await.map_err(|error| match error {
             HttpListenerError::Bind { address, error, .. } => {
                 Failure::other(format!("{address}: {error}; `--port 0` selects a free port"))
             }
@@ -150,14 +159,12 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
         })?;
     let options = Options {
         client: cluster.options,
-        addresses: None,
         login: None,
         provider: None,
         is_read_only: cluster.is_read_only || args.read_only,
         warnings: Vec::new(),
         own_node: None,
         sessions: None,
-        subject_claim: None,
         registry: cluster.registry,
     };
     let routes = Console::new(cluster.env, options).router();

@@ -15,7 +15,10 @@
 
 mod metrics_format;
 
-use std::sync::{Arc, OnceLock};
+use std::{
+    net::IpAddr,
+    sync::{Arc, OnceLock},
+};
 
 use axum::{
     Extension, Router,
@@ -30,7 +33,7 @@ use axum::{
 };
 use chronik_broker::{HttpLogins, Node};
 use chronik_config::AdminUsers;
-use chronik_security::Principal;
+use chronik_security::{ClientAddress, Principal};
 use prometheus_client::encoding::text;
 use tokio::sync::RwLock;
 
@@ -91,13 +94,14 @@ pub(crate) fn routes(admin: Admin, users: AdminUsers, console: Option<Console>) 
 /// The handler gets the user as an extension, only to record its name.
 async fn check_administrator(
     State(console): State<Option<Console>>,
+    Extension(ClientAddress(address)): Extension<ClientAddress>,
     mut request: Request,
     next: Next,
 ) -> Response {
     let Some(console) = console else {
         return (StatusCode::FORBIDDEN, "the login requires the console\n").into_response();
     };
-    let name = match console.check_administrator(request.headers()).await {
+    let name = match console.check_administrator(request.headers(), address).await {
         Ok(name) => name,
         Err(error) => return error.into_response(),
     };
@@ -125,12 +129,18 @@ fn not_now() -> Response {
 async fn refuse_metrics(
     logins: Option<&HttpLogins>,
     peer: &Peer,
+    address: IpAddr,
     headers: &HeaderMap,
 ) -> Option<Response> {
     let Some(logins) = logins else { return Some(not_now()) };
     let principal = match headers.get(AUTHORIZATION).filter(|_| logins.has_users()) {
-        Some(header) => match logins.log_in(header.as_bytes(), peer.address).await {
+        Some(header) => match logins.log_in(header.as_bytes(), address).await {
             Ok(login) => Some(login.principal),
+            Err(error) if error.is_temporary() => {
+                return Some(
+                    (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
+                );
+            }
             Err(error) => {
                 if let Some(cause) = error.public_cause() {
                     let challenge = [(WWW_AUTHENTICATE, r#"Bearer error="invalid_token""#)];
@@ -149,20 +159,21 @@ async fn refuse_metrics(
         return Some((StatusCode::UNAUTHORIZED, challenge, text).into_response());
     };
     let text = "the user may not describe the cluster; `chronik acl grant USER describe cluster` allows it\n";
-    let is_allowed = logins.may_describe_cluster(&principal, peer.address);
+    let is_allowed = logins.may_describe_cluster(&principal, address);
     (!is_allowed).then(|| (StatusCode::FORBIDDEN, text).into_response())
 }
 
 async fn metrics(
     State(admin): State<Admin>,
     Extension(peer): Extension<Arc<Peer>>,
+    Extension(ClientAddress(address)): Extension<ClientAddress>,
     headers: HeaderMap,
 ) -> Response {
     if !admin.serves_metrics {
         return (StatusCode::NOT_FOUND, "disabled by admin.metrics.enable\n").into_response();
     }
     if let Some(logins) = &admin.metrics_logins
-        && let Some(refusal) = refuse_metrics(logins.get(), &peer, &headers).await
+        && let Some(refusal) = refuse_metrics(logins.get(), &peer, address, &headers).await
     {
         return refusal;
     }
@@ -194,7 +205,7 @@ async fn log_level(State(admin): State<Admin>) -> String {
 
 async fn set_log_level(
     State(admin): State<Admin>,
-    Extension(peer): Extension<Arc<Peer>>,
+    Extension(ClientAddress(address)): Extension<ClientAddress>,
     user: Option<Extension<Principal>>,
     level: String,
 ) -> Response {
@@ -203,7 +214,7 @@ async fn set_log_level(
             tracing::info!(level = admin.level.get(), "log level changed");
             let user = user.map_or_else(Principal::anonymous, |Extension(user)| user);
             if let Some(node) = &*admin.node.read().await {
-                node.audit_log_level(&user, peer.address.ip(), level.trim());
+                node.audit_log_level(&user, address, level.trim());
             }
             log_level(State(admin)).await.into_response()
         }

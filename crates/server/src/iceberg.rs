@@ -8,7 +8,10 @@ mod files;
 mod login;
 mod token;
 
-use std::sync::{Arc, OnceLock};
+use std::{
+    net::IpAddr,
+    sync::{Arc, OnceLock},
+};
 
 use axum::{
     Extension, Json, Router,
@@ -19,7 +22,7 @@ use axum::{
 };
 use chronik_broker::{HttpLogins, Node, TableCatalog};
 use chronik_config::{AdminListener, AdminUsers};
-use chronik_security::{Principal, acl::Operation};
+use chronik_security::{ClientAddress, Principal, acl::Operation};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
@@ -115,6 +118,7 @@ impl IntoResponse for Error {
 struct Call {
     catalog: Arc<Catalog>,
     peer: Arc<Peer>,
+    address: IpAddr,
     headers: HeaderMap,
 }
 
@@ -124,10 +128,12 @@ impl<S: Sync> FromRequestParts<S> for Call {
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Error> {
         let catalog = parts.extensions.get::<Started>().and_then(|started| started.get().cloned());
         let peer = parts.extensions.get::<Arc<Peer>>().cloned();
-        let (Some(catalog), Some(peer)) = (catalog, peer) else {
+        let address = parts.extensions.get::<ClientAddress>().copied();
+        let (Some(catalog), Some(peer), Some(ClientAddress(address))) = (catalog, peer, address)
+        else {
             return Err(Error::unavailable(crate::readiness::NOT_RUNNING.to_owned()));
         };
-        Ok(Self { catalog, peer, headers: parts.headers.clone() })
+        Ok(Self { catalog, peer, address, headers: parts.headers.clone() })
     }
 }
 
@@ -137,14 +143,14 @@ impl Call {
     }
 
     fn allows(&self, user: &Principal, operation: Operation, name: &str) -> bool {
-        self.catalog.tables.allows((user, self.peer.address.ip()), operation, name)
+        self.catalog.tables.allows((user, self.address), operation, name)
     }
 
     fn require_read(&self, user: &Principal, name: &str) -> Result<(), Error> {
         if self.allows(user, Operation::Read, name) {
             return Ok(());
         }
-        self.catalog.tables.audit_denial((user, self.peer.address.ip()), name);
+        self.catalog.tables.audit_denial((user, self.address), name);
         Err(Error::forbidden(format!("{} may not read the topic {name}", user.as_str())))
     }
 

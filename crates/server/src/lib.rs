@@ -34,9 +34,10 @@ mod listener;
 mod logging;
 mod machine;
 mod net_metrics;
+#[cfg(feature = "cli")]
+mod node_client;
 mod options;
 #[cfg(feature = "cli")]
-mod own_client;
 mod panics;
 #[cfg(feature = "cli")]
 mod permissions;

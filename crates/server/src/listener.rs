@@ -10,16 +10,30 @@
 //! - No connection receives requests for longer than [`AGE_MAX`], so that a removed certificate authority takes effect.
 
 mod connections;
+mod forwarded;
 
-use std::{io, net, pin::pin, sync::Arc, thread, time::Duration};
+use std::{
+    future::ready,
+    io, net,
+    pin::pin,
+    sync::{Arc, Once},
+    thread,
+    time::Duration,
+};
 
-use axum::{Router, extract::Request};
+use axum::{
+    Router,
+    extract::Request,
+    http::{HeaderMap, StatusCode},
+    response::IntoResponse as _,
+};
 use chronik_config::{HostPort, HttpAddress};
 #[cfg(not(chronik_sim))]
 use chronik_env::net::{Keepalive, ListenOptions, configure, listen};
 use chronik_env::{Env, LogLimit};
 use chronik_net::{TlsAcceptor, TlsError};
-use chronik_security::tls::describe;
+use chronik_security::{ClientAddress, acl::Host, tls::describe};
+use futures_util::future::Either;
 use hyper::{
     body::Incoming,
     server::conn::http1,
@@ -38,7 +52,10 @@ use tokio::{
 };
 
 pub(crate) use self::connections::Peer;
-use self::connections::{Connections, Place};
+use self::{
+    connections::{Connections, Place},
+    forwarded::InvalidHeader,
+};
 
 /// Threads of a listener. A long request must not delay all others, such as health checks.
 const THREADS: usize = 2;
@@ -92,11 +109,12 @@ pub(crate) struct HttpListener {
     key: &'static str,
     socket: net::TcpListener,
     tls: Option<TlsAcceptor>,
+    proxies: Vec<Host>,
     /// The port, also if the system has selected it.
     pub port: u16,
 }
 
-/// The routes of a listener and its limits. Each request has the extension `Arc<Peer>`.
+/// The routes of a listener and its limits. Each request has the extensions `Arc<Peer>` and [`ClientAddress`].
 pub(crate) struct Service {
     pub routes: Router,
     pub connections_max: usize,
@@ -116,8 +134,12 @@ impl Serving {
 }
 
 impl HttpListener {
-    /// Loads the stores and binds the address.
-    pub async fn bind(env: &Env, address: &HttpAddress) -> Result<Self, HttpListenerError> {
+    /// Loads the stores and binds the address. `proxies` may name the clients of their requests.
+    pub async fn bind(
+        env: &Env,
+        address: &HttpAddress,
+        proxies: &[Host],
+    ) -> Result<Self, HttpListenerError> {
         let HttpAddress { key, ref host, port, ref tls } = *address;
         let bound = bind(host, port).await.and_then(|socket| Ok((socket.local_addr()?, socket)));
         let (local, socket) = bound.map_err(|error| HttpListenerError::Bind {
@@ -128,7 +150,14 @@ impl HttpListener {
 
         let tls = tls.clone().map(|tls| TlsAcceptor::load(tls, Arc::clone(&env.disk)));
         let tls = tls.transpose().map_err(|error| HttpListenerError::Tls { key, error })?;
-        Ok(Self { env: env.clone(), key, socket, tls, port: local.port() })
+        Ok(Self {
+            env: env.clone(),
+            key,
+            socket,
+            tls,
+            proxies: proxies.to_vec(),
+            port: local.port(),
+        })
     }
 
     /// Handles requests on new threads with this name.
@@ -153,13 +182,21 @@ impl HttpListener {
 
     /// Handles requests until the sender of `stopping` is dropped.
     async fn serve(self, service: Service, mut stopping: watch::Receiver<bool>) -> io::Result<()> {
-        let Self { env, key, socket, tls, .. } = self;
+        let Self { env, key, socket, tls, proxies, .. } = self;
         let mut socket = TcpListener::from_std(socket)?;
         if let Some(tls) = tls.clone() {
             tokio::spawn(tls.watch(key));
         }
         let connections = Connections::new(service.connections_max);
-        let context = Arc::new(Context { env, key, tls, service, log: LogLimit::default() });
+        let context = Arc::new(Context {
+            env,
+            key,
+            tls,
+            proxies,
+            service,
+            log: LogLimit::default(),
+            unknown_proxy: Once::new(),
+        });
 
         let mut tasks = tokio::task::JoinSet::new();
         loop {
@@ -204,8 +241,11 @@ struct Context {
     env: Env,
     key: &'static str,
     tls: Option<TlsAcceptor>,
+    proxies: Vec<Host>,
     service: Service,
     log: LogLimit,
+    /// The warning about a proxy that is not trusted.
+    unknown_proxy: Once,
 }
 
 impl Context {
@@ -247,8 +287,16 @@ impl Context {
         let routes = TowerToHyperService::new(self.service.routes.clone());
         let peer = Arc::clone(peer);
         let service = service_fn(move |mut request: Request<Incoming>| {
+            let address = match self.client_address(&peer, request.headers()) {
+                Ok(address) => address,
+                Err(error) => {
+                    let refusal = (StatusCode::BAD_REQUEST, format!("{error}\n"));
+                    return Either::Left(ready(Ok(refusal.into_response())));
+                }
+            };
             request.extensions_mut().insert(Arc::clone(&peer));
-            routes.call(request)
+            request.extensions_mut().insert(address);
+            Either::Right(routes.call(request))
         });
 
         let mut http = http1::Builder::new();
@@ -263,6 +311,24 @@ impl Context {
         connection.as_mut().graceful_shutdown();
         let limit = if self.service.has_streams { Duration::MAX } else { LAST_RESPONSE_TIMEOUT };
         let _ = timeout(limit, connection).await;
+    }
+
+    fn client_address(
+        &self,
+        peer: &Peer,
+        headers: &HeaderMap,
+    ) -> Result<ClientAddress, InvalidHeader> {
+        let from = peer.address.ip().to_canonical();
+        if headers.contains_key(forwarded::HEADER) && !forwarded::is_trusted(from, &self.proxies) {
+            self.unknown_proxy.call_once(|| {
+                tracing::warn!(
+                    "{}: X-Forwarded-For from {from} is ignored, so rights and the audit log use that address; if it \
+                     is your proxy, add it to http.trusted.proxies",
+                    self.key
+                );
+            });
+        }
+        forwarded::client_address(from, headers, &self.proxies).map(ClientAddress)
     }
 
     fn warn(&self, peer: &Peer, reason: &str) {

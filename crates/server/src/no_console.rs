@@ -1,6 +1,6 @@
 //! Absence of the web console, in programs without the feature `console`.
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 use axum::{Router, http::HeaderMap};
 use chronik_broker::Node;
@@ -19,7 +19,11 @@ impl Console {
         match *self {}
     }
 
-    pub async fn check_administrator(&self, _: &HeaderMap) -> Result<Option<String>, String> {
+    pub async fn check_administrator(
+        &self,
+        _: &HeaderMap,
+        _: IpAddr,
+    ) -> Result<Option<String>, String> {
         match *self {}
     }
 }

@@ -10,7 +10,7 @@
 
 mod body;
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 use axum::{
     Extension, Router,
@@ -25,7 +25,7 @@ use chronik_broker::{HttpLogins, Node, SchemaRegistry};
 use chronik_config::{NodeConfig, RegistryListener};
 use chronik_env::Env;
 use chronik_registry::{Error, api, code};
-use chronik_security::Principal;
+use chronik_security::{ClientAddress, Principal, sasl::LoginError};
 
 use self::body::BodyMemory;
 use crate::{
@@ -68,7 +68,9 @@ impl<'c> Prepared<'c> {
     ) -> Result<Self, HttpListenerError> {
         let bound = match settings.is_default {
             true => None,
-            false => Some(HttpListener::bind(env, &settings.address).await?),
+            false => {
+                Some(HttpListener::bind(env, &settings.address, &config.trusted_proxies).await?)
+            }
         };
         Ok(Self { config, settings, bound })
     }
@@ -84,7 +86,7 @@ impl<'c> Prepared<'c> {
         let registry = node.schema_registry();
         let listener = match bound {
             Some(listener) => listener,
-            None => bind_default(env, settings, &registry).await?,
+            None => bind_default(env, config, settings, &registry).await?,
         };
         let url = options::url(config, &settings.address, listener.port);
 
@@ -115,6 +117,7 @@ const NO_CERTIFICATE: &str = "Unauthorized: this cluster requires a client certi
 
 async fn bind_default(
     env: &Env,
+    config: &NodeConfig,
     settings: &RegistryListener,
     registry: &SchemaRegistry,
 ) -> Option<HttpListener> {
@@ -127,7 +130,7 @@ async fn bind_default(
         );
         return None;
     }
-    let bound = HttpListener::bind(env, &settings.address).await;
+    let bound = HttpListener::bind(env, &settings.address, &config.trusted_proxies).await;
     let warn =
         |error: &_| tracing::warn!("the schema registry has no listener on this node: {error}");
     bound.inspect_err(warn).ok()
@@ -136,9 +139,10 @@ async fn bind_default(
 async fn handle(
     State(registry): State<Arc<Registry>>,
     Extension(peer): Extension<Arc<Peer>>,
+    Extension(ClientAddress(address)): Extension<ClientAddress>,
     request: Request,
 ) -> Response {
-    let result = registry.call(&peer, request).await;
+    let result = registry.call(&peer, address, request).await;
     let chronik_registry::Response { status, body } = result.unwrap_or_else(Into::into);
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
 
@@ -156,19 +160,19 @@ impl Registry {
     async fn call(
         &self,
         peer: &Arc<Peer>,
+        address: IpAddr,
         request: Request,
     ) -> Result<chronik_registry::Response, Error> {
         let (head, body) = request.into_parts();
-        let address = peer.address.ip();
         // Browsers send the password of a login to no other name.
-        let checks_host = address.to_canonical().is_loopback() && self.logins.is_none();
+        let checks_host = peer.address.ip().to_canonical().is_loopback() && self.logins.is_none();
         if let Some(reason) =
             access::foreign_page(checks_host, &self.own_names, &head.method, &head.headers)
         {
             return Err(Error::new(code::DENIED, format!("Forbidden: {reason}")));
         }
 
-        let principal = self.principal(peer, &head.headers).await?;
+        let principal = self.principal(peer, address, &head.headers).await?;
         peer.admit();
         let body = self.memory.read(body).await?;
 
@@ -180,7 +184,12 @@ impl Registry {
     }
 
     /// As with SASL, a password or token has precedence over a certificate.
-    async fn principal(&self, peer: &Peer, headers: &HeaderMap) -> Result<Principal, Error> {
+    async fn principal(
+        &self,
+        peer: &Peer,
+        address: IpAddr,
+        headers: &HeaderMap,
+    ) -> Result<Principal, Error> {
         let Some(logins) = &self.logins else {
             return Ok(peer.certificate().unwrap_or(&self.anonymous).clone());
         };
@@ -188,15 +197,11 @@ impl Registry {
         let header = if logins.has_users() { headers.get(AUTHORIZATION) } else { None };
         match (header, peer.certificate()) {
             (Some(header), _) => {
-                let login = logins.log_in(header.as_bytes(), peer.address).await;
-                login.map(|login| login.principal).map_err(|error| {
-                    let cause = error.public_cause();
-                    let cause = cause.as_deref().unwrap_or("invalid user name, password or token");
-                    Error::new(code::UNAUTHENTICATED, format!("Unauthorized: {cause}"))
-                })
+                let login = logins.log_in(header.as_bytes(), address).await;
+                login.map(|login| login.principal).map_err(|error| failed_login(&error))
             }
             (None, Some(principal)) => {
-                logins.certificate_accepted(principal, peer.address);
+                logins.certificate_accepted(principal, address);
                 Ok(principal.clone())
             }
             (None, None) => {
@@ -205,4 +210,13 @@ impl Registry {
             }
         }
     }
+}
+
+fn failed_login(error: &LoginError) -> Error {
+    if error.is_temporary() {
+        return Error::new(code::UNAVAILABLE, error.to_string());
+    }
+    let cause = error.public_cause();
+    let cause = cause.as_deref().unwrap_or("invalid user name, password or token");
+    Error::new(code::UNAUTHENTICATED, format!("Unauthorized: {cause}"))
 }

@@ -101,7 +101,8 @@ impl Running {
         let catalog = Arc::new(OnceLock::new());
         let connections_max = options::http_connections(open_files);
         if let (Some(admin), Some(level)) = (&config.admin_listener, level.clone()) {
-            let listener = HttpListener::bind(&env, &admin.address).await?;
+            let listener =
+                HttpListener::bind(&env, &admin.address, &config.trusted_proxies).await?;
             let console =
                 console::of_node(&env, config, &server.listeners(), &node, &decompression);
             console_url = console.as_ref().and(options::console_url(config, Some(listener.port)));

@@ -13,13 +13,16 @@ use chronik_admin::{
 };
 use chronik_broker::{MetaProperties, SchemaRegistry};
 use chronik_cli::{Failure, Setup, StartReport};
-use chronik_client::{Client, ConnectionOptions};
+use chronik_client::{Client, ConnectionOptions, Security};
 use chronik_config::{NodeConfig, SetupFile};
 use chronik_env::Env;
-use chronik_security::Principal;
+use chronik_security::{Caller, Credential, Principal};
 use futures_util::future::BoxFuture;
 
-use crate::{Running, own_client};
+use crate::{
+    Running,
+    node_client::{ClientListener, NodeHandle},
+};
 
 const CLIENT_ID: &str = "chronik-setup";
 const DIGEST_KEY: &str = "setup.file.digest";
@@ -136,11 +139,22 @@ impl<'c> PendingSetup<'c> {
     async fn connect(&self, env: &Env, running: &Running) -> Result<Access, Failure> {
         let SetupFile { listener, login, principal, .. } = self.file;
         let found = self.config.listeners.iter().zip(running.listeners()).nth(*listener);
-        let (listener, bound) = found.ok_or_else(|| Failure::other("the listener is not bound"))?;
-        let mut options = own_client::options(env, CLIENT_ID, listener, bound);
-        options.connection.security.login.clone_from(login);
+        let (settings, bound) = found.ok_or_else(|| Failure::other("the listener is not bound"))?;
+        let listener = ClientListener::new(settings, bound);
+
+        let node = NodeHandle::new(&running.node);
+        let accepts_callers = node.accepts_callers().await;
+        let options = if accepts_callers.map_err(|error| Failure::other(error.to_string()))? {
+            let address = listener.local_address();
+            let caller =
+                Caller { principal: principal.clone(), address, credential: Credential::Static };
+            listener.with_caller(&node, CLIENT_ID, caller)
+        } else {
+            let security = Security { login: login.clone(), ..Security::default() };
+            listener.with_login(env, &node, CLIENT_ID, security)
+        };
+
         let client = Client::connect(env, options.clone()).await?;
-        client.map_addresses(own_client::addresses(self.config.node_id, bound, &running.node));
         let registry = running.schema_registry().await.map(|registry| {
             Registry::new("the schema registry", Arc::new(InProcess(registry, principal.clone())))
         });

@@ -143,7 +143,7 @@ impl Browser {
         json!(fields(url.strip_prefix(&own_page).unwrap()))
     }
 
-    fn log_in_at(&mut self, provider: &IdentityProvider) -> Response {
+    pub fn log_in_at(&mut self, provider: &IdentityProvider) -> Response {
         let callback = self.visit(provider);
         self.send_and_keep_cookie("/login/callback", &callback)
     }
@@ -748,7 +748,8 @@ fn no_token_logs_in_through_a_listener_that_ignores_its_groups() {
         assert_eq!(browser.log_in_at(&provider).status, 200);
         assert_eq!(browser.send("GET", "/acls", &Value::Null).status, status, "{group}");
     }
-    assert_eq!(browser.log_in("", &provider.sign("kafka", "")).status, 400);
+    assert_eq!(browser.log_in("", &provider.sign("kafka", "")).status, 200);
+    assert_eq!(browser.send("GET", "/acls", &Value::Null).status, 403, "a token as the password");
 }
 
 #[test]

@@ -1,6 +1,10 @@
 //! Logins, certificates and rights of the command line at a node.
 
+mod callers;
+mod consoles;
 mod personal;
+mod provider_outage;
+mod providers;
 mod sessions;
 
 use std::time::Duration;

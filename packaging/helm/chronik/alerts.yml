@@ -104,6 +104,15 @@ groups:
           description: >-
             New connections fail. Replace the key store; the node loads it without a restart.
 
+      - alert: ChronikProviderKeysMissing
+        expr: max by (job) (chronik_problems{kind="provider_keys_missing"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: a node has no keys of the identity provider"
+          description: >-
+            Clients with tokens cannot use this node. Make the provider reachable from it.
+
       - alert: ChronikNodeNotActive
         expr: max by (job) (chronik_problems{kind="node_inactive"}) > 0
         for: 5m

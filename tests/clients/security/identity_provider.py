@@ -1,6 +1,7 @@
 """The identity provider of all Python and JavaScript suites, on a loopback port.
 
-`python3 -m security.identity_provider USER` prints its URL, logs each browser in as USER, and ends with its input.
+`python3 -m security.identity_provider USER SECONDS` prints its URL, gives each browser tokens of USER with that
+lifetime, and ends with its input.
 """
 
 import base64
@@ -83,6 +84,8 @@ class IdentityProvider(Server):
                 return self.log_in(form)
             case "/token" if "code" in form:
                 return self.exchange_code(form["code"])
+            case "/token" if "refresh_token" in form:
+                return json_response(self.tokens_of_browser())
             case "/token":
                 return self.grant_to_client(form, request.headers.get("authorization", ""))
         return json_response({}, 404)
@@ -99,7 +102,11 @@ class IdentityProvider(Server):
         login = self.logins_by_code.pop(code)
         # OpenID Connect requires that the issuer is the URL of the discovery.
         identity = self.token(self.browser_user, iss=self.url, aud=login["client_id"], nonce=login["nonce"])
-        return json_response({"access_token": self.token(self.browser_user, iss=self.url), "id_token": identity})
+        return json_response(self.tokens_of_browser() | {"id_token": identity})
+
+    def tokens_of_browser(self):
+        access = self.token(self.browser_user, iss=self.url, lifetime_s=self.lifetime_s)
+        return {"access_token": access, "refresh_token": uuid.uuid4().hex}
 
     def grant_to_client(self, form, authorization):
         """Client credentials grant: the client's name is the subject."""
@@ -114,5 +121,6 @@ class IdentityProvider(Server):
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as temporary, IdentityProvider(Path(temporary), sys.argv[1]) as provider:
+        provider.lifetime_s = int(sys.argv[2])
         print(provider.url, flush=True)
         sys.stdin.read()

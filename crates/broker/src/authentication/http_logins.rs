@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-use std::net::SocketAddr;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use chronik_config::Sasl;
@@ -15,13 +15,13 @@ use chronik_core::Core;
 use chronik_core::audit::Kind;
 use chronik_metadata::ScramUser;
 use chronik_net::client_network;
-use chronik_security::Principal;
 use chronik_security::acl::{Action, CLUSTER, Operation, ResourceType};
 use chronik_security::sasl::{
     HttpCredentials, HttpLogin, InvalidToken, LoginError, Mechanism, Password, ScramCredential,
     ScramMechanism,
 };
-use chronik_types::Secret;
+use chronik_security::{Credential, Principal};
+use chronik_types::{Monotonic, Secret};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -79,6 +79,16 @@ impl HttpLogins {
         !self.listeners.is_empty()
     }
 
+    /// Accepts tokens only through the listeners that read groups, if there are any. A session outlasts its login, and
+    /// must not lose its denials while one listener lacks a key.
+    #[must_use]
+    pub fn requiring_groups(mut self) -> Self {
+        if !self.groups_claims().is_empty() {
+            self.providers.retain(|provider| provider.groups_claim().is_some());
+        }
+        self
+    }
+
     /// The names of the claims from which the groups of tokens are read.
     #[must_use]
     pub fn groups_claims(&self) -> BTreeSet<String> {
@@ -93,26 +103,91 @@ impl HttpLogins {
     ///
     /// # Errors
     /// The login has failed. The client may see only [`LoginError::public_cause`].
-    pub async fn log_in(&self, header: &[u8], peer: SocketAddr) -> Result<HttpLogin, LoginError> {
-        let Core { env, options, client_log, .. } = &*self.broker.core;
-        let received = env.clock.monotonic();
-        let (action, result) = match HttpCredentials::parse(header) {
-            Ok(HttpCredentials::Password(password)) => {
-                let user = self.check_password(password, peer).await;
-                ("HTTP Basic", user.map(|principal| HttpLogin { principal, token_expiry: None }))
-            }
-            Ok(HttpCredentials::Token(token)) => ("HTTP Bearer", self.check_token(&token).await),
-            Err(error) => ("", Err(error)),
+    pub async fn log_in(&self, header: &[u8], address: IpAddr) -> Result<HttpLogin, LoginError> {
+        let received = self.broker.now();
+        let result = self.check(HttpCredentials::parse(header), address).await;
+        let action = |credential| match credential {
+            Credential::Static | Credential::Scram(_) => "HTTP Basic",
+            Credential::Token { .. } => "HTTP Bearer",
         };
+        self.conclude(result, action, address, received).await
+    }
 
+    /// The login with which a session of the console begins. The audit log names its mechanism, as for a Kafka client.
+    ///
+    /// # Errors
+    /// As [`Self::log_in`].
+    pub async fn begin_session(
+        &self,
+        credentials: Result<HttpCredentials, LoginError>,
+        address: IpAddr,
+    ) -> Result<HttpLogin, LoginError> {
+        let received = self.broker.now();
+        let result = self.check(credentials, address).await;
+        let action = |credential| match credential {
+            Credential::Static => Mechanism::Plain.name(),
+            Credential::Scram(mechanism) => mechanism.name(),
+            Credential::Token { .. } => Mechanism::OAuthBearer.name(),
+        };
+        self.conclude(result, action, address, received).await
+    }
+
+    /// Verifies the token of a session, which is no new login. Also returns the listener that accepts it.
+    ///
+    /// # Errors
+    /// As [`Self::log_in`].
+    pub async fn verify_token(&self, token: &str) -> Result<(HttpLogin, &str), LoginError> {
+        match HttpCredentials::token(token)? {
+            HttpCredentials::Token(message) => self.check_token(&message).await,
+            HttpCredentials::Password(_) => Err(LoginError::Malformed),
+        }
+    }
+
+    /// Whether the user has the right to describe the cluster.
+    #[must_use]
+    pub fn may_describe_cluster(&self, principal: &Principal, address: IpAddr) -> bool {
+        let operation = Operation::Describe;
+        let resource_type = ResourceType::Cluster;
+        self.broker.allows(
+            principal,
+            address,
+            Action { operation, resource_type, resource: CLUSTER },
+        )
+    }
+
+    /// Records the login of a client with a certificate.
+    pub fn certificate_accepted(&self, principal: &Principal, address: IpAddr) {
+        self.broker.audit(Kind::Login, principal.as_str(), address, "HTTP certificate");
+    }
+
+    async fn check(
+        &self,
+        credentials: Result<HttpCredentials, LoginError>,
+        address: IpAddr,
+    ) -> Result<HttpLogin, LoginError> {
+        match credentials? {
+            HttpCredentials::Password(password) => self.check_password(password, address).await,
+            HttpCredentials::Token(token) => Ok(self.check_token(&token).await?.0),
+        }
+    }
+
+    /// Records the outcome of a login, and delays a failure.
+    async fn conclude(
+        &self,
+        result: Result<HttpLogin, LoginError>,
+        action: fn(Credential) -> &'static str,
+        address: IpAddr,
+        received: Monotonic,
+    ) -> Result<HttpLogin, LoginError> {
+        let Core { env, options, client_log, .. } = &*self.broker.core;
         match &result {
-            Ok(login) => {
-                self.broker.audit(Kind::Login, login.principal.as_str(), peer.ip(), action)
+            Ok(HttpLogin { principal, credential }) => {
+                self.broker.audit(Kind::Login, principal.as_str(), address, action(*credential));
             }
             Err(error) => {
-                self.broker.audit(Kind::FailedLogin, "", peer.ip(), &format!("HTTP: {error}"));
+                self.broker.audit(Kind::FailedLogin, "", address, &format!("HTTP: {error}"));
                 if client_log.allows(&*env.clock) {
-                    tracing::warn!(%peer, %error, "HTTP login failed");
+                    tracing::warn!(peer = %address, %error, "HTTP login failed");
                 }
                 let end = received.after(options.failed_login_delay);
                 tokio::time::sleep(end.since(env.clock.monotonic())).await;
@@ -121,79 +196,80 @@ impl HttpLogins {
         result
     }
 
-    /// Whether the user has the right to describe the cluster.
-    #[must_use]
-    pub fn may_describe_cluster(&self, principal: &Principal, peer: SocketAddr) -> bool {
-        let operation = Operation::Describe;
-        let resource_type = ResourceType::Cluster;
-        self.broker.allows(
-            principal,
-            peer.ip(),
-            Action { operation, resource_type, resource: CLUSTER },
-        )
-    }
-
-    /// Records the login of a client with a certificate.
-    pub fn certificate_accepted(&self, principal: &Principal, peer: SocketAddr) {
-        self.broker.audit(Kind::Login, principal.as_str(), peer.ip(), "HTTP certificate");
-    }
-
-    async fn check_token(&self, token: &Secret) -> Result<HttpLogin, LoginError> {
-        let mut result = Err(InvalidToken::NoProvider.into());
+    async fn check_token(&self, token: &Secret) -> Result<(HttpLogin, &str), LoginError> {
         // The current keys of all providers come first, so that a valid token causes no request to another provider.
-        for may_refresh in [false, true] {
-            for provider in &self.providers {
-                if may_refresh {
-                    provider.prepare_for(token.expose().as_bytes()).await;
-                }
-                result = provider.verifier(&provider.current()).log_in(token);
+        if let Ok(accepted) = self.verify_with_current_keys(token) {
+            return Ok(accepted);
+        }
+        for provider in &self.providers {
+            provider.prepare_for(token.expose().as_bytes()).await;
+        }
+        self.verify_with_current_keys(token)
+    }
+
+    fn verify_with_current_keys(&self, token: &Secret) -> Result<(HttpLogin, &str), LoginError> {
+        let mut errors = Vec::new();
+        for provider in &self.providers {
+            match provider.verifier(&provider.current()).log_in(token) {
+                Ok(login) => return Ok((login, provider.listener())),
                 // A token whose groups are refused must not pass at a listener that ignores groups.
-                if matches!(result, Ok(_) | Err(LoginError::Token(InvalidToken::Groups { .. }))) {
-                    return result;
-                }
+                Err(error @ LoginError::Token(InvalidToken::Groups { .. })) => return Err(error),
+                Err(error) => errors.push(error),
             }
         }
-        result
+
+        // The provider that has signed the token knows the cause best. Else one without keys can be its issuer.
+        let rank = |error: &LoginError| match error {
+            LoginError::Token(invalid) if invalid.is_signed() => 0,
+            _ if error.is_temporary() => 1,
+            _ => 2,
+        };
+        Err(errors.into_iter().min_by_key(rank).unwrap_or(InvalidToken::NoProvider.into()))
     }
 
     async fn check_password(
         &self,
         password: Password,
-        peer: SocketAddr,
-    ) -> Result<Principal, LoginError> {
+        address: IpAddr,
+    ) -> Result<HttpLogin, LoginError> {
         let password = Arc::new(password);
-        let is_valid = self.listeners.iter().any(|sasl| password.is_of(&sasl.plain_users))
-            || self.has_matched(&password)
-            || self.hash(&password, peer).await;
-        match is_valid {
-            true => Ok(Principal::authenticated(&password.user)?),
-            false => Err(LoginError::InvalidCredentials(password.user.clone())),
-        }
+        let credential = if self.listeners.iter().any(|sasl| password.is_of(&sasl.plain_users)) {
+            Some(Credential::Static)
+        } else if let Some(mechanism) = self.matched_mechanism(&password) {
+            Some(Credential::Scram(mechanism))
+        } else {
+            self.hash(&password, address).await.map(Credential::Scram)
+        };
+
+        let credential =
+            credential.ok_or_else(|| LoginError::InvalidCredentials(password.user.clone()))?;
+        Ok(HttpLogin { principal: Principal::authenticated(&password.user)?, credential })
     }
 
     fn credential(&self, user: &ScramUser) -> Option<Arc<ScramCredential>> {
         self.broker.committed.borrow().image.scram_credential(user).cloned()
     }
 
-    fn has_matched(&self, password: &Password) -> bool {
-        self.scram_mechanisms.iter().any(|mechanism| {
+    /// The mechanism of the credential that this password has matched before.
+    fn matched_mechanism(&self, password: &Password) -> Option<ScramMechanism> {
+        self.scram_mechanisms.iter().copied().find(|mechanism| {
             let user = ScramUser::new(&password.user, *mechanism);
             let fingerprint = self.credential(&user).map(|stored| password.fingerprint(&stored));
             fingerprint.is_some() && self.matched.lock().get(&user) == fingerprint.as_ref()
         })
     }
 
-    /// Whether the password matches a SCRAM credential of its user.
-    async fn hash(&self, password: &Arc<Password>, peer: SocketAddr) -> bool {
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(client_network(peer.ip()));
-        let Some(queue) = self.queues.get((hash % QUEUES as u64) as usize) else { return false };
+    /// The mechanism of the SCRAM credential of its user that the password matches.
+    async fn hash(&self, password: &Arc<Password>, address: IpAddr) -> Option<ScramMechanism> {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(client_network(address));
+        let queue = self.queues.get((hash % QUEUES as u64) as usize)?;
         let _turn = queue.lock().await;
 
         for mechanism in self.scram_mechanisms.iter().copied() {
-            let Ok(permit) = Arc::clone(&self.hashing).acquire_owned().await else { return false };
+            let permit = Arc::clone(&self.hashing).acquire_owned().await.ok()?;
             // Another client of this user can have logged in during the wait.
-            if self.has_matched(password) {
-                return true;
+            if let Some(mechanism) = self.matched_mechanism(password) {
+                return Some(mechanism);
             }
 
             let user = ScramUser::new(&password.user, mechanism);
@@ -207,10 +283,10 @@ impl HttpLogins {
             });
             if let Some(fingerprint) = hashed.await {
                 self.remember(user, fingerprint);
-                return true;
+                return Some(mechanism);
             }
         }
-        false
+        None
     }
 
     /// Also removes deleted users, whenever the number of users has doubled.

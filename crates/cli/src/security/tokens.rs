@@ -4,7 +4,7 @@ use std::{net::IpAddr, path::Path};
 
 use chronik_client::{AwsLogin, PersonalLogin, TokenSource, oidc::OidcClient};
 use chronik_env::{Env, env_var, store::AwsKey};
-use chronik_security::key_store::parse_store;
+use chronik_security::{key_store::parse_store, sasl::LoginParameters};
 use chronik_types::{HostPort, Secret};
 
 use super::{expand_login_module, invalid, read_store};
@@ -15,6 +15,7 @@ pub(crate) const URL: &str = "sasl.oauthbearer.token.endpoint.url";
 pub(crate) const CLIENT_ID: &str = "sasl.oauthbearer.client.id";
 pub(crate) const CLIENT_SECRET: &str = "sasl.oauthbearer.client.secret";
 pub(crate) const SCOPE: &str = "sasl.oauthbearer.scope";
+pub(crate) const PARAMETERS: &str = "sasl.oauthbearer.login.parameters";
 pub(crate) const EXTENSIONS: &str = "sasl.oauthbearer.extensions";
 /// The options `ssl.truststore.*` of the login module are stored under these names.
 pub(crate) const TRUST_STORE: &str = "sasl.oauthbearer.ssl.truststore.location";
@@ -53,6 +54,9 @@ pub(super) fn resolve(
         return personal(env, &value, profile).map(Some);
     }
 
+    if value(PARAMETERS).is_some() {
+        return Err(invalid(format!("{PARAMETERS} applies only to `chronik login`")));
+    }
     let url = value(URL).filter(|url| url.starts_with("https://") || url.starts_with("http://"));
     let url = url.ok_or_else(|| invalid(format!("{URL} must begin with https:// or http://")))?;
     let (Some(client_id), Some(secret)) = (value(CLIENT_ID), value(CLIENT_SECRET)) else {
@@ -85,12 +89,16 @@ fn personal(
         invalid("the issuer must begin with https://, unless the provider is on this machine")
     })?;
 
-    let secret = value(CLIENT_SECRET).map(Secret::new);
-    let login = PersonalLogin {
-        client: OidcClient { issuer, id, secret, authorities: authorities(env, value)? },
+    let parameters = LoginParameters::parse(&value(PARAMETERS).unwrap_or_default());
+    let client = OidcClient {
+        issuer,
+        id,
+        secret: value(CLIENT_SECRET).map(Secret::new),
         scope: value(SCOPE).unwrap_or_else(|| "openid".to_owned()),
-        file: login_file(env, profile)?,
+        parameters: parameters.map_err(|error| invalid(format!("{PARAMETERS}: {error}")))?,
+        authorities: authorities(env, value)?,
     };
+    let login = PersonalLogin { client, file: login_file(env, profile)? };
     let extensions = value(EXTENSIONS).unwrap_or_default();
     Ok(TokenSource::Personal { login: Box::new(login), extensions })
 }

@@ -41,9 +41,9 @@ impl DeviceLogin {
     ///
     /// # Errors
     /// See [`OidcError`].
-    pub async fn start(env: &Env, client: OidcClient, scope: String) -> Result<Self, OidcError> {
+    pub async fn start(env: &Env, client: OidcClient) -> Result<Self, OidcError> {
         let verifier = Secret::new(URL_SAFE_NO_PAD.encode(env.rng.bytes::<32>()));
-        blocking(move || Self::request(client, &scope, verifier)).await
+        blocking(move || Self::request(client, verifier)).await
     }
 
     /// Waits for the tokens; `None` if the code expires first.
@@ -76,22 +76,26 @@ impl DeviceLogin {
         Ok(None)
     }
 
-    fn request(client: OidcClient, scope: &str, verifier: Secret) -> Result<Self, OidcError> {
+    fn request(client: OidcClient, verifier: Secret) -> Result<Self, OidcError> {
         let endpoints = client.endpoints()?;
         // The standard has no PKCE here, but Keycloak can require it. OAuth tells providers to ignore unknown fields.
         let challenge = code_challenge(&verifier);
-        let fields = [
-            ("scope", scope),
+        let mut fields = vec![
+            ("scope", client.scope.as_str()),
             ("code_challenge", challenge.as_str()),
             ("code_challenge_method", "S256"),
         ];
-        let response = client.post(&endpoints.url("device_authorization_endpoint")?, &fields)?;
+        fields.extend(client.parameters.fields());
+        let endpoint = endpoints.url("device_authorization_endpoint")?;
+        let response = client.post_with_client_in_form(&endpoint, &fields)?;
 
-        let with_code = url_field(&response, "verification_uri_complete");
+        // The first page has the code filled in. Google has its own name for the field.
+        let pages = ["verification_uri_complete", "verification_uri", "verification_url"];
+        let url = pages.into_iter().find_map(|name| url_field(&response, name).ok());
         let interval = seconds_field(&response, "interval").unwrap_or(INTERVAL_STEP);
         let lifetime = seconds_field(&response, "expires_in").unwrap_or(WAIT_MAX);
         Ok(Self {
-            url: with_code.or_else(|_| url_field(&response, "verification_uri"))?,
+            url: url.ok_or(OidcError::Missing("verification_uri"))?,
             user_code: text_field(&response, "user_code")?,
             device_code: Secret::new(text_field(&response, "device_code")?),
             interval: interval.clamp(INTERVAL_MIN, INTERVAL_MAX),

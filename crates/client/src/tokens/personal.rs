@@ -26,8 +26,6 @@ const LOCK_INTERVAL: Duration = Duration::from_millis(20);
 pub struct PersonalLogin {
     /// The command line at the provider.
     pub client: OidcClient,
-    /// The requested scopes, separated by spaces.
-    pub scope: String,
     /// The place of the tokens.
     pub file: LoginFile,
 }

@@ -64,6 +64,10 @@ broker_table! { OWN;
         "The client secret of the web console at the OpenID Connect provider; not set for a public client.";
     "console.oidc.scope": String = Some("openid"), NonEmpty, ReadOnly,
         "The scopes that the web console requests, separated by spaces. Some providers issue refresh tokens only with offline_access, or need a scope of the cluster.";
+    "console.oidc.parameters": String = None, Any, ReadOnly,
+        "Further parameters of the login request of the web console, as NAME=VALUE separated by spaces. Auth0 issues signed tokens only with audience=API.";
+    "http.trusted.proxies": List = Some(""), Any, ReadOnly,
+        "The IP addresses or ranges of the proxies in front of the HTTP listeners. The header X-Forwarded-For of their requests names the client, for rights, quotas and the audit log.";
     "schema.registry.listener": String = Some("127.0.0.1:8081"), Any, ReadOnly,
         "The HTTP address of the schema registry, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.registry.ssl.*.";
     "schema.registry.max.bytes": Long = Some("268435456"), AtLeast(0), ClusterWide,

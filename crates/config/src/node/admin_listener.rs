@@ -23,7 +23,7 @@ pub struct AdminListener {
     pub serves_metrics: bool,
     /// With `admin.metrics.login.enable`, the names of the listeners whose passwords and tokens are accepted.
     pub metrics_login: Option<Vec<String>>,
-    /// The same for the catalog of tables.
+    /// The same for the console and the catalog of tables.
     pub logins: Vec<String>,
 }
 

@@ -1,6 +1,6 @@
 //! Settings of the web console: `console.*`.
 
-use chronik_security::sasl::Mechanism;
+use chronik_security::sasl::{LoginParameters, Mechanism};
 use chronik_types::Secret;
 
 use super::{Listener, values::Values};
@@ -27,6 +27,8 @@ pub struct OidcClient {
     pub secret: Option<Secret>,
     /// `console.oidc.scope`.
     pub scope: String,
+    /// `console.oidc.parameters`.
+    pub parameters: LoginParameters,
 }
 
 /// `console.mode`.
@@ -43,10 +45,12 @@ pub(super) fn oidc_client(values: &mut Values<'_>, listeners: &[Listener]) -> Op
     const ISSUER: &str = "console.oidc.issuer";
     const ID: &str = "console.oidc.client.id";
     const SECRET: &str = "console.oidc.client.secret";
+    const PARAMETERS: &str = "console.oidc.parameters";
+    let parameters = values.set_text(PARAMETERS);
     let (issuer, id) = (values.set_text(ISSUER), values.set_text(ID));
     let secret = values.secret(SECRET);
     let Some(issuer) = issuer else {
-        if id.is_some() || secret.is_some() {
+        if id.is_some() || secret.is_some() || parameters.is_some() {
             let reason = "it is not set, but another key of console.oidc is; set the URL of the identity provider";
             values.reject(ISSUER, reason.to_owned());
         }
@@ -69,5 +73,9 @@ pub(super) fn oidc_client(values: &mut Values<'_>, listeners: &[Listener]) -> Op
         let reason = "set the ID that the identity provider has given to the console";
         values.reject(ID, reason.to_owned());
     }
-    Some(OidcClient { issuer, id: id?, secret, scope: values.text("console.oidc.scope") })
+
+    let parameters = LoginParameters::parse(&parameters.unwrap_or_default());
+    let parameters = parameters.inspect_err(|error| values.reject(PARAMETERS, error.to_string()));
+    let scope = values.text("console.oidc.scope");
+    Some(OidcClient { issuer, id: id?, secret, scope, parameters: parameters.ok()? })
 }

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use chronik_security::acl::Host;
+
 use super::{
     HostPort, Listener, Tls, listener_security::requires_certificates, tls, values::Values,
 };
@@ -48,6 +50,29 @@ pub(super) fn resolve(
         _ => None,
     };
     Some(HttpAddress { key, host, port, tls: tls.map(Arc::new) })
+}
+
+/// `http.trusted.proxies`.
+pub(super) fn trusted_proxies(values: &mut Values<'_>) -> Vec<Host> {
+    const KEY: &str = "http.trusted.proxies";
+    let mut proxies = Vec::new();
+    for text in values.list(KEY) {
+        match Host::parse(&text) {
+            Ok(Host::Any | Host::Range { bits: 0, .. }) => {
+                let reason = format!(
+                    "with `{text}`, each client could choose its address; list the proxies"
+                );
+                values.reject(KEY, reason);
+            }
+            Ok(host) => proxies.push(host),
+            Err(_) => {
+                let reason =
+                    format!("`{text}` is neither an IP address nor a range such as 10.0.0.0/8");
+                values.reject(KEY, reason);
+            }
+        }
+    }
+    proxies
 }
 
 impl HttpAddress {

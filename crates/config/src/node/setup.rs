@@ -12,14 +12,14 @@ use crate::BootstrapUser;
 
 const KEY: &str = "setup.file";
 
-/// The file that a node applies as a client of its own listener.
+/// The file that a node applies as a super user.
 #[derive(Clone)]
 pub struct SetupFile {
     /// `setup.file`.
     pub path: PathBuf,
     /// The position of the listener in the configuration.
     pub listener: usize,
-    /// `None` if the listener needs no login.
+    /// For brokers that accept no callers before an upgrade is finished; `None` if the listener needs no login.
     pub login: Option<ClientCredentials>,
     /// The user of the login, who has all rights.
     pub principal: Principal,

@@ -3,7 +3,7 @@
 use std::{convert::Infallible, time::Duration};
 
 use axum::{
-    Router,
+    Extension, Router,
     body::{Body, to_bytes},
     extract::{Query, Request, State},
     http::{HeaderMap, StatusCode, header::COOKIE},
@@ -13,6 +13,7 @@ use axum::{
     },
 };
 use bytes::Bytes;
+use chronik_security::ClientAddress;
 use futures_util::{Stream, stream::unfold};
 use serde::Deserialize;
 use tower_service::Service as _;
@@ -51,6 +52,7 @@ pub(crate) fn routes(resources: Router) -> OpenApiRouter {
 )]
 async fn stream(
     State(resources): State<Router>,
+    Extension(address): Extension<ClientAddress>,
     headers: HeaderMap,
     Query(live): Query<Live>,
 ) -> Result<impl IntoResponse> {
@@ -71,7 +73,8 @@ async fn stream(
                 if let Some(next) = next.take() {
                     NextSnapshot::wait(next).await;
                 }
-                let mut request = Request::get(&path).body(Body::empty()).ok()?;
+                let mut request =
+                    Request::get(&path).extension(address).body(Body::empty()).ok()?;
                 request.headers_mut().extend(cookies.clone());
                 let Ok(response) = resources.call(request).await;
                 next = response.extensions().get().cloned();

@@ -60,7 +60,7 @@ async fn describe(
     // Only the console of a node shares its listener with a catalog.
     let origin = page.origin.filter(|_| view.own_node().is_some());
     let console_url = origin.map(|origin| origin + prefix::of(&headers));
-    let login = ReaderLogin::of_client(view.security());
+    let login = view.reader_login();
 
     let unavailable = match tables::status(view.client().await?, Some(&name)).await {
         Ok(catalog) => return Ok(Json(of_catalog(catalog, console_url.as_deref(), login))),

@@ -1,25 +1,30 @@
-//! Proofs of a login, with which any node connects to the cluster as the user of a session.
+//! Proofs of a login, from which any node learns the user of a session.
 //!
 //! **Invariant:** a proof contains no password. The proof of a password is void when its user is deleted or gets
 //! another one.
 
-use std::num::NonZeroU32;
+use std::{net::IpAddr, num::NonZeroU32};
 
+use axum::http::StatusCode;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use chronik_security::sasl::{
-    ClientCredentials, Mechanism, SaltedPassword, ScramCredential, ScramMechanism, salt_password,
+use chronik_security::{
+    Caller, Credential, Principal,
+    sasl::{
+        ClientCredentials, HttpLogin, LoginError, Mechanism, SaltedPassword, ScramCredential,
+        ScramMechanism, salt_password,
+    },
 };
 use chronik_types::Secret;
 use serde::{Deserialize, Serialize};
 
 use super::{
     state::{derive_text, random_text},
-    store::SessionStore,
+    store::{AcceptedToken, SessionStore},
 };
 use crate::{
-    Options,
-    failure::Result,
-    provider::{Tokens, expiry_of},
+    failure::{ApiError, Result},
+    own_node::ListenerLogin,
+    provider::Tokens,
 };
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -35,20 +40,23 @@ pub(crate) enum Proof {
     Provider(Tokens),
 }
 
+/// The user of a proof that is still valid.
+pub(crate) struct ProvenUser {
+    pub caller: Caller,
+    pub login: ListenerLogin,
+}
+
 impl Proof {
-    /// The proof of a login that the cluster has accepted; `None` if the user was deleted since.
-    pub async fn of(login: ClientCredentials, store: &dyn SessionStore) -> Result<Option<Self>> {
-        let ClientCredentials { mechanism, user, password } = login;
-        match mechanism {
-            Mechanism::Plain => {
-                Ok(Some(Self::Plain { fingerprint: fingerprint(&user, &password) }))
+    /// The proof of a password or a token that the node has accepted.
+    pub async fn of(login: &HttpLogin, password: Secret, store: &dyn SessionStore) -> Result<Self> {
+        let user = login.principal.name();
+        match login.credential {
+            Credential::Static => Ok(Self::Plain { fingerprint: fingerprint(user, &password) }),
+            Credential::Token { expiry } => {
+                Ok(Self::Token { token: password.expose().to_owned(), expiry_ms: expiry.0 })
             }
-            Mechanism::OAuthBearer => {
-                let token = password.expose().to_owned();
-                Ok(expiry_of(&token).map(|expiry_ms| Self::Token { token, expiry_ms }))
-            }
-            Mechanism::Scram(mechanism) => {
-                let stored = store.scram_credential(&user, mechanism).await?;
+            Credential::Scram(mechanism) => {
+                let stored = store.scram_credential(user, mechanism).await?;
                 let hash = move || {
                     let stored = stored?;
                     let iterations = NonZeroU32::new(u32::try_from(stored.iterations).ok()?)?;
@@ -56,7 +64,7 @@ impl Proof {
                     let salted_password = STANDARD.encode(salted);
                     Some(Self::Scram { mechanism: mechanism.code(), salted_password })
                 };
-                Ok(chronik_env::blocking(hash).await)
+                chronik_env::blocking(hash).await.ok_or_else(user_changed)
             }
         }
     }
@@ -80,49 +88,94 @@ impl Proof {
         }
     }
 
-    /// The options of the console with the listener and the login of this proof; `None` if the proof is void.
-    pub async fn options(
+    /// Checks the proof against the present credentials of the user, and the mechanisms that the node has now.
+    pub async fn check(
         &self,
         user: &str,
-        console: &Options,
+        address: IpAddr,
+        mechanisms: &[Mechanism],
         store: &dyn SessionStore,
-    ) -> Result<Option<Options>> {
-        let mut options = console.clone();
-        let login =
-            |mechanism, password| ClientCredentials { mechanism, user: user.to_owned(), password };
+    ) -> Result<ProvenUser> {
+        let with_password = |credential, mechanism, password, salted_password| {
+            let principal = Principal::authenticated(user).ok()?;
+            let credentials = ClientCredentials { mechanism, user: user.to_owned(), password };
+            mechanisms.contains(&mechanism).then_some(ProvenUser {
+                caller: Caller { principal, address, credential },
+                login: ListenerLogin { credentials, salted_password, listener: None },
+            })
+        };
 
-        let login = match self {
+        let proven = match self {
             Self::Plain { fingerprint: at_login } => {
-                let password = store.plain_password(user);
-                let unchanged = password.filter(|now| fingerprint(user, now) == *at_login);
-                let Some(password) = unchanged else { return Ok(None) };
-                login(Mechanism::Plain, password)
+                let mut passwords = store.plain_passwords(user).into_iter();
+                let unchanged = passwords.find(|now| fingerprint(user, now) == *at_login);
+                with_password(
+                    Credential::Static,
+                    Mechanism::Plain,
+                    unchanged.ok_or_else(user_changed)?,
+                    None,
+                )
             }
             Self::Scram { mechanism, salted_password } => {
-                let Some(mechanism) = ScramMechanism::from_code(*mechanism) else {
-                    return Ok(None);
-                };
-                let Ok(salted) = STANDARD.decode(salted_password) else { return Ok(None) };
+                let mechanism = ScramMechanism::from_code(*mechanism).ok_or_else(user_changed)?;
+                let salted = STANDARD.decode(salted_password).map_err(|_| user_changed())?;
                 let stored = store.scram_credential(user, mechanism).await?;
                 if !stored.is_some_and(|stored| fits(mechanism, &salted, &stored)) {
-                    return Ok(None);
+                    return Err(user_changed());
                 }
 
-                let security = &mut options.client.connection.security;
-                security.salted_password = Some(SaltedPassword::new(salted));
-                login(Mechanism::Scram(mechanism), Secret::new(""))
+                let salted = Some(SaltedPassword::new(salted));
+                with_password(
+                    Credential::Scram(mechanism),
+                    Mechanism::Scram(mechanism),
+                    Secret::new(""),
+                    salted,
+                )
             }
-            Self::Token { token, .. } => login(Mechanism::OAuthBearer, Secret::new(token)),
-            Self::Provider(tokens) => {
-                let Some(provider) = console.provider.clone() else { return Ok(None) };
-                options.client = provider.client;
-                options.addresses = provider.addresses;
-                login(Mechanism::OAuthBearer, Secret::new(&tokens.access))
+            Self::Token { token, .. } | Self::Provider(Tokens { access: token, .. }) => {
+                let token = Secret::new(token);
+                let accepted = store.verify_token(token.clone()).await?;
+                Some(with_token(accepted.map_err(|error| self.refused(&error))?, token, address))
             }
         };
-        options.client.connection.security.login = Some(login);
-        Ok(Some(options))
+        proven.ok_or_else(user_changed)
     }
+
+    /// The error if the node does not accept the token of this proof.
+    pub fn refused(&self, error: &LoginError) -> ApiError {
+        match self {
+            Self::Provider(tokens) if !error.is_temporary() => tokens.rejected(&error.to_string()),
+            _ => failed_login(error),
+        }
+    }
+}
+
+fn with_token(accepted: AcceptedToken, token: Secret, address: IpAddr) -> ProvenUser {
+    let AcceptedToken { login: HttpLogin { principal, credential }, listener } = accepted;
+    let user = principal.name().to_owned();
+    let credentials =
+        ClientCredentials { mechanism: Mechanism::OAuthBearer, user, password: token };
+    ProvenUser {
+        caller: Caller { principal, address, credential },
+        login: ListenerLogin { credentials, salted_password: None, listener: Some(listener) },
+    }
+}
+
+/// The error for credentials that the node does not accept.
+pub(crate) fn failed_login(error: &LoginError) -> ApiError {
+    let cause = error.public_cause();
+    let cause = cause.unwrap_or_else(|| "the user or the password is wrong".to_owned());
+    match error.is_temporary() {
+        // The session can go on later. With the status 503, a proxy would take the node away from all users.
+        true => ApiError::new(StatusCode::BAD_GATEWAY, cause)
+            .hint("The node keeps trying. `chronik cluster health` shows the reason."),
+        false => ApiError::new(StatusCode::UNAUTHORIZED, cause),
+    }
+}
+
+fn user_changed() -> ApiError {
+    ApiError::new(StatusCode::UNAUTHORIZED, "your user was deleted, or has a new password")
+        .hint("Log in again.")
 }
 
 fn fingerprint(user: &str, password: &Secret) -> String {

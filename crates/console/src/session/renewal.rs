@@ -28,6 +28,9 @@ const EARLY_RENEWAL_TIMEOUT: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// The time between two looks at a session that another request renews, or between two attempts to store one.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The status of a session that cannot be renewed now. At 503, a proxy would try the same on each other node, and then
+/// take all of them away from all users.
+const NOT_RENEWED: StatusCode = StatusCode::BAD_GATEWAY;
 
 /// The next step of a request.
 #[derive(Debug, PartialEq, Eq)]
@@ -137,13 +140,13 @@ async fn renew(
 
 fn unavailable(host: &str) -> ApiError {
     let text = format!("your login cannot be renewed, because the request to {host} has failed");
-    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text)
+    ApiError::new(NOT_RENEWED, text)
         .hint("The console keeps trying. The logs of the nodes contain the reason.")
 }
 
 fn not_renewed(reason: &str) -> ApiError {
     let text = format!("your login cannot be renewed, because {reason}");
-    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text).hint("Reload the page, and log in again.")
+    ApiError::new(NOT_RENEWED, text).hint("Reload the page, and log in again.")
 }
 
 #[cfg(test)]

@@ -1,8 +1,10 @@
 //! The node that serves the console, as the place of its sessions and users.
 
-use std::{fmt, sync::Arc};
+use std::{fmt, net::IpAddr, sync::Arc};
 
-use chronik_security::sasl::{ScramCredential, ScramMechanism};
+use chronik_security::sasl::{
+    HttpCredentials, HttpLogin, LoginError, ScramCredential, ScramMechanism,
+};
 use chronik_types::{BrokerId, Secret};
 
 use crate::own_node::NodeResponse;
@@ -39,6 +41,14 @@ pub enum PutOutcome {
     Outdated,
 }
 
+/// A token that the node has verified.
+pub struct AcceptedToken {
+    /// Its user and its end.
+    pub login: HttpLogin,
+    /// The listener that accepts it.
+    pub listener: String,
+}
+
 /// Keeps sessions, and knows the present credentials of their users.
 pub trait SessionStore: Send + Sync {
     /// The ID of this node.
@@ -51,8 +61,16 @@ pub trait SessionStore: Send + Sync {
     fn put(&self, scope: Scope, session: StoredSession) -> NodeResponse<'_, PutOutcome>;
     /// Ends a session. After an error, the node repeats the attempt by itself.
     fn remove(&self, scope: Scope, id: String) -> NodeResponse<'_, ()>;
-    /// The password of a user of PLAIN, from the configuration.
-    fn plain_password(&self, user: &str) -> Option<Secret>;
+    /// Checks the credentials with which a session begins, and records the outcome in the audit log.
+    fn log_in(
+        &self,
+        credentials: Result<HttpCredentials, LoginError>,
+        address: IpAddr,
+    ) -> NodeResponse<'_, Result<HttpLogin, LoginError>>;
+    /// Verifies the token of a session.
+    fn verify_token(&self, token: Secret) -> NodeResponse<'_, Result<AcceptedToken, LoginError>>;
+    /// The passwords of a user of PLAIN, from the configuration of each listener.
+    fn plain_passwords(&self, user: &str) -> Vec<Secret>;
     /// The credential of a user of SCRAM, from the metadata.
     fn scram_credential(
         &self,

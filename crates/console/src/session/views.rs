@@ -1,19 +1,20 @@
-//! The views of the sessions that have used this node. A missing one is created again from its session.
+//! The views of the users of this node. A missing one is created again from its session.
 
 use std::{
     collections::HashMap,
+    net::IpAddr,
     sync::{Arc, atomic::AtomicUsize},
     time::Duration,
 };
 
-use chronik_client::Error;
+use chronik_client::Route;
 use chronik_env::Env;
-use chronik_security::sasl::ClientCredentials;
+use chronik_security::Credential;
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
 use super::state::{IDLE_TIMEOUT, SessionState};
-use crate::{Options, view::View};
+use crate::{Options, own_node::Access, view::View};
 
 /// From this number of views, only those in use stay. Removing one in use would only start another sampler.
 const CACHED_VIEWS_MAX: usize = 100;
@@ -24,74 +25,84 @@ const VIEWS_MAX: usize = 1_000;
 
 pub(super) struct Views {
     env: Env,
-    by_id: Mutex<HashMap<String, CachedView>>,
+    by_key: Mutex<HashMap<ViewKey, CachedView>>,
     /// The number of series in all views.
     series: Arc<AtomicUsize>,
 }
 
+/// Requests share a view only if the brokers see them as the same client.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct ViewKey {
+    /// `None` without a login.
+    view_id: Option<String>,
+    /// Rights can depend on the address, so a session has a view for each address from which it is used.
+    address: IpAddr,
+    /// It changes when an upgrade is finished.
+    is_through_node: bool,
+}
+
 struct CachedView {
     view: Arc<View>,
-    /// The login of its clients.
-    login: Option<ClientCredentials>,
-    /// The version of the session from which that login is.
+    /// The version of the session from which its access is.
     version: u64,
     last_use: Monotonic,
 }
 
 impl Views {
     pub fn new(env: Env) -> Self {
-        Self { env, by_id: Mutex::default(), series: Arc::default() }
+        Self { env, by_key: Mutex::default(), series: Arc::default() }
     }
 
-    /// The view of a session. `options` contain its present login.
-    pub async fn of(&self, session: &SessionState, options: Options) -> Result<Arc<View>, Error> {
-        let login = options.client.connection.security.login.clone();
-        if let Some(view) = self.find(session, login.as_ref()) {
-            return Ok(view);
-        }
-
-        let client = options.connect(&self.env).await?;
-        let user = session.user.clone();
-        let view = Arc::new(View::new(&self.env, options, Some((user, client)), &self.series));
-        let last_use = self.env.clock.monotonic();
-        let cached = CachedView { view, login, version: session.version(), last_use };
-        Ok(self.insert(session.content.view_id.clone(), cached))
-    }
-
-    /// Makes the next request of its sessions log in at the cluster again.
-    pub fn forget(&self, view: &Arc<View>) {
-        self.by_id.lock().retain(|_, cached| !Arc::ptr_eq(&cached.view, view));
-    }
-
-    fn find(&self, session: &SessionState, login: Option<&ClientCredentials>) -> Option<Arc<View>> {
+    /// The view of a session, or of a user without a login. `access` has the present token.
+    pub fn of(
+        &self,
+        session: Option<&SessionState>,
+        access: Access,
+        options: &Options,
+    ) -> Arc<View> {
+        let key = ViewKey {
+            view_id: session.map(|session| session.content.view_id.clone()),
+            address: access.caller.address,
+            is_through_node: matches!(access.client.connection.route, Route::Node(_)),
+        };
+        let version = session.map_or(0, SessionState::version);
         let now = self.env.clock.monotonic();
-        let mut views = self.by_id.lock();
-        let timeout = if views.len() < CACHED_VIEWS_MAX { IDLE_TIMEOUT } else { IN_USE };
-        views.retain(|_, cached| now.since(cached.last_use) < timeout);
-        let cached = views.get_mut(&session.content.view_id)?;
-        cached.last_use = now;
+        let mut views = self.by_key.lock();
+        remove_unused(&mut views, now);
 
-        // Any node can have renewed the token. A slow request must not bring back an earlier one, with its groups.
-        if let Some((new, old)) = login.zip(cached.login.as_mut())
-            && session.version() > cached.version
-            && new.password.expose() != old.password.expose()
-        {
-            cached.view.replace_login(new);
-            cached.version = session.version();
-            old.clone_from(new);
+        if let Some(cached) = views.get_mut(&key) {
+            cached.last_use = now;
+            // Any node can have renewed the token. A slow request must not bring back an earlier one, with its groups.
+            let has_token = matches!(access.caller.credential, Credential::Token { .. });
+            if has_token && version > cached.version {
+                cached.view.replace_access(access);
+                cached.version = version;
+            }
+            return Arc::clone(&cached.view);
         }
-        Some(Arc::clone(&cached.view))
-    }
 
-    /// Returns the view that a concurrent request has inserted, if there is one.
-    fn insert(&self, id: String, cached: CachedView) -> Arc<View> {
-        let mut views = self.by_id.lock();
         if views.len() >= VIEWS_MAX {
             let oldest = views.iter().min_by_key(|(_, other)| other.last_use);
-            if let Some(oldest) = oldest.map(|(id, _)| id.clone()) {
+            if let Some(oldest) = oldest.map(|(key, _)| key.clone()) {
                 views.remove(&oldest);
             }
         }
-        Arc::clone(&views.entry(id).or_insert(cached).view)
+        let view = Arc::new(View::new(&self.env, options.clone(), access, &self.series));
+        views.insert(key, CachedView { view: Arc::clone(&view), version, last_use: now });
+        view
     }
+
+    /// Makes the next request of its sessions connect to the cluster again.
+    pub fn forget(&self, view: &Arc<View>) {
+        self.by_key.lock().retain(|_, cached| !Arc::ptr_eq(&cached.view, view));
+    }
+}
+
+/// Without a login, a view keeps its charts for as long as there is room, because no session ends.
+fn remove_unused(views: &mut HashMap<ViewKey, CachedView>, now: Monotonic) {
+    let is_crowded = views.len() >= CACHED_VIEWS_MAX;
+    views.retain(|key, cached| match now.since(cached.last_use) {
+        unused if is_crowded => unused < IN_USE,
+        unused => unused < IDLE_TIMEOUT || key.view_id.is_none(),
+    });
 }

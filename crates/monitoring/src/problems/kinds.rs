@@ -86,6 +86,9 @@ kinds! {
         "Replace the key store. The node loads it within 10 seconds, without a restart.";
     CERTIFICATE_EXPIRED: "certificate_expired", Bad,
         "Replace the key store. The node loads it within 10 seconds, without a restart.";
+    PROVIDER_KEYS_MISSING: "provider_keys_missing", Bad,
+        "Make the identity provider reachable from this node, or correct sasl.oauthbearer.jwks.endpoint.url. The node \
+         keeps trying, and so do its clients (docs/security.md#while-the-provider-is-down).";
     UNEVEN: "uneven", Notice,
         "Rebalance the cluster (docs/operations.md#balance-the-cluster), or remove the node if it was drained.",
         "chronik cluster rebalance";

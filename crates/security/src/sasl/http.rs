@@ -8,7 +8,7 @@ use chronik_types::{Secret, Timestamp};
 use super::{
     LoginError, PlainUsers, ScramCredential, ScramMechanism, TokenVerifier, equal, salt_password,
 };
-use crate::Principal;
+use crate::{Credential, Principal};
 
 /// The value of the header.
 pub enum HttpCredentials {
@@ -23,8 +23,8 @@ pub enum HttpCredentials {
 pub struct HttpLogin {
     /// The user with its groups.
     pub principal: Principal,
-    /// The end of the token; `None` for other credentials.
-    pub token_expiry: Option<Timestamp>,
+    /// What the user has logged in with.
+    pub credential: Credential,
 }
 
 /// The name and password of a user.
@@ -43,8 +43,8 @@ impl HttpCredentials {
         let parts = std::str::from_utf8(header).ok().and_then(|text| text.split_once(' '));
         let (scheme, value) = parts.ok_or(LoginError::Malformed)?;
         let value = value.trim();
-        if scheme.eq_ignore_ascii_case("Bearer") && !value.contains(char::is_control) {
-            return Ok(Self::Token(Secret::new(format!("n,,\u{1}auth=Bearer {value}\u{1}\u{1}"))));
+        if scheme.eq_ignore_ascii_case("Bearer") {
+            return Self::token(value);
         }
 
         if !scheme.eq_ignore_ascii_case("Basic") {
@@ -54,7 +54,24 @@ impl HttpCredentials {
         let text = decoded.and_then(|bytes| String::from_utf8(bytes).ok()).map(Secret::new);
         let parts = text.as_ref().and_then(|text| text.expose().split_once(':'));
         let (user, password) = parts.ok_or(LoginError::Malformed)?;
-        Ok(Self::Password(Password { user: user.to_owned(), password: Secret::new(password) }))
+        Ok(Self::password(user.to_owned(), Secret::new(password)))
+    }
+
+    /// The credentials with this name and password.
+    #[must_use]
+    pub fn password(user: String, password: Secret) -> Self {
+        Self::Password(Password { user, password })
+    }
+
+    /// The credentials with this token.
+    ///
+    /// # Errors
+    /// The token has control characters, which would add fields to the message.
+    pub fn token(token: &str) -> Result<Self, LoginError> {
+        if token.contains(char::is_control) {
+            return Err(LoginError::Malformed);
+        }
+        Ok(Self::Token(Secret::new(format!("n,,\u{1}auth=Bearer {token}\u{1}\u{1}"))))
     }
 }
 
@@ -97,8 +114,8 @@ impl TokenVerifier<'_> {
             super::Step::Complete { principal, lifetime, .. } => {
                 let left_ms =
                     i64::try_from(lifetime.unwrap_or_default().as_millis()).unwrap_or(i64::MAX);
-                let token_expiry = Some(Timestamp(self.now.0.saturating_add(left_ms)));
-                Ok(HttpLogin { principal, token_expiry })
+                let expiry = Timestamp(self.now.0.saturating_add(left_ms));
+                Ok(HttpLogin { principal, credential: Credential::Token { expiry } })
             }
             super::Step::Continue(_) => Err(LoginError::Malformed),
         }

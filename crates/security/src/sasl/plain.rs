@@ -25,7 +25,8 @@ impl PlainUsers {
     }
 
     /// Whether the password is that of the user. The time does not depend on whether the user exists.
-    pub(super) fn accepts(&self, user: &str, password: &str) -> bool {
+    #[must_use]
+    pub fn accepts(&self, user: &str, password: &str) -> bool {
         let expected = self.0.get(user);
         let hash = |text: &str| digest(&SHA256, text.as_bytes());
         let same =

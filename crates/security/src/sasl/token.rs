@@ -45,6 +45,8 @@ impl TokenKeys {
 pub struct TokenVerifier<'a> {
     /// The keys of the identity provider.
     pub keys: &'a TokenKeys,
+    /// Whether the last attempt to read the keys has failed. The provider can then have further ones.
+    pub are_keys_outdated: bool,
     /// What a token must contain.
     pub rules: &'a TokenRules,
     /// The current time.
@@ -57,6 +59,12 @@ pub enum InvalidToken {
     /// The listener has no identity provider.
     #[error("the listener has no identity provider")]
     NoProvider,
+    /// No key has the ID of the token, and the keys can be incomplete. A later attempt can succeed.
+    #[error("the node cannot read the keys of the identity provider")]
+    KeysUnavailable,
+    /// The token is not a JSON Web Token.
+    #[error("the token is opaque, and only a signed token (JWT) can be verified")]
+    Opaque,
     /// No key has the ID of the token.
     #[error("the token has no known key of a supported type")]
     UnknownKey,
@@ -66,9 +74,15 @@ pub enum InvalidToken {
     /// A claim is missing or has another value than required.
     #[error("the claim {0} of the token is missing or not accepted")]
     Claim(String),
-    /// The token has expired, or is not valid yet.
-    #[error("the token is not valid at this time")]
-    Time,
+    /// The claim `aud` has these values, of which none is accepted.
+    #[error("the token has the audience {0:?}, which is not in sasl.oauthbearer.expected.audience")]
+    Audience(Vec<String>),
+    /// The claim `exp` is in the past.
+    #[error("the token has expired")]
+    Expired,
+    /// The claim `nbf` is in the future.
+    #[error("the token is not valid yet; compare the clocks of the node and the provider")]
+    NotYetValid,
     /// The groups of the user are not completely known.
     #[error("the claim {claim} of the token is refused, because a denial could be missed: {cause}")]
     Groups {
@@ -77,6 +91,21 @@ pub enum InvalidToken {
         /// The fault.
         cause: InvalidGroups,
     },
+}
+
+impl InvalidToken {
+    /// Whether the token has a valid signature, so that the fault is in its claims.
+    #[must_use]
+    pub fn is_signed(&self) -> bool {
+        matches!(
+            self,
+            Self::Claim(_)
+                | Self::Audience(_)
+                | Self::Expired
+                | Self::NotYetValid
+                | Self::Groups { .. }
+        )
+    }
 }
 
 /// The content of an accepted token.
@@ -88,13 +117,27 @@ struct VerifiedToken {
 }
 
 impl TokenVerifier<'_> {
-    /// Verifies the ID token of a login for which this nonce was chosen.
+    /// Verifies the ID token that the provider has issued to this client, in a login with this nonce.
     ///
     /// # Errors
     /// See [`InvalidToken`].
-    pub fn verify_id_token(&self, token: &str, nonce: &str) -> Result<(), InvalidToken> {
+    pub fn verify_id_token(
+        &self,
+        token: &str,
+        client_id: &str,
+        nonce: &str,
+    ) -> Result<(), InvalidToken> {
         let claims = self.claims(token)?;
-        self.check(&claims)?;
+        self.check(&claims).map_err(|error| match error {
+            // The audience of an ID token is the client, and not a setting of the listener.
+            InvalidToken::Audience(_) => InvalidToken::Claim("aud".to_owned()),
+            other => other,
+        })?;
+
+        // A token of another client can have this one among its audiences (OpenID Connect Core, 3.1.3.7).
+        if claims.get("azp").is_some_and(|party| !party.is_null() && party != client_id) {
+            return Err(InvalidToken::Claim("azp".to_owned()));
+        }
         match claims.get("nonce").and_then(Value::as_str) == Some(nonce) {
             true => Ok(()),
             false => Err(InvalidToken::Claim("nonce".to_owned())),
@@ -116,12 +159,19 @@ impl TokenVerifier<'_> {
     fn claims(&self, token: &str) -> Result<Map<String, Value>, InvalidToken> {
         let signature =
             |error: jsonwebtoken::errors::Error| InvalidToken::Signature(error.to_string());
+        // A signed token has three parts. An encrypted one has five, and only its provider can read it.
+        if token.split('.').count() != 3 {
+            return Err(InvalidToken::Opaque);
+        }
         let header = decode_header(token).map_err(signature)?;
         // The times are checked below, because the crate reads the clock itself.
         let mut validation = Validation::new(header.alg);
         validation.required_spec_claims.clear();
         (validation.validate_exp, validation.validate_aud) = (false, false);
-        let mut error = InvalidToken::UnknownKey;
+        let mut error = match self.are_keys_outdated {
+            true => InvalidToken::KeysUnavailable,
+            false => InvalidToken::UnknownKey,
+        };
         for key in self.keys.of(&header) {
             if !key.algorithms.contains(&header.alg) {
                 error = InvalidToken::Signature("another algorithm than that of the key".into());
@@ -146,8 +196,11 @@ impl TokenVerifier<'_> {
         if claims.get("nbf").is_some_and(|begin| !begin.is_number() && !begin.is_null()) {
             return Err(missing("nbf"));
         }
-        if expires + skew <= now || seconds("nbf").is_some_and(|begin| begin - skew > now) {
-            return Err(InvalidToken::Time);
+        if expires + skew <= now {
+            return Err(InvalidToken::Expired);
+        }
+        if seconds("nbf").is_some_and(|begin| begin - skew > now) {
+            return Err(InvalidToken::NotYetValid);
         }
         let issuer = claims.get("iss").and_then(Value::as_str);
         if self.rules.issuer.is_some() && self.rules.issuer.as_deref() != issuer {
@@ -164,7 +217,7 @@ impl TokenVerifier<'_> {
             Some(accepted) => audiences.iter().any(|audience| accepted.contains(*audience)),
         };
         if !is_for_us {
-            return Err(missing("aud"));
+            return Err(InvalidToken::Audience(audiences.into_iter().map(str::to_owned).collect()));
         }
         let subject = claims.get(&self.rules.subject_claim).and_then(Value::as_str);
         let subject = subject.filter(|subject| !subject.trim().is_empty());

@@ -60,6 +60,12 @@ impl TokenKeys {
         Ok(Self(keys))
     }
 
+    /// Whether there is no key, because none was read yet.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// The keys with the ID of a token; all keys for a token without an ID.
     pub(super) fn of<'a>(&'a self, header: &'a Header) -> impl Iterator<Item = &'a TokenKey> {
         self.0.iter().filter(|key| header.kid.is_none() || key.id == header.kid)

@@ -1,35 +1,37 @@
 //! Data of the own node in the types of the console.
 
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr};
 
 use axum::http::StatusCode;
 use chronik_broker::{ClientReport, Node, QueueReport, TrafficReport};
 use chronik_console::{
-    ApiError, MetadataEntry, NodeResponse, NodeTraffic, OwnNode, QueueCounts, QueuePartition,
+    Access, ApiError, ListenerLogin, MetadataEntry, NodeResponse, NodeTraffic, OwnNode,
+    QueueCounts, QueuePartition,
     measurements::{ApiLatency, ClientUsage, DiskTimes, Latency, SlowRequest},
 };
 use chronik_registry::{Request, Response};
-use chronik_security::Principal;
-use tokio::{runtime::Handle, sync::RwLock};
+use chronik_security::{Caller, Principal};
+
+use super::clients::ConsoleClients;
+use crate::node_client::{NodeHandle, NotRunning};
 
 pub(super) struct NodeData {
-    node: Arc<RwLock<Option<Node>>>,
-    /// The runtime of the node. The console has other threads, which must not serve the connections between nodes.
-    runtime: Handle,
+    pub node: NodeHandle,
+    pub clients: ConsoleClients,
 }
 
 impl NodeData {
-    pub fn new(node: &Arc<RwLock<Option<Node>>>) -> Self {
-        Self { node: Arc::clone(node), runtime: Handle::current() }
-    }
-
-    pub async fn read<F>(&self, read: impl FnOnce(&Node) -> F) -> Result<F::Output, ApiError>
+    async fn read<F>(&self, read: impl FnOnce(&Node) -> F) -> Result<F::Output, ApiError>
     where
         F: Future<Output: Send> + Send + 'static,
     {
-        let stopped = || unavailable("the node is starting or stopping");
-        let reading = read(self.node.read().await.as_ref().ok_or_else(stopped)?);
-        self.runtime.spawn(reading).await.map_err(|_| stopped())
+        Ok(self.node.run(read).await?)
+    }
+}
+
+impl From<NotRunning> for ApiError {
+    fn from(error: NotRunning) -> Self {
+        unavailable(&error.to_string())
     }
 }
 
@@ -38,6 +40,15 @@ pub(super) fn unavailable(reason: &str) -> ApiError {
 }
 
 impl OwnNode for NodeData {
+    fn access(&self, caller: Caller, login: Option<ListenerLogin>) -> NodeResponse<'_, Access> {
+        Box::pin(async move {
+            Ok(match self.node.accepts_callers().await? {
+                true => self.clients.with_caller(caller),
+                false => self.clients.with_login(caller, login),
+            })
+        })
+    }
+
     fn latency(&self) -> NodeResponse<'_, Latency> {
         Box::pin(async move { self.read(Node::latency).await.map(latency) })
     }

@@ -1,20 +1,35 @@
 //! The sessions and the users of the own node, in the types of the console.
 
-use std::sync::Arc;
+use std::{
+    net::IpAddr,
+    sync::{Arc, OnceLock},
+};
 
-use chronik_broker::features::sessions::{SessionError, Sessions};
-use chronik_console::{ApiError, NodeResponse, PutOutcome, Scope, SessionStore, StoredSession};
+use chronik_broker::{
+    HttpLogins, Node,
+    features::sessions::{SessionError, Sessions},
+};
+use chronik_console::{
+    AcceptedToken, ApiError, NodeResponse, PutOutcome, Scope, SessionStore, StoredSession,
+};
 use chronik_metadata::{ScramUser, record::ConsoleSession};
-use chronik_security::sasl::{PlainUsers, ScramCredential, ScramMechanism};
+use chronik_security::sasl::{
+    HttpCredentials, HttpLogin, LoginError, ScramCredential, ScramMechanism,
+};
 use chronik_types::{BrokerId, Secret};
 
-use super::node_data::{NodeData, unavailable};
+use super::node_data::unavailable;
+use crate::node_client::{ClientListener, NodeHandle};
 
 pub(super) struct NodeSessions {
-    pub node: NodeData,
+    pub node: NodeHandle,
     pub node_id: BrokerId,
-    /// The users of the listener at which the console checks passwords.
-    pub plain_users: PlainUsers,
+    /// The listeners whose users can log in.
+    pub listeners: Vec<ClientListener>,
+    /// The number of passwords that are hashed at a time.
+    pub hashing_threads: usize,
+    /// Set by the first login after the start of the node.
+    pub logins: OnceLock<Arc<HttpLogins>>,
 }
 
 impl NodeSessions {
@@ -23,7 +38,17 @@ impl NodeSessions {
     where
         F: Future<Output: Send> + Send + 'static,
     {
-        self.node.read(|node| work(node.console_sessions())).await
+        Ok(self.node.run(|node| work(node.console_sessions())).await?)
+    }
+
+    /// The checks run in the request, so that a browser that leaves also ends its wait for a hash.
+    async fn logins(&self) -> Result<Arc<HttpLogins>, ApiError> {
+        let create = |node: &Node| {
+            let names = self.listeners.iter().map(|listener| listener.settings.name.clone());
+            let logins = node.http_logins(&Vec::from_iter(names), self.hashing_threads);
+            Arc::new(logins.requiring_groups())
+        };
+        Ok(self.node.read(|node| Arc::clone(self.logins.get_or_init(|| create(node)))).await?)
     }
 }
 
@@ -76,9 +101,27 @@ impl SessionStore for NodeSessions {
         Box::pin(async move { result.await?.map_err(|error| unavailable(&error.to_string())) })
     }
 
-    fn plain_password(&self, user: &str) -> Option<Secret> {
-        let found = self.plain_users.iter().find(|(name, _)| name.as_str() == user);
-        found.map(|(_, password)| password.clone())
+    fn log_in(
+        &self,
+        credentials: Result<HttpCredentials, LoginError>,
+        address: IpAddr,
+    ) -> NodeResponse<'_, Result<HttpLogin, LoginError>> {
+        Box::pin(async move { Ok(self.logins().await?.begin_session(credentials, address).await) })
+    }
+
+    fn verify_token(&self, token: Secret) -> NodeResponse<'_, Result<AcceptedToken, LoginError>> {
+        Box::pin(async move {
+            let logins = self.logins().await?;
+            let verified = logins.verify_token(token.expose()).await;
+            Ok(verified
+                .map(|(login, listener)| AcceptedToken { login, listener: listener.to_owned() }))
+        })
+    }
+
+    fn plain_passwords(&self, user: &str) -> Vec<Secret> {
+        let settings = self.listeners.iter().filter_map(|listener| listener.settings.sasl.as_ref());
+        let users = settings.flat_map(|sasl| sasl.plain_users.iter());
+        users.filter(|(name, _)| *name == user).map(|(_, password)| password.clone()).collect()
     }
 
     fn scram_credential(

@@ -8,7 +8,7 @@ use axum::{
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use chronik_broker::HttpLogins;
-use chronik_security::Principal;
+use chronik_security::{Credential, Principal};
 use chronik_types::Uuid;
 use serde::Deserialize;
 use serde_json::json;
@@ -25,6 +25,8 @@ const SESSION_MS: i64 = 12 * HOUR_MS;
 struct Refused {
     /// The cause, if the client may see it.
     cause: Option<String>,
+    /// Whether the same login can succeed later.
+    is_temporary: bool,
 }
 
 impl Call {
@@ -56,13 +58,16 @@ impl Call {
             return self.peer.certificate().cloned().map(local).ok_or_else(Refused::default);
         };
 
-        let login = logins.log_in(header, self.peer.address).await;
-        let login = login.map_err(|error| Refused { cause: error.public_cause() })?;
-        let origin = match login.token_expiry {
-            Some(expiry) => {
+        let login = logins.log_in(header, self.address).await;
+        let login = login.map_err(|error| Refused {
+            cause: error.public_cause(),
+            is_temporary: error.is_temporary(),
+        })?;
+        let origin = match login.credential {
+            Credential::Token { expiry } => {
                 Origin::Provider { groups_claims: logins.groups_claims(), expiry_ms: expiry.0 }
             }
-            None => Origin::Local,
+            Credential::Static | Credential::Scram(_) => Origin::Local,
         };
         Ok(Reader { principal: login.principal, origin, login_ms })
     }
@@ -79,7 +84,10 @@ impl Call {
                        valid token; `chronik table connect` prints the settings";
         user.map_err(|refused| {
             let message = refused.cause.unwrap_or_else(|| message.to_owned());
-            Error::new(StatusCode::UNAUTHORIZED, "NotAuthorizedException", message)
+            match refused.is_temporary {
+                true => Error::unavailable(message),
+                false => Error::new(StatusCode::UNAUTHORIZED, "NotAuthorizedException", message),
+            }
         })
     }
 
@@ -136,6 +144,9 @@ pub(super) async fn tokens(call: Call, body: String) -> Result<Response, Error> 
     let reader = match login {
         Ok(reader) if now_ms - reader.login_ms < SESSION_MS => reader,
         Ok(_) => return Ok(invalid_client(&Refused::default())),
+        Err(Refused { cause, is_temporary: true }) => {
+            return Err(Error::unavailable(cause.unwrap_or_default()));
+        }
         Err(refused) => return Ok(invalid_client(&refused)),
     };
 

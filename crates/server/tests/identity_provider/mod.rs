@@ -35,6 +35,24 @@ pub const AUTHORITY: &str =
 const KEY_ID: &str = "1";
 const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
+/// The habits of a provider, from its documentation, its source or public reports.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Vendor {
+    Standard,
+    /// Refuses a renewal without a scope, if one registration is the client and the API.
+    Entra,
+    /// Issues an opaque access token unless the login names an audience.
+    Auth0,
+    /// Names the page of a device login `verification_url`.
+    Google,
+    /// Reads the client of a device login only from the form.
+    Dex,
+    /// Refuses a secret in the form.
+    SecretInHeader,
+    /// Grants less than the requested scope, and so refuses that scope in a renewal.
+    FewerScopes,
+}
+
 /// What the next tokens contain.
 #[derive(Clone)]
 pub struct Behavior {
@@ -47,6 +65,9 @@ pub struct Behavior {
     pub groups: Vec<String>,
     /// The response to the next request with a device code.
     pub device_error: Option<&'static str>,
+    pub vendor: Vendor,
+    /// Whether connections are closed without a response.
+    pub is_down: bool,
 }
 
 pub struct IdentityProvider {
@@ -94,6 +115,8 @@ impl IdentityProvider {
                 nonce: None,
                 groups: Vec::new(),
                 device_error: None,
+                vendor: Vendor::Standard,
+                is_down: false,
             }),
             key: EncodingKey::from_ec_der(pair.to_pkcs8v1().unwrap().as_ref()),
             grants: Mutex::default(),
@@ -173,6 +196,14 @@ impl IdentityProvider {
         self.sign_claims(&claims)
     }
 
+    /// A token that has expired an hour ago.
+    pub fn sign_expired(&self) -> String {
+        let end = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() - 3_600;
+        self.sign_claims(
+            &json!({"iss": self.issuer, "aud": "kafka", "sub": "alice", "iat": 0, "exp": end}),
+        )
+    }
+
     /// A token without an issuer and an audience, with the groups in Keycloak's claim `realm_access.roles`.
     pub fn sign_with_roles(&self, user: &str, roles: &Value) -> String {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
@@ -207,6 +238,9 @@ impl IdentityProvider {
     }
 
     fn serve(&self, mut stream: impl Read + Write) -> Option<()> {
+        if self.behavior.lock().unwrap().is_down {
+            return None;
+        }
         let mut reader = BufReader::new(&mut stream);
         let mut head = Vec::new();
         for line in reader.by_ref().lines() {
@@ -236,14 +270,7 @@ impl IdentityProvider {
                 "jwks_uri": format!("{}/keys", self.issuer),
             })),
             "/keys" => Ok(self.public_keys()),
-            "/device" if form["client_id"] != PUBLIC_CLIENT_ID => Err("invalid_client"),
-            "/device" => Ok(json!({
-                "device_code": self.grant(form),
-                "user_code": "ABCD-EFGH",
-                "verification_uri": format!("{}/confirm", self.issuer),
-                "expires_in": 60,
-                "interval": 1,
-            })),
+            "/device" => self.device_codes(form, header("authorization")),
             "/revoke" => {
                 self.grants.lock().unwrap().remove(&form["token"]);
                 Ok(Value::Null)
@@ -259,6 +286,37 @@ impl IdentityProvider {
         let head = format!("HTTP/1.1 {status} x\r\nContent-Length: {length}\r\nConnection: close");
         write!(stream, "{head}\r\n\r\n{body}").ok()?;
         stream.flush().ok()
+    }
+
+    fn device_codes(
+        &self,
+        form: HashMap<String, String>,
+        authorization: Option<String>,
+    ) -> Result<Value, &'static str> {
+        let vendor = self.behavior.lock().unwrap().vendor;
+        let field = |name: &str| form.get(name).map(String::as_str);
+        let is_known = match vendor {
+            Vendor::Dex => {
+                (field("client_id"), field("client_secret"))
+                    == (Some(CLIENT_ID), Some(CLIENT_SECRET))
+            }
+            Vendor::SecretInHeader => {
+                field("client_secret").is_none() && check_secret(authorization).is_ok()
+            }
+            _ => field("client_id") == Some(PUBLIC_CLIENT_ID),
+        };
+        if !is_known {
+            return Err("invalid_client");
+        }
+
+        let page = if vendor == Vendor::Google { "verification_url" } else { "verification_uri" };
+        Ok(json!({
+            "device_code": self.grant(form),
+            "user_code": "ABCD-EFGH",
+            page: format!("{}/confirm", self.issuer),
+            "expires_in": 60,
+            "interval": 1,
+        }))
     }
 
     fn tokens(
@@ -286,6 +344,12 @@ impl IdentityProvider {
         {
             return Err(error);
         }
+        let vendor = self.behavior.lock().unwrap().vendor;
+        match (vendor, field, form.contains_key("scope")) {
+            (Vendor::Entra, "refresh_token", false) => return Err("invalid_request"),
+            (Vendor::FewerScopes, "refresh_token", true) => return Err("invalid_scope"),
+            _ => {}
+        }
         let Some(login) = self.grants.lock().unwrap().remove(&form[field]) else {
             *self.replays.lock().unwrap() += 1;
             return Err("invalid_grant");
@@ -304,8 +368,13 @@ impl IdentityProvider {
         let nonce = login.get("nonce").map_or("", String::as_str);
         let sign = |audience| self.sign(audience, behavior.nonce.unwrap_or(nonce));
         let refresh = behavior.issues_refresh_tokens.then(|| self.grant(login.clone()));
+        let access = match (vendor, login.get("audience")) {
+            (Vendor::Auth0, None) => "header..key.text.tag".to_owned(),
+            (Vendor::Auth0, Some(audience)) => sign(audience),
+            _ => sign(behavior.audience),
+        };
         Ok(json!({
-            "access_token": sign(behavior.audience),
+            "access_token": access,
             "id_token": sign(CLIENT_ID),
             "refresh_token": refresh,
             "expires_in": behavior.lifetime.as_secs(),

@@ -13,15 +13,15 @@ use crate::{
 };
 
 /// A node that accepts the tokens of the provider, and a profile for it.
-struct Person {
-    provider: Arc<IdentityProvider>,
+pub(super) struct Person {
+    pub provider: Arc<IdentityProvider>,
     node: Node,
     console: String,
     directory: Directory,
 }
 
 impl Person {
-    fn new(name: &str) -> Self {
+    pub fn new(name: &str) -> Self {
         let provider = IdentityProvider::start_with_tls();
         let console = format!("127.0.0.1:{}", free_port());
         let mut settings = provider.settings();
@@ -36,11 +36,11 @@ impl Person {
         Self { provider, node, console, directory }
     }
 
-    fn run(&self, command: &str) -> Output {
+    pub fn run(&self, command: &str) -> Output {
         self.node.shell(&format!("chronik -P p {command}"), &self.directory.0)
     }
 
-    fn log_in(&self, client: &str) -> Output {
+    pub fn log_in(&self, client: &str) -> Output {
         let issuer = &self.provider.issuer;
         self.run(&format!("login --issuer {issuer} --client-id {client} --ca {AUTHORITY}"))
     }
@@ -49,7 +49,7 @@ impl Person {
         self.directory.0.join(".config/chronik/logins/p.json")
     }
 
-    fn let_the_token_expire(&self) {
+    pub fn let_the_token_expire(&self) {
         let mut saved: Value =
             serde_json::from_slice(&std::fs::read(self.file()).unwrap()).unwrap();
         saved["access_token"] = json!("expired");

@@ -4,6 +4,7 @@
 //! - Every failed login has the same response after the same time since its request, so that it reveals
 //!   neither users nor the part of a password that is correct. Then the connection is closed.
 //!   The exceptions are in [`LoginError::public_cause`].
+//! - A token that cannot be verified now gets no response. Clients give up after a refusal, but connect again after a close.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,12 +17,12 @@ use chronik_protocol::codec::Chunks;
 use chronik_protocol::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use chronik_security::sasl::{
     Credentials, LoginError, LoginResponse, Mechanism, PlainUsers, ScramCredential, ScramMechanism,
-    TokenKeys, TokenVerifier,
+    TokenVerifier,
 };
 use chronik_types::{ErrorCode, Monotonic};
 
 use crate::Broker;
-use crate::authentication::token_keys::ProviderKeys;
+use crate::authentication::token_keys::{KnownKeys, ProviderKeys};
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 
@@ -48,6 +49,7 @@ pub(crate) async fn handle(
             };
             (response, false)
         }
+        Some(Err(failure)) if failure.is_temporary() => return Deferred::CloseConnection,
         Some(Err(failure)) => {
             let cause = failure.public_cause();
             let cause = cause.as_deref().unwrap_or("invalid user name or password");
@@ -167,7 +169,7 @@ fn millis(duration: Duration) -> i64 {
 struct ListenerCredentials<'b> {
     plain_users: &'b PlainUsers,
     image: MetadataImage,
-    tokens: Option<(&'b ProviderKeys, Arc<TokenKeys>)>,
+    tokens: Option<(&'b ProviderKeys, KnownKeys)>,
 }
 
 impl Credentials for ListenerCredentials<'_> {

@@ -84,7 +84,9 @@ fn verify(
     rules: &TokenRules,
     token: &str,
 ) -> Result<(String, Duration), InvalidToken> {
-    let verified = TokenVerifier { keys, rules, now: Timestamp(NOW * 1_000) }.verify(token)?;
+    let verified =
+        TokenVerifier { keys, are_keys_outdated: false, rules, now: Timestamp(NOW * 1_000) }
+            .verify(token)?;
     Ok((verified.user, verified.lifetime))
 }
 
@@ -95,7 +97,12 @@ fn a_token_has_groups_only_if_the_claim_is_configured() {
     let token = provider.sign("1", &with("groups", json!(["devs"])));
     for (claim, expected) in [(None, 0), (Some("groups"), 1)] {
         let rules = TokenRules { groups_claim: claim.map(str::to_owned), ..rules() };
-        let verifier = TokenVerifier { keys: &keys, rules: &rules, now: Timestamp(NOW * 1_000) };
+        let verifier = TokenVerifier {
+            keys: &keys,
+            are_keys_outdated: false,
+            rules: &rules,
+            now: Timestamp(NOW * 1_000),
+        };
         assert_eq!(verifier.verify(&token).unwrap().groups.len(), expected);
     }
 }
@@ -118,10 +125,13 @@ fn claims_must_have_the_required_values() {
         verify(&keys, rules, &provider.sign("1", &claims)).map(|(user, _)| user)
     };
     let missing = |name: &str| Err(InvalidToken::Claim(name.to_owned()));
+    let audience = |found: &[&str]| {
+        Err(InvalidToken::Audience(found.iter().map(ToString::to_string).collect()))
+    };
     for (name, value, expected) in [
         ("aud", json!("kafka"), Ok("alice".to_owned())),
-        ("aud", json!("kafk"), missing("aud")),
-        ("aud", Value::Null, missing("aud")),
+        ("aud", json!("kafk"), audience(&["kafk"])),
+        ("aud", Value::Null, audience(&[])),
         ("iss", json!("https://id.example/"), missing("iss")),
         ("iss", Value::Null, missing("iss")),
         ("sub", Value::Null, missing("sub")),
@@ -129,14 +139,18 @@ fn claims_must_have_the_required_values() {
         ("exp", Value::Null, missing("exp")),
         ("iat", Value::Null, missing("iat")),
         ("exp", json!(NOW - 29), Ok("alice".to_owned())),
-        ("exp", json!(NOW - 30), Err(InvalidToken::Time)),
-        ("nbf", json!(NOW + 31), Err(InvalidToken::Time)),
+        ("exp", json!(NOW - 30), Err(InvalidToken::Expired)),
+        ("nbf", json!(NOW + 31), Err(InvalidToken::NotYetValid)),
         ("nbf", json!(NOW + 29), Ok("alice".to_owned())),
     ] {
         assert_eq!(check(&rules(), with(name, value.clone())), expected, "{name} {value}");
     }
     let any = TokenRules { issuer: None, audiences: Some(BTreeSet::new()), ..rules() };
-    assert_eq!(check(&any, claims()), missing("aud"), "a token for other services");
+    assert_eq!(
+        check(&any, with("aud", json!("mail"))),
+        audience(&["mail"]),
+        "a token for other services"
+    );
     assert_eq!(check(&any, with("aud", Value::Null)), Ok("alice".to_owned()));
     let unverified = TokenRules { audiences: None, ..rules() };
     assert_eq!(check(&unverified, with("aud", json!("other"))), Ok("alice".to_owned()));
@@ -149,14 +163,43 @@ fn claims_must_have_the_required_values() {
 fn id_tokens_belong_to_one_login() {
     let provider = Provider::new(Algorithm::ES256, "1");
     let (keys, rules) = (keys(&[&provider]), rules());
-    let verifier = TokenVerifier { keys: &keys, rules: &rules, now: Timestamp(NOW * 1_000) };
-    let verify =
-        |claims: Value| verifier.verify_id_token(&provider.sign("1", &claims), "n1").is_ok();
+    let verifier = TokenVerifier {
+        keys: &keys,
+        are_keys_outdated: false,
+        rules: &rules,
+        now: Timestamp(NOW * 1_000),
+    };
+    let verify = |claims: Value| {
+        verifier.verify_id_token(&provider.sign("1", &claims), "kafka", "n1").is_ok()
+    };
     assert!(verify(with("nonce", json!("n1"))));
     assert!(!verify(with("nonce", json!("n2"))) && !verify(claims()));
     let mut of_other_client = with("nonce", json!("n1"));
     of_other_client["aud"] = json!("other");
     assert!(!verify(of_other_client));
+
+    for (party, is_accepted) in [("kafka", true), ("other", false)] {
+        let mut for_both = with("nonce", json!("n1"));
+        for_both["aud"] = json!(["kafka", "other"]);
+        for_both["azp"] = json!(party);
+        assert_eq!(verify(for_both), is_accepted, "{party}");
+    }
+}
+
+#[test]
+fn a_token_that_cannot_be_verified_says_whether_a_later_attempt_can_succeed() {
+    let provider = Provider::new(Algorithm::ES256, "1");
+    let keys = keys(&[&provider]);
+    let rules = rules();
+    let now = Timestamp(NOW * 1_000);
+    let outdated = TokenVerifier { keys: &keys, are_keys_outdated: true, rules: &rules, now };
+    let error = |token: &str| outdated.verify(token).err();
+
+    assert_eq!(error(&provider.sign("1", &claims())), None);
+    assert_eq!(error(&provider.sign("2", &claims())), Some(InvalidToken::KeysUnavailable));
+    for opaque in ["ya29.a0Af", "2YotnFZFEjr1zCsicMWpAA", "a..b.c.d"] {
+        assert_eq!(error(opaque), Some(InvalidToken::Opaque));
+    }
 }
 
 #[test]

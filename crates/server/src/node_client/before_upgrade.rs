@@ -1,33 +1,29 @@
-//! Clients inside a node, which use one of its listeners.
+//! Clients inside a node until the upgrade from 0.12.0 is finished. Brokers of that release accept no callers, so these
+//! clients log in at a listener, and the brokers see the address of this node.
 
-use std::{
-    net::{IpAddr, Ipv4Addr},
-    sync::Arc,
-    time::Duration,
-};
+use std::sync::Arc;
 
-use chronik_broker::Node;
-use chronik_client::{AddressMap, ClientTls, ConnectionOptions, Options, TlsSettings};
-use chronik_config::{HostPort, Listener, Store, Tls};
+use chronik_client::{ClientTls, Options, Route, Security, TlsSettings};
+use chronik_config::{HostPort, Store, Tls};
 use chronik_env::Env;
-use chronik_net::ListenerInfo;
 use chronik_security::key_store::{STORE_BYTES_MAX, StoreContents, parse_store};
 use chronik_types::BrokerId;
-use tokio::sync::RwLock;
 
-/// Time limit of a request to the node.
-const TIMEOUT: Duration = Duration::from_secs(10);
+use super::{ClientListener, NodeHandle};
 
-/// A client that uses this listener.
-pub(crate) fn options(
-    env: &Env,
-    client_id: &str,
-    listener: &Listener,
-    bound: &ListenerInfo,
-) -> Options {
-    let mut connection = ConnectionOptions::new(client_id, TIMEOUT);
-    connection.security.tls = listener.tls.as_ref().and_then(|tls| client_tls(env, tls));
-    Options { bootstrap: vec![reachable(bound)], connection }
+impl ClientListener {
+    /// A client that connects to this listener of each broker, with the login in `security`.
+    pub fn with_login(
+        &self,
+        env: &Env,
+        node: &NodeHandle,
+        client_id: &str,
+        security: Security,
+    ) -> Options {
+        let read_tls = || client_tls(env, self.settings.tls.as_ref()?);
+        let tls = self.tls_before_upgrade.get_or_init(read_tls).clone();
+        self.options(client_id, addresses(self, node), Security { tls, ..security })
+    }
 }
 
 /// The addresses of this listener on all nodes. The advertised ones can be for clients outside the network of the nodes,
@@ -35,17 +31,17 @@ pub(crate) fn options(
 ///
 /// A listener on all addresses is also at the host through which the nodes reach each other. Its port there is the
 /// advertised one, unless this node shows that ports are mapped; then all nodes have the same.
-pub(crate) fn addresses(
-    me: BrokerId,
-    bound: &ListenerInfo,
-    node: &Arc<RwLock<Option<Node>>>,
-) -> AddressMap {
-    let own = reachable(bound);
-    let node = Arc::clone(node);
+fn addresses(listener: &ClientListener, node: &NodeHandle) -> Route {
+    let bound = &listener.bound;
+    let own = listener.bootstrap();
+    let node = Arc::clone(&node.node);
     let is_everywhere = bound.address.ip().is_unspecified();
     let is_mapped = bound.advertised_port != own.port;
 
-    AddressMap::new(move |broker| {
+    Route::Mapped(Arc::new(move |broker| {
+        let node = node.try_read().ok()?;
+        let node = node.as_ref()?;
+        let me = node.id();
         if broker.id == me.0 {
             return Some(own.clone());
         }
@@ -53,14 +49,13 @@ pub(crate) fn addresses(
             return None;
         }
 
-        let node = node.try_read().ok()?;
-        let [host, own_host] = [BrokerId(broker.id), me].map(|id| node.as_ref()?.internal_host(id));
+        let [host, own_host] = [BrokerId(broker.id), me].map(|id| node.internal_host(id));
         if host == own_host {
             return None;
         }
         let port = if is_mapped { own.port } else { broker.address.port };
         Some(HostPort { host: host?, port })
-    })
+    }))
 }
 
 /// Trusts the certificates of the listener itself.
@@ -89,13 +84,4 @@ fn client_tls(env: &Env, tls: &Tls) -> Option<ClientTls> {
             None
         }
     }
-}
-
-/// The address at which this machine reaches the listener.
-fn reachable(bound: &ListenerInfo) -> HostPort {
-    let ip = match bound.address.ip() {
-        ip if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
-        ip => ip,
-    };
-    HostPort { host: ip.to_string(), port: bound.address.port() }
 }

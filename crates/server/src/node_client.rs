@@ -1,0 +1,130 @@
+//! Clients inside a node: the console and the setup file. Their connections carry a caller to each broker
+//! (`chronik-broker`), so they need no listener, certificate or password of their own.
+
+mod before_upgrade;
+
+use std::{
+    io,
+    net::{IpAddr, Ipv4Addr},
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use chronik_broker::Node;
+use chronik_client::{
+    ClientTls, ConnectFailure, ConnectionOptions, NodeTransport, Options, Route, Security,
+};
+use chronik_config::{HostPort, Listener};
+use chronik_net::ListenerInfo;
+use chronik_security::Caller;
+use chronik_types::BrokerId;
+use futures_util::future::BoxFuture;
+use tokio::{io::DuplexStream, runtime::Handle, sync::RwLock};
+
+/// Time limit of a request to the node.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The node of this process; `None` before its start and after its stop.
+#[derive(Clone)]
+pub(crate) struct NodeHandle {
+    node: Arc<RwLock<Option<Node>>>,
+    /// The runtime of the node. The HTTP listeners have other threads, which must not serve the connections between nodes.
+    runtime: Handle,
+}
+
+/// The node does not run.
+#[derive(Debug, thiserror::Error)]
+#[error("the node is starting or stopping")]
+pub(crate) struct NotRunning;
+
+/// A listener for clients, whose addresses a client inside the node sees.
+#[derive(Clone)]
+pub(crate) struct ClientListener {
+    pub settings: Listener,
+    pub bound: Arc<ListenerInfo>,
+    /// Read once, because the password of a store takes long to hash.
+    tls_before_upgrade: Arc<OnceLock<Option<ClientTls>>>,
+}
+
+impl NodeHandle {
+    /// Must be called on the runtime of the node.
+    pub fn new(node: &Arc<RwLock<Option<Node>>>) -> Self {
+        Self { node: Arc::clone(node), runtime: Handle::current() }
+    }
+
+    /// Takes a value from the node.
+    pub async fn read<T>(&self, read: impl FnOnce(&Node) -> T) -> Result<T, NotRunning> {
+        self.node.read().await.as_ref().map(read).ok_or(NotRunning)
+    }
+
+    /// Runs the future of `start` on the runtime of the node, also if its caller stops waiting.
+    pub async fn run<F>(&self, start: impl FnOnce(&Node) -> F) -> Result<F::Output, NotRunning>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let work = self.read(start).await?;
+        self.runtime.spawn(work).await.map_err(|_| NotRunning)
+    }
+
+    /// Whether all brokers accept callers. Until then, clients need [`ClientListener::with_login`].
+    pub async fn accepts_callers(&self) -> Result<bool, NotRunning> {
+        self.read(Node::accepts_callers).await
+    }
+}
+
+impl ClientListener {
+    pub fn new(settings: &Listener, bound: &Arc<ListenerInfo>) -> Self {
+        Self {
+            settings: settings.clone(),
+            bound: Arc::clone(bound),
+            tls_before_upgrade: Arc::default(),
+        }
+    }
+
+    /// A client whose requests are those of `caller`.
+    pub fn with_caller(&self, node: &NodeHandle, client_id: &str, caller: Caller) -> Options {
+        let listener = self.bound.name.clone();
+        let transport = CallerTransport { node: node.clone(), listener, caller };
+        self.options(client_id, Route::Node(Arc::new(transport)), Security::default())
+    }
+
+    /// The IP address at which this machine reaches the listener.
+    pub fn local_address(&self) -> IpAddr {
+        match self.bound.address.ip() {
+            ip if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
+            ip => ip,
+        }
+    }
+
+    fn options(&self, client_id: &str, route: Route, security: Security) -> Options {
+        let connection =
+            ConnectionOptions { route, security, ..ConnectionOptions::new(client_id, TIMEOUT) };
+        Options { bootstrap: vec![self.bootstrap()], connection }
+    }
+
+    fn bootstrap(&self) -> HostPort {
+        HostPort { host: self.local_address().to_string(), port: self.bound.address.port() }
+    }
+}
+
+struct CallerTransport {
+    node: NodeHandle,
+    listener: String,
+    caller: Caller,
+}
+
+impl NodeTransport for CallerTransport {
+    fn open(&self, broker: Option<i32>) -> BoxFuture<'_, Result<DuplexStream, ConnectFailure>> {
+        Box::pin(async move {
+            let connect = |node: &Node| {
+                node.connect_caller(
+                    self.caller.clone(),
+                    self.listener.clone(),
+                    broker.map(BrokerId),
+                )
+            };
+            let connected = self.node.run(connect).await.map_err(io::Error::other)?;
+            Ok(connected.map_err(io::Error::other)?)
+        })
+    }
+}
