@@ -50,7 +50,7 @@ pub fn explain(error: Error) -> Explanation {
         }
         Error::Login(error)
         | Error::Advertised {
-            error: error @ ConnectError { reason: ConnectFailure::Login(_), .. },
+            error: error @ ConnectError { reason: ConnectFailure::Login(_) | ConnectFailure::Mechanism(_), .. },
             ..
         } => Explanation::new(Cause::WrongLogin, error.to_string()).help(
             "Check sasl.mechanism, sasl.username and sasl.password, or the source of the tokens.",

@@ -169,6 +169,8 @@ pub struct ProbeFailure {
     pub error: String,
     /// Whether the key is wrong or lacks the permission.
     pub is_denied: bool,
+    /// Whether the node has got no credentials, so that it has not asked the store.
+    pub lacks_credentials: bool,
 }
 
 /// The content of the catalog that a restore takes.
@@ -463,7 +465,12 @@ pub async fn probe(client: &Client, broker: i32) -> Result<Probe> {
         let failures = response.probes.iter().filter_map(|probe| {
             let operation = probe.operation.to_string();
             let error = probe.error.as_ref()?.to_string();
-            Some(ProbeFailure { operation, error, is_denied: probe.is_denied })
+            Some(ProbeFailure {
+                operation,
+                error,
+                is_denied: probe.is_denied,
+                lacks_credentials: probe.lacks_credentials,
+            })
         });
         Probe { url: response.url.to_string(), failures: failures.collect() }
     };

@@ -145,9 +145,12 @@ impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         let (exit, help) = match error.cause {
             Cause::Unreachable if error.code.is_some() => (Exit::Unreachable, None),
-            Cause::Unreachable if error.message.contains("certificate") => (
+            Cause::Unreachable if error.may_be_tls => (
                 Exit::Unreachable,
-                Some("schema.registry.ssl.truststore.location names the certificates to trust."),
+                Some(
+                    "Check schema.registry.url. schema.registry.ssl.truststore.location names the \
+                     certificates to trust.",
+                ),
             ),
             Cause::Unreachable => (Exit::Unreachable, Some(registry::HELP)),
             Cause::WrongLogin => (

@@ -36,6 +36,9 @@ pub enum ConnectFailure {
     /// The broker rejected the login.
     #[error("the login failed: {0}")]
     Login(String),
+    /// The listener does not offer the mechanism of the login, so it has not checked the credentials.
+    #[error("the login failed: {0}")]
+    Mechanism(String),
     /// The response is not that of a Kafka broker.
     #[error("the response is not that of a Kafka broker ({0})")]
     NotKafka(String),
@@ -47,6 +50,14 @@ pub enum ConnectFailure {
         /// The ID in the response of the broker.
         found: String,
     },
+}
+
+impl ConnectFailure {
+    /// Whether the broker responds, but the login has failed.
+    #[must_use]
+    pub fn is_login(&self) -> bool {
+        matches!(self, Self::Login(_) | Self::Mechanism(_))
+    }
 }
 
 impl From<io::Error> for ConnectFailure {
@@ -221,7 +232,7 @@ impl Error {
     /// The error after failed attempts at these addresses.
     #[must_use]
     pub fn of_attempts(mut errors: Vec<ConnectError>) -> Self {
-        match errors.iter().position(|error| matches!(error.reason, ConnectFailure::Login(_))) {
+        match errors.iter().position(|error| error.reason.is_login()) {
             Some(position) => Self::Login(errors.swap_remove(position)),
             None => Self::Unreachable(errors),
         }
@@ -235,6 +246,12 @@ impl Error {
             Self::Login(_) => Some(ErrorCode::SaslAuthenticationFailed),
             _ => None,
         }
+    }
+
+    /// Whether the cluster has rejected the request for this partition.
+    #[must_use]
+    pub fn is_about(&self, partition: &PartitionName) -> bool {
+        matches!(self, Self::Rejected { about, .. } if *about == partition.to_string())
     }
 
     /// Whether the same request can succeed later, for example after the election of a leader.

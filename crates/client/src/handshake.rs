@@ -113,7 +113,7 @@ impl<T: Transport> Handshake<'_, T> {
 
         if response.error_code != ErrorCode::None.code() {
             let supported = response.mechanisms.join(", ");
-            return Err(ConnectFailure::Login(match supported.is_empty() {
+            return Err(ConnectFailure::Mechanism(match supported.is_empty() {
                 true => "the listener does not use SASL".to_owned(),
                 false => format!("the listener does not support {mechanism}, but {supported}"),
             }));

@@ -83,10 +83,23 @@ pub enum StoreErrorKind {
     NotFound,
     /// The key is wrong, or lacks a permission.
     Denied,
+    /// The source of the credentials has provided none, so the store was not asked.
+    NoCredentials {
+        /// Whether it has refused the login, so that a further attempt is of no use.
+        is_refused: bool,
+    },
     /// The store asks for fewer requests (429 or 503).
     Throttled,
     /// Anything else, such as an unreachable endpoint, a wrong region or a missing bucket.
     Other,
+}
+
+impl StoreErrorKind {
+    /// Whether the store, or the source of its credentials, does not accept this node.
+    #[must_use]
+    pub fn is_denied(self) -> bool {
+        matches!(self, Self::Denied | Self::NoCredentials { is_refused: true })
+    }
 }
 
 impl std::fmt::Display for StoreError {

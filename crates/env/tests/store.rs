@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_env::store::StoreErrorKind::{Denied, NotFound, Other, Throttled};
+use chronik_env::store::StoreErrorKind::{Denied, NoCredentials, NotFound, Other, Throttled};
 use chronik_env::store::{
     AwsKey, Bucket, Credentials, ObjectStore, S3, Service, SimStore, StoreFaults, StoreLocation,
     open,
@@ -257,6 +257,6 @@ async fn credentials_of_an_instance_come_from_its_metadata_service() {
     let no_role = Mock::start(|_| (404, String::new())).await;
     let store = bucket(&server.url, Credentials::Instance { endpoint: Some(no_role.url.clone()) });
     let error = store.delete("a/x").await.unwrap_err();
-    assert_eq!(error.kind, Denied);
+    assert_eq!(error.kind, NoCredentials { is_refused: true });
     assert!(error.message.starts_with("no credentials from the instance metadata"), "{error}");
 }

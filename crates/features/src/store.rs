@@ -257,10 +257,7 @@ impl Store {
             return CauseKind::NoStore.because(&error.message);
         }
 
-        let kind = match error.kind {
-            StoreErrorKind::Denied => CauseKind::Denied,
-            _ => CauseKind::StoreFailed,
-        };
+        let kind = if error.kind.is_denied() { CauseKind::Denied } else { CauseKind::StoreFailed };
         kind.because(format!(
             "The request `{}` to {} fails: {}.",
             operation.name(),
@@ -338,7 +335,7 @@ impl Store {
                 _ => {}
             }
 
-            let is_last = attempt >= Backoff::ATTEMPTS || error.kind == StoreErrorKind::Denied;
+            let is_last = attempt >= Backoff::ATTEMPTS || error.kind.is_denied();
             if is_last || has_timed_out {
                 let cause = self.cause(operation, &error);
                 if requests.failure.replace((cause.clone(), ended_at)).is_none() {

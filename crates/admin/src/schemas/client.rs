@@ -109,7 +109,9 @@ impl Registry {
     /// Sends any request, and reads the JSON of its response.
     pub async fn send<T: DeserializeOwned>(&self, request: Request) -> Result<T> {
         let (status, body) = self.transport.send(request).await.map_err(|reason| {
-            Error::new(Cause::Unreachable, format!("no response from {}: {reason}", self.name))
+            let message = format!("no response from {}: {reason}", self.name);
+            let may_be_tls = self.name.contains("https://");
+            Error { may_be_tls, ..Error::new(Cause::Unreachable, message) }
         })?;
         if !(200..300).contains(&status) {
             return Err(Error::from_response(&self.name, status, &body));

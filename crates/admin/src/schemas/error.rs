@@ -23,13 +23,15 @@ pub struct Error {
     pub code: Option<u32>,
     /// What failed and why.
     pub message: String,
+    /// Whether a registry with an `https` URL has not responded, which a certificate can cause.
+    pub may_be_tls: bool,
 }
 
 impl Error {
     /// An error that no registry has sent.
     #[must_use]
     pub fn new(cause: Cause, message: impl Into<String>) -> Self {
-        Self { cause, status: None, code: None, message: message.into() }
+        Self { cause, status: None, code: None, message: message.into(), may_be_tls: false }
     }
 
     /// The error in a response of the registry `name`.
@@ -50,7 +52,7 @@ impl Error {
         let code = sent.as_ref().map(|sent| sent.code);
         let message = sent.map(|sent| sent.message).filter(|message| !message.is_empty());
         let other = || format!("{name} responds with {}", describe(status, body));
-        Self { cause, status: Some(status), code, message: message.unwrap_or_else(other) }
+        Self { status: Some(status), code, ..Self::new(cause, message.unwrap_or_else(other)) }
     }
 
     pub(super) fn not_a_registry(name: &str, status: u16, body: &[u8]) -> Self {

@@ -159,9 +159,8 @@ impl Planner<'_> {
                 .map_err(|error| error.reason)
             {
                 Ok(_) => is_current = Some(true),
-                Err(ConnectFailure::Login(reason)) if reason.contains("Authentication failed") => {
-                    return Some(false);
-                }
+                Err(ConnectFailure::Login(_)) => return Some(false),
+                // The broker has not seen the password, so the plan says that it cannot be compared.
                 Err(_) => {}
             }
         }

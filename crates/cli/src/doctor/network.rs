@@ -49,7 +49,7 @@ fn reason_help(reason: &ConnectFailure) -> &'static str {
         }
         ConnectFailure::TimedOut(_) => "Check firewalls between this machine and the broker.",
         ConnectFailure::Tls(_) => "Check that the listener uses TLS, and ssl.truststore.location.",
-        ConnectFailure::Login(_) => {
+        ConnectFailure::Login(_) | ConnectFailure::Mechanism(_) => {
             "Check sasl.mechanism, sasl.username and sasl.password, or the source of the tokens."
         }
         ConnectFailure::OtherCluster { .. } => "Check the address, and advertised.listeners.",

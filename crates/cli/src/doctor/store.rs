@@ -79,7 +79,7 @@ fn fault(broker: i32, Probe { url, failures }: &Probe) -> Option<(String, &'stat
         .collect();
     let first = denied.chain(failures).next()?;
 
-    if first.error.starts_with("no credentials from") {
+    if first.lacks_credentials {
         let help = "The store was not asked yet. Check remote.log.storage.credentials, and the \
                     identity of the node at that service.";
         return Some((format!("broker {broker} cannot log in for {url}: {}", first.error), help));
@@ -126,12 +126,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_failed_login_is_not_taken_for_a_missing_permission() {
+        let failure = ProbeFailure {
+            operation: "put".to_owned(),
+            error: "any text".to_owned(),
+            is_denied: true,
+            lacks_credentials: true,
+        };
+        let probe = Probe { url: "s3://b".to_owned(), failures: vec![failure] };
+        assert_eq!(fault(1, &probe).unwrap().0, "broker 1 cannot log in for s3://b: any text");
+    }
+
+    #[test]
     fn each_denied_operation_names_its_permission() {
         let finding = |url: &str, failures: &[(&str, bool)]| {
             let failures = failures.iter().map(|&(operation, is_denied)| ProbeFailure {
                 operation: operation.to_owned(),
                 error: format!("error of {operation}"),
                 is_denied,
+                lacks_credentials: false,
             });
             let probe = Probe { url: url.to_owned(), failures: failures.collect() };
             fault(1, &probe).map(|(finding, _)| finding).unwrap_or_default()

@@ -36,7 +36,10 @@ pub(super) fn of_login(error: &object_store::Error, source: &str) -> StoreError 
     // The permissions for the bucket play no part in a login.
     let cause = cause.replacen(NO_PERMISSION, "it refuses the login", 1);
     StoreError {
-        kind: if kind == NotFound { Denied } else { kind },
+        kind: match kind {
+            Throttled => Throttled,
+            _ => StoreErrorKind::NoCredentials { is_refused: matches!(kind, NotFound | Denied) },
+        },
         message: one_line(&format!("no credentials from {source}: {cause}")),
     }
 }

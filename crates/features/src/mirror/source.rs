@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use chronik_client::{
-    Client, ConnectFailure, ConnectionOptions, Error, Metadata, Options, Rejection, Topic,
-};
+use chronik_client::{Client, ConnectionOptions, Error, Metadata, Options, Rejection, Topic};
 use chronik_core::Core;
 use chronik_env::Env;
 use chronik_metadata as local;
@@ -64,9 +62,7 @@ impl Source {
 pub(super) fn cause(error: Error) -> Cause {
     let kind = match &error {
         Error::Login(_) => CauseKind::Credentials,
-        Error::Advertised { error, .. } if matches!(error.reason, ConnectFailure::Login(_)) => {
-            CauseKind::Credentials
-        }
+        Error::Advertised { error, .. } if error.reason.is_login() => CauseKind::Credentials,
         Error::Rejected { rejection, .. } => kind_of(rejection.code),
         _ => CauseKind::SourceUnreachable,
     };

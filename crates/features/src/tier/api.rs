@@ -149,7 +149,10 @@ async fn probe(tier: &Tier) -> Vec<TierProbe<'static>> {
     let results = verify::probe(tier).await.into_iter();
     let probes = results.map(|(operation, result)| TierProbe {
         operation: operation.name().into(),
-        is_denied: result.as_ref().is_err_and(|error| error.kind == StoreErrorKind::Denied),
+        is_denied: result.as_ref().is_err_and(|error| error.kind.is_denied()),
+        lacks_credentials: result
+            .as_ref()
+            .is_err_and(|error| matches!(error.kind, StoreErrorKind::NoCredentials { .. })),
         error: result.err().map(|error| error.message.into()),
     });
     probes.collect()

@@ -189,9 +189,10 @@ async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), RestoreError> 
     let requests: Vec<Request> =
         settings(tier, &content).chain(rights(tier, &content.image, &own)).collect();
     for request in requests {
+        let is_backup = enables_backup(&request);
         let deadline = tier.core.after(CONTROLLER_TIMEOUT);
         let response = tier.core.controller.send(request, deadline).await;
-        check_refusals(response.map_err(RestoreError::Setting)?)?;
+        check_refusals(response.map_err(RestoreError::Setting)?, is_backup)?;
     }
     tier.core.features.restore(&content.image).await.map_err(RestoreError::Feature)?;
 
@@ -208,8 +209,15 @@ async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), RestoreError> 
     Ok(())
 }
 
+/// Whether this is the request of [`settings`] that continues the backup. It has no other change.
+fn enables_backup(request: &Request) -> bool {
+    let Request::IncrementalAlterConfigs(alteration) = request else { return false };
+    let mut changes = alteration.resources.iter().flat_map(|(_, changes)| changes);
+    changes.any(|change| change.name == BACKUP)
+}
+
 /// Fails if the controller has refused an ACL, a role or the backup. Other refusals are only logged.
-fn check_refusals(response: Response) -> Result<(), RestoreError> {
+fn check_refusals(response: Response, is_backup: bool) -> Result<(), RestoreError> {
     let refusals: Vec<ApiError> = match response {
         Response::IncrementalAlterConfigs(results) => {
             results.into_iter().filter_map(|resource| resource.result.err()).collect()
@@ -228,7 +236,7 @@ fn check_refusals(response: Response) -> Result<(), RestoreError> {
         _ => Vec::new(),
     };
 
-    if let Some(error) = refusals.iter().find(|error| error.to_string().contains(BACKUP)) {
+    if is_backup && let Some(error) = refusals.first() {
         return Err(RestoreError::Backup(error.clone()));
     }
     for error in refusals {
@@ -454,4 +462,23 @@ async fn settle_groups(tier: &Tier, shard: PartitionId, topics: &BTreeSet<TopicI
     let lowered =
         coordinators.groups.change_offsets(coordinators, shard, LowerOffsets(topics)).await;
     emptied.error.is_none() && lowered.error.is_none()
+}
+
+#[cfg(test)]
+mod tests {
+    use chronik_types::ErrorCode;
+
+    use super::*;
+
+    #[test]
+    fn the_request_decides_whether_a_refusal_ends_the_restore() {
+        let refusal = |message: &str| {
+            let error = ApiError::new(ErrorCode::InvalidConfig, message);
+            Response::AlterClientQuotas(vec![Err(error)])
+        };
+
+        let of_backup = check_refusals(refusal("The node has no store."), true);
+        assert!(matches!(of_backup, Err(RestoreError::Backup(_))));
+        assert!(check_refusals(refusal(&format!("This key needs {BACKUP}.")), false).is_ok());
+    }
 }

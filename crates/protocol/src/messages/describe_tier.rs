@@ -87,10 +87,12 @@ messages! {
         uploading_bytes: i64, tag 1;
     }
 
-    /// The result of `put`, `get`, `list` or `delete`; the error is null after a success.
+    /// The result of `put`, `get`, `list` or `delete`; the error is null after a success. With `lacks_credentials`,
+    /// the store was not asked.
     struct TierProbe<'a> {
         operation: Cow<'a, str>;
         error: Option<Cow<'a, str>>;
         is_denied: bool;
+        lacks_credentials: bool, tag 0;
     }
 }
