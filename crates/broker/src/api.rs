@@ -9,6 +9,7 @@ pub(crate) mod groups;
 pub(crate) mod producers;
 pub(crate) mod quotas;
 pub(crate) mod records;
+pub(crate) mod rights;
 pub(crate) mod roles;
 pub(crate) mod topics;
 pub(crate) mod transactions;

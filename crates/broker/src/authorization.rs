@@ -19,6 +19,7 @@ mod configs;
 mod consumer_groups;
 pub(crate) mod described_groups;
 mod groups;
+pub(crate) mod problems;
 mod quotas;
 mod share_groups;
 mod share_records;

@@ -181,6 +181,8 @@ apis! {{
     DescribeTables = 0x434E: Api::new(0, 0, Some(0));
     AlterRole = 0x434F: Api::new(0, 0, Some(0));
     DescribeRoles = 0x4350: Api::new(0, 0, Some(0));
+    DescribeOwnRights = 0x4351: Api::new(0, 0, Some(0));
+    DescribeDecision = 0x4352: Api::new(0, 0, Some(0));
 }}
 
 /// The API key in the first frame of a connection between nodes. Not used by Kafka and its extensions,

@@ -32,9 +32,11 @@ mod describe_acls;
 mod describe_client_quotas;
 mod describe_cluster;
 mod describe_configs;
+mod describe_decision;
 mod describe_groups;
 mod describe_log_dirs;
 mod describe_mirrors;
+mod describe_own_rights;
 mod describe_producers;
 mod describe_quorum;
 mod describe_roles;
@@ -113,9 +115,11 @@ pub use describe_acls::*;
 pub use describe_client_quotas::*;
 pub use describe_cluster::*;
 pub use describe_configs::*;
+pub use describe_decision::*;
 pub use describe_groups::*;
 pub use describe_log_dirs::*;
 pub use describe_mirrors::*;
+pub use describe_own_rights::*;
 pub use describe_producers::*;
 pub use describe_quorum::*;
 pub use describe_roles::*;
@@ -240,6 +244,8 @@ macro_rules! each_api {
             DescribeTables: DescribeTablesRequest<'a>, DescribeTablesResponse<'a>;
             AlterRole: AlterRoleRequest<'a>, AlterRoleResponse<'a>;
             DescribeRoles: DescribeRolesRequest<'a>, DescribeRolesResponse<'a>;
+            DescribeOwnRights: DescribeOwnRightsRequest<'a>, DescribeOwnRightsResponse<'a>;
+            DescribeDecision: DescribeDecisionRequest<'a>, DescribeDecisionResponse<'a>;
         }
     };
 }

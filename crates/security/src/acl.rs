@@ -11,6 +11,7 @@ mod host;
 mod index;
 mod principals;
 mod roles;
+mod ruling;
 
 use std::sync::Arc;
 
@@ -24,6 +25,7 @@ pub use principals::{
 };
 pub(crate) use principals::{NAME_BYTES_MAX, is_valid_name};
 pub use roles::{ROLES_LEVEL, RoleEntry, Roles};
+pub use ruling::{Inquiry, Ruling};
 
 macro_rules! codes {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $code:literal,)+ }) => {

@@ -8,6 +8,7 @@ use crate::request::context::RequestContext;
 
 unrestricted! { DescribeAclsResponse<'_>, CreateAclsResponse<'_>, DeleteAclsResponse<'_> }
 unrestricted! { DescribeRolesResponse<'_>, AlterRoleResponse<'_> }
+unrestricted! { DescribeOwnRightsResponse<'_>, DescribeDecisionResponse<'_> }
 
 whole_requests! {
     AlterRoleRequest<'a>, AlterRoleResponse:
@@ -15,6 +16,9 @@ whole_requests! {
     DescribeRolesRequest<'a>, DescribeRolesResponse:
         |ctx, request| request.only_own || ctx.allows_cluster(Operation::Describe),
         else ClusterAuthorizationFailed, error_message;
+    DescribeOwnRightsRequest<'a>, DescribeOwnRightsResponse: |_ctx, _request| true, else None;
+    DescribeDecisionRequest<'a>, DescribeDecisionResponse:
+        |ctx, _request| ctx.allows_cluster(Operation::Describe), else ClusterAuthorizationFailed, error_message;
     DescribeAclsRequest<'a>, DescribeAclsResponse:
         |ctx, _request| ctx.allows_cluster(Operation::Describe), else ClusterAuthorizationFailed, error_message;
 }

@@ -1,5 +1,6 @@
 //! The rights of requests, through the router.
 
+mod questions;
 mod streams_groups;
 pub(crate) mod teams;
 

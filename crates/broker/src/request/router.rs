@@ -132,6 +132,8 @@ handlers! {
     DescribeTables => features::describe_tables;
     AlterRole => roles::alter;
     DescribeRoles => roles::describe;
+    DescribeOwnRights => rights::describe_own;
+    DescribeDecision => rights::describe_decision;
 }
 
 /// Processes one request.

@@ -9,13 +9,15 @@ use crate::codec::messages;
 messages! {
     api DescribeCluster: DescribeClusterRequest => DescribeClusterResponse<'r>;
 
-    /// The endpoint type (brokers or controllers) to describe.
+    /// The endpoint type (brokers or controllers) to describe. `include_topic_problems` needs no right, and selects
+    /// the problems of the topics that the client may describe.
     struct DescribeClusterRequest {
         include_cluster_authorized_operations: bool;
         endpoint_type: i8, 1+, default 1;
         include_fenced_brokers: bool, 2+;
         include_node_versions: bool, 0+ ignorable, tag 10000;
         include_problems: bool, 0+ ignorable, tag 10001;
+        include_topic_problems: bool, 0+ ignorable, tag 10002;
     }
 
     /// The cluster id, the controller and the nodes.

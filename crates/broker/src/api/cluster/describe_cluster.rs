@@ -14,6 +14,7 @@ use chronik_types::ErrorCode;
 
 use crate::Broker;
 use crate::api::topics::metadata::{CLUSTER_OPERATIONS, controller};
+use crate::authorization::problems::of_own_topics;
 use crate::request::context::RequestContext;
 
 /// Endpoint types.
@@ -36,6 +37,8 @@ pub(crate) async fn handle(
         if request.include_node_versions { node_versions(broker).await } else { Vec::new() };
     let problems = if request.include_problems {
         problems::watch::current(&broker.monitoring).await
+    } else if request.include_topic_problems {
+        of_own_topics(ctx, &problems::watch::current(&broker.monitoring).await)
     } else {
         Vec::new()
     };
@@ -62,7 +65,7 @@ pub(crate) async fn handle(
         brokers,
         cluster_authorized_operations: if operations { CLUSTER_OPERATIONS } else { i32::MIN },
         node_versions,
-        has_problem_list: request.include_problems,
+        has_problem_list: request.include_problems || request.include_topic_problems,
         problems: problems.into_iter().map(problem).collect(),
         ..Default::default()
     }

@@ -113,6 +113,8 @@ macro_rules! if_theirs {
     (DescribeTables $checks:block) => {};
     (AlterRole $checks:block) => {};
     (DescribeRoles $checks:block) => {};
+    (DescribeOwnRights $checks:block) => {};
+    (DescribeDecision $checks:block) => {};
     (StreamsGroupHeartbeat $checks:block) => {};
     (StreamsGroupDescribe $checks:block) => {};
     (StreamsGroupTopologyDescriptionUpdate $checks:block) => {};
