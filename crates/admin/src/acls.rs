@@ -1,12 +1,13 @@
 //! Access control entries: who may do what with which topics, groups and transactional IDs.
 
+pub mod authorizer;
 mod decision;
 mod names;
 pub mod review;
 pub mod warnings;
 
+pub(crate) use decision::explain_with;
 pub use decision::{Decision, Question, explain};
-pub(crate) use decision::{broker_settings, explain_with, is_open};
 pub use names::{
     Resource, operation_name, parse_host, parse_operation, parse_principal, parse_stored_principal,
 };
@@ -15,8 +16,9 @@ use chronik_client::{Client, Rejection, Results};
 use chronik_protocol::messages::{
     AclCreation, CreateAclsRequest, DeleteAclsFilter, DeleteAclsRequest, DescribeAclsRequest,
 };
-use chronik_security::acl::{
-    Acl, Host, Operation, PatternType, Permission, ResourceType, is_group_or_role,
+use chronik_security::{
+    Principal,
+    acl::{Acl, Host, Operation, PatternType, Permission, ResourceType, is_group_or_role},
 };
 use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -103,6 +105,17 @@ impl Grant {
             permission: self.permission,
         };
         self.operations.iter().map(entry).collect()
+    }
+}
+
+/// The user with this name, without `User:`.
+///
+/// # Errors
+/// No client can have this name.
+pub fn user_named(name: &str) -> Result<Principal, String> {
+    match Principal::anonymous() {
+        anonymous if anonymous.name() == name => Ok(anonymous),
+        _ => Principal::authenticated(name).map_err(|error| error.to_string()),
     }
 }
 

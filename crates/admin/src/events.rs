@@ -4,11 +4,12 @@ use chronik_client::{
     Client, ConsumedRecord, Fetched, Isolation, PartitionName, Position, Range, ReadOptions,
     Reader, Rejection, Topics,
 };
+use chronik_security::acl::Operation;
 use chronik_types::{ErrorCode, internal_topics::HISTORY};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::Result;
+use crate::{Result, lookup::Unchecked, rights::Right, versions};
 
 /// The significance of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -50,6 +51,23 @@ impl Event {
     fn parse(record: &ConsumedRecord) -> Option<Self> {
         serde_json::from_slice(record.record.value.as_deref()?).ok()
     }
+}
+
+/// The right that the event log needs.
+#[must_use]
+pub fn right_to_read() -> Right<'static> {
+    Right::topic(Operation::Read, HISTORY)
+}
+
+/// Adds to `unchecked` that the cluster can have an event log which the user may not read.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn check_visibility(client: &Client, unchecked: &mut Unchecked) -> Result<()> {
+    if versions::is_chronik(&client.any().await?).await? {
+        right_to_read().or_note(client, "the event log", unchecked).await;
+    }
+    Ok(())
 }
 
 /// The events from a position to the current end; `None` if the cluster has no event log.

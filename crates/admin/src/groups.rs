@@ -14,6 +14,7 @@ use chronik_protocol::messages::{
     DeleteGroupsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequestTopic,
     OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
+use chronik_security::acl::{Operation, ResourceType};
 use chronik_types::{ErrorCode, Timestamp, internal_topics::CONSUMER_OFFSETS};
 
 pub use self::{
@@ -25,26 +26,42 @@ pub use self::{
     seek::{Destination, Move, commit, plan_restore, plan_seek},
 };
 use crate::{
-    Result,
-    lag::{self, PartitionLag},
+    Result, lag,
+    lookup::{Lookup, Unchecked},
+    rights::{self, Right},
 };
 
-/// Requests the state of a group, and its lag in each partition.
+/// Requests the state of a group, and its lag in each partition of `topic` or of all topics.
 ///
 /// # Errors
 /// See [`Error`]. A missing group is rejected with `GROUP_ID_NOT_FOUND`.
 pub async fn read(
     client: &Client,
     group: &str,
+    topic: Option<&str>,
     now: Timestamp,
-) -> Result<(Group, Vec<PartitionLag>)> {
+) -> Result<Description> {
     let missing = || about(group, ErrorCode::GroupIdNotFound.into());
     let state = describe(client, group).await?.ok_or_else(missing)?;
-    let positions =
-        BTreeMap::from([(group.to_owned(), positions(client, group, state.kind).await?)]);
-    let mut lags = lag::read(client, &positions).await?;
-    lag::add_ages(client, &mut lags, now).await;
-    Ok((state, lags.remove(group).unwrap_or_default()))
+    let mut positions = positions(client, group, state.kind).await?;
+    positions.retain(|partition, _| topic.is_none_or(|topic| *partition.topic == *topic));
+
+    let mut unchecked = Unchecked::default();
+    if hides_members(&state) {
+        let cause = "this needs Describe on all topics that they read".to_owned();
+        Lookup::<()>::NotPermitted(cause).or_note("the members", &mut unchecked);
+    }
+
+    let mut lags = lag::read(client, &BTreeMap::from([(group.to_owned(), positions)])).await?;
+    lag::add_ages(client, &mut lags, now, &mut unchecked).await;
+    let lags = lags.remove(group).unwrap_or_default();
+    Ok(Description { unchecked, ..Description::new(group, state, lags) })
+}
+
+/// Whether a result of [`describe`] has members, but does not list them.
+#[must_use]
+pub fn hides_members(group: &Group) -> bool {
+    description::hides_members(group.kind, group.epoch, &group.state)
 }
 
 /// Requests the state of a group; `None` if it does not exist.
@@ -89,6 +106,8 @@ async fn positions(client: &Client, group: &str, kind: GroupType) -> Result<Grou
     found.map_err(|rejection| about(group, rejection))
 }
 
+const HIDDEN_GROUPS: &str = "the groups that this user may not describe";
+
 /// The positions of several groups.
 #[derive(Debug, Default)]
 pub struct Positions {
@@ -96,6 +115,8 @@ pub struct Positions {
     pub groups: BTreeMap<String, GroupPositions>,
     /// Whether a coordinator has failed or is missing.
     pub lacks_groups: bool,
+    /// What the rights of the user leave out.
+    pub unchecked: Unchecked,
 }
 
 /// Requests the positions of groups. Those that the user may not read are left out.
@@ -106,21 +127,49 @@ pub async fn positions_of<'g>(
     client: &Client,
     groups: impl IntoIterator<Item = (&'g str, GroupType)>,
 ) -> Result<Positions> {
-    let groups = groups.into_iter().map(|(id, kind)| (id.to_owned(), kind)).collect();
+    let mut groups: Vec<_> = groups.into_iter().map(|(id, kind)| (id.to_owned(), kind)).collect();
     let mut positions = Positions::default();
+    let unchecked = &mut positions.unchecked;
+    rights::retain_permitted(
+        client,
+        &mut groups,
+        |(id, _)| Right::group(Operation::Describe, id),
+        HIDDEN_GROUPS,
+        unchecked,
+    )
+    .await?;
+
     for (group, result) in client.group_positions(groups).await? {
         match result.map_err(|rejection| rejection.code) {
             Ok(found) => drop(positions.groups.insert(group, found)),
-            Err(
-                ErrorCode::GroupAuthorizationFailed
-                | ErrorCode::TopicAuthorizationFailed
-                | ErrorCode::GroupIdNotFound
-                | ErrorCode::UnsupportedVersion,
-            ) => {}
+            Err(ErrorCode::GroupAuthorizationFailed | ErrorCode::TopicAuthorizationFailed) => {
+                let refusal = Right::group(Operation::Describe, &group).refusal::<()>();
+                refusal.or_note(HIDDEN_GROUPS, unchecked);
+            }
+            Err(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion) => {}
             Err(_) => positions.lacks_groups = true,
         }
     }
     Ok(positions)
+}
+
+/// Removes the groups that the user may not describe. A user who may describe the cluster finds them in the list.
+///
+/// # Errors
+/// See [`Error`].
+pub async fn retain_describable(
+    client: &Client,
+    ids: &mut Vec<String>,
+    unchecked: &mut Unchecked,
+) -> Result<()> {
+    rights::retain_permitted(
+        client,
+        ids,
+        |id| Right::group(Operation::Describe, id),
+        HIDDEN_GROUPS,
+        unchecked,
+    )
+    .await
 }
 
 /// Like [`positions_of`], for the groups of a list.
@@ -131,11 +180,35 @@ pub async fn positions_of_listed(client: &Client, groups: &[GroupListing]) -> Re
     let mut positions =
         positions_of(client, Vec::from_iter(groups.iter().map(|one| (&*one.id, one.kind)))).await?;
     // No broker lists the groups of a partition without a leader.
+    let right = Right::topic(Operation::Describe, CONSUMER_OFFSETS);
+    if !right.or_note(client, "whether a coordinator is missing", &mut positions.unchecked).await {
+        return Ok(positions);
+    }
     let metadata = client.metadata(Topics::Named(&[CONSUMER_OFFSETS])).await?;
     let mut partitions =
         metadata.topic(CONSUMER_OFFSETS).into_iter().flat_map(|topic| &topic.partitions);
     positions.lacks_groups |= partitions.any(|partition| partition.leader.is_none());
     Ok(positions)
+}
+
+/// Adds to `unchecked` that the list of groups can omit some, which matters for statements about the readers of a topic.
+///
+/// # Errors
+/// See [`Error`].
+pub async fn check_visibility(client: &Client, unchecked: &mut Unchecked) -> Result<()> {
+    let all_groups = Right::describe_all(ResourceType::Group);
+    // With Describe on the cluster, all groups are listed, and `positions_of` finds those that are refused.
+    let answers = rights::ask(client, &[Right::DESCRIBE_CLUSTER, all_groups]).await?;
+    if answers.contains(&Some(false)) && !answers.contains(&Some(true)) {
+        all_groups.refusal::<()>().or_note(HIDDEN_GROUPS, unchecked);
+    }
+    Ok(())
+}
+
+/// Whether the result of [`check_visibility`] or [`positions_of`] says that groups are left out.
+#[must_use]
+pub fn are_hidden(unchecked: &Unchecked) -> bool {
+    unchecked.contains(HIDDEN_GROUPS)
 }
 
 /// The committed offsets of a topic, by group.
@@ -144,6 +217,7 @@ pub async fn positions_of_listed(client: &Client, groups: &[GroupListing]) -> Re
 /// See [`Error`].
 pub async fn positions_in_topic(client: &Client, topic: &str) -> Result<Positions> {
     let mut committed = positions_of_listed(client, &client.list_groups().await?).await?;
+    check_visibility(client, &mut committed.unchecked).await?;
     committed.groups.retain(|_, offsets| {
         offsets.retain(|partition, _| *partition.topic == *topic);
         !offsets.is_empty()
@@ -161,9 +235,12 @@ pub async fn warning_of_members(
     group: &str,
     topic: Option<&str>,
 ) -> Result<Option<String>> {
-    let Some(Group { kind, mut members, .. }) = describe(client, group).await? else {
-        return Ok(None);
-    };
+    let Some(state) = describe(client, group).await? else { return Ok(None) };
+    if hides_members(&state) {
+        return Ok(Some(format!("group {group} has members, so the cluster can refuse this.")));
+    }
+
+    let Group { kind, mut members, .. } = state;
     if let Some(topic) = topic.filter(|_| kind != GroupType::Share) {
         members
             .retain(|member| member.partitions.iter().any(|partition| *partition.topic == *topic));

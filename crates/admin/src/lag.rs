@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
+    sync::Arc,
     time::Duration,
 };
 
@@ -9,11 +10,17 @@ use chronik_client::{
     Client, Error, Fetched, GroupPosition, GroupPositions, Isolation, PartitionName, Position,
     Range, ReadOptions, Reader,
 };
+use chronik_security::acl::Operation;
 use chronik_types::Timestamp;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{Result, sum::Sum};
+use crate::{
+    Result,
+    lookup::{Lookup, Unchecked},
+    rights::{self, Right},
+    sum::Sum,
+};
 
 /// Limit of the offsets whose timestamps are read, because each one requires a read from the log.
 const TIMESTAMPS_MAX: usize = 1000;
@@ -180,6 +187,8 @@ pub fn compare(
         .collect()
 }
 
+const AGES: &str = "the age of unread records";
+
 /// Timestamps of records, which do not change.
 pub type Times = HashMap<(PartitionName, i64), Timestamp>;
 
@@ -188,8 +197,9 @@ pub async fn add_ages(
     client: &Client,
     groups: &mut BTreeMap<String, Vec<PartitionLag>>,
     now: Timestamp,
+    unchecked: &mut Unchecked,
 ) -> bool {
-    add_known_ages(client, groups, now, &mut Times::new(), client.timeout()).await
+    add_known_ages(client, groups, now, &mut Times::new(), client.timeout(), unchecked).await
 }
 
 /// Like [`add_ages`], but reads only the timestamps that `times` does not contain, and adds them. Stops when no
@@ -200,6 +210,7 @@ pub async fn add_known_ages(
     now: Timestamp,
     times: &mut Times,
     wait: Duration,
+    unchecked: &mut Unchecked,
 ) -> bool {
     let mut positions: BTreeMap<PartitionName, BTreeSet<i64>> = BTreeMap::new();
     let is_behind = |one: &&mut PartitionLag| one.lag.is_some_and(|lag| lag > 0);
@@ -209,13 +220,17 @@ pub async fn add_known_ages(
             positions.entry(position.0).or_default().insert(position.1);
         }
     }
+    let readable = readable_topics(client, positions.keys(), unchecked).await;
+    positions.retain(|partition, _| readable.contains(&partition.topic));
+
     let is_complete = positions.values().map(BTreeSet::len).sum::<usize>() <= TIMESTAMPS_MAX;
     // Each round reads at most one offset of each partition.
     while is_complete && positions.values().any(|offsets| !offsets.is_empty()) {
         let next = positions.iter_mut().filter_map(|(partition, offsets)| {
             Some(Range { partition: partition.clone(), from: offsets.pop_first()?, end: None })
         });
-        if !read_times(client, next.collect(), times, wait).await {
+        let round = read_times(client, next.collect(), times, wait, unchecked).await;
+        if round.or_note(AGES, unchecked).is_none() {
             break;
         }
     }
@@ -229,13 +244,35 @@ pub async fn add_known_ages(
     is_complete
 }
 
-/// Reads the timestamp of the first record of each range. Returns false if further attempts would only wait.
+async fn readable_topics(
+    client: &Client,
+    partitions: impl Iterator<Item = &PartitionName>,
+    unchecked: &mut Unchecked,
+) -> BTreeSet<Arc<str>> {
+    let mut topics: Vec<Arc<str>> = partitions.map(|name| Arc::clone(&name.topic)).collect();
+    topics.dedup();
+
+    let asked = rights::retain_permitted(
+        client,
+        &mut topics,
+        |topic| Right::topic(Operation::Read, topic),
+        AGES,
+        unchecked,
+    );
+    match Lookup::from(asked.await).or_note(AGES, unchecked) {
+        Some(()) => topics.into_iter().collect(),
+        None => BTreeSet::new(),
+    }
+}
+
+/// Reads the timestamp of the first record of each range. Has no value if further attempts would only wait.
 async fn read_times(
     client: &Client,
     ranges: Vec<Range>,
     times: &mut Times,
     wait: Duration,
-) -> bool {
+    unchecked: &mut Unchecked,
+) -> Lookup<()> {
     let mut waiting: HashMap<PartitionName, i64> =
         ranges.iter().map(|range| (range.partition.clone(), range.from)).collect();
     let options = ReadOptions { partition_bytes: TIMESTAMP_BYTES, ..ReadOptions::default() };
@@ -243,15 +280,17 @@ async fn read_times(
     while !waiting.is_empty() {
         // While a broker waits for its object store, fetches return neither records nor an error.
         let Ok(fetched) = tokio::time::timeout(wait, reader.next()).await else {
-            return false;
+            return Lookup::Unavailable("a leader returns no records".to_owned());
         };
         let fetched = match fetched {
             Ok(fetched) => fetched,
             Err(error) => {
                 let unreadable = unreadable(&error, waiting.keys());
+                let failure = Lookup::from(Err(error));
                 if unreadable.is_empty() {
-                    return false;
+                    return failure;
                 }
+                failure.or_note(AGES, unchecked);
                 for partition in &unreadable {
                     reader.stop(partition);
                     waiting.remove(partition);
@@ -275,20 +314,17 @@ async fn read_times(
             times.insert((partition, from), time);
         }
     }
-    true
+    Lookup::Known(())
 }
 
-/// The partitions that a lasting error concerns: a damaged one, or those of a topic that the user may not read.
+/// The partitions that a lasting error concerns: a damaged one, or one that the user may not read.
 fn unreadable<'p>(
     error: &Error,
     partitions: impl Iterator<Item = &'p PartitionName>,
 ) -> Vec<PartitionName> {
     let is_concerned = |name: &&PartitionName| match error {
         Error::Corrupt { partition, .. } => partition == *name,
-        Error::Rejected { about, .. } if !error.is_retriable() => {
-            about.rsplit_once('-').is_some_and(|(topic, _)| *topic == *name.topic)
-        }
-        _ => false,
+        _ => error.is_about(name) && !error.is_retriable(),
     };
     partitions.filter(is_concerned).cloned().collect()
 }

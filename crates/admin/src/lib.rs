@@ -2,6 +2,9 @@
 //!
 //! The types are those of the JSON output, in which fields are added, but never renamed or removed.
 //!
+//! A request on which the result depends returns its error. Any other one is a [`lookup::Lookup`], and the result says what
+//! could not be checked.
+//!
 //! **Not here:** routing and retries (`client`), tables and confirmations (`cli`), time series (`console`).
 
 pub mod acls;
@@ -15,6 +18,7 @@ pub mod findings;
 pub mod groups;
 pub mod history;
 pub mod lag;
+pub mod lookup;
 pub mod losses;
 pub mod measurements;
 pub mod membership;
@@ -27,6 +31,7 @@ pub mod quotas;
 pub mod reassignments;
 pub mod replicas;
 pub mod retention;
+pub mod rights;
 pub mod roles;
 pub mod schemas;
 pub mod settings;

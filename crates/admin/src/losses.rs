@@ -19,8 +19,9 @@ use crate::{
     Result,
     extent::{self, Extent},
     groups,
+    lookup::{Lookup, Unchecked},
     retention::count_records,
-    sizes,
+    rights, sizes,
     tables::{self, TableStatus},
     tier,
     units::{bytes, plural},
@@ -33,11 +34,14 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One line for each topic, about its records, its readers and its table.
 pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
-    let sizes = in_time(sizes::read(client)).await.unwrap_or_default();
-    let tiered = tokio::time::timeout(LOOKUP_TIMEOUT, tier::tiered_bytes(client)).await.ok();
-    let catalog = in_time(tables::status(client, None)).await;
-    let tables = catalog.map(|catalog| catalog.tables).unwrap_or_default();
-    let positions = readers(client).await;
+    let mut unchecked = Unchecked::default();
+    let sizes = in_time(sizes::read(client, &mut unchecked)).await;
+    let sizes = sizes.or_note("the sizes", &mut unchecked).unwrap_or_default();
+    let tiered = Lookup::within(LOOKUP_TIMEOUT, tier::tiered_bytes(client)).await;
+    let tiered = tiered.or_note("the object store", &mut unchecked);
+    let tables = in_time(all_tables(client)).await;
+    let tables = tables.or_note("the tables", &mut unchecked).unwrap_or_default();
+    let positions = readers(client, &mut unchecked).await;
 
     let mut records = Vec::new();
     for part in topics.chunks(LOOKUPS_AT_ONCE) {
@@ -63,7 +67,16 @@ pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
         }
         lines.push(line);
     }
+
+    lines.extend(unchecked.sentences());
     lines.join("\n")
+}
+
+async fn all_tables(client: &Client) -> Result<Vec<TableStatus>> {
+    match tables::status(client, None).await {
+        Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Ok(Vec::new()),
+        catalog => Ok(catalog?.tables),
+    }
 }
 
 /// The offsets that the deletion of a group removes.
@@ -73,33 +86,53 @@ pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
 pub async fn of_group(client: &Client, group: &str) -> Result<String> {
     let refused = |code: ErrorCode| Rejection::from(code).about(format!("group {group}"));
     let state = groups::describe(client, group).await?;
-    if !state.ok_or_else(|| refused(ErrorCode::GroupIdNotFound))?.members.is_empty() {
+    let state = state.ok_or_else(|| refused(ErrorCode::GroupIdNotFound))?;
+    if !state.members.is_empty() || groups::hides_members(&state) {
         return Err(refused(ErrorCode::NonEmptyGroup));
     }
 
     let (kind, positions) = groups::find(client, group, GroupType::Classic).await?;
     let partitions = plural(positions.len(), "partition");
-    Ok(format!("Group {group} has {} for {partitions}.", groups::offsets_name(kind)))
+    let mut lines =
+        vec![format!("Group {group} has {} for {partitions}.", groups::offsets_name(kind))];
+
+    let mut unchecked = Unchecked::default();
+    rights::sees_all_topics(client, "its offsets in other topics", &mut unchecked).await;
+    lines.extend(unchecked.sentences());
+    Ok(lines.join("\n"))
 }
 
 /// The partitions of each group, with their next offsets; `None` where a member reads a partition without a commit.
 pub(crate) type Readers = BTreeMap<String, BTreeMap<PartitionName, Option<i64>>>;
 
 /// `None` if a coordinator does not respond in time.
-pub(crate) async fn readers(client: &Client) -> Option<Readers> {
-    let listed = in_time(client.list_groups()).await?;
-    let positions = in_time(groups::positions_of_listed(client, &listed)).await?;
+pub(crate) async fn readers(client: &Client, unchecked: &mut Unchecked) -> Option<Readers> {
+    const WHAT: &str = "the groups";
+    let mut listed = in_time(client.list_groups()).await.or_note(WHAT, unchecked)?;
+    in_time(groups::check_visibility(client, unchecked)).await.or_note(WHAT, unchecked)?;
+    let positions = in_time(groups::positions_of_listed(client, &listed)).await;
+    let positions = positions.or_note(WHAT, unchecked)?;
+    unchecked.include(&positions.unchecked);
     if positions.lacks_groups {
         return None;
     }
 
-    let mut readers = Readers::new();
+    // The others were refused.
+    listed.retain(|group| positions.groups.contains_key(&group.id));
     let names: Vec<String> = listed.into_iter().map(|group| group.id).collect();
-    for (group, state) in in_time(client.describe_groups(&names)).await? {
-        let members = state.map(|state| state.members).unwrap_or_default();
-        let assigned = members.into_iter().flat_map(|member| member.partitions);
+    let mut readers = Readers::new();
+    for (group, state) in in_time(client.describe_groups(&names)).await.or_note(WHAT, unchecked)? {
+        if state.as_ref().is_err_and(|rejection| rejection.code == ErrorCode::GroupIdNotFound) {
+            continue;
+        }
+        let state = state.map_err(|rejection| rejection.about(format!("group {group}")));
+        let state = Lookup::from(state).or_note("the members of groups", unchecked);
+
+        let members = state.into_iter().flat_map(|state| state.members);
+        let assigned = members.flat_map(|member| member.partitions);
         readers.insert(group, assigned.map(|partition| (partition, None)).collect());
     }
+
     for (group, offsets) in positions.groups {
         let committed =
             offsets.into_iter().map(|(partition, position)| (partition, Some(position.offset)));
@@ -111,7 +144,10 @@ pub(crate) async fn readers(client: &Client) -> Option<Readers> {
 async fn records_of(client: &Client, topic: &Topic) -> String {
     let partitions = extent::partitions(topic);
     let extents = extent::read(client, &partitions, Isolation::ReadUncommitted);
-    let extents = in_time(extents).await.unwrap_or_default();
+    let extents = match in_time(extents).await {
+        Lookup::Known(extents) => extents,
+        Lookup::NotPermitted(_) | Lookup::Unavailable(_) => BTreeMap::new(),
+    };
     let offsets = extent::records(extents.values());
 
     match partitions.len() - extents.len() + offsets.unknown {
@@ -177,9 +213,8 @@ fn fate_of(table: &TableStatus) -> Option<String> {
     }
 }
 
-/// The result of a lookup; `None` if it fails or takes too long.
-async fn in_time<T, E>(lookup: impl Future<Output = Result<T, E>>) -> Option<T> {
-    tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await.ok()?.ok()
+async fn in_time<T>(request: impl Future<Output = Result<T>>) -> Lookup<T> {
+    Lookup::within(LOOKUP_TIMEOUT, async { request.await.into() }).await
 }
 
 /// `a`, `a and b`, or `a, b and 5 others`.

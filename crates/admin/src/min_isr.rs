@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use chronik_client::{Client, Partition, PartitionName};
 
-use crate::{Result, reassignments, versions};
+use crate::{Result, lookup::Lookup, reassignments, rights::Right, versions};
 
 /// The level of Chronik's feature from which replicas that are being added do not raise the minimum.
 const MAINTENANCE_LEVEL: i16 = 12;
@@ -25,6 +25,13 @@ impl MinIsrLimits {
 
         let moves = reassignments::ongoing(client).await?.into_values();
         Ok(Self(moves.map(|moving| (moving.name, moving.from.len())).collect()))
+    }
+
+    async fn look_up(client: &Client) -> Lookup<Self> {
+        match counts_adding_replicas(client).await {
+            Ok(true) => Lookup::Known(Self::default()),
+            _ => Right::DESCRIBE_CLUSTER.look_up(client, Self::read(client)).await,
+        }
     }
 
     /// The number of in-sync replicas that `acks=all` needs, if `min.insync.replicas` is `configured`.
@@ -66,9 +73,11 @@ impl BelowMinIsr {
             return suspects;
         }
 
-        match MinIsrLimits::read(client).await {
-            Ok(limits) => Self::new(topic, partitions, configured, &limits),
-            Err(_) => Self { is_uncertain: true, ..suspects },
+        match MinIsrLimits::look_up(client).await {
+            Lookup::Known(limits) => Self::new(topic, partitions, configured, &limits),
+            Lookup::NotPermitted(_) | Lookup::Unavailable(_) => {
+                Self { is_uncertain: true, ..suspects }
+            }
         }
     }
 

@@ -14,7 +14,7 @@ use chronik_client::{Client, Connection, Options, Rejection};
 use chronik_protocol::messages::{AlterMirrorRequest, DescribeMirrorsRequest};
 use chronik_types::ErrorCode;
 
-use crate::{Result, versions};
+use crate::{Result, lookup::Lookup, rights::Right, versions};
 
 /// The time that a broker can take for a change: it connects to the source, and watches it before a promotion.
 const WAIT: Duration = Duration::from_secs(60);
@@ -79,6 +79,18 @@ pub struct Outcome {
 /// [`ErrorCode::UnsupportedVersion`] if the broker has no mirrors; see also [`chronik_client::Error`].
 pub async fn list(client: &Client) -> Result<Vec<Mirror>> {
     read(client, None).await
+}
+
+/// The same as a lookup. A cluster without support has no mirrors.
+pub async fn look_up(client: &Client) -> Lookup<Vec<Mirror>> {
+    let support = async { require_support(&client.any().await?).await };
+    match support.await {
+        Ok(()) => Right::DESCRIBE_CLUSTER.look_up(client, list(client)).await,
+        Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => {
+            Lookup::Known(Vec::new())
+        }
+        Err(error) => Err(error).into(),
+    }
 }
 
 /// One mirror.
@@ -179,7 +191,10 @@ async fn send(broker: &Connection, request: AlterMirrorRequest<'_>) -> Result<Ou
 }
 
 /// Other brokers close the connection when they receive a request for mirrors.
-async fn require_support(broker: &Connection) -> Result<()> {
+///
+/// # Errors
+/// [`ErrorCode::UnsupportedVersion`] if the broker has no mirrors.
+pub async fn require_support(broker: &Connection) -> Result<()> {
     let message = match versions::chronik_levels(broker).await? {
         Some((_, versions::MIRRORS_LEVEL..)) => return Ok(()),
         Some(_) => "this node is older than Chronik 0.8.0; upgrade the cluster first",

@@ -4,14 +4,17 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use chronik_client::{Client, Metadata, PartitionName, Topics};
 use chronik_planner::{Broker, Goal, Partition, State};
+use chronik_security::acl::Operation;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::{
     Result,
+    lookup::Unchecked,
     reassignments::{self, Reassignment},
+    rights::{self, Right},
     sizes,
-    units::bytes,
+    units::{bytes, plural},
 };
 
 /// The default of `journal.free.bytes.floor`, or an eighth of a smaller disk, is not available for replicas.
@@ -27,6 +30,10 @@ pub struct Placement {
     partitions: Vec<Partition>,
     /// The space of each broker that is available for replicas.
     free_bytes: HashMap<i32, i64>,
+    /// The number of replicas on each broker whose topics the user may not describe.
+    hidden_replicas: HashMap<i32, usize>,
+    /// What the plans do not consider.
+    pub unchecked: Unchecked,
 }
 
 /// The effect of a rebalance.
@@ -45,6 +52,8 @@ pub struct RebalancePlan {
     pub nodes: Vec<NodeShare>,
     /// The reason why the rebalance cannot start.
     pub obstacle: Option<String>,
+    /// What the plan does not consider.
+    pub unchecked: Unchecked,
     /// The changes of the partitions.
     #[serde(skip)]
     pub moves: Vec<Reassignment>,
@@ -86,15 +95,23 @@ impl Placement {
         let ongoing = reassignments::ongoing(client).await?;
         let metadata = client.metadata(Topics::All).await?;
 
+        let mut unchecked = Unchecked::default();
+        let what = "the replicas of topics that this user may not describe";
+        rights::sees_all_topics(client, what, &mut unchecked).await;
+        let ids: Vec<i32> = metadata.brokers.iter().map(|broker| broker.id).collect();
+
         let mut sizes = HashMap::new();
         let mut free_bytes = HashMap::new();
-        for broker in &metadata.brokers {
-            let Ok(directories) = sizes::of_broker(client, broker.id).await else { continue };
+        let mut unlisted = Vec::new();
+        for (id, directories) in sizes::of_brokers(client, &ids, &mut unchecked).await {
             let floor = (directories.disk_total_bytes.unwrap_or(i64::MAX) / 8).min(FREE_BYTES_MIN);
             if let Some(free) = directories.disk_free_bytes {
-                free_bytes.insert(broker.id, free - floor);
+                free_bytes.insert(id, free - floor);
             }
             for (name, bytes) in directories.replicas {
+                if metadata.topic(&name.topic).is_none() {
+                    unlisted.push((id, name.clone()));
+                }
                 let size: &mut i64 = sizes.entry(name).or_default();
                 *size = bytes.max(*size);
             }
@@ -102,11 +119,14 @@ impl Placement {
 
         let mut placement = Self::new(metadata, ongoing, &sizes);
         placement.free_bytes = free_bytes;
-        let blocked = reassignments::blocked_by_copies(client, &placement.assignments).await?;
+        placement.hidden_replicas = count_hidden(client, &unlisted).await?;
+        let blocked =
+            reassignments::blocked_by_copies(client, &placement.assignments, &mut unchecked)
+                .await?;
         for (assignment, partition) in placement.assignments.iter().zip(&mut placement.partitions) {
             partition.is_fixed |= blocked.contains(&assignment.name);
         }
-        Ok(placement)
+        Ok(Self { unchecked, ..placement })
     }
 
     fn new(
@@ -140,7 +160,21 @@ impl Placement {
                 assignments.push(assignment);
             }
         }
-        Self { metadata, assignments, partitions, free_bytes: HashMap::new() }
+        Self {
+            metadata,
+            assignments,
+            partitions,
+            free_bytes: HashMap::new(),
+            hidden_replicas: HashMap::new(),
+            unchecked: Unchecked::default(),
+        }
+    }
+
+    /// The reason why this user cannot empty a node.
+    #[must_use]
+    pub fn obstacle_to_drain(&self, node: i32) -> Option<String> {
+        let replicas = plural(*self.hidden_replicas.get(&node)?, "replica");
+        Some(format!("node {node} has {replicas} of topics that this user may not describe"))
     }
 
     /// Whether a broker can receive replicas.
@@ -252,6 +286,7 @@ impl Placement {
             leader_changes,
             nodes,
             obstacle,
+            unchecked: self.unchecked.clone(),
             moves,
         }
     }
@@ -281,6 +316,25 @@ impl Placement {
             )
         })
     }
+}
+
+/// The number of replicas on each broker that the metadata omits for lack of a right. The others are only new.
+async fn count_hidden(
+    client: &Client,
+    unlisted: &[(i32, PartitionName)],
+) -> Result<HashMap<i32, usize>> {
+    let mut needed = Vec::new();
+    for (_, name) in unlisted {
+        needed.push(Right::topic(Operation::Describe, &name.topic));
+    }
+
+    let mut counts = HashMap::new();
+    for ((broker, _), answer) in unlisted.iter().zip(rights::ask(client, &needed).await?) {
+        if answer == Some(false) {
+            *counts.entry(*broker).or_default() += 1;
+        }
+    }
+    Ok(counts)
 }
 
 impl Share {

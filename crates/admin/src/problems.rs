@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use chronik_client::{Client, Connection, Error, Rejection, Topics};
 use chronik_protocol::messages::{DescribeClusterProblem, DescribeClusterRequest};
-use chronik_types::ErrorCode;
+
 use serde::Serialize;
 
 use crate::{
     Result,
+    lookup::Unchecked,
+    rights::Right,
     status::{self, Status, UnhealthyPartition},
     units::plural,
     versions,
@@ -99,37 +101,89 @@ pub fn down_nodes(problems: &[Problem]) -> Vec<i32> {
     problems.iter().filter(|problem| problem.kind == NODE_DOWN).flat_map(Problem::nodes).collect()
 }
 
-/// The problems that a node reports, or else those that the metadata shows.
-///
-/// # Errors
-/// See [`Error`].
-pub async fn read(client: &Client) -> Result<Vec<Problem>> {
-    match reported(client).await? {
-        Some(problems) => Ok(problems),
-        None => Ok(Symptoms::of(&status::read(client).await?.0).problems()),
+/// The list of the nodes, as far as this user gets it.
+#[derive(Clone, Debug)]
+pub enum Report {
+    /// All problems.
+    Whole(Vec<Problem>),
+    /// Only the problems of the topics that the user may describe, because the user may not describe the cluster.
+    OfOwnTopics(Vec<Problem>),
+    /// The cluster has no list: it is Apache Kafka, or all its nodes have an older version.
+    Missing,
+}
+
+impl Report {
+    /// Requests the list.
+    ///
+    /// # Errors
+    /// See [`chronik_client::Error`].
+    pub async fn read(client: &Client) -> Result<Self> {
+        if !Right::DESCRIBE_CLUSTER.is_refused(client).await? {
+            return Ok(of_cluster(client).await?.map_or(Self::Missing, Self::Whole));
+        }
+
+        let request = DescribeClusterRequest { include_topic_problems: true, ..Default::default() };
+        let problems = reported_by(&client.any().await?, &request).await?;
+        Ok(Self::OfOwnTopics(problems.unwrap_or_default()))
+    }
+
+    /// The problems in the list.
+    pub fn into_problems(self, unchecked: &mut Unchecked) -> Vec<Problem> {
+        match self {
+            Self::Whole(problems) => problems,
+            Self::OfOwnTopics(problems) => {
+                let what = "the problems outside the user's topics";
+                Right::DESCRIBE_CLUSTER.refusal::<()>().or_note(what, unchecked);
+                problems
+            }
+            Self::Missing => Vec::new(),
+        }
+    }
+
+    /// The same, completed by the symptoms in the metadata unless the list is whole.
+    pub fn with_symptoms(self, symptoms: &Symptoms<'_>, unchecked: &mut Unchecked) -> Vec<Problem> {
+        if let Self::Whole(problems) = self {
+            return problems;
+        }
+
+        // A symptom counts the partitions of all visible topics, and has a remedy.
+        let mut problems = symptoms.problems();
+        let mut listed = self.into_problems(unchecked);
+        listed.retain(|one| problems.iter().all(|symptom| symptom.kind != one.kind));
+        problems.extend(listed);
+        problems
     }
 }
 
-/// The list of the nodes. `None` for Apache Kafka, if all nodes have an older version, or without the right to describe
-/// the cluster.
+/// The problems that a node reports, and those that the metadata shows if that list is not whole.
 ///
 /// # Errors
-/// See [`Error`].
-pub async fn reported(client: &Client) -> Result<Option<Vec<Problem>>> {
+/// See [`chronik_client::Error`].
+pub async fn read(client: &Client, unchecked: &mut Unchecked) -> Result<Vec<Problem>> {
+    let report = Report::read(client).await?;
+    if let Report::Whole(problems) = report {
+        return Ok(problems);
+    }
+
+    let (status, _) = status::read(client).await?;
+    unchecked.include(&status.unchecked);
+    Ok(report.with_symptoms(&Symptoms::of(&status), unchecked))
+}
+
+/// The whole list, which needs the right to describe the cluster. `None` as for [`Report::Missing`].
+pub(crate) async fn of_cluster(client: &Client) -> Result<Option<Vec<Problem>>> {
+    let request = DescribeClusterRequest { include_problems: true, ..Default::default() };
     let any = client.any().await?;
-    match reported_by(&any).await {
+    match reported_by(&any, &request).await {
         Ok(None) if versions::is_chronik(&any).await? => {}
         Err(Error::Unsupported { .. }) => return Ok(None),
-        Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-            return Ok(None);
-        }
         outcome => return outcome,
     }
 
     // During an upgrade, another node can have the list.
     for broker in client.metadata(Topics::None).await?.brokers {
         if let Ok(connection) = client.broker(broker.id).await
-            && let Ok(Some(problems)) = reported_by(&connection).await
+            && let Ok(Some(problems)) = reported_by(&connection, &request).await
         {
             return Ok(Some(problems));
         }
@@ -137,9 +191,11 @@ pub async fn reported(client: &Client) -> Result<Option<Vec<Problem>>> {
     Ok(None)
 }
 
-async fn reported_by(broker: &Connection) -> Result<Option<Vec<Problem>>> {
-    let request = DescribeClusterRequest { include_problems: true, ..Default::default() };
-    let reply = broker.call(&request).await?;
+async fn reported_by(
+    broker: &Connection,
+    request: &DescribeClusterRequest,
+) -> Result<Option<Vec<Problem>>> {
+    let reply = broker.call(request).await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, response.error_message.as_deref())
         .map_err(|rejection| rejection.about("problems of the cluster"))?;

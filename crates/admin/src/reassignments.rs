@@ -12,7 +12,7 @@ use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{Result, min_isr, settings, sizes};
+use crate::{Result, lookup::Unchecked, min_isr, settings, sizes};
 
 /// The partitions of one request. Clusters limit the size of a metadata change.
 const PARTITIONS_PER_REQUEST: usize = 1_000;
@@ -74,11 +74,14 @@ pub fn state<'m>(metadata: &'m Metadata, name: &PartitionName) -> Option<&'m Par
 pub async fn min_in_sync(
     client: &Client,
     moves: &[Reassignment],
+    unchecked: &mut Unchecked,
 ) -> Result<HashMap<String, usize>> {
     const KEY: &str = "min.insync.replicas";
     let few = moves.iter().filter(|one| one.from.len() < 3 || one.is_reduction());
     let names: BTreeSet<&str> = few.map(|one| &*one.name.topic).collect();
-    let topics = settings::of_topics(client, names, &[KEY]).await?.into_iter();
+    let names = Vec::from_iter(names);
+    let topics =
+        settings::of_topics(client, &names, Some(&[KEY]), KEY, unchecked).await?.into_iter();
     let minimum =
         |(name, all): (_, Vec<_>)| Some((name, settings::value(&all, KEY)?.parse().ok()?));
     Ok(topics.filter_map(minimum).collect())
@@ -91,12 +94,13 @@ pub async fn min_in_sync(
 pub async fn blocked_by_copies(
     client: &Client,
     moves: &[Reassignment],
+    unchecked: &mut Unchecked,
 ) -> Result<HashSet<PartitionName>> {
     if !min_isr::counts_adding_replicas(client).await? {
         return Ok(HashSet::new());
     }
 
-    let minimums = min_in_sync(client, moves).await?;
+    let minimums = min_in_sync(client, moves, unchecked).await?;
     let blocked = moves.iter().filter(|one| {
         minimums.get(&*one.name.topic).is_some_and(|minimum| one.from.len() < *minimum)
     });

@@ -9,7 +9,7 @@ use chronik_client::{Client, Partition, Rejection};
 use chronik_protocol::messages::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use futures_util::future::join_all;
 
-use crate::Result;
+use crate::{Result, lookup::Unchecked, rights::Right};
 
 /// The replicas of a node that are not in sync.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,7 +36,16 @@ pub async fn read_sizes(
     topic: &str,
     partitions: &[Partition],
     is_active: impl Fn(i32) -> bool,
+    unchecked: &mut Unchecked,
 ) -> Sizes {
+    // A refusal would look like a node that does not respond.
+    if !Right::DESCRIBE_CLUSTER
+        .or_note(client, "the nodes and disks of the replicas", unchecked)
+        .await
+    {
+        return Sizes::new();
+    }
+
     let nodes: BTreeSet<i32> = partitions.iter().flat_map(|one| one.replicas.clone()).collect();
     let sizes = nodes.into_iter().filter(|node| is_active(*node)).map(async |node| {
         let size = read_size(client, topic, partitions, node).await;

@@ -3,13 +3,13 @@
 use chronik_client::Client;
 
 use crate::{
-    Result,
-    settings::{self, Target, value},
+    lookup::{Lookup, Unchecked},
+    settings::{self, value},
     units::plural,
 };
 
-/// Limit of the topics in one request.
-const TOPICS_AT_ONCE: usize = 1_000;
+const POLICY: &str = "cleanup.policy";
+const AGE: &str = "retention.ms";
 
 /// The settings of a topic that delete records; `None` if they are unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,32 +35,38 @@ impl Retention {
     }
 }
 
-/// Requests the retention of topics, in their order. It is unknown where the user may not read it.
-///
-/// # Errors
-/// See [`chronik_client::Error`].
-pub async fn read(client: &Client, topics: &[&str]) -> Result<Vec<Retention>> {
-    let mut found = Vec::with_capacity(topics.len());
-    for part in topics.chunks(TOPICS_AT_ONCE) {
-        let targets: Vec<Target> =
-            part.iter().map(|topic| Target::Topic((*topic).to_owned())).collect();
-        let keys = ["cleanup.policy", "retention.ms"];
-        for settings in settings::describe(client, &targets, Some(&keys)).await? {
-            let settings = settings.unwrap_or_default();
-            found.push(Retention {
-                cleanup_policy: value(&settings, "cleanup.policy").map(str::to_owned),
-                retention_ms: value(&settings, "retention.ms").and_then(|text| text.parse().ok()),
-            });
-        }
-    }
-    Ok(found)
+/// Looks up the retention of topics, in their order.
+pub async fn read(client: &Client, topics: &[&str], unchecked: &mut Unchecked) -> Vec<Retention> {
+    const WHAT: &str = "the retention";
+    let described =
+        settings::of_topics(client, topics, Some(&[POLICY, AGE]), WHAT, unchecked).await;
+    let described = Lookup::from(described).or_note(WHAT, unchecked);
+
+    let retention = |topic: &&str| {
+        let settings = described.as_ref()?.get(*topic)?;
+        Some(Retention {
+            cleanup_policy: value(settings, POLICY).map(str::to_owned),
+            retention_ms: value(settings, AGE).and_then(|text| text.parse().ok()),
+        })
+    };
+    topics.iter().map(retention).map(Option::unwrap_or_default).collect()
 }
 
-/// The records in a number of offsets, such as `5 records`. Compaction leaves offsets without a record.
+/// Looks up the retention of one topic.
+pub async fn of_topic(client: &Client, topic: &str, unchecked: &mut Unchecked) -> Retention {
+    read(client, &[topic], unchecked).await.pop().unwrap_or_default()
+}
+
+/// The records in a number of offsets, such as `5 records`. Compaction leaves offsets without a record, so the number is
+/// an upper bound unless the topic is known not to be compacted.
 pub async fn count_records(client: &Client, topic: &str, offsets: i64) -> String {
     let records = plural(usize::try_from(offsets).unwrap_or(0), "record");
-    let retention = read(client, &[topic]).await.unwrap_or_default();
-    match offsets > 1 && retention.iter().any(Retention::is_compacted) {
+    if offsets <= 1 {
+        return records;
+    }
+
+    let retention = of_topic(client, topic, &mut Unchecked::default()).await;
+    match retention.cleanup_policy.is_none() || retention.is_compacted() {
         true => format!("up to {records}"),
         false => records,
     }

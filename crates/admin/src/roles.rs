@@ -13,7 +13,12 @@ use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{Error, Result, acls::parse_principal, mirrors, versions};
+use crate::{
+    Error, Result,
+    acls::parse_principal,
+    lookup::{Lookup, Unchecked},
+    mirrors, versions,
+};
 
 const ABOUT: &str = "roles";
 
@@ -180,23 +185,30 @@ pub(crate) async fn describe(client: &Client, copied_by: Option<&str>) -> Result
     Ok(Memberships { support, has_groups_claim: !response.groups_claims.is_empty(), roles })
 }
 
-/// What each mirror has copied, by its name. This only serves warnings, so what cannot be read is left out.
-pub(crate) async fn copies(client: &Client) -> BTreeMap<String, Roles> {
+/// Looks up what each mirror has copied, by its name.
+pub(crate) async fn copies(client: &Client, unchecked: &mut Unchecked) -> BTreeMap<String, Roles> {
+    const WHAT: &str = "the roles that mirrors copy";
     let mut copies = BTreeMap::new();
-    for mirror in mirrors::list(client).await.unwrap_or_default() {
-        let follows_source = mirror.copies_acls && !mirror.has_ended;
-        if follows_source && let Ok(copied) = describe(client, Some(&mirror.mirror)).await {
-            copies.insert(mirror.mirror, copied.roles);
+    for mirror in mirrors::look_up(client).await.or_note(WHAT, unchecked).into_iter().flatten() {
+        if mirror.copies_acls && !mirror.has_ended {
+            let copied = Lookup::from(describe(client, Some(&mirror.mirror)).await);
+            copies.extend(copied.or_note(WHAT, unchecked).map(|one| (mirror.mirror, one.roles)));
         }
     }
     copies
 }
 
 /// The claims from which each broker reads groups. Brokers that do not respond are left out.
-pub(crate) async fn claims_by_broker(client: &Client) -> Result<BTreeMap<i32, Claims>> {
+pub(crate) async fn claims_by_broker(
+    client: &Client,
+    unchecked: &mut Unchecked,
+) -> Result<BTreeMap<i32, Claims>> {
     let mut by_broker = BTreeMap::new();
     for broker in client.metadata(Topics::None).await?.brokers {
-        if let Ok(claims) = claims_of(client, broker.id).await {
+        let what = format!("the claim for groups on broker {}", broker.id);
+        if let Some(claims) =
+            Lookup::from(claims_of(client, broker.id).await).or_note(&what, unchecked)
+        {
             by_broker.insert(broker.id, claims);
         }
     }

@@ -25,6 +25,15 @@ pub use self::{
     http::HttpOptions,
     references::{Dependency, context_of, format_of, parse, referenced_subject},
 };
+use crate::lookup::Lookup;
 
 /// The requests that one operation sends at the same time.
 pub const CONCURRENCY: usize = 8;
+
+/// A setting of a registry as a lookup; `None` if the registry has no such setting.
+pub fn optional_setting<T>(result: Result<T>) -> Lookup<Option<T>> {
+    match result {
+        Err(error) if error.is_unsupported() => Lookup::Known(None),
+        result => result.map(Some).into(),
+    }
+}

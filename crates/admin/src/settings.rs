@@ -2,18 +2,22 @@
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
-use chronik_client::{Client, Rejection};
+use chronik_client::{Client, Rejection, Topics};
 use chronik_protocol::messages::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
     IncrementalAlterConfigsAlterableConfig, IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResource,
 };
+use chronik_security::acl::Operation;
 use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::Error;
-use crate::Result;
+use crate::{
+    Error, Result,
+    lookup::{Lookup, Unchecked},
+    rights::{self, Right},
+};
 
 /// An object with configuration keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +68,16 @@ impl Target {
             Self::Broker(id) => (4, id.to_string()),
             Self::Cluster => (4, String::new()),
             Self::Group(name) => (32, name.clone()),
+        }
+    }
+
+    /// The right to read its configuration.
+    #[must_use]
+    pub fn right_to_describe(&self) -> Right<'_> {
+        match self {
+            Self::Topic(name) => Right::topic(Operation::DescribeConfigs, name),
+            Self::Group(name) => Right::group(Operation::DescribeConfigs, name),
+            Self::Broker(_) | Self::Cluster => Right::cluster(Operation::DescribeConfigs),
         }
     }
 }
@@ -201,30 +215,66 @@ pub async fn describe_one(client: &Client, target: &Target) -> Result<Vec<Settin
     described.map_err(|rejection| rejection.about(target.to_string()))
 }
 
+/// The same as a lookup.
+pub async fn look_up(client: &Client, target: &Target) -> Lookup<Vec<Setting>> {
+    target.right_to_describe().look_up(client, describe_one(client, target)).await
+}
+
+/// Looks up the configuration of the first broker, which stands for all. `keys` selects some keys.
+pub async fn of_any_broker(client: &Client, keys: Option<&[&str]>) -> Lookup<Vec<Setting>> {
+    let request = async {
+        let metadata = client.metadata(Topics::None).await?;
+        let missing = || Rejection::from(ErrorCode::BrokerNotAvailable).about("settings");
+        let target = Target::Broker(metadata.brokers.first().ok_or_else(missing)?.id);
+
+        let described = describe(client, std::slice::from_ref(&target), keys).await?.pop();
+        described.ok_or_else(missing)?.map_err(|rejection| rejection.about(target.to_string()))
+    };
+    Target::Cluster.right_to_describe().look_up(client, request).await
+}
+
 /// The topics of one request about many.
 const TOPICS_PER_REQUEST: usize = 200;
 
 /// Keys with their new values; `None` restores the default.
 pub type Changes = Vec<(String, Option<String>)>;
 
-/// Requests some keys of many topics. Topics that were deleted or that the user cannot describe are left out.
-/// So are all, if the cluster has no API for settings.
+/// Requests `keys` of many topics, or all keys. Deleted topics are left out. So are those that the user cannot describe, and
+/// all if the cluster has no API for settings; then `what` is added to `unchecked`.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
 pub async fn of_topics(
     client: &Client,
-    names: impl IntoIterator<Item = &str>,
-    keys: &[&str],
+    names: &[&str],
+    keys: Option<&[&str]>,
+    what: &str,
+    unchecked: &mut Unchecked,
 ) -> Result<BTreeMap<String, Vec<Setting>>> {
-    let names: Vec<String> = names.into_iter().map(str::to_owned).collect();
+    let mut targets = Vec::with_capacity(names.len());
+    for name in names {
+        targets.push(Target::Topic((*name).to_owned()));
+    }
+    rights::retain_permitted(client, &mut targets, Target::right_to_describe, what, unchecked)
+        .await?;
+
     let mut found = BTreeMap::new();
-    for names in names.chunks(TOPICS_PER_REQUEST) {
-        let targets: Vec<_> = names.iter().cloned().map(Target::Topic).collect();
-        let described =
-            describe(client, &targets, Some(keys)).await.or_else(Error::empty_if_unsupported)?;
-        for (name, settings) in names.iter().zip(described) {
-            found.extend(settings.ok().map(|settings| (name.clone(), settings)));
+    for targets in targets.chunks(TOPICS_PER_REQUEST) {
+        let described = match describe(client, targets, keys).await {
+            Err(error @ Error::Unsupported { .. }) => {
+                Lookup::<()>::from(Err(error)).or_note(what, unchecked);
+                break;
+            }
+            described => described?,
+        };
+
+        for (target, result) in targets.iter().zip(described) {
+            if result.as_ref().is_err_and(|it| it.code == ErrorCode::UnknownTopicOrPartition) {
+                continue;
+            }
+            let result = result.map_err(|rejection| rejection.about(target.to_string()));
+            let (_, name) = target.resource();
+            found.extend(Lookup::from(result).or_note(what, unchecked).map(|all| (name, all)));
         }
     }
     Ok(found)

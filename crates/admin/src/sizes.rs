@@ -5,7 +5,11 @@ use std::{collections::HashMap, sync::Arc};
 use chronik_client::{Client, PartitionName, Rejection, Topics};
 use chronik_protocol::messages::DescribeLogDirsRequest;
 
-use crate::Result;
+use crate::{
+    Result,
+    lookup::{Lookup, Unchecked},
+    rights::Right,
+};
 
 /// The log directories of a broker.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,15 +65,39 @@ pub async fn of_replicas(client: &Client) -> Result<HashMap<(i32, PartitionName)
     Ok(sizes)
 }
 
-/// The bytes of each partition: those of its largest replica. Brokers that do not respond are left out, and so are all
-/// if the user may not describe the cluster.
+/// Looks up the log directories of these brokers. Those that do not respond are left out.
+pub async fn of_brokers(
+    client: &Client,
+    brokers: &[i32],
+    unchecked: &mut Unchecked,
+) -> Vec<(i32, LogDirectories)> {
+    let mut found = Vec::new();
+    if !Right::DESCRIBE_CLUSTER.or_note(client, "the sizes", unchecked).await {
+        return found;
+    }
+
+    for id in brokers {
+        let directories = Lookup::from(of_broker(client, *id).await);
+        let directories = directories.or_note(&format!("the sizes on broker {id}"), unchecked);
+        found.extend(directories.map(|directories| (*id, directories)));
+    }
+    found
+}
+
+/// The bytes of each partition that a broker reports: those of its largest replica.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
-pub async fn read(client: &Client) -> Result<HashMap<PartitionName, i64>> {
+pub async fn read(
+    client: &Client,
+    unchecked: &mut Unchecked,
+) -> Result<HashMap<PartitionName, i64>> {
+    let brokers = client.metadata(Topics::None).await?.brokers;
+    let ids: Vec<i32> = brokers.iter().map(|broker| broker.id).collect();
+
     let mut sizes: HashMap<PartitionName, i64> = HashMap::new();
-    for broker in client.metadata(Topics::None).await?.brokers {
-        for (partition, bytes) in of_broker(client, broker.id).await.unwrap_or_default().replicas {
+    for (_, directories) in of_brokers(client, &ids, unchecked).await {
+        for (partition, bytes) in directories.replicas {
             let size = sizes.entry(partition).or_default();
             *size = bytes.max(*size);
         }

@@ -9,8 +9,11 @@ use chronik_protocol::messages::{
 use chronik_types::HostPort;
 
 use crate::{
-    Result, problems,
+    Result,
+    lookup::{Lookup, Unchecked},
+    problems,
     quorum::{self, Lag, MetadataRole, Quorum},
+    rights::Right,
 };
 
 /// The first version of DescribeCluster that reports fenced brokers.
@@ -41,6 +44,8 @@ pub struct Status {
     pub partitions: usize,
     /// Partitions without a leader or with missing in-sync replicas.
     pub unhealthy: Vec<UnhealthyPartition>,
+    /// Not empty if the quorum is unknown. Then no node counts as a voter, and those that are only controllers are missing.
+    pub unchecked: Unchecked,
 }
 
 /// A node of the cluster.
@@ -107,22 +112,25 @@ pub async fn read_nodes(client: &Client, metadata: &Metadata) -> Result<Status> 
         ..Default::default()
     };
     let reply = client.call(&request).await.map(Some).or_else(Error::empty_if_unsupported)?;
-    let quorum = match quorum::read(client).await {
-        // Not all users may describe the quorum.
-        Err(Error::Rejected { .. }) => None,
-        quorum => quorum?,
+    let mut unchecked = Unchecked::default();
+    let may_describe = !Right::DESCRIBE_CLUSTER.is_refused(client).await?;
+    let quorum = match may_describe {
+        true => look_up_quorum(client).await?,
+        false => Right::DESCRIBE_CLUSTER.refusal(),
     };
+    let quorum = quorum.or_note("the metadata quorum", &mut unchecked).flatten();
     let cluster = match &reply {
         Some(reply) => reply.decode()?,
         None => described_by(metadata),
     };
-    let problems = problems::reported(client).await?.unwrap_or_default();
+    let problems = if may_describe { problems::of_cluster(client).await? } else { None };
+    let problems = problems.unwrap_or_default();
     let down = problems::down_nodes(&problems);
     // The metadata cannot show these failures, because it does not change without a quorum.
     let is_frozen = problems.iter().any(|problem| problem.kind == problems::NO_QUORUM);
     let current = is_frozen.then(|| without_nodes(metadata, &down));
     let metadata = current.as_ref().unwrap_or(metadata);
-    let mut status = Status::new(&Responses { cluster, metadata, quorum });
+    let mut status = Status { unchecked, ..Status::new(&Responses { cluster, metadata, quorum }) };
     status.leader = status.leader.filter(|_| !is_frozen);
     for node in &mut status.nodes {
         node.is_down = down.contains(&node.id);
@@ -131,6 +139,14 @@ pub async fn read_nodes(client: &Client, metadata: &Metadata) -> Result<Status> 
         }
     }
     Ok(status)
+}
+
+/// A cluster that does not respond is an error, because its state must not look healthy.
+async fn look_up_quorum(client: &Client) -> Result<Lookup<Option<Quorum>>> {
+    match quorum::read(client).await {
+        Err(error) if !matches!(error, Error::Rejected { .. }) => Err(error),
+        result => Ok(result.into()),
+    }
 }
 
 /// The description of a cluster without DescribeCluster, such as Kafka before 2.8.
@@ -186,6 +202,7 @@ impl Status {
             nodes: Vec::new(),
             partitions: 0,
             unhealthy: Vec::new(),
+            unchecked: Unchecked::default(),
         };
         status.add_partitions(&mut nodes, metadata);
         // The quorum still lists a removed node as an observer.

@@ -87,7 +87,7 @@ impl Obstacle {
 /// # Errors
 /// See [`chronik_client::Error`].
 pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
-    let mut causes = problems::reported(client).await?.unwrap_or_default();
+    let mut causes = problems::of_cluster(client).await?.unwrap_or_default();
     let has_quorum = causes.iter().all(|problem| problem.kind != NO_QUORUM);
     let missing_voters = causes.iter().find(|problem| problem.kind == "voters_missing").cloned();
     let slow_disks = causes.iter().filter(|problem| problem.kind == "disk_slow");

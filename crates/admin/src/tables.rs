@@ -9,13 +9,14 @@ use chronik_client::{Client, Connection, Rejection};
 use chronik_protocol::messages::{
     AlterTableRequest, AlterTableResponse, DescribeTablesRequest, DescribedTable,
 };
+use chronik_security::acl::Operation;
 use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 pub use self::damage::{Fault, Verification, check_give_up, give_up, verify};
 pub use self::readers::{CatalogAccess, Reader, ReaderLogin};
-use crate::{Result, versions};
+use crate::{Result, lookup::Unchecked, rights::Right, versions};
 
 /// The object of errors.
 pub(crate) const ABOUT: &str = "tables";
@@ -154,6 +155,11 @@ pub async fn status(client: &Client, name: Option<&str>) -> Result<TableCatalog>
         is_direct: response.is_direct,
         tables: response.tables.iter().map(TableStatus::new).collect(),
     })
+}
+
+/// Adds to `unchecked` that [`status`] omits the columns of a table for this user.
+pub async fn check_columns(client: &Client, name: &str, unchecked: &mut Unchecked) {
+    Right::topic(Operation::Read, name).or_note(client, "the columns", unchecked).await;
 }
 
 async fn alter<T>(

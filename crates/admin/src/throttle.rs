@@ -7,6 +7,7 @@ use chronik_planner::throttled_replicas;
 
 use crate::{
     Result,
+    lookup::Unchecked,
     reassignments::{self, Reassignment},
     settings::{self, Changes, Target},
     units::parse_size,
@@ -71,15 +72,17 @@ pub async fn set(client: &Client, moves: &[Reassignment], rate: u64) -> Result<(
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
-pub async fn clear(client: &Client) -> Result<bool> {
+pub async fn clear(client: &Client, unchecked: &mut Unchecked) -> Result<bool> {
     if !reassignments::ongoing(client).await?.is_empty() {
         return Ok(false);
     }
 
     let metadata = client.metadata(Topics::All).await?;
     let removal = |keys: [&str; 2]| Changes::from(keys.map(|key| (key.to_owned(), None)));
-    let names = metadata.topics.iter().map(|topic| &*topic.name);
-    let mut topics = settings::of_topics(client, names, &REPLICA_KEYS).await?;
+    let names: Vec<&str> = metadata.topics.iter().map(|topic| &*topic.name).collect();
+    let what = "whether throttles remain";
+    let mut topics =
+        settings::of_topics(client, &names, Some(&REPLICA_KEYS), what, unchecked).await?;
     topics.retain(|_, settings| settings.iter().any(settings::Setting::is_own));
     if topics.is_empty() {
         return Ok(false);

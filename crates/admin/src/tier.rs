@@ -19,7 +19,12 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{Result, versions};
+use crate::{
+    Result,
+    lookup::{Lookup, Unchecked},
+    rights::Right,
+    versions,
+};
 
 /// The object of errors.
 pub(crate) const ABOUT: &str = "tiered storage";
@@ -418,23 +423,44 @@ pub async fn status(client: &Client, topics: Option<&[&str]>) -> Result<Status> 
     Ok(Status::merge(views, causes, count))
 }
 
-/// `None` for a topic without a tier, in a cluster without tiered storage, and without the right to describe the cluster.
-pub async fn usage(client: &Client, topic: &str) -> Option<Usage> {
-    Some(status(client, Some(&[topic])).await.ok()?.topics.pop()?.usage)
+/// [`status`] as a lookup; `None` for a cluster without tiered storage.
+pub async fn look_up(client: &Client, topics: Option<&[&str]>) -> Lookup<Option<Status>> {
+    let support = async { require_support(&client.any().await?).await };
+    match support.await {
+        Ok(()) => Right::DESCRIBE_CLUSTER.look_up(client, status(client, topics)).await.map(Some),
+        Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Lookup::Known(None),
+        Err(error) => Err(error).into(),
+    }
 }
 
-/// The bytes of each topic whose disks have only a part of its records; `None` while a leader is missing. Empty in the
-/// cases of [`usage`].
-pub async fn tiered_bytes(client: &Client) -> BTreeMap<String, Option<i64>> {
-    let has_store = status(client, Some(&[])).await.is_ok_and(|status| status.url.is_some());
-    if !has_store {
-        return BTreeMap::new();
-    }
-    let Ok(status) = status(client, None).await else { return BTreeMap::new() };
+/// Whether the cluster can have an object store, and the user may describe it. A missing right is added to `unchecked`.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn may_describe(client: &Client, unchecked: &mut Unchecked) -> Result<bool> {
+    let is_chronik = versions::is_chronik(&client.any().await?).await?;
+    Ok(is_chronik && Right::DESCRIBE_CLUSTER.or_note(client, "the object store", unchecked).await)
+}
 
-    let tiered = status.topics.into_iter().filter(|topic| topic.usage.mode == "tiered");
-    let whole = |usage: &Usage| Some(usage.remote_bytes?.saturating_add(usage.pending_bytes?));
-    tiered.map(|topic| (topic.name, whole(&topic.usage))).collect()
+/// `None` for a topic without a tier.
+pub async fn usage(client: &Client, topic: &str) -> Lookup<Option<Usage>> {
+    look_up(client, Some(&[topic])).await.map(|status| Some(status?.topics.pop()?.usage))
+}
+
+/// The bytes of each topic whose disks have only a part of its records; `None` while a leader is missing.
+pub async fn tiered_bytes(client: &Client) -> Lookup<BTreeMap<String, Option<i64>>> {
+    // The description of all topics is expensive, and most clusters have no store.
+    let status = match look_up(client, Some(&[])).await {
+        Lookup::Known(Some(status)) if status.url.is_some() => look_up(client, None).await,
+        without_topics => without_topics,
+    };
+
+    status.map(|status| {
+        let topics = status.into_iter().flat_map(|status| status.topics);
+        let tiered = topics.filter(|topic| topic.usage.mode == "tiered");
+        let whole = |usage: &Usage| Some(usage.remote_bytes?.saturating_add(usage.pending_bytes?));
+        tiered.map(|topic| (topic.name, whole(&topic.usage))).collect()
+    })
 }
 
 /// The catalogs of one cluster, or the newest one of each cluster; the oldest first.

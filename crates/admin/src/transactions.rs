@@ -10,12 +10,13 @@ use chronik_protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsTransactionState, InitProducerIdRequest,
     ListTransactionsRequest,
 };
+use chronik_security::acl::{Operation, ResourceType};
 use chronik_types::{ErrorCode, internal_topics::TRANSACTION_STATE};
 use futures_util::future::try_join_all;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::Result;
+use crate::{Result, lookup::Unchecked, rights::Right};
 
 /// The state of a transaction whose producer has not ended it.
 pub const ONGOING: &str = "Ongoing";
@@ -80,6 +81,21 @@ pub async fn list(client: &Client, with_ended: bool) -> Result<Vec<Transaction>>
     Ok(listed)
 }
 
+/// Adds to `unchecked` what [`list`] omits for this user.
+pub async fn check_visibility(client: &Client, unchecked: &mut Unchecked) {
+    let all_ids = Right::describe_all(ResourceType::TransactionalId);
+    if all_ids.or_note(client, "the transactions that this user may not describe", unchecked).await
+    {
+        right_to_coordinators()
+            .or_note(client, "whether a coordinator is missing", unchecked)
+            .await;
+    }
+}
+
+fn right_to_coordinators() -> Right<'static> {
+    Right::topic(Operation::Describe, TRANSACTION_STATE)
+}
+
 async fn matching(
     client: &Client,
     request: &ListTransactionsRequest<'_>,
@@ -110,8 +126,11 @@ async fn matching(
 
 /// The brokers that can coordinate transactions; none before the first transactional producer.
 async fn coordinators(client: &Client) -> Result<Vec<i32>> {
-    let metadata = client.metadata(Topics::Named(&[TRANSACTION_STATE])).await?;
-    // Without the right to describe the topic, it has another error and no partitions.
+    // Without the right to describe the topic, each broker counts, and `check_visibility` says so.
+    let is_hidden = right_to_coordinators().is_refused(client).await?;
+    let topics = if is_hidden { Topics::None } else { Topics::Named(&[TRANSACTION_STATE]) };
+    let metadata = client.metadata(topics).await?;
+
     let topic = metadata.topic(TRANSACTION_STATE);
     if topic.is_some_and(|topic| topic.error == ErrorCode::UnknownTopicOrPartition) {
         return Ok(Vec::new());

@@ -11,6 +11,7 @@ use chronik_types::ErrorCode;
 use crate::{
     Result,
     extent::Extent,
+    lookup::Unchecked,
     losses::{list, readers},
     retention::{self, count_records},
     topics,
@@ -74,7 +75,8 @@ impl Trim {
     /// # Errors
     /// The cluster would refuse the trim, because the topic is only compacted.
     pub async fn details(&self, client: &Client) -> Result<String> {
-        self.check_policy(client).await?;
+        let mut unchecked = Unchecked::default();
+        self.check_policy(client, &mut unchecked).await?;
 
         let mut lines = Vec::new();
         for (partition, range) in self.deleted.iter().take(PARTITIONS_SHOWN) {
@@ -84,13 +86,14 @@ impl Trim {
             lines.push(format!("and {}", plural(others, "other partition")));
         }
 
-        match self.groups_behind(client).await {
+        match self.groups_behind(client, &mut unchecked).await {
             None => lines.push("It is unknown which groups have not read them.".to_owned()),
             Some(groups) if groups.is_empty() => {}
             Some(groups) => {
                 lines.push(format!("Groups that have not read all of them: {}.", list(&groups)))
             }
         }
+        lines.extend(unchecked.sentences());
         Ok(lines.join("\n"))
     }
 
@@ -103,9 +106,9 @@ impl Trim {
         topics::trim(client, ends.collect()).await
     }
 
-    async fn check_policy(&self, client: &Client) -> Result<()> {
-        let retention = retention::read(client, &[&self.topic]).await.unwrap_or_default();
-        if !retention.iter().any(|one| one.cleanup_policy.as_deref() == Some("compact")) {
+    async fn check_policy(&self, client: &Client, unchecked: &mut Unchecked) -> Result<()> {
+        let retention = retention::of_topic(client, &self.topic, unchecked).await;
+        if retention.cleanup_policy.as_deref() != Some("compact") {
             return Ok(());
         }
 
@@ -115,8 +118,12 @@ impl Trim {
     }
 
     /// `None` if a coordinator does not respond.
-    async fn groups_behind(&self, client: &Client) -> Option<BTreeSet<String>> {
-        let mut readers = readers(client).await?;
+    async fn groups_behind(
+        &self,
+        client: &Client,
+        unchecked: &mut Unchecked,
+    ) -> Option<BTreeSet<String>> {
+        let mut readers = readers(client, unchecked).await?;
         readers.retain(|_, offsets| {
             offsets.iter().any(|(partition, next)| {
                 self.deleted

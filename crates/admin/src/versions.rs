@@ -20,6 +20,8 @@ pub(crate) const MIRRORS_LEVEL: i16 = 7;
 pub(crate) const TIER_LEVEL: i16 = 8;
 /// The level of the first release with tables.
 pub(crate) const TABLES_LEVEL: i16 = 10;
+/// The level of the first release with DescribeOwnRights and DescribeDecision.
+const RIGHTS_LEVEL: i16 = 12;
 /// Kafka's number of the upgrade type.
 const UPGRADE: i8 = 1;
 
@@ -176,6 +178,11 @@ pub(crate) async fn chronik_levels(broker: &Connection) -> Result<Option<(i16, i
     let (levels, supported) = features_of(broker).await?;
     let level = levels.get(CHRONIK_FEATURE).copied().unwrap_or(0);
     Ok(supported.get(CHRONIK_FEATURE).map(|supported| (level, *supported)))
+}
+
+/// Whether the broker has DescribeOwnRights and DescribeDecision. Others close the connection at these requests.
+pub(crate) async fn answers_about_rights(broker: &Connection) -> Result<bool> {
+    Ok(matches!(chronik_levels(broker).await?, Some((_, RIGHTS_LEVEL..))))
 }
 
 /// Whether the cluster evaluates ranges of addresses in access control entries. Earlier ones store them without effect.

@@ -23,7 +23,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use chronik_admin::schemas::Registry;
+use chronik_admin::{lookup::Unchecked, schemas::Registry};
 use chronik_client::{Client, ConnectionOptions, Topic};
 use chronik_env::Env;
 use chronik_security::acl::{Acl, Roles};
@@ -187,6 +187,7 @@ struct Plan {
     /// The topics that `changes` delete.
     deleted_topics: Vec<Topic>,
     warnings: Vec<String>,
+    unchecked: Unchecked,
 }
 
 /// Compares the sections of a file with a cluster.
@@ -324,7 +325,9 @@ impl Setup {
             planner.users(users).await?;
         }
         planner.plan.changes.sort_by_key(|change| (change.is_removal(), change.is_deletion()));
-        Ok(planner.plan)
+        let mut plan = planner.plan;
+        plan.warnings.extend(plan.unchecked.warnings());
+        Ok(plan)
     }
 
     /// Asks the cluster whether it would accept the changes.

@@ -11,7 +11,11 @@ mod voters;
 
 use std::time::Duration;
 
-use chronik_admin::status::{self, Node, Status};
+use chronik_admin::{
+    lookup::Unchecked,
+    rights,
+    status::{self, Node, Status},
+};
 use chronik_client::Client;
 use clap::{Args, Subcommand};
 
@@ -23,6 +27,9 @@ use crate::{
     units::parse_duration,
     watch::watch,
 };
+
+pub(crate) const HIDDEN_PARTITIONS: &str =
+    "the partitions of topics that this user may not describe";
 
 /// A command for a cluster.
 #[derive(Debug, Subcommand)]
@@ -72,7 +79,10 @@ pub(crate) async fn run(context: &Context, command: &ClusterCommand) -> Result<(
         ClusterCommand::Status { watch: interval } => {
             let client = context.client().await?;
             watch(context, *interval, async || {
-                let status = read(&client).await?;
+                let mut status = read(&client).await?;
+                rights::sees_all_topics(&client, HIDDEN_PARTITIONS, &mut status.unchecked).await;
+                context.output.unchecked(&status.unchecked);
+
                 let width = context.output.width();
                 context.output.object(&show::json(&status), || show::text(&status, width))
             })
@@ -105,10 +115,12 @@ async fn find(client: &Client, id: i32) -> Result<Node> {
 /// The nodes of a cluster, as in `cluster status`, and its problems in one sentence.
 pub(crate) async fn overview(client: &Client) -> Result<(Vec<Node>, String)> {
     let status = read(client).await?;
-    let mut problems = chronik_admin::problems::read(client).await?;
+    let mut unchecked = Unchecked::default();
+    let mut problems = chronik_admin::problems::read(client, &mut unchecked).await?;
     problems.retain(chronik_admin::problems::Problem::is_unhealthy);
     let sentence = match problems.is_empty() {
-        true => "healthy".to_owned(),
+        true if unchecked.is_empty() => "healthy".to_owned(),
+        true => "no problem that this user may see".to_owned(),
         false => problems.into_iter().map(|problem| problem.text).collect::<Vec<_>>().join(" "),
     };
     Ok((status.nodes, sentence))

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use chronik_admin::lookup::Unchecked;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
@@ -169,7 +170,9 @@ async fn change(
     changes: &[(String, Option<String>)],
     options: &ChangeArgs,
 ) -> Result<()> {
-    let before = settings::describe_one(client, target).await.unwrap_or_default();
+    let mut unchecked = Unchecked::default();
+    let before = settings::look_up(client, target).await;
+    let before = before.or_note("the present values", &mut unchecked).unwrap_or_default();
     // The cluster accepts the removal of any key. Only topics and groups list all their keys.
     if !before.is_empty() && matches!(target, Target::Topic(_) | Target::Group(_)) {
         for (key, _) in changes.iter().filter(|(_, new)| new.is_none()) {
@@ -185,6 +188,7 @@ async fn change(
         format!("{target}: {key} {} -> {new}\n", old(key))
     });
     let plan: String = lines.collect();
+    context.output.unchecked(&unchecked);
     let warnings = chronik_admin::losses::of_settings(client, target, changes).await;
     match options.dry_run {
         true => warn(&warnings),

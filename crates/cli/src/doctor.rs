@@ -12,7 +12,9 @@ mod write;
 use std::path::PathBuf;
 
 use chronik_admin::{
+    lookup::Unchecked,
     problems::{self, Problem, Severity},
+    rights::Right,
     versions,
 };
 use chronik_client::Client;
@@ -25,6 +27,7 @@ use crate::{
     exit::Exit,
     failure::{Failure, Result},
     output::Output,
+    output::plain,
     style,
 };
 
@@ -77,6 +80,15 @@ impl Report<'_> {
         self.add(Outcome::Failed, finding.into(), Some(help.into()))
     }
 
+    /// A warning for each cause that has prevented a check.
+    fn unchecked(&mut self, unchecked: &Unchecked) -> Result<()> {
+        for warning in unchecked.warnings() {
+            let finding = plain(warning.trim_end_matches('.'));
+            self.add(Outcome::Warning, finding, None)?;
+        }
+        Ok(())
+    }
+
     fn add(&mut self, result: Outcome, finding: String, help: Option<String>) -> Result<()> {
         if self.output.is_for_people() {
             let (word, style) = match result {
@@ -104,10 +116,14 @@ pub(crate) async fn run(context: &Context, args: &DoctorArgs) -> Result<()> {
     let is_reachable = network::check_bootstrap(context, &mut report).await?;
     let client = if is_reachable { Some(context.client().await?) } else { None };
     if let Some(client) = &client {
-        let problems = problems::read(client).await?;
+        let mut unchecked = Unchecked::default();
+        let problems = problems::read(client, &mut unchecked).await?;
         report_problems(context, &problems, &mut report)?;
         let down = problems::down_nodes(&problems);
-        match check_cluster(context, args, client, &down, &mut report).await {
+        let checked =
+            check_cluster(context, args, client, &down, &mut report, &mut unchecked).await;
+        report.unchecked(&unchecked)?;
+        match checked {
             Err(failure) if path.is_some() || problems.iter().any(Problem::is_unhealthy) => {
                 let finding = format!("the remaining checks failed: {}", failure.message);
                 report
@@ -158,19 +174,21 @@ async fn check_cluster(
     client: &Client,
     down: &[i32],
     report: &mut Report<'_>,
+    unchecked: &mut Unchecked,
 ) -> Result<()> {
     network::check_brokers(context, client, down, report).await?;
-    safety::check(client, down, report).await?;
-    // Not all users may describe the versions. Kafka keeps some features disabled by default.
-    if let Ok(versions) = versions::read(client).await
+    safety::check(client, down, report, unchecked).await?;
+    // Kafka keeps some features disabled by default.
+    let versions = Right::DESCRIBE_CLUSTER.look_up(client, versions::read(client)).await;
+    if let Some(versions) = versions.or_note("the versions", unchecked)
         && versions.nodes.iter().any(|node| node.version.is_some())
         && let Some((finding, help)) = upgrade::unfinished(&versions)
     {
         report.warning(format!("the {finding}"), help)?;
     }
-    rights::check(client, report).await?;
-    store::check(client, down, report).await?;
-    registry::check(context, client, report).await?;
+    rights::check(client, report, unchecked).await?;
+    store::check(client, down, report, unchecked).await?;
+    registry::check(context, client, report, unchecked).await?;
     if args.write {
         write::check(context, client, report).await?;
     }

@@ -4,6 +4,7 @@ use std::{io::IsTerminal, time::Duration};
 
 use chronik_admin::{
     events::{self, Event, EventReader, EventSeverity},
+    lookup::Unchecked,
     problems,
 };
 use chronik_client::{Position, Range};
@@ -64,7 +65,9 @@ pub(crate) async fn run(context: &Context, args: &EventsArgs) -> Result<()> {
 async fn print_all(context: &Context, args: &EventsArgs) -> Result<()> {
     let client = context.client().await?;
     // During an outage, the newest events cannot be written or read.
-    let current = problems::reported(&client).await?.unwrap_or_default();
+    let mut unchecked = Unchecked::default();
+    let current = problems::Report::read(&client).await?.into_problems(&mut unchecked);
+    context.output.unchecked(&unchecked);
     for problem in current.iter().filter(|problem| problem.cause.is_none()) {
         context.output.note(&format!("Now: {}", printable(problem.text.as_bytes())));
     }

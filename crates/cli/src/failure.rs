@@ -5,6 +5,7 @@ use std::{fmt, io};
 use chronik_admin::{
     explanation::{Cause, Explanation, explain},
     extent::OutOfRange,
+    lookup::Lookup,
 };
 use chronik_client::Error;
 
@@ -90,6 +91,15 @@ impl Failure {
             Self { exit: Exit::Partial, ..self }
         } else {
             self
+        }
+    }
+
+    /// The result of a lookup that has failed in this way.
+    pub fn into_lookup<T>(self) -> Lookup<T> {
+        let cause = self.message.trim_end_matches('.').to_owned();
+        match self.exit {
+            Exit::NotAuthorized => Lookup::NotPermitted(cause),
+            _ => Lookup::Unavailable(cause),
         }
     }
 

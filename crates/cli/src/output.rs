@@ -1,5 +1,6 @@
 //! Standard output: results as tables, JSON, YAML or by a template.
 
+use chronik_admin::lookup::Unchecked;
 use std::{
     io::{self, IsTerminal, Write},
     time::Duration,
@@ -140,6 +141,13 @@ impl Output {
     pub fn note(&self, text: &str) {
         if !self.is_quiet {
             write_error(&format!("{text}\n"));
+        }
+    }
+
+    /// Notes what a result lacks. Before a change, that is a warning instead.
+    pub fn unchecked(&self, unchecked: &Unchecked) {
+        for sentence in unchecked.sentences() {
+            self.note(&plain(&sentence));
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use chronik_admin::{
+    lookup::Unchecked,
     reassignments::{self, Reassignment, Results},
     throttle,
 };
@@ -13,6 +14,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::warn,
     progress::ProgressLine,
     units::{bytes, plural},
 };
@@ -66,7 +68,9 @@ impl<'a> Moves<'a> {
             let total = failures.len();
             Failure::summary(std::mem::take(&mut failures), total)?;
         }
-        let blocked = reassignments::blocked_by_copies(client, &moves).await?;
+        let mut unchecked = Unchecked::default();
+        let blocked = reassignments::blocked_by_copies(client, &moves, &mut unchecked).await?;
+        warn(&unchecked.warnings());
         let pauses =
             |one: &&Reassignment| blocked.contains(&one.name) && one.copies().next().is_some();
         if let count @ 1.. = moves.iter().filter(pauses).count() {
@@ -133,7 +137,7 @@ impl<'a> Moves<'a> {
         })?;
         let ended = async {
             if self.rate.is_some() {
-                throttle::clear(self.client).await?;
+                clear_throttle(self.client).await?;
             }
             self.set_aside_cancelled().await
         };
@@ -226,13 +230,21 @@ pub(crate) fn failures(results: Results) -> Vec<Failure> {
     results.into_iter().filter_map(failure).collect()
 }
 
+/// Removes all limits, and returns whether there were any.
+async fn clear_throttle(client: &Client) -> Result<bool> {
+    let mut unchecked = Unchecked::default();
+    let was_throttled = throttle::clear(client, &mut unchecked).await?;
+    warn(&unchecked.warnings());
+    Ok(was_throttled)
+}
+
 /// Removes the limit that an interrupted command has left, if `is_requested`.
 pub(crate) async fn end_throttle(
     context: &Context,
     client: &Client,
     is_requested: bool,
 ) -> Result<()> {
-    if is_requested && context.is_writable() && throttle::clear(client).await? {
+    if is_requested && context.is_writable() && clear_throttle(client).await? {
         context.output.note("Removed the throttle of earlier moves.");
     }
     Ok(())
@@ -258,6 +270,6 @@ pub(crate) async fn cancel(
     let cancelled = results.iter().filter(|(_, result)| result.is_ok()).count();
     let failures = failures(results);
     report(context, &format!("Cancelled {}.", plural(cancelled, "move")))?;
-    throttle::clear(client).await.map_err(|error| Failure::from(error).after_changes(true))?;
+    clear_throttle(client).await.map_err(|failure| failure.after_changes(true))?;
     Failure::summary(failures, moves.len())
 }

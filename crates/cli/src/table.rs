@@ -4,8 +4,8 @@ pub(crate) mod damage;
 
 use std::time::Duration;
 
-use chronik_admin::losses::behind_transactions;
 use chronik_admin::tables::{self, Reader, ReaderLogin, TableColumn, TableStatus};
+use chronik_admin::{lookup::Unchecked, losses::behind_transactions};
 use chronik_client::{Client, Isolation, Topics};
 use chronik_types::ErrorCode;
 use clap::{
@@ -144,7 +144,13 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
     let client = context.client().await?;
     match command {
         TableCommand::Status { topic } => {
-            status(context, &tables::status(&client, topic.as_deref()).await?.tables)
+            let catalog = tables::status(&client, topic.as_deref()).await?;
+            if let Some(topic) = topic {
+                let mut unchecked = Unchecked::default();
+                tables::check_columns(&client, topic, &mut unchecked).await;
+                context.output.unchecked(&unchecked);
+            }
+            status(context, &catalog.tables)
         }
         TableCommand::Sync { topic, wait } => sync(context, &client, topic, *wait).await,
         TableCommand::Drop { topic, options } => {

@@ -4,9 +4,13 @@ mod abort;
 
 use std::time::Duration;
 
-use chronik_admin::transactions::{
-    self, Transaction,
-    hanging::{self, HangingTransaction},
+use chronik_admin::{
+    lookup::Unchecked,
+    rights,
+    transactions::{
+        self, Transaction,
+        hanging::{self, HangingTransaction},
+    },
 };
 use chronik_client::Client;
 use chronik_types::Timestamp;
@@ -14,10 +18,12 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use crate::{
+    cluster::HIDDEN_PARTITIONS,
     columns::{Align, Cell, Column},
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::warn,
     units,
 };
 
@@ -130,6 +136,9 @@ pub(crate) async fn run(context: &Context, command: &TransactionCommand) -> Resu
             if listed.is_empty() {
                 context.output.note("No transaction is open. `--hanging` searches the partitions.");
             }
+            let mut unchecked = Unchecked::default();
+            transactions::check_visibility(&client, &mut unchecked).await;
+            context.output.unchecked(&unchecked);
             context.output.rows(COLUMNS, &aged(context, listed))
         }
         TransactionCommand::Describe { id } => {
@@ -146,10 +155,15 @@ fn aged<T>(context: &Context, rows: Vec<T>) -> Vec<Aged<T>> {
 }
 
 async fn idle_time(client: &Client, chosen: Option<Duration>) -> Duration {
-    match chosen {
-        Some(idle) => idle,
-        None => hanging::timeout_max(client).await,
+    if let Some(idle) = chosen {
+        return idle;
     }
+
+    // With a higher limit, a transaction that counts as hanging can still be committed.
+    let mut unchecked = Unchecked::default();
+    let idle = hanging::timeout_max(client, &mut unchecked).await;
+    warn(&unchecked.warnings());
+    idle
 }
 
 async fn find(context: &Context, client: &Client, args: &ListArgs) -> Result<()> {
@@ -166,6 +180,12 @@ async fn find(context: &Context, client: &Client, args: &ListArgs) -> Result<()>
             format!("No transaction hangs that has been idle for {idle}.")
         }
     };
+    let mut unchecked = Unchecked::default();
+    if args.topic.is_none() {
+        rights::sees_all_topics(client, HIDDEN_PARTITIONS, &mut unchecked).await;
+    }
+    context.output.unchecked(&unchecked);
+
     let is_known = !search.hanging.is_empty() || search.failed.is_empty();
     context.output.rows(HANGING_COLUMNS, &aged(context, search.hanging))?;
     if is_known {

@@ -10,6 +10,7 @@ use std::{fmt::Write as _, io::IsTerminal, time::Duration};
 use chronik_admin::{
     findings::Finding,
     history::History,
+    lookup::Unchecked,
     problems::{self, Problem},
 };
 use chronik_types::Timestamp;
@@ -31,27 +32,35 @@ pub enum WhyCommand {
 
 pub(crate) async fn run(context: &Context, command: &WhyCommand) -> Result<()> {
     // They come first, because an outage can delay or prevent the diagnosis.
-    let problems = match command {
+    let mut unchecked = Unchecked::default();
+    let problems = match (read_problems(context, &mut unchecked).await, command) {
+        (Ok(problems), _) => problems,
         // This question needs only a console, and the broker can be out of reach.
-        WhyCommand::Latency(_) => read_problems(context).await.unwrap_or_default(),
-        WhyCommand::Group(_) | WhyCommand::Partition(_) => read_problems(context).await?,
+        (Err(failure), WhyCommand::Latency(_)) => {
+            failure.into_lookup::<()>().or_note("the problems", &mut unchecked);
+            Vec::new()
+        }
+        (Err(failure), WhyCommand::Group(_) | WhyCommand::Partition(_)) => return Err(failure),
     };
     if context.output.is_for_people() && !problems.is_empty() {
         let list = crate::problems::text(&problems, context.now());
         context.output.text(&format!("Problems of the cluster:\n{list}\n"))?;
     }
-    let diagnosis = match command {
+    let mut diagnosis = match command {
         WhyCommand::Group(args) => group::diagnose(context, args).await?,
         WhyCommand::Partition(args) => partition::diagnose(context, args).await?,
         WhyCommand::Latency(args) => latency::diagnose(context, args).await?,
     };
+    diagnosis.unchecked.include(&unchecked);
+    context.output.unchecked(&diagnosis.unchecked);
+
     let has_outage = problems.iter().any(Problem::is_unhealthy);
     let answer = Answer { diagnosis, problems };
     context.output.object(&answer, || answer.diagnosis.text(context.now(), has_outage))
 }
 
-async fn read_problems(context: &Context) -> Result<Vec<Problem>> {
-    Ok(problems::reported(&context.client().await?).await?.unwrap_or_default())
+async fn read_problems(context: &Context, unchecked: &mut Unchecked) -> Result<Vec<Problem>> {
+    Ok(problems::Report::read(&context.client().await?).await?.into_problems(unchecked))
 }
 
 #[derive(Debug, Serialize)]
@@ -73,6 +82,8 @@ struct Diagnosis {
     findings: Vec<Finding>,
     /// What was checked.
     checks: Vec<&'static str>,
+    /// What could not be checked.
+    unchecked: Unchecked,
     /// The period of `--since`.
     #[serde(skip_serializing_if = "Option::is_none")]
     history: Option<History>,
@@ -100,6 +111,11 @@ impl Diagnosis {
         text.extend(self.history.iter().map(|period| history::text(period, now)));
         text
     }
+}
+
+/// Whether a name in [`Diagnosis::checks`] is not among those that lack their lookup, which can have an article.
+fn was_checked(check: &str, unchecked: &Unchecked) -> bool {
+    !unchecked.contains(check) && !unchecked.contains(&format!("the {check}"))
 }
 
 /// Waits between two measurements. People see the reason.

@@ -3,7 +3,7 @@
 pub(crate) mod acls;
 mod change;
 pub(crate) mod clients;
-mod events;
+pub(crate) mod events;
 pub(crate) mod groups;
 pub(crate) mod latency;
 pub(crate) mod list;

@@ -2,10 +2,12 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use chronik_admin::replicas::{self, Replica, Sizes};
+use chronik_admin::{
+    lookup::{Lookup, Unchecked},
+    replicas::{self, Replica, Sizes},
+};
 use chronik_client::{Client, Partition};
 use chronik_types::Monotonic;
-use tokio::time::timeout;
 
 /// The time over which the speed is measured.
 const PERIOD: Duration = Duration::from_secs(10);
@@ -28,9 +30,17 @@ impl CatchUp {
         topic: &str,
         partitions: &[Partition],
         is_active: impl Fn(i32) -> bool,
+        unchecked: &mut Unchecked,
     ) -> BTreeMap<i32, Replica> {
-        let sizes = replicas::read_sizes(client, topic, partitions, is_active);
-        let Ok(sizes) = timeout(REQUEST_TIMEOUT, sizes).await else { return BTreeMap::new() };
+        let sizes = async {
+            Lookup::Known(
+                replicas::read_sizes(client, topic, partitions, is_active, unchecked).await,
+            )
+        };
+        let sizes = Lookup::within(REQUEST_TIMEOUT, sizes).await;
+        let Some(sizes) = sizes.or_note("the progress of the replicas", unchecked) else {
+            return BTreeMap::new();
+        };
         let now = client.env().clock.monotonic();
         let age = now.since(self.begin);
         // Older sizes are from an earlier visit of the page.

@@ -1,12 +1,14 @@
 //! Errors of the API: what failed and why, the next step, and a command that helps.
 
 use axum::{
-    Json,
+    Extension, Json,
     http::StatusCode,
     response::{IntoResponse, Response},
 };
 use chronik_admin::{
     explanation::{Cause, Explanation, explain},
+    lookup::Lookup,
+    rights::Right,
     schemas,
 };
 use chronik_client::{Error, Rejection};
@@ -25,7 +27,13 @@ pub struct ApiError {
     hint: Option<String>,
     /// A command that helps.
     command: Option<String>,
+    /// Whether the cluster has refused the request, so that each repetition would be another denial in its audit log.
+    is_denial: bool,
 }
+
+/// Part of a response whose request must not be repeated without the user.
+#[derive(Clone, Copy)]
+pub(crate) struct Denial;
 
 pub(crate) type Result<T, E = ApiError> = std::result::Result<T, E>;
 
@@ -33,7 +41,8 @@ impl ApiError {
     /// An error with this status.
     #[must_use]
     pub fn new(status: StatusCode, error: impl Into<String>) -> Self {
-        Self { status, error: error.into(), hint: None, command: None }
+        let is_denial = status == StatusCode::FORBIDDEN;
+        Self { status, error: error.into(), hint: None, command: None, is_denial }
     }
 
     /// An invalid request.
@@ -44,6 +53,20 @@ impl ApiError {
 
     pub(crate) fn text(&self) -> &str {
         &self.error
+    }
+
+    /// Marks a refusal for which the cluster has recorded no denial.
+    #[must_use]
+    pub(crate) fn repeatable(self) -> Self {
+        Self { is_denial: false, ..self }
+    }
+
+    /// The result of a lookup that needs `right` and has failed in this way.
+    pub(crate) fn into_lookup<T>(self, right: Right<'_>) -> Lookup<T> {
+        match self.status {
+            StatusCode::FORBIDDEN => right.refusal(),
+            _ => Lookup::Unavailable(self.error),
+        }
     }
 
     /// Adds the next step. A command in it, such as `chronik topic list`, is also returned separately.
@@ -100,7 +123,8 @@ pub(crate) fn check<K: ToString>(
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        (self.status, Json(self)).into_response()
+        let denial = self.is_denial.then_some(Extension(Denial));
+        (self.status, denial, Json(self)).into_response()
     }
 }
 

@@ -32,6 +32,7 @@ mod prefix;
 mod problems;
 mod provider;
 mod provider_login;
+mod rights;
 mod sampler;
 mod schemas;
 mod search;

@@ -2,12 +2,16 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
-use chronik_admin::mirrors::{self, Cause, Mirror};
+use chronik_admin::{
+    mirrors::{self, Cause, Mirror},
+    rights::Right,
+};
 use chronik_client::Error;
+use chronik_security::acl::Operation;
 use chronik_types::{ErrorCode, Monotonic};
 use tokio::sync::Mutex;
 
-use crate::{failure::Result, view::View};
+use crate::{failure::Result, rights::client_with, view::View};
 
 /// The list is reused for this multiple of the time that it took, within the two limits.
 const SHARE: u32 = 20;
@@ -35,7 +39,13 @@ pub(crate) struct RecentMirrors {
 
 pub(crate) async fn list(view: &View) -> Result<Arc<Listing>> {
     let read = async {
-        let listing = match mirrors::list(view.client().await?).await {
+        let client = view.client().await?;
+        // A cluster without mirrors tells that to every user.
+        if mirrors::require_support(&client.any().await?).await.is_ok() {
+            client_with(view, Right::DESCRIBE_CLUSTER).await?;
+        }
+
+        let listing = match mirrors::list(client).await {
             Ok(all) => {
                 Listing { mirrors: all.into_iter().map(Arc::new).collect(), unavailable: None }
             }
@@ -70,7 +80,8 @@ pub(crate) async fn obstacles(view: &View, name: &str) -> Result<Vec<Cause>> {
     let recent = Arc::clone(view.mirrors.obstacles.lock().entry(name.to_owned()).or_default());
     let read = async {
         // A source that does not respond must not delay the other requests of the user.
-        let client = view.client().await?.with_own_connections();
+        let client =
+            client_with(view, Right::cluster(Operation::Alter)).await?.with_own_connections();
         Ok(mirrors::obstacles(&client, name, &[]).await?)
     };
     reuse(view, &recent, |_| OBSTACLES_LIFETIME, read).await

@@ -7,6 +7,7 @@ use chronik_admin::{
     groups::QueuePartition,
     measurements::{ClientUsage, Latency},
     quorum,
+    rights::Right,
 };
 use chronik_registry::{Request, Response};
 use chronik_security::{
@@ -17,6 +18,7 @@ use chronik_security::{
 use crate::{
     api::metadata::MetadataEntry,
     failure::{ApiError, Result},
+    rights::client_with,
     traffic::NodeTraffic,
     view::View,
 };
@@ -82,6 +84,6 @@ pub(crate) async fn of<'v>(view: &'v View, data: &str) -> Result<&'v dyn OwnNode
         )
     })?;
     // The cluster checks the right with this request.
-    quorum::read(view.client().await?).await?;
+    quorum::read(client_with(view, Right::DESCRIBE_CLUSTER).await?).await?;
     Ok(node)
 }

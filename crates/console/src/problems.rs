@@ -8,6 +8,7 @@ use utoipa::ToSchema;
 
 use chronik_admin::{
     command_line::command,
+    lookup::Unchecked,
     problems::{self as list, Symptoms},
     units::{count, duration},
 };
@@ -113,9 +114,7 @@ impl Problem {
 
 /// The list of the nodes, as the user of a view gets it.
 pub(crate) enum Reported {
-    List(Vec<list::Problem>),
-    /// The cluster has no such list for this user.
-    Unavailable,
+    Known(list::Report),
     /// The request failed for this reason.
     Failed(String),
 }
@@ -123,15 +122,15 @@ pub(crate) enum Reported {
 impl Reported {
     /// Requests the list. Snapshots do not contain it, because a node that does not respond delays them.
     pub async fn read(view: &View) -> Result<Self> {
-        Ok(match tokio::time::timeout(TIMEOUT, list::reported(view.client().await?)).await {
-            Ok(Ok(list)) => list.map_or(Self::Unavailable, Self::List),
+        Ok(match tokio::time::timeout(TIMEOUT, list::Report::read(view.client().await?)).await {
+            Ok(Ok(report)) => Self::Known(report),
             Ok(Err(error)) => Self::Failed(error.to_string()),
             Err(_) => Self::Failed("the cluster does not respond".to_owned()),
         })
     }
 
     pub fn has_outage(&self) -> bool {
-        matches!(self, Self::List(list) if list.iter().any(list::Problem::is_unhealthy))
+        matches!(self, Self::Known(list::Report::Whole(list)) if list.iter().any(list::Problem::is_unhealthy))
     }
 }
 
@@ -141,12 +140,16 @@ pub(crate) fn problems(
     snapshot: &Snapshot,
     history: &History,
     warnings: &[String],
+    unchecked: &mut Unchecked,
 ) -> Vec<Problem> {
-    let has_list = matches!(reported, Reported::List(_));
+    let has_list = matches!(reported, Reported::Known(list::Report::Whole(_)));
     let mut problems: Vec<_> = match reported {
-        Reported::List(list) => join_store_outages(list).into_iter().map(Problem::listed).collect(),
-        Reported::Unavailable => {
-            symptoms(snapshot).problems().into_iter().map(Problem::listed).collect()
+        Reported::Known(list::Report::Whole(list)) => {
+            join_store_outages(list).into_iter().map(Problem::listed).collect()
+        }
+        Reported::Known(report) => {
+            let list = report.with_symptoms(&symptoms(snapshot), unchecked);
+            list.into_iter().map(Problem::listed).collect()
         }
         Reported::Failed(reason) => {
             let text = format!("The state of the cluster is unknown: {reason}.");

@@ -12,7 +12,8 @@ use std::{
 use chronik_admin::{
     groups,
     lag::{self, PartitionLag, Times, Total},
-    retention, sizes,
+    lookup::{Lookup, Unchecked},
+    retention, rights, sizes,
     status::{self, Node},
 };
 use chronik_client::{Client, Isolation, Metadata, PartitionName, Position, Topic, Topics};
@@ -23,6 +24,7 @@ use tokio::time::timeout;
 use crate::{
     failure::ApiError,
     own_node::OwnNode,
+    snapshot::UncheckedParts,
     snapshot::{Disk, GroupState, Snapshot, TopicState, by_topic},
     table::{Row, Table},
     traffic::{NodeTraffic, Traffic},
@@ -168,6 +170,7 @@ impl Sampler {
             has_groups: old.has_groups,
             groups: old.groups.clone(),
             missing: old.missing.clone(),
+            unchecked: UncheckedParts { quorum: status.unchecked, ..old.unchecked.clone() },
         };
         let all: Vec<usize> = (0..self.snapshot.topics.len()).collect();
         self.summarize(&all);
@@ -177,6 +180,7 @@ impl Sampler {
             old.topic(topic.name()).is_none_or(|old| old.topic.id != topic.topic.id)
         };
         let has_details = with_details
+            || self.snapshot.unchecked.quorum != old.unchecked.quorum
             || self.now() >= self.next_details
             || self.snapshot.topics.iter().any(is_new);
         drop(old);
@@ -191,6 +195,7 @@ impl Sampler {
         if has_details {
             self.read_sizes().await;
             self.read_retention().await;
+            self.check_visibility().await;
             self.next_details = self.now().after(DETAILS_INTERVAL);
         }
         self.summarize(&all);
@@ -199,7 +204,7 @@ impl Sampler {
     }
 
     /// Reads the nodes, and the busiest topics with their groups. Returns false if everything must be read, because
-    /// nodes or these topics are others.
+    /// nodes, these topics or the rights on the cluster are others.
     async fn refresh(&mut self) -> Result<bool, ApiError> {
         let status = status::read_nodes(&self.client, &Metadata::default()).await?;
         let active = |nodes: &[Node]| -> Vec<_> {
@@ -208,6 +213,7 @@ impl Sampler {
         let has_controller = status.leader.is_some();
         if active(&status.nodes) != active(&self.snapshot.nodes)
             || has_controller != self.snapshot.has_controller
+            || status.unchecked != self.snapshot.unchecked.quorum
         {
             return Ok(false);
         }
@@ -306,13 +312,16 @@ impl Sampler {
 
     async fn read_groups(&mut self, has_details: bool) -> Result<(), ApiError> {
         let listed = self.client.list_groups_once().await?;
+        self.snapshot.unchecked.groups = Unchecked::default();
+        groups::check_visibility(&self.client, &mut self.snapshot.unchecked.groups).await?;
+
         let is_empty = |state: Option<&str>| state == Some("Empty");
         let mut groups = Vec::with_capacity(listed.len());
         for part in listed.chunks(GROUPS_AT_ONCE) {
             let used = part.iter().filter(|group| !is_empty(group.state.as_deref()));
             let ids: Vec<String> = used.map(|group| group.id.clone()).collect();
             let members = match has_details {
-                true => self.read_members(&ids).await?,
+                true => self.read_members(ids).await?,
                 false => HashMap::new(),
             };
             groups.extend(part.iter().map(|group| {
@@ -375,6 +384,7 @@ impl Sampler {
         for part in groups.chunks_mut(GROUPS_AT_ONCE) {
             let ids: Vec<_> = part.iter().map(|group| (&*group.id, group.kind)).collect();
             let committed = groups::positions_of(&self.client, ids).await?;
+            self.snapshot.unchecked.groups.include(&committed.unchecked);
             if committed.lacks_groups {
                 self.snapshot.missing.push("The offsets of some groups are missing.".to_owned());
             }
@@ -406,7 +416,11 @@ impl Sampler {
     }
 
     /// Adds the ages of the first unread records, as far as few new timestamps are necessary.
-    async fn add_ages(&self, lags: &mut BTreeMap<String, Vec<PartitionLag>>, times: &mut Times) {
+    async fn add_ages(
+        &mut self,
+        lags: &mut BTreeMap<String, Vec<PartitionLag>>,
+        times: &mut Times,
+    ) {
         let mut left =
             TIMESTAMPS_AT_ONCE.saturating_sub(times.len().saturating_sub(self.times.len()));
         let mut affordable = BTreeMap::new();
@@ -426,36 +440,50 @@ impl Sampler {
             }
         }
         let now = self.snapshot.time;
-        lag::add_known_ages(&self.client, &mut affordable, now, times, TIMESTAMPS_WAIT).await;
+        let unchecked = &mut self.snapshot.unchecked.groups;
+        lag::add_known_ages(&self.client, &mut affordable, now, times, TIMESTAMPS_WAIT, unchecked)
+            .await;
         lags.extend(affordable);
     }
 
-    async fn read_members(&self, ids: &[String]) -> Result<HashMap<String, usize>, ApiError> {
-        let described = self.client.describe_groups(ids).await?.into_iter();
+    async fn read_members(
+        &mut self,
+        mut ids: Vec<String>,
+    ) -> Result<HashMap<String, usize>, ApiError> {
+        groups::retain_describable(&self.client, &mut ids, &mut self.snapshot.unchecked.groups)
+            .await?;
+        let described = self.client.describe_groups(&ids).await?.into_iter();
         Ok(described.filter_map(|(id, group)| Some((id, group.ok()?.members.len()))).collect())
     }
 
     async fn read_sizes(&mut self) {
         let mut sizes = PartitionValues::default();
         let mut disks = HashMap::new();
-        let tiered = timeout(LEADER_TIMEOUT, chronik_admin::tier::tiered_bytes(&self.client)).await;
-        for node in self.snapshot.nodes.iter().filter(|node| node.fenced == Some(false)) {
-            // Users without the right to describe the cluster see no sizes.
-            let Ok(found) = sizes::of_broker(&self.client, node.id).await else { continue };
+        let mut unchecked = Unchecked::default();
+        let tiered =
+            Lookup::within(LEADER_TIMEOUT, chronik_admin::tier::tiered_bytes(&self.client));
+        let tiered = tiered.await.or_note("the object store", &mut unchecked);
+
+        let mut brokers = Vec::new();
+        for node in &self.snapshot.nodes {
+            brokers.extend((node.fenced == Some(false)).then_some(node.id));
+        }
+        for (id, found) in sizes::of_brokers(&self.client, &brokers, &mut unchecked).await {
             let used = found.replicas.iter().map(|(_, bytes)| bytes).sum();
             let (total, free) = (found.disk_total_bytes, found.disk_free_bytes);
-            disks.insert(node.id, Disk { total, free, used });
+            disks.insert(id, Disk { total, free, used });
             sizes.add(&self.snapshot.topics, &found.replicas);
         }
         for position in 0..self.snapshot.topics.len() {
             self.snapshot.topics.update(position, |topic| {
                 topic.sizes = sizes.take(topic);
-                if let Ok(tiered) = &tiered {
+                if let Some(tiered) = &tiered {
                     topic.tiered_bytes = tiered.get(&**topic.name()).copied();
                 }
             });
         }
         self.snapshot.disks = disks;
+        self.snapshot.unchecked.sizes = unchecked;
     }
 
     async fn read_traffic(&mut self) {
@@ -474,10 +502,19 @@ impl Sampler {
     async fn read_retention(&mut self) {
         let names: Vec<_> = self.snapshot.topics.iter().map(|topic| topic.name().clone()).collect();
         let names: Vec<&str> = names.iter().map(|name| &**name).collect();
-        // Without the right to read settings, the lists show none.
-        let found = retention::read(&self.client, &names).await.unwrap_or_default();
+        let mut unchecked = Unchecked::default();
+        let found = retention::read(&self.client, &names, &mut unchecked).await;
+
         for (position, retention) in found.into_iter().enumerate() {
             self.snapshot.topics.update(position, |topic| topic.retention = retention);
         }
+        self.snapshot.unchecked.retention = unchecked;
+    }
+
+    async fn check_visibility(&mut self) {
+        let mut unchecked = Unchecked::default();
+        let what = "the topics that this user may not describe";
+        rights::sees_all_topics(&self.client, what, &mut unchecked).await;
+        self.snapshot.unchecked.hidden_topics = unchecked;
     }
 }

@@ -4,6 +4,7 @@ use std::{collections::HashMap, sync::Arc};
 
 use chronik_admin::{
     lag::{PartitionLag, Total},
+    lookup::Unchecked,
     retention::Retention,
     status::Node,
 };
@@ -33,6 +34,17 @@ pub(crate) struct Snapshot {
     pub groups: Table<GroupState>,
     /// The parts of the cluster that are missing, as sentences.
     pub missing: Vec<String>,
+    pub unchecked: UncheckedParts,
+}
+
+/// What the lookups of a snapshot could not check. Each part is renewed with its values.
+#[derive(Clone, Default)]
+pub(crate) struct UncheckedParts {
+    pub quorum: Unchecked,
+    pub sizes: Unchecked,
+    pub hidden_topics: Unchecked,
+    pub retention: Unchecked,
+    pub groups: Unchecked,
 }
 
 /// The disks of a node.

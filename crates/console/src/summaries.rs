@@ -13,8 +13,7 @@ use crate::history::{
 };
 
 const INTERVAL: Duration = Duration::from_secs(15);
-/// The pause for a user who may not read the event log.
-const DENIED_PAUSE: Duration = Duration::from_secs(600);
+
 /// Limit of the records of one read: a day of 30 nodes.
 const RECORDS_MAX: i64 = 50_000;
 
@@ -36,11 +35,10 @@ impl SummaryReader {
 
         let before = self.next;
         // Without summaries, the series contain what this console has measured.
-        let pause = match self.read(client, history).await {
-            Err(error) if error.code().is_some() && !error.is_retriable() => DENIED_PAUSE,
-            _ => INTERVAL,
-        };
-        self.next_read = clock.monotonic().after(pause);
+        if let Err(error) = self.read(client, history).await {
+            tracing::debug!(%error, "the minute summaries cannot be read");
+        }
+        self.next_read = clock.monotonic().after(INTERVAL);
         self.next != before
     }
 
@@ -49,6 +47,10 @@ impl SummaryReader {
         client: &Client,
         history: &Mutex<History>,
     ) -> chronik_admin::Result<()> {
+        if events::right_to_read().is_refused(client).await? {
+            return Ok(());
+        }
+
         let now = client.env().clock.wall();
         let from = match self.next {
             0 => Position::Time(Timestamp(now.0 - DAY_MS)),

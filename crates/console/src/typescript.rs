@@ -8,6 +8,7 @@ use chronik_admin::{
     findings::Finding,
     groups,
     lag::PartitionLag,
+    lookup::{Unchecked, UncheckedItem, UncheckedReason},
     measurements, mirrors, placement,
     quorum::MetadataRole,
     quotas::Quota,
@@ -37,6 +38,9 @@ fn declarations() -> String {
     }
     declare!(
         ApiError,
+        Unchecked,
+        UncheckedItem,
+        UncheckedReason,
         session::Session,
         session::Mode,
         provider_login::ProviderAddress,
@@ -103,6 +107,7 @@ fn declarations() -> String {
         api::mirrors::topics::MirrorTopicRow,
         api::mirrors::topics::TopicMirror,
         mirrors::Cause,
+        api::events::EventOrigin,
         api::nodes::NodeRow,
         api::roles::Roles,
         chronik_admin::roles::Role,

@@ -16,7 +16,38 @@ hint: string | null,
 /**
  * A command that helps.
  */
-command: string | null, };
+command: string | null, 
+/**
+ * Whether the cluster has refused the request, so that each repetition would be another denial in its audit log.
+ */
+is_denial: boolean, };
+
+/**
+ * What a tool could not check, in the order of its lookups.
+ */
+export type Unchecked = Array<UncheckedItem>;
+
+/**
+ * Something that a tool could not check.
+ */
+export type UncheckedItem = { 
+/**
+ * The object of "could not check", such as `the sizes`.
+ */
+what: string, 
+/**
+ * The kind of the cause.
+ */
+reason: UncheckedReason, 
+/**
+ * The missing right, or the failure.
+ */
+cause: string, };
+
+/**
+ * The reason why a lookup has no value.
+ */
+export type UncheckedReason = "not_permitted" | "unavailable";
 
 /**
  * The first response of the console.
@@ -83,7 +114,15 @@ incomplete: string | null,
 /**
  * The most severe ones first.
  */
-problems: Array<Problem>, nodes: number, active_nodes: number, topics: number, 
+problems: Array<Problem>, 
+/**
+ * Otherwise only those of the topics that the user may describe are known.
+ */
+has_all_problems: boolean, 
+/**
+ * What the rights of the user, or failed requests, leave out.
+ */
+unchecked: Unchecked, nodes: number, active_nodes: number, topics: number, 
 /**
  * `null` while they are read for the first time.
  */
@@ -155,7 +194,11 @@ matched: number, rows: Array<T>,
 /**
  * The reason why rows or values are missing.
  */
-incomplete: string | null, };
+incomplete: string | null, 
+/**
+ * What the rights of the user, or failed requests, leave out.
+ */
+unchecked: Unchecked, };
 
 /**
  * A topic in the list.
@@ -225,7 +268,11 @@ partitions: Array<PartitionRow>, partition_count: number, settings: Array<Settin
 /**
  * Whether `groups` is known to be complete.
  */
-has_all_groups: boolean, };
+has_all_groups: boolean, 
+/**
+ * Whether `settings` could be read.
+ */
+has_settings: boolean, unchecked: Unchecked, };
 
 /**
  * A partition of a topic.
@@ -244,7 +291,7 @@ unknown_partitions: number, behind_ms: number | null, };
 /**
  * The use of the object store by a topic. It is null without a tier, and if the user cannot describe the cluster.
  */
-export type TopicTier = { tier: TierUsage | null, };
+export type TopicTier = { tier: TierUsage | null, unchecked: Unchecked, };
 
 /**
  * The bytes of a topic on the disks of its leaders, in the object store, and waiting for their upload. They are null
@@ -287,7 +334,7 @@ needs_login: boolean,
 /**
  * A sentence that explains these placeholders.
  */
-login_hint: string | null, };
+login_hint: string | null, unchecked: Unchecked, };
 
 /**
  * The settings with which `duckdb`, `pyiceberg`, `spark`, `trino`, `clickhouse` or `polars` finds the tables.
@@ -505,7 +552,7 @@ export type SubjectRow = { subject: string, version: number | null, id: number |
 /**
  * A subject with one of its versions.
  */
-export type SubjectDetail = { subject: string, versions: Array<number>, deleted_versions: Array<number>, level: string | null, has_own_level: boolean, mode: string | null, version: number, id: number | null, guid: string | null, format: string, text: string, references: Array<SchemaReference>, };
+export type SubjectDetail = { subject: string, versions: Array<number>, deleted_versions: Array<number>, level: string | null, has_own_level: boolean, unchecked: Unchecked, mode: string | null, version: number, id: number | null, guid: string | null, format: string, text: string, references: Array<SchemaReference>, };
 
 /**
  * A version of another subject that a schema imports under a name.
@@ -637,7 +684,11 @@ partitions: Array<GroupPartition>,
 /**
  * The topology of a streams group.
  */
-topology: Topology | null, };
+topology: Topology | null, 
+/**
+ * What is missing.
+ */
+unchecked: Unchecked, };
 
 /**
  * A reason for the state of an object.
@@ -711,7 +762,11 @@ partitions: Array<GroupPartition>,
 /**
  * The topology of a streams group.
  */
-topology: Topology | null, };
+topology: Topology | null, 
+/**
+ * What is missing.
+ */
+unchecked: Unchecked, };
 
 /**
  * The lag of a group in one topic.
@@ -1074,7 +1129,7 @@ hanging: Array<HangingTransaction>, hanging_count: number, idle_ms: number,
 /**
  * The reason why hanging transactions can be missing.
  */
-incomplete: string | null, 
+incomplete: string | null, unchecked: Unchecked, 
 /**
  * The time of the response.
  */
@@ -1191,7 +1246,7 @@ export type MirrorTopicRow = { topic: string, state: string, fault: string | nul
 /**
  * The mirror that makes a topic read-only. It is null after the promotion, and if the user cannot list mirrors.
  */
-export type TopicMirror = { mirror: string | null, };
+export type TopicMirror = { mirror: string | null, unchecked: Unchecked, };
 
 /**
  * The reason why a copy has stopped or a promotion waits. Its texts can come from the source.
@@ -1219,6 +1274,15 @@ text: string,
 remedy: string, };
 
 /**
+ * The origin of the events that a user gets.
+ */
+export type EventOrigin = { 
+/**
+ * Otherwise they are only the changes that the console has observed while the user had it open.
+ */
+is_event_log: boolean, unchecked: Unchecked, };
+
+/**
  * A node.
  */
 export type NodeRow = { node: number, 
@@ -1227,9 +1291,13 @@ export type NodeRow = { node: number,
  */
 address: string | null, rack: string | null, 
 /**
- * Whether it votes in the metadata quorum.
+ * Whether it is known to vote in the metadata quorum.
  */
 controller: boolean, 
+/**
+ * The same; `null` if the quorum could not be checked.
+ */
+voter: boolean | null, 
 /**
  * Whether clients can use it.
  */
@@ -1250,7 +1318,7 @@ size_bytes: number | null, disk_total_bytes: number | null, disk_free_bytes: num
  * The time until the disk is full at the rate of the last hour; `null` if it does not fill up or too few values are
  * known.
  */
-disk_full_in_ms: number | null, };
+disk_full_in_ms: number | null, unchecked: Unchecked, };
 
 /**
  * The roles of the cluster.
@@ -1271,7 +1339,11 @@ matched: number, rows: Array<AccessRole>,
 /**
  * The reason why rows or values are missing.
  */
-incomplete: string | null, };
+incomplete: string | null, 
+/**
+ * What the rights of the user, or failed requests, leave out.
+ */
+unchecked: Unchecked, };
 
 /**
  * A role with its members, as in a setup file.
@@ -1305,7 +1377,11 @@ matched: number, rows: Array<AclEntry>,
 /**
  * The reason why rows or values are missing.
  */
-incomplete: string | null, };
+incomplete: string | null, 
+/**
+ * What the rights of the user, or failed requests, leave out.
+ */
+unchecked: Unchecked, };
 
 /**
  * An entry in the words of the command line.
@@ -1351,7 +1427,11 @@ entry: AclEntry | null,
 /**
  * The memberships that lead to that entry, such as `User:ann`, `Group:devs`, `Role:payments`.
  */
-path: Array<string>, };
+path: Array<string>, 
+/**
+ * What could reverse the answer.
+ */
+unchecked: Unchecked, };
 
 /**
  * A user in the output.
@@ -1479,7 +1559,11 @@ nodes: Array<NodeShare>,
 /**
  * The reason why the rebalance cannot start.
  */
-obstacle: string | null, };
+obstacle: string | null, 
+/**
+ * What the plan does not consider.
+ */
+unchecked: Unchecked, };
 
 /**
  * The share of a node before and after a rebalance.

@@ -5,6 +5,7 @@ use std::{
     io::{self, Write},
 };
 
+use chronik_admin::lookup::Unchecked;
 use chronik_cli::Failure;
 
 use crate::Result;
@@ -79,4 +80,11 @@ pub(crate) fn java_number(value: impl Into<f64> + Copy + Debug + UpperExp) -> St
 
     let text = format!("{value:E}");
     if text.contains('.') { text } else { text.replace('E', ".0E") }
+}
+
+/// Notes what a result lacks.
+pub(crate) fn note_unchecked(unchecked: &Unchecked) {
+    for sentence in unchecked.sentences() {
+        note(&sentence);
+    }
 }

@@ -80,11 +80,12 @@ fn deleted_and_unreadable_records_do_not_distort_lists() {
         "chronik acl grant ANONYMOUS describe topic:secret && chronik acl grant ann alter cluster",
     );
     shell.expect("chronik consume secret --all", 7, "not authorized");
-    let groups = shell.run(r"chronik group list -f '%{group} %{lag} %{behind_ms}\n'");
+    shell.expect("chronik group list", 0, "Could not check the age of unread records");
+    let groups = shell.run(r"chronik group list -q -f '%{group} %{lag} %{behind_ms}\n'");
     assert!(groups.starts_with("g 10 ") && groups.ends_with("\nh 1 -\n"), "{groups}");
     assert_eq!(groups.matches('-').count(), 1, "{groups}");
     assert_eq!(
-        shell.run(r"chronik topic list -f '%t %{lag} %{size_bytes}\n'"),
+        shell.run(r"chronik topic list -q -f '%t %{lag} %{size_bytes}\n'"),
         "secret 1 -\nt 10 -\n"
     );
     shell.expect("chronik topic describe secret", 0, "1 replica, 1 record\n");

@@ -1,26 +1,30 @@
-//! Explanation of a right: evaluates the entries as a broker does.
+//! Explanation of a right: the answer of the authorizer, or the same evaluation of the entries if a broker gives none.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
-use chronik_client::{Client, Topics};
+use chronik_client::Client;
 use chronik_security::{
     Groups, Principal,
     acl::{
-        self, Acl, AclFilter, Action, GROUP_TYPE, Host, Operation, PatternFilter, PatternType,
-        Permission, ROLE_TYPE, Roles, USER_TYPE, WILDCARD,
+        self, Acl, AclIndex, Action, GROUP_TYPE, Host, Inquiry, Operation, PatternType, Permission,
+        ROLE_TYPE, Roles, Ruling, USER_TYPE, WILDCARD,
     },
 };
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{Entry, Resource, read, review::GROUPS_CLAIM};
+use super::{
+    Entry, Resource,
+    authorizer::{self, OPEN_ACCESS},
+    read,
+    review::GROUPS_CLAIM,
+    user_named,
+};
 use crate::{
     Result,
+    lookup::Unchecked,
     roles::{self, Memberships, role_of},
-    settings::{self, Setting, Target, value},
 };
-
-pub(super) const OPEN_ACCESS: &str = "allow.everyone.if.no.acl.found";
 
 /// Whether a user may do something.
 #[derive(Clone, Debug)]
@@ -53,6 +57,8 @@ pub struct Decision {
     pub entry: Option<Entry>,
     /// The memberships that lead to that entry, such as `User:ann`, `Group:devs`, `Role:payments`.
     pub path: Vec<String>,
+    /// What could reverse the answer.
+    pub unchecked: Unchecked,
 }
 
 impl Question {
@@ -79,10 +85,7 @@ impl Question {
             Subject::User => principal.strip_prefix(USER_TYPE).unwrap_or(principal).to_owned(),
             Subject::Group | Subject::Role(_) => format!("(a member of {principal})"),
         };
-        let user = match Principal::anonymous() {
-            anonymous if anonymous.name() == name => anonymous,
-            _ => Principal::authenticated(&name).map_err(|error| error.to_string())?,
-        };
+        let user = user_named(&name)?;
 
         let group = principal.strip_prefix(GROUP_TYPE);
         let groups = Groups::new(group).map_err(|error| error.to_string())?;
@@ -101,6 +104,20 @@ impl Question {
         let groups = Groups::new(all).map_err(|error| error.to_string())?;
         Ok(Self { principal: self.principal.with_groups(groups), ..self })
     }
+
+    fn inquiry(&self) -> Inquiry<'_> {
+        let Self { subject, principal, operation, resource, host } = self;
+        let role = match subject {
+            Subject::Role(name) => Some(name.as_str()),
+            Subject::User | Subject::Group => None,
+        };
+        let action = Action {
+            operation: *operation,
+            resource_type: resource.resource_type,
+            resource: &resource.name,
+        };
+        Inquiry { principal, role, client: *host, action }
+    }
 }
 
 /// Finds the rule that decides.
@@ -108,7 +125,15 @@ impl Question {
 /// # Errors
 /// See [`chronik_client::Error`].
 pub async fn explain(client: &Client, question: &Question) -> Result<Decision> {
-    explain_with(client, question, &[], &Roles::default()).await
+    let Some(verdict) = authorizer::ask(client, question.inquiry()).await? else {
+        return explain_with(client, question, &[], &Roles::default()).await;
+    };
+    if verdict.is_super_user {
+        return Ok(Decision::for_super_user());
+    }
+
+    let memberships = memberships(client, question, &Roles::default()).await?;
+    Ok(Decision::with_remarks(verdict.ruling, &memberships, question))
 }
 
 /// The decision after the addition of entries and roles.
@@ -118,17 +143,33 @@ pub(crate) async fn explain_with(
     added: &[Acl],
     added_roles: &Roles,
 ) -> Result<Decision> {
-    let settings = broker_settings(client).await?;
-    let setting = |key| value(&settings, key).unwrap_or_default();
-    if setting("super.users").split(';').any(|user| user.trim() == question.principal.as_str()) {
-        let reason = "super.users contains the user".to_owned();
-        return Ok(Decision { allowed: true, reason, entry: None, path: Vec::new() });
+    let mut unchecked = Unchecked::default();
+    if question.subject == Subject::User {
+        let is_super_user = authorizer::is_super_user(client, &question.principal).await;
+        if is_super_user.or_note("whether the user is a super user", &mut unchecked) == Some(true) {
+            return Ok(Decision::for_super_user());
+        }
     }
 
+    let filter = question.inquiry().action.covering();
     let mut acls = read(client).await?;
     acls.extend_from_slice(added);
+    acls.retain(|acl| filter.matches(acl));
+    let memberships = memberships(client, question, added_roles).await?;
+
+    let what = "whether resources without entries are open";
+    let is_open = acls.is_empty()
+        && authorizer::is_open(client).await.or_note(what, &mut unchecked) == Some(true);
+
+    let decision = decide(&acls, &memberships, question, is_open);
+    // Both settings can only allow more.
+    Ok(if decision.allowed { decision } else { Decision { unchecked, ..decision } })
+}
+
+/// The roles, in which the subject of a question about a role is a member.
+async fn memberships(client: &Client, question: &Question, added: &Roles) -> Result<Memberships> {
     let mut memberships = roles::read(client).await?;
-    memberships.include(added_roles);
+    memberships.include(added);
 
     if !question.principal.groups().is_empty() {
         memberships.support.require()?;
@@ -137,76 +178,18 @@ pub(crate) async fn explain_with(
         memberships.find(name)?;
         memberships.roles.add(name, [question.principal.as_str()]);
     }
-    Ok(decide(acls, &memberships, question, is_open(&settings)))
+    Ok(memberships)
 }
 
-/// Whether a broker with these settings is known to allow everything on resources without entries.
-pub(crate) fn is_open(settings: &[Setting]) -> bool {
-    value(settings, OPEN_ACCESS) == Some("true")
-}
-
-/// `is_open` is the decision for resources without entries.
-fn decide(
-    mut acls: Vec<Acl>,
-    memberships: &Memberships,
-    question: &Question,
-    is_open: bool,
-) -> Decision {
-    let Question { subject, principal, operation, resource, host } = question;
-    let roles = &memberships.roles;
-    let client = host.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
-    let action = Action {
-        operation: *operation,
-        resource_type: resource.resource_type,
-        resource: &resource.name,
-    };
-
-    let covering = AclFilter {
-        resource_type: Some(resource.resource_type),
-        pattern: PatternFilter::Match,
-        resource: Some(resource.name.clone()),
-        ..AclFilter::default()
-    };
-    acls.retain(|acl| covering.matches(acl));
-    let is_allowed_by_default = is_open && acls.is_empty();
-    let (considered, of_other_hosts): (Vec<_>, Vec<_>) = acls.into_iter().partition(|acl| {
-        Host::parse(&acl.host).is_ok_and(|of_entry| host.is_some() || of_entry == Host::Any)
-    });
-
-    let found = acl::explain(&considered, roles, principal, client, action);
-    let permission = found.as_ref().map(|found| found.entry.permission);
-    let mut decision = Decision::new(found, subject, is_allowed_by_default);
-
-    // No further entry reverses a denial.
-    let allowed = decision.allowed;
-    let would_reverse = |entry: Acl| {
-        permission != Some(Permission::Deny)
-            && (entry.permission == Permission::Allow) != allowed
-            && acl::explain(&[entry], roles, principal, client, action).is_some()
-    };
-
-    let for_any_host = |acl: &Acl| Acl { host: WILDCARD.into(), ..acl.clone() };
-    if let Some(acl) = of_other_hosts.iter().find(|acl| would_reverse(for_any_host(acl))) {
-        let remark = match Host::parse(&acl.host) {
-            Ok(_) => "this depends on the address of the client",
-            Err(_) => "this entry has no effect, because its host is not an address",
-        };
-        decision.add_remark(remark, &Entry::from(acl).text());
+/// Evaluates entries as a broker does. `is_open` is the decision for resources without entries.
+fn decide(acls: &[Acl], memberships: &Memberships, question: &Question, is_open: bool) -> Decision {
+    let mut index = AclIndex::default();
+    index.set_roles_level(true);
+    *index.roles_mut() = memberships.roles.clone();
+    for acl in acls {
+        index.insert(acl);
     }
-
-    // The cluster does not store the groups of a user, so a question without groups can lack some.
-    let has_groups = !principal.groups().is_empty();
-    if memberships.has_groups_claim && !has_groups && *subject == Subject::User {
-        let for_user = |acl: &Acl| Acl { principal: principal.as_str().into(), ..acl.clone() };
-        let mut of_groups = considered.iter().filter(|acl| reaches_a_group(acl, roles));
-        if let Some(acl) = of_groups.find(|acl| would_reverse(for_user(acl))) {
-            decision.add_remark("this depends on the groups of the user", &Entry::from(acl).text());
-        }
-    }
-    if has_groups && !memberships.has_groups_claim {
-        decision.add_remark("no client has groups until this key is set", GROUPS_CLAIM);
-    }
-    decision
+    Decision::with_remarks(index.rule(question.inquiry(), is_open), memberships, question)
 }
 
 fn reaches_a_group(acl: &Acl, roles: &Roles) -> bool {
@@ -217,43 +200,80 @@ fn reaches_a_group(acl: &Acl, roles: &Roles) -> bool {
 }
 
 impl Decision {
-    fn new(
-        found: Option<acl::Explanation<'_>>,
-        subject: &Subject,
-        is_allowed_by_default: bool,
-    ) -> Self {
-        let Some(found) = found else {
-            let reason = match is_allowed_by_default {
+    fn for_super_user() -> Self {
+        Self::without_entry(true, "super.users contains the user".to_owned())
+    }
+
+    fn without_entry(allowed: bool, reason: String) -> Self {
+        Self { allowed, reason, entry: None, path: Vec::new(), unchecked: Unchecked::default() }
+    }
+
+    fn new(ruling: &Ruling, subject: &Subject) -> Self {
+        let allowed = ruling.is_allowed;
+        let Some(entry) = ruling.entry.as_ref().map(Entry::from) else {
+            let reason = match allowed {
                 true => format!("no entry of any user covers the resource, and {OPEN_ACCESS}=true"),
                 false => "no entry allows it".to_owned(),
             };
-            return Self { allowed: is_allowed_by_default, reason, entry: None, path: Vec::new() };
+            return Self::without_entry(allowed, reason);
         };
 
-        let mut path = found.path;
+        let mut path = ruling.path.clone();
         if *subject != Subject::User {
             path.retain(|step| !step.starts_with(USER_TYPE));
         }
-
-        let entry = Entry::from(found.entry);
         let reason = match path.len() {
             0 | 1 => entry.text(),
             _ => format!("{}, through {}", entry.text(), path.join(" -> ")),
         };
-        let allowed = found.entry.permission == Permission::Allow;
-        Self { allowed, reason, entry: Some(entry), path }
+        Self { entry: Some(entry), path, ..Self::without_entry(allowed, reason) }
+    }
+
+    /// Also names the entries that would reverse the decision for another address, or with groups.
+    fn with_remarks(ruling: Ruling, memberships: &Memberships, question: &Question) -> Self {
+        let inquiry = question.inquiry();
+        let Inquiry { principal, action, .. } = inquiry;
+        let roles = &memberships.roles;
+        let mut decision = Self::new(&ruling, &question.subject);
+
+        // No further entry reverses a denial.
+        let is_denied = ruling.entry.is_some_and(|entry| entry.permission == Permission::Deny);
+        let would_reverse = |entry: Acl| {
+            !is_denied
+                && (entry.permission == Permission::Allow) != ruling.is_allowed
+                && acl::explain(&[entry], roles, principal, inquiry.address(), action).is_some()
+        };
+        let (considered, of_other_hosts): (Vec<_>, Vec<_>) =
+            ruling.covering.into_iter().partition(|acl| inquiry.considers(acl));
+
+        let for_any_host = |acl: &Acl| Acl { host: WILDCARD.into(), ..acl.clone() };
+        if let Some(acl) = of_other_hosts.iter().find(|acl| would_reverse(for_any_host(acl))) {
+            let remark = match Host::parse(&acl.host) {
+                Ok(_) => "this depends on the address of the client",
+                Err(_) => "this entry has no effect, because its host is not an address",
+            };
+            decision.add_remark(remark, &Entry::from(acl).text());
+        }
+
+        // The cluster does not store the groups of a user, so a question without groups can lack some.
+        let has_groups = !principal.groups().is_empty();
+        if memberships.has_groups_claim && !has_groups && question.subject == Subject::User {
+            let for_user = |acl: &Acl| Acl { principal: principal.as_str().into(), ..acl.clone() };
+            let mut of_groups = considered.iter().filter(|acl| reaches_a_group(acl, roles));
+            if let Some(acl) = of_groups.find(|acl| would_reverse(for_user(acl))) {
+                decision
+                    .add_remark("this depends on the groups of the user", &Entry::from(acl).text());
+            }
+        }
+        if has_groups && !memberships.has_groups_claim {
+            decision.add_remark("no client has groups until this key is set", GROUPS_CLAIM);
+        }
+        decision
     }
 
     fn add_remark(&mut self, remark: &str, detail: &str) {
         self.reason += &format!("; {remark}: {detail}");
     }
-}
-
-/// The settings of a broker that concern decisions; empty if the user may not read them.
-pub(crate) async fn broker_settings(client: &Client) -> Result<Vec<Setting>> {
-    let metadata = client.metadata(Topics::None).await?;
-    let Some(broker) = metadata.brokers.first() else { return Ok(Vec::new()) };
-    Ok(settings::describe_one(client, &Target::Broker(broker.id)).await.unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -291,7 +311,7 @@ mod tests {
             let question = Question::new(principal, Operation::Read, resource(), None).unwrap();
             let question = question.with_groups(&groups).unwrap();
 
-            let found = decide(acls.clone(), &memberships(), &question, false);
+            let found = decide(&acls, &memberships(), &question, false);
             assert!(found.allowed == allowed && found.reason.ends_with(ending), "{found:?}");
         }
     }
@@ -308,7 +328,7 @@ mod tests {
             let acls = [grant("*", Permission::Allow), grant(denied, Permission::Deny)].concat();
             let client = client.map(|client| client.parse().unwrap());
             let question = Question::new("User:a", Operation::Read, resource(), client).unwrap();
-            let Decision { allowed, reason, .. } = decide(acls, &memberships(), &question, false);
+            let Decision { allowed, reason, .. } = decide(&acls, &memberships(), &question, false);
             (allowed, reason)
         };
         let (allow, deny) = ("allow User:a read topic:t", "deny User:a read topic:t from");

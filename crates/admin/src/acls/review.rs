@@ -13,6 +13,7 @@ use super::{Entry, warnings::slip_in_principal};
 use crate::{
     Result,
     command_line::command,
+    lookup::Unchecked,
     roles::{self, Claims, Memberships, Support, role_of},
 };
 
@@ -49,7 +50,12 @@ pub async fn read(client: &Client) -> Result<Vec<Notice>> {
     let mut notices = review(&acls, &memberships);
 
     if memberships.support == Support::Enabled {
-        notices.extend(differing_claims(&roles::claims_by_broker(client).await?));
+        let mut unchecked = Unchecked::default();
+        notices.extend(differing_claims(&roles::claims_by_broker(client, &mut unchecked).await?));
+        notices.extend(unchecked.warnings().iter().map(|warning| Notice {
+            finding: warning.trim_end_matches('.').to_owned(),
+            help: "Repeat the check when all brokers respond.".to_owned(),
+        }));
     }
     Ok(notices)
 }

@@ -6,21 +6,22 @@ use std::collections::BTreeSet;
 
 use chronik_client::Client;
 use chronik_security::acl::{
-    Acl, GROUP_TYPE, Operation, PatternType, Permission, ResourceType, Roles, WILDCARD,
+    Acl, GROUP_TYPE, Operation, PatternType, Permission, ResourceType, Roles, USER_TYPE, WILDCARD,
     is_group_or_role,
 };
 
 use super::{
-    Entry, Resource, broker_settings,
-    decision::OPEN_ACCESS,
+    Entry, Resource,
+    authorizer::{self, OPEN_ACCESS},
     operation_name, read,
     review::{self, Notice},
+    user_named,
 };
 use crate::{
     command_line::command,
-    explanation::explain,
+    lookup::{Lookup, Unchecked},
+    rights::Right,
     roles::{self, Memberships, Support},
-    settings::{Setting, value},
 };
 
 const FIRST_ENTRY: &str = "With allow.everyone.if.no.acl.found=true, the first entry takes all access \
@@ -33,44 +34,58 @@ pub async fn of_grant(client: &Client, added: &[Acl]) -> Vec<String> {
 
 /// The same, if the `planned` roles are created together with the entries.
 pub async fn of_grant_with(client: &Client, added: &[Acl], planned: &Roles) -> Vec<String> {
-    let settings = broker_settings(client).await.unwrap_or_default();
+    let mut unchecked = Unchecked::default();
     let mut warnings = of_spelling(added);
-    warnings.extend(denied_super_users(added, &settings));
-    warnings.extend(of_groups_and_roles(client, added, planned).await);
+    warnings.extend(denied_super_users(client, added, &mut unchecked).await);
+    warnings.extend(of_groups_and_roles(client, added, planned, &mut unchecked).await);
+    warnings.extend(unchecked.warnings());
 
-    match read(client).await {
-        Ok(existing) if can_be_open(&settings) => {
-            let for_everyone = added.iter().filter(|acl| allows_everything(acl));
-            let covering: Vec<&Acl> = existing.iter().chain(for_everyone).collect();
-            let first = uncovered_resources(added, &covering);
-            warnings.extend(
-                first.map(|first| format!("this is the first entry for {first}. {FIRST_ENTRY}")),
-            );
-        }
-        Ok(_) => {}
-        Err(error) => {
-            let cause = explain(error).message;
-            warnings.extend(uncovered_resources(added, &[]).map(|all| {
-                format!("could not check whether this is the first entry for {all} ({cause}). {FIRST_ENTRY}")
-            }));
-        }
-    }
+    warnings.extend(of_first_entry(client, added).await);
     warnings
 }
 
-async fn of_groups_and_roles(client: &Client, added: &[Acl], planned: &Roles) -> Vec<String> {
+/// The warning for entries that close a resource which is open so far.
+async fn of_first_entry(client: &Client, added: &[Acl]) -> Option<String> {
+    let existing = match Right::DESCRIBE_CLUSTER.look_up(client, read(client)).await {
+        Lookup::Known(existing) => existing,
+        Lookup::NotPermitted(cause) | Lookup::Unavailable(cause) => {
+            let all = uncovered_resources(added, &[])?;
+            return Some(format!(
+                "could not check whether this is the first entry for {all} ({cause}). {FIRST_ENTRY}"
+            ));
+        }
+    };
+
+    let for_everyone = added.iter().filter(|acl| allows_everything(acl));
+    let covering: Vec<&Acl> = existing.iter().chain(for_everyone).collect();
+    let first = uncovered_resources(added, &covering)?;
+    if_open(client, format!("this is the first entry for {first}. {FIRST_ENTRY}")).await
+}
+
+/// The warning, unless resources without entries are known to be closed.
+async fn if_open(client: &Client, warning: String) -> Option<String> {
+    match authorizer::is_open(client).await {
+        Lookup::Known(is_open) => is_open.then_some(warning),
+        Lookup::NotPermitted(cause) | Lookup::Unavailable(cause) => {
+            Some(format!("{warning} Could not check that key: {cause}."))
+        }
+    }
+}
+
+async fn of_groups_and_roles(
+    client: &Client,
+    added: &[Acl],
+    planned: &Roles,
+    unchecked: &mut Unchecked,
+) -> Vec<String> {
     let Some(first) = added.iter().find(|acl| is_group_or_role(&acl.principal)) else {
         return Vec::new();
     };
     let principal = &first.principal;
 
-    let mut memberships = match roles::read(client).await {
-        Ok(memberships) => memberships,
-        Err(error) => {
-            let cause = explain(error).message;
-            return vec![format!("could not check whether {principal} can match ({cause}).")];
-        }
-    };
+    let memberships = Right::DESCRIBE_CLUSTER.look_up(client, roles::read(client)).await;
+    let what = format!("whether {principal} can match");
+    let Some(mut memberships) = memberships.or_note(&what, unchecked) else { return Vec::new() };
     if memberships.support == Support::Foreign {
         return vec![format!(
             "{principal} matches no user, unless the authorizer of this cluster has groups and roles."
@@ -108,7 +123,11 @@ pub fn of_groups(names: &[String]) -> Vec<String> {
 
 /// The warning that the entries of a user or group are not all of its rights.
 pub async fn of_other_paths(client: &Client, principal: &str) -> Option<String> {
-    let roles = roles::read(client).await.ok()?.roles;
+    let mut unchecked = Unchecked::default();
+    let what = format!("whether {principal} has the rights of roles");
+    let memberships = Lookup::from(roles::read(client).await).or_note(&what, &mut unchecked);
+    let Some(Memberships { roles, .. }) = memberships else { return unchecked.warnings().pop() };
+
     let mut own = roles.names();
     own.retain(|role| roles.members(role).contains(&principal));
 
@@ -121,15 +140,11 @@ pub async fn of_other_paths(client: &Client, principal: &str) -> Option<String> 
 
 /// The warning for a removal that opens resources to all users. `remaining` are the entries after the change.
 pub async fn of_removal(client: &Client, removed: &[Acl], remaining: &[Acl]) -> Option<String> {
-    let settings = broker_settings(client).await.unwrap_or_default();
-    if !can_be_open(&settings) {
-        return None;
-    }
-
     let opened = uncovered_resources(removed, &Vec::from_iter(remaining))?;
-    Some(format!(
+    let warning = format!(
         "this removes the last entry for {opened}. With {OPEN_ACCESS}=true, every user then has all access there."
-    ))
+    );
+    if_open(client, warning).await
 }
 
 /// The warnings that need no cluster: one for each slip, however many entries have it.
@@ -250,25 +265,30 @@ fn slip_in_operation(acl: &Acl) -> Option<String> {
     })
 }
 
-fn denied_super_users(acls: &[Acl], settings: &[Setting]) -> Vec<String> {
-    let super_users = value(settings, "super.users").unwrap_or_default().split(';').map(str::trim);
-    let is_denied = |user: &&str| {
-        acls.iter().any(|acl| acl.permission == Permission::Deny && *acl.principal == **user)
-    };
-    let warning =
-        |user| format!("no entry can deny {user} anything, because super.users has this user.");
-    super_users.filter(is_denied).map(warning).collect()
-}
-
-/// Whether resources without entries are open to all users, or this is unknown.
-fn can_be_open(settings: &[Setting]) -> bool {
-    // Kafka lists the key only if it is set, and hides its value like a secret.
-    match settings.iter().find(|setting| setting.key == OPEN_ACCESS) {
-        Some(setting) => {
-            setting.value.as_ref().is_none_or(|value| value.eq_ignore_ascii_case("true"))
-        }
-        None => settings.is_empty(),
+async fn denied_super_users(
+    client: &Client,
+    acls: &[Acl],
+    unchecked: &mut Unchecked,
+) -> Vec<String> {
+    let mut names = BTreeSet::new();
+    for acl in acls.iter().filter(|acl| acl.permission == Permission::Deny) {
+        names.extend(acl.principal.strip_prefix(USER_TYPE).filter(|name| *name != WILDCARD));
     }
+
+    let mut warnings = Vec::new();
+    for name in names {
+        // No client has an invalid name.
+        let Ok(user) = user_named(name) else { continue };
+        let is_super_user = authorizer::is_super_user(client, &user).await;
+        if is_super_user.or_note("whether super.users overrides a denial", unchecked) == Some(true)
+        {
+            let user = user.as_str();
+            warnings.push(format!(
+                "no entry can deny {user} anything, because super.users has this user."
+            ));
+        }
+    }
+    warnings
 }
 
 fn allows_everything(acl: &Acl) -> bool {

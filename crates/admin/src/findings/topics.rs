@@ -3,12 +3,15 @@
 use std::collections::BTreeSet;
 
 use chronik_client::{Client, GroupType, Metadata, Topics};
+use chronik_security::acl::Operation;
 use chronik_types::ErrorCode;
 
 use super::{Finding, by_count, enumerate};
 use crate::{
     Result,
     groups::Description,
+    lookup::Unchecked,
+    rights::{self, Right},
     settings::{self, Target},
 };
 
@@ -17,12 +20,15 @@ const ACCEPTS_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
 /// The state of a streams group whose topics are missing or do not fit its topology.
 const NOT_READY: &str = "NotReady";
 
-/// Requests the topics that a group needs, and reports those that are missing or unsuitable. Settings that the user may not
-/// read are not checked.
+/// Requests the topics that a group needs, and reports those that are missing or unsuitable.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
-pub async fn findings_of_topics(client: &Client, group: &Description) -> Result<Vec<Finding>> {
+pub async fn findings_of_topics(
+    client: &Client,
+    group: &Description,
+    unchecked: &mut Unchecked,
+) -> Result<Vec<Finding>> {
     let parts = || group.topology.iter().flat_map(|topology| &topology.subtopologies);
     let subscribed = group.members.iter().flat_map(|member| &member.topics);
     let sources: BTreeSet<&String> =
@@ -33,7 +39,17 @@ pub async fn findings_of_topics(client: &Client, group: &Description) -> Result<
 
     let mut findings = Vec::new();
     if !group.members.is_empty() && group.group_type() != GroupType::Classic {
-        let names: Vec<&str> = sources.union(&internal).map(|name| name.as_str()).collect();
+        let mut names: Vec<String> = sources.union(&internal).map(|name| (*name).clone()).collect();
+        rights::retain_permitted(
+            client,
+            &mut names,
+            |name| Right::topic(Operation::Describe, name),
+            "the subscribed topics",
+            unchecked,
+        )
+        .await?;
+
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let metadata = client.metadata(Topics::Named(&names)).await?;
         findings.extend(missing_topics(
             group,
@@ -43,7 +59,7 @@ pub async fn findings_of_topics(client: &Client, group: &Description) -> Result<
     }
 
     if group.group_type() == GroupType::Share {
-        findings.extend(dead_letter_topic(client, &group.group).await?);
+        findings.extend(dead_letter_topic(client, &group.group, unchecked).await);
     }
     Ok(findings)
 }
@@ -89,36 +105,43 @@ fn missing_topics(group: &Description, sources: &[&str], internal: &[&str]) -> O
     })
 }
 
-async fn dead_letter_topic(client: &Client, group: &str) -> Result<Option<Finding>> {
-    let value = async |target: Target, key: &str| {
-        let described = settings::describe(client, &[target], Some(&[key])).await?.pop();
-        let described = described.unwrap_or_else(|| Ok(Vec::new()));
-        Result::Ok(described.map(|all| settings::value(&all, key).map(str::to_owned)))
+async fn dead_letter_topic(
+    client: &Client,
+    group: &str,
+    unchecked: &mut Unchecked,
+) -> Option<Finding> {
+    const WHAT: &str = "the dead-letter topic";
+    let of_group = settings::look_up(client, &Target::Group(group.to_owned())).await;
+    let of_group = of_group.or_note(WHAT, unchecked)?;
+    let topic = settings::value(&of_group, DEAD_LETTER_TOPIC).filter(|name| !name.is_empty())?;
+
+    let target = Target::Topic(topic.to_owned());
+    let request = async {
+        match settings::describe_one(client, &target).await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(None),
+            described => described.map(Some),
+        }
     };
-    let topic = value(Target::Group(group.to_owned()), DEAD_LETTER_TOPIC).await?;
-    let Some(topic) = topic.ok().flatten().filter(|name| !name.is_empty()) else { return Ok(None) };
+    let described = target.right_to_describe().look_up(client, request).await;
 
     let accept = format!("{ACCEPTS_DEAD_LETTERS}=true");
-    Ok(match value(Target::Topic(topic.clone()), ACCEPTS_DEAD_LETTERS).await? {
-        Ok(Some(value)) if value.eq_ignore_ascii_case("false") => Some(
-            Finding::new(format!("The dead-letter topic {topic} does not accept dead letters."))
-                .evidence(
-                    "Records that are rejected or run out of attempts are dropped.".to_owned(),
-                )
-                .command(&["config", "set", &format!("topic/{topic}"), &accept]),
-        ),
-        Err(rejection) if rejection.code == ErrorCode::UnknownTopicOrPartition => {
-            let evidence = "Records that are rejected or run out of attempts are dropped, \
-                            unless the brokers have \
-                            errors.deadletterqueue.auto.create.topics.enable=true.";
-            let finding = Finding::new(format!("The dead-letter topic {topic} does not exist."));
-            Some(
-                finding
-                    .evidence(evidence.to_owned())
-                    .command(&["topic", "create", &topic, "-c", &accept]),
-            )
-        }
-        _ => None,
+    let Some(of_topic) = described.or_note(WHAT, unchecked)? else {
+        let evidence = "Records that are rejected or run out of attempts are dropped, \
+                        unless the brokers have \
+                        errors.deadletterqueue.auto.create.topics.enable=true.";
+        let finding = Finding::new(format!("The dead-letter topic {topic} does not exist."));
+        return Some(
+            finding
+                .evidence(evidence.to_owned())
+                .command(&["topic", "create", topic, "-c", &accept]),
+        );
+    };
+
+    let refuses = settings::value(&of_topic, ACCEPTS_DEAD_LETTERS)?.eq_ignore_ascii_case("false");
+    refuses.then(|| {
+        Finding::new(format!("The dead-letter topic {topic} does not accept dead letters."))
+            .evidence("Records that are rejected or run out of attempts are dropped.".to_owned())
+            .command(&["config", "set", &format!("topic/{topic}"), &accept])
     })
 }
 

@@ -6,7 +6,10 @@ use chronik_client::{Group, GroupMember, GroupType, PartitionName, StreamsMember
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::lag::{PartitionLag, Total};
+use crate::{
+    lag::{PartitionLag, Total},
+    lookup::Unchecked,
+};
 
 /// A group with its lag and members.
 #[derive(Debug, Serialize, ToSchema)]
@@ -39,6 +42,8 @@ pub struct Description {
     pub partitions: Vec<AssignedLag>,
     /// The topology of a streams group.
     pub topology: Option<Topology>,
+    /// What is missing.
+    pub unchecked: Unchecked,
 }
 
 /// The lag of a group in one topic.
@@ -217,6 +222,7 @@ impl Description {
             members,
             partitions: partitions.collect(),
             topology: group.topology.map(Topology::new),
+            unchecked: Unchecked::default(),
         }
     }
 
@@ -229,8 +235,13 @@ impl Description {
     /// Whether the group has members that the user may not see, because they read other topics.
     #[must_use]
     pub fn hides_members(&self) -> bool {
-        self.group_type() != GroupType::Classic && self.epoch.is_none() && self.state != "Empty"
+        hides_members(self.group_type(), self.epoch, &self.state)
     }
+}
+
+/// Only the list of groups describes a group without its epoch.
+pub(super) fn hides_members(kind: GroupType, epoch: Option<i32>, state: &str) -> bool {
+    kind != GroupType::Classic && epoch.is_none() && state != "Empty"
 }
 
 impl MemberLag {

@@ -6,8 +6,8 @@ use chronik_client::{Client, Isolation, Topics};
 
 use super::in_time;
 use crate::{
-    acls::broker_settings,
     extent,
+    lookup::{Lookup, Unchecked},
     settings::{self, Setting, Target, value},
     tier,
     units::{bytes, duration},
@@ -35,10 +35,14 @@ pub async fn of_settings(
     target: &Target,
     changes: &[(String, Option<String>)],
 ) -> Vec<String> {
-    let mut warnings = Vec::from_iter(deleted_records(client, target, changes).await);
+    let mut unchecked = Unchecked::default();
+    let mut warnings =
+        Vec::from_iter(deleted_records(client, target, changes, &mut unchecked).await);
     for (key, new) in changes {
-        warnings.extend(ending_backup(client, key, new.as_deref()).await);
+        warnings.extend(ending_backup(client, key, new.as_deref(), &mut unchecked).await);
     }
+
+    warnings.extend(unchecked.warnings());
     warnings
 }
 
@@ -48,17 +52,27 @@ pub fn extends_retention(key: &str, old: &str, new: &str) -> bool {
     [AGE, SIZE, TABLE_AGE].contains(&key) && limit(new) >= limit(old)
 }
 
-async fn ending_backup(client: &Client, key: &str, new: Option<&str>) -> Option<String> {
+async fn ending_backup(
+    client: &Client,
+    key: &str,
+    new: Option<&str>,
+    unchecked: &mut Unchecked,
+) -> Option<String> {
     let new = new?.trim().to_lowercase();
-    let ends =
-        ENDING_BACKUP.contains(&(key, &new)) && tier::status(client, Some(&[])).await.ok()?.backup;
-    ends.then(|| format!("the backup gets no more records of topics with {key}={new}."))
+    if !ENDING_BACKUP.contains(&(key, &new)) {
+        return None;
+    }
+
+    let what = format!("whether {key}={new} ends a backup");
+    let status = tier::look_up(client, Some(&[])).await.or_note(&what, unchecked)??;
+    status.backup.then(|| format!("the backup gets no more records of topics with {key}={new}."))
 }
 
 async fn deleted_records(
     client: &Client,
     target: &Target,
     changes: &[(String, Option<String>)],
+    unchecked: &mut Unchecked,
 ) -> Option<String> {
     let mut changed = BTreeMap::new();
     for (key, new) in changes {
@@ -70,16 +84,30 @@ async fn deleted_records(
         return None;
     }
 
-    let of_broker = broker_settings(client).await.unwrap_or_default();
-    let (old, after_reset) = match target {
-        Target::Topic(_) => {
-            let own = settings::describe_one(client, target).await.unwrap_or_default();
-            let inherited =
-                if of_broker.is_empty() { rules(&built_in(&own)) } else { rules(&of_broker) };
-            (rules(&own), inherited)
-        }
-        _ => (rules(&of_broker), rules(&built_in(&of_broker))),
+    if let Target::Topic(name) = target
+        && is_unused(client, name).await
+    {
+        return None;
+    }
+
+    let what = format!("whether {target} loses records");
+    let current = match target {
+        Target::Topic(_) => settings::look_up(client, target).await,
+        _ => settings::of_any_broker(client, None).await,
     };
+    // An unknown limit counts as none, so each new limit still gets its warning.
+    let current = current.or_note(&what, unchecked).unwrap_or_default();
+    let old = rules(&current);
+
+    let has_reset = changed.values().any(Option::is_none);
+    let inherited = match target {
+        Target::Topic(_) if has_reset => {
+            let what = format!("whether the defaults of the brokers delete records of {target}");
+            settings::of_any_broker(client, None).await.or_note(&what, unchecked)
+        }
+        _ => None,
+    };
+    let after_reset = rules(&inherited.unwrap_or_else(|| built_in(&current)));
     let mut new = old.clone();
     for (key, value) in changed {
         new.insert(key, value.unwrap_or_else(|| rule(&after_reset, key).to_owned()));
@@ -90,7 +118,6 @@ async fn deleted_records(
         return None;
     }
     let place = match target {
-        Target::Topic(name) if is_unused(client, name).await == Some(true) => return None,
         Target::Topic(_) => target.to_string(),
         _ => "each topic without its own value".to_owned(),
     };
@@ -162,13 +189,19 @@ fn limit(text: &str) -> i64 {
     text.trim().parse().ok().filter(|limit| *limit >= 0).unwrap_or(i64::MAX)
 }
 
-/// Whether the topic has never had a record. One whose records are gone can still have a table.
-async fn is_unused(client: &Client, topic: &str) -> Option<bool> {
-    let metadata = client.metadata(Topics::Named(&[topic])).await.ok()?;
-    let partitions = extent::partitions(metadata.topic(topic)?);
+/// Whether the topic is known never to have had a record. One whose records are gone can still have a table.
+async fn is_unused(client: &Client, topic: &str) -> bool {
+    let request = async {
+        let metadata = client.metadata(Topics::Named(&[topic])).await?;
+        let partitions = metadata.topic(topic).map(extent::partitions).unwrap_or_default();
+        extent::read(client, &partitions, Isolation::ReadUncommitted).await
+    };
+
     // A shorter retention is the remedy for a full disk, so it does not wait long for leaders.
-    let extents = in_time(extent::read(client, &partitions, Isolation::ReadUncommitted)).await?;
-    Some(extents.values().all(|extent| extent.end == Some(0)))
+    match in_time(request).await {
+        Lookup::Known(extents) => extents.values().all(|extent| extent.end == Some(0)),
+        Lookup::NotPermitted(_) | Lookup::Unavailable(_) => false,
+    }
 }
 
 #[cfg(test)]

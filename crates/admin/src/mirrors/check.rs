@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 
 use super::{Mirror, Selection, batches::BY_NAME};
-use crate::{Error, Result, explanation::explain, units::plural, versions};
+use crate::{Error, Result, explanation::explain, lookup::Unchecked, units::plural, versions};
 
 /// Limit of the names in a finding.
 const NAMES_MAX: usize = 5;
@@ -124,6 +124,16 @@ pub async fn run(plan: Plan<'_>) -> Result<Vec<Finding>> {
     step!("the quotas", rights::quotas(&mut check));
     step!("the logins", rights::logins(&mut check));
     topics::conflicts(&mut check);
+    if let Some(local) = &local {
+        let mut unchecked = Unchecked::default();
+        crate::rights::sees_all_topics(
+            local.client,
+            "the names of all local topics",
+            &mut unchecked,
+        )
+        .await;
+        check.warn_of(&unchecked);
+    }
     Ok(check.findings)
 }
 
@@ -180,6 +190,14 @@ impl Check<'_> {
                 format!("{what} cannot be checked: {}", explain(error).message),
                 "Remove the cause, and repeat the check.",
             ),
+        }
+    }
+
+    /// Adds a warning for each lookup without a value.
+    fn warn_of(&mut self, unchecked: &Unchecked) {
+        for warning in unchecked.warnings() {
+            let help = "Check this yourself, or remove the cause and repeat the check.";
+            self.warning(warning.trim_end_matches('.'), help);
         }
     }
 

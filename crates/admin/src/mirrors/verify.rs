@@ -15,7 +15,7 @@ use futures_util::{StreamExt, stream};
 use serde::Serialize;
 
 use super::{Mirror, MirroredPartition, MirroredTopic, State};
-use crate::{Result, extent, settings};
+use crate::{Result, extent, lookup::Unchecked, settings};
 
 const PARTITIONS_AT_ONCE: usize = 8;
 /// The time for which a broker may return no records that it has.
@@ -226,7 +226,12 @@ pub async fn run(
 /// Those of the named topics that are compacted on this side.
 async fn compacted_topics(side: Side<'_>, names: &[&str]) -> Result<BTreeSet<String>> {
     const POLICY: &str = "cleanup.policy";
-    let mut topics = settings::of_topics(side.client, names.iter().copied(), &[POLICY]).await?;
+    let mut unchecked = Unchecked::default();
+    let mut topics =
+        settings::of_topics(side.client, names, Some(&[POLICY]), POLICY, &mut unchecked).await?;
+    // Without it, the compaction of one side would count as a difference.
+    unchecked.or_fail_if_refused()?;
+
     topics.retain(|_, described| {
         settings::value(described, POLICY).is_some_and(|policy| policy.contains("compact"))
     });

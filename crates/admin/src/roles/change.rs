@@ -11,6 +11,7 @@ use super::{Memberships, Support, copies, read, role_of};
 use crate::{
     Error, Result,
     acls::{self, Entry, warnings},
+    lookup::Unchecked,
     mirrors::check::listed,
     units::plural,
 };
@@ -93,7 +94,8 @@ impl Change {
     async fn returning_members(&self, client: &Client, leaving: &[String]) -> Vec<String> {
         let leaving: BTreeSet<&str> = leaving.iter().map(String::as_str).collect();
         let mut warnings = Vec::new();
-        for (mirror, copied) in copies(client).await {
+        let mut unchecked = Unchecked::default();
+        for (mirror, copied) in copies(client, &mut unchecked).await {
             let mut members = copied.members(&self.role);
             members.retain(|member| leaving.contains(member));
             if !members.is_empty() {
@@ -103,6 +105,7 @@ impl Change {
                 ));
             }
         }
+        warnings.extend(unchecked.warnings());
         warnings
     }
 

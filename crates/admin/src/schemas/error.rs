@@ -73,6 +73,12 @@ impl Error {
         matches!(self.cause, Cause::Unreachable | Cause::WrongLogin)
     }
 
+    /// Whether the registry lacks the route or the object. Not all have contexts and modes.
+    #[must_use]
+    pub fn is_unsupported(&self) -> bool {
+        matches!(self.status, Some(400 | 404 | 405 | 422 | 501))
+    }
+
     /// Whether the registry has rejected a schema as incompatible. Older registries send only the status as code.
     #[must_use]
     pub fn is_incompatible(&self) -> bool {

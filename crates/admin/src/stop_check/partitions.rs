@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chronik_client::{Client, Metadata, Partition, Topics};
 
 use super::{Obstacle, ObstacleKind, wait_for};
-use crate::{Result, min_isr::MinIsrLimits, settings, sizes, units::plural};
+use crate::{Result, lookup::Unchecked, min_isr::MinIsrLimits, settings, sizes, units::plural};
 
 const MIN_ISR: &str = "min.insync.replicas";
 /// The in-sync replicas that `acks=all` needs while another one is excluded for its slow disk.
@@ -74,8 +74,11 @@ impl View {
         let topics = metadata.topics.iter().filter(|topic| topic.partitions.iter().any(is_on_node));
         let mut names: BTreeSet<_> = topics.map(|topic| topic.name.to_string()).collect();
 
+        let listed: Vec<&str> = names.iter().map(String::as_str).collect();
+        // The topics that are missing here become an obstacle.
+        let ignored = &mut Unchecked::default();
         let described =
-            settings::of_topics(client, names.iter().map(String::as_str), &[MIN_ISR]).await?;
+            settings::of_topics(client, &listed, Some(&[MIN_ISR]), MIN_ISR, ignored).await?;
         let configured: BTreeMap<String, usize> = described
             .into_iter()
             .filter_map(|(name, all)| Some((name, settings::value(&all, MIN_ISR)?.parse().ok()?)))

@@ -15,6 +15,8 @@ use chronik_protocol::messages::{
     DescribeProducersRequest, DescribeProducersTopicRequest, ListTransactionsRequest,
     ProducerState, WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
+use chronik_security::acl::Operation;
+use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -22,8 +24,9 @@ use super::{Transaction, matching};
 use crate::{
     Error, Result,
     command_line::command,
-    settings::{self, Target},
-    units,
+    lookup::Unchecked,
+    rights::{self, Right},
+    settings, units,
 };
 
 /// Limit of the partitions in one request.
@@ -89,14 +92,14 @@ impl HangingTransaction {
 }
 
 /// The time without a record after which a coordinator has ended every transaction: `transaction.max.timeout.ms`, or
-/// its default for users who may not read it. It protects the transactions that a user may not describe.
-pub async fn timeout_max(client: &Client) -> Duration {
-    let configured = async {
-        let broker = Target::Broker(client.metadata(Topics::None).await.ok()?.brokers.first()?.id);
-        let described = settings::describe(client, &[broker], Some(&[TIMEOUT_KEY])).await;
-        described.ok()?.pop()?.ok()?.pop()?.value?.parse().ok()
-    };
-    configured.await.map_or(TIMEOUT_DEFAULT, Duration::from_millis)
+/// its default if it is unknown. It protects the transactions that a user may not describe.
+pub async fn timeout_max(client: &Client, unchecked: &mut Unchecked) -> Duration {
+    let described = settings::of_any_broker(client, Some(&[TIMEOUT_KEY])).await;
+    let what = format!("whether {TIMEOUT_KEY} has its default");
+    let described = described.or_note(&what, unchecked).unwrap_or_default();
+
+    let configured = settings::value(&described, TIMEOUT_KEY).and_then(|text| text.parse().ok());
+    configured.map_or(TIMEOUT_DEFAULT, Duration::from_millis)
 }
 
 /// Finds the hanging transactions of one topic or of all, whose producer has written nothing for `idle`.
@@ -118,7 +121,8 @@ pub async fn find(client: &Client, topic: Option<&str>, idle: Duration) -> Resul
     let mut search = Search::default();
     for part in partitions.chunks(PARTITIONS_AT_ONCE) {
         let unstable = unstable(client, part, &mut search.failed).await?;
-        let mut open = open(client, unstable, &mut search.failed).await?;
+        let readable = readable(client, unstable, &mut search.failed).await?;
+        let mut open = open(client, readable, &mut search.failed).await?;
         open.retain(|transaction| transaction.is_idle(client, idle));
 
         let known = of_coordinators(client, &open).await?;
@@ -162,6 +166,26 @@ async fn unstable(
     let stable = offsets(ends.keys().cloned().collect(), Isolation::ReadCommitted).await?;
     let unstable = stable.into_iter().filter(|(name, stable)| Some(stable) < ends.get(name));
     Ok(unstable.map(|(name, _)| name).collect())
+}
+
+/// The partitions whose producers the user may see.
+async fn readable(
+    client: &Client,
+    partitions: Vec<PartitionName>,
+    failed: &mut Vec<(PartitionName, Rejection)>,
+) -> Result<Vec<PartitionName>> {
+    let needed: Vec<Right<'_>> =
+        partitions.iter().map(|name| Right::topic(Operation::Read, &name.topic)).collect();
+    let answers = rights::ask(client, &needed).await?;
+
+    let mut readable = Vec::new();
+    for (name, answer) in partitions.into_iter().zip(answers) {
+        match answer {
+            Some(false) => failed.push((name, ErrorCode::TopicAuthorizationFailed.into())),
+            Some(true) | None => readable.push(name),
+        }
+    }
+    Ok(readable)
 }
 
 /// The open transactions of partitions. Those of one partition follow each other.

@@ -40,6 +40,8 @@ pub(super) async fn run(context: &Context, args: &ExplainArgs) -> Result<()> {
     crate::output::warn(&acls::warnings::of_groups(&args.group));
 
     let found = acls::explain(&context.client().await?, &question).await?;
+    crate::output::warn(&found.unchecked.warnings());
+
     context.output.object(&found, || {
         let (verb, style) =
             if found.allowed { ("may", style::GOOD) } else { ("may not", style::BAD) };

@@ -4,9 +4,10 @@ use std::{fmt, sync::Arc};
 
 use chronik_admin::{
     acls::{self, Entry},
+    lookup::Unchecked,
     quotas::{self, Entity},
     roles,
-    schemas::Registry,
+    schemas::{self, Registry},
     settings::{self, Target},
     users,
 };
@@ -23,6 +24,7 @@ use super::values::Difference;
 use crate::{
     failure::{Failure, Result},
     output::plain,
+    output::warn,
     schema::{file::SchemaFile, register::register},
     style,
 };
@@ -138,8 +140,12 @@ impl Change {
             }
             Action::SetKeys(target, keys) => settings::alter(client, target, keys, true).await?,
             Action::Register(registry, file) => {
-                // Some registries have no modes.
-                let mode = registry.mode(&file.main.subject).await.unwrap_or(Mode::ReadWrite);
+                let mut unchecked = Unchecked::default();
+                let mode = schemas::optional_setting(registry.mode(&file.main.subject).await);
+                let mode = mode.or_note(&format!("the mode of {}", self.object), &mut unchecked);
+                warn(&unchecked.warnings());
+
+                let mode = mode.flatten().unwrap_or(Mode::ReadWrite);
                 if mode != Mode::ReadWrite {
                     return Err(Failure::other(format!(
                         "{}: the mode is {}",

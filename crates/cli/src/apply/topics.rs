@@ -3,8 +3,14 @@
 use std::{collections::BTreeMap, fmt};
 
 use chronik_admin::topics::{NewTopic, add_partitions, create_topic, create_topics, delete_topics};
-use chronik_admin::{losses::extends_retention, mirrors, reassignments};
+use chronik_admin::{
+    lookup::{Lookup, Unchecked},
+    losses::extends_retention,
+    mirrors, reassignments,
+    rights::{self, Right},
+};
 use chronik_client::{Client, Error, Metadata, PartitionName, Topic, Topics};
+use chronik_security::acl::Operation;
 use chronik_types::{ErrorCode, internal_topics::SCHEMAS};
 use serde::Serialize;
 
@@ -78,10 +84,24 @@ impl fmt::Display for Change {
     }
 }
 
+const MIRRORED: &str = "which topics a mirror copies";
+
 impl Planner<'_> {
     pub(super) async fn topics(&mut self, wanted: &[WantedTopic]) -> Result<()> {
-        let metadata = metadata_after_moves(self.client, wanted).await?;
+        let metadata = metadata_after_moves(self.client, wanted, &mut self.plan.unchecked).await?;
         let settings = settings_of_existing(self.client, wanted, &metadata).await?;
+
+        // A topic that the user may not describe looks like a missing one.
+        let mut missing: Vec<String> = wanted.iter().map(|want| want.name.clone()).collect();
+        missing.retain(|name| metadata.topic(name).is_none());
+        rights::retain_permitted(
+            self.client,
+            &mut missing,
+            |name| Right::topic(Operation::Describe, name),
+            "whether the new topics exist already",
+            &mut self.plan.unchecked,
+        )
+        .await?;
 
         for want in wanted {
             let Some((topic, settings)) = metadata.topic(&want.name).zip(settings.get(&want.name))
@@ -125,19 +145,20 @@ impl Planner<'_> {
     async fn prune_topics(&mut self, mut unnamed: Vec<Topic>) -> Result<()> {
         unnamed.retain(|topic| !topic.is_internal && *topic.name != *SCHEMAS);
         // During an outage of its source, a mirror has the only copy.
-        let mirrors = match mirrors::list(self.client).await {
-            // Kafka has no mirrors.
-            Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Vec::new(),
-            Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-                if !unnamed.is_empty() {
-                    self.plan
-                        .warnings
-                        .push("it is unknown which topics a mirror copies.".to_owned());
-                }
-                Vec::new()
+        let unchecked = &mut self.plan.unchecked;
+        let mirrors = match mirrors::look_up(self.client).await {
+            _ if unnamed.is_empty() => Vec::new(),
+            refused @ Lookup::NotPermitted(_) => {
+                refused.or_note(MIRRORED, unchecked).unwrap_or_default()
             }
-            mirrors => mirrors?,
+            mirrors => mirrors.or_fail(MIRRORED)?,
         };
+        rights::sees_all_topics(
+            self.client,
+            "the topics that this user may not describe",
+            unchecked,
+        )
+        .await;
 
         let mut kept = Vec::new();
         for topic in unnamed {
@@ -206,7 +227,11 @@ pub(super) fn is_application_state(topic: &str) -> bool {
 }
 
 /// All topics, with the replicas that their partitions will have. During a move, a partition lists the old and the new ones.
-async fn metadata_after_moves(client: &Client, wanted: &[WantedTopic]) -> Result<Metadata> {
+async fn metadata_after_moves(
+    client: &Client,
+    wanted: &[WantedTopic],
+    unchecked: &mut Unchecked,
+) -> Result<Metadata> {
     let metadata = client.metadata(Topics::All).await?;
     let differs = |want: &WantedTopic| {
         metadata.topic(&want.name).and_then(|topic| new_replicas(want, topic)).is_some()
@@ -215,14 +240,12 @@ async fn metadata_after_moves(client: &Client, wanted: &[WantedTopic]) -> Result
         return Ok(metadata);
     }
 
+    if !Right::DESCRIBE_CLUSTER.or_note(client, "the moves of replicas", unchecked).await {
+        return Ok(metadata);
+    }
+
     // A move can end or begin between two requests, so the moves are read before and after the topics.
-    let mut moves = match reassignments::ongoing(client).await {
-        // This user cannot move replicas either.
-        Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-            return Ok(metadata);
-        }
-        moves => moves?,
-    };
+    let mut moves = reassignments::ongoing(client).await?;
     let mut metadata = client.metadata(Topics::All).await?;
     moves.extend(reassignments::ongoing(client).await?);
 

@@ -1,6 +1,7 @@
 //! `chronik cluster drain`.
 
 use chronik_admin::{
+    lookup::Unchecked,
     placement::Placement,
     settings::{self, Target},
     throttle,
@@ -13,6 +14,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::warn,
     reassignment::{self, Moves},
     units::plural,
 };
@@ -51,7 +53,14 @@ pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
 async fn drain(context: &Context, client: &Client, args: &DrainArgs, yes: bool) -> Result<()> {
     let Change { node, dry_run, .. } = args.change;
     let is_active = find(client, node).await?.fenced == Some(false);
-    let moves = Placement::read(client).await?.drain(node);
+    let placement = Placement::read(client).await?;
+    if let Some(obstacle) = placement.obstacle_to_drain(node) {
+        return Err(Failure::new(Exit::NotAuthorized, obstacle)
+            .help("A drain needs Describe on all topics."));
+    }
+    warn(&placement.unchecked.warnings());
+
+    let moves = placement.drain(node);
     if moves.is_empty() {
         if is_active && !dry_run {
             keep_empty(client, node).await?;
@@ -95,8 +104,12 @@ async fn keep_empty(client: &Client, node: i32) -> Result<()> {
     const STATE: &str = "auto.partition.rebalance.state";
     let target = Target::Broker(node);
     // A drain does not need the right to describe settings.
-    let current = settings::describe_one(client, &target).await.unwrap_or_default();
-    let new = match settings::value(&current, STATE) {
+    let mut unchecked = Unchecked::default();
+    let what = format!("whether the cluster will fill node {node} again");
+    let current = settings::look_up(client, &target).await.or_note(&what, &mut unchecked);
+    warn(&unchecked.warnings());
+
+    let new = match current.as_ref().and_then(|current| settings::value(current, STATE)) {
         Some("waiting") => None,
         // The controller removes its throttle when the moves have ended.
         Some("partly-moving") => Some("moving".to_owned()),

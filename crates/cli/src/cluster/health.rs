@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use chronik_admin::{
+    lookup::Unchecked,
     problems::{self, Problem},
     status::Status,
 };
@@ -40,6 +41,8 @@ struct Health {
     problems: Vec<String>,
     /// The list of problems, including notices.
     details: Vec<Problem>,
+    /// The checks that `healthy` does not include.
+    unchecked: Unchecked,
     /// The first line of the text.
     #[serde(skip)]
     summary: String,
@@ -56,6 +59,7 @@ pub(super) async fn run(context: &Context, args: &HealthArgs) -> Result<()> {
             _ => tokio::time::sleep(CHECK_INTERVAL).await,
         }
     };
+    context.output.unchecked(&health.unchecked);
     context.output.object(&health, || health.text(context.now()))?;
     match health.healthy {
         true => Ok(()),
@@ -65,7 +69,8 @@ pub(super) async fn run(context: &Context, args: &HealthArgs) -> Result<()> {
 
 async fn check(context: &Context, args: &HealthArgs) -> Result<Health> {
     let client = context.client().await?;
-    let details = problems::read(&client).await?;
+    let mut unchecked = Unchecked::default();
+    let details = problems::read(&client, &mut unchecked).await?;
     let unhealthy = details.iter().filter(|problem| problem.is_unhealthy());
     let mut problems: Vec<_> = unhealthy.map(|problem| problem.text.clone()).collect();
     let causes = details.iter().filter(|one| one.is_unhealthy() && one.cause.is_none());
@@ -73,10 +78,10 @@ async fn check(context: &Context, args: &HealthArgs) -> Result<Health> {
     // Otherwise the request could wait for a node that does not respond.
     if problems.is_empty() {
         let Status { nodes, partitions, term, .. } = read(&client).await?;
-        if term < 0 && args.wait.is_none() {
-            context.output.note(
-                "The metadata quorum was not checked: the cluster has none, or this user may not describe it.",
-            );
+        if term < 0 && unchecked.is_empty() && args.wait.is_none() {
+            context
+                .output
+                .note("The metadata quorum was not checked, because the cluster has none.");
         }
         summary = match args.nodes.filter(|expected| nodes.len() < *expected) {
             Some(expected) => {
@@ -90,13 +95,14 @@ async fn check(context: &Context, args: &HealthArgs) -> Result<Health> {
             }
         };
     }
-    Ok(Health { healthy: problems.is_empty(), problems, details, summary })
+    Ok(Health { healthy: problems.is_empty(), problems, details, unchecked, summary })
 }
 
 impl Health {
     fn text(&self, now: Timestamp) -> String {
         let (word, style) = match self.healthy {
-            true => ("Healthy", style::GOOD),
+            true if self.unchecked.is_empty() => ("Healthy", style::GOOD),
+            true => ("Healthy as far as checked", style::GOOD),
             false => ("Not healthy", style::BAD),
         };
         let details = crate::problems::text(&self.details, now);

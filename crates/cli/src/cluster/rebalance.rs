@@ -14,6 +14,7 @@ use crate::{
     exit::Exit,
     failure::{Failure, Result},
     format::Format,
+    output::warn,
     reassignment::{self, Moves, report},
     units::{bytes, plural},
 };
@@ -82,6 +83,7 @@ pub(super) async fn run(context: &Context, args: &RebalanceArgs) -> Result<()> {
     }
 
     let plan = Placement::read(&client).await?.rebalance();
+    warn(&plan.unchecked.warnings());
     context.output.object(&plan, || text(context, &plan))?;
     if let Some(obstacle) = plan.obstacle {
         return Err(Failure::new(Exit::ConditionNotMet, obstacle));

@@ -2,15 +2,20 @@
 
 use std::time::Duration;
 
-use chronik_admin::membership::{self, VoterChange};
+use chronik_admin::{
+    lookup::Unchecked,
+    membership::{self, VoterChange},
+    rights,
+};
 use chronik_client::{Client, Topics};
 use clap::Args;
 
-use super::{Change, find, voters};
+use super::{Change, find, read, voters};
 use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::warn,
     units::plural,
 };
 
@@ -30,16 +35,24 @@ pub struct RemoveArgs {
 pub(super) async fn run(context: &Context, args: &RemoveArgs) -> Result<()> {
     let Change { node: id, dry_run, yes } = args.change;
     let client = context.client().await?;
+    // Without the quorum, a voter would look like any other node.
+    read(&client).await?.unchecked.or_fail_if_refused()?;
     let node = find(&client, id).await?;
     check_drained(id, node.replicas)?;
     if node.controller {
         voters::check(&client, id, VoterChange::Remove).await?;
     }
     let vote = if node.controller { " and its vote in the metadata quorum" } else { "" };
+    let mut unchecked = Unchecked::default();
+    let what = format!("whether node {id} has replicas of topics that this user may not describe");
+    rights::sees_all_topics(&client, &what, &mut unchecked).await;
+    let warnings = unchecked.warnings();
+
     if dry_run {
+        warn(&warnings);
         return context.output.message(&format!("Would remove node {id}{vote}.\n"));
     }
-    context.confirm_change(&format!("Remove node {id}{vote}."), yes)?;
+    context.confirm_risks(&format!("Remove node {id}{vote}."), &warnings, yes)?;
     // Before the node stops, because the majority can depend on it.
     if node.controller {
         membership::remove_voter(&client, id).await?;

@@ -143,6 +143,7 @@ pub(crate) fn json(status: &Status) -> Value {
             // An alias, which scripts use.
             "wanting": unhealthy,
         },
+        "unchecked": status.unchecked,
     })
 }
 
@@ -207,6 +208,7 @@ mod tests {
             isr: if partition > 0 { vec![1] } else { vec![] },
         };
         Status {
+            unchecked: chronik_admin::lookup::Unchecked::default(),
             cluster_id: "abc".into(),
             leader: Some(1),
             term: 3,

@@ -58,6 +58,9 @@ const COLUMNS: [Column<Voter>; 4] = [
 
 pub(super) async fn list(context: &Context) -> Result<()> {
     let status = read(&context.client().await?).await?;
+    status.unchecked.or_fail_if_refused()?;
+    context.output.unchecked(&status.unchecked);
+
     let is_voter =
         |node: &&Node| matches!(node.metadata, Some(MetadataRole::Leader | MetadataRole::Voter));
     let voter = |node: &Node| Voter {

@@ -10,6 +10,7 @@ use std::{
 
 use chronik_admin::{
     events::{self, Event, EventReader},
+    lookup::Unchecked,
     problems,
     settings::{self, Setting, Target},
     status, versions,
@@ -29,8 +30,7 @@ use crate::{
 
 const EVENTS_MS: i64 = 24 * 60 * 60_000;
 const EVENTS_MAX: usize = 10_000;
-/// Limit of the topics in one request for settings.
-const TOPICS_AT_ONCE: usize = 500;
+
 /// Brokers hide the secrets that they know. These parts of keys also cover those of plugins.
 const SECRET_WORDS: [&str; 7] =
     ["password", "secret", "jaas", "credential", "token", "key", "users"];
@@ -72,10 +72,12 @@ pub(super) async fn write(
     path: &Path,
 ) -> Result<()> {
     let mut files = Files::default();
+    let mut unchecked = Unchecked::default();
+
     let now = context.now();
     files.add("doctor", Ok(findings));
     if let Some(client) = client {
-        files.add("problems", problems::read(client).await);
+        files.add("problems", problems::read(client, &mut unchecked).await);
         files.add("versions", versions::read(client).await);
         let status = status::read(client).await.map(|(status, _)| status);
         let nodes = status.iter().flat_map(|status| &status.nodes);
@@ -84,13 +86,12 @@ pub(super) async fn write(
             files.add(&format!("settings-{}", node.id), described.map(|all| without_secrets(&all)));
         }
         files.add("status", status.map(|status| show::json(&status)));
-        files.add("topics", topics(client).await);
+        files.add("topics", topics(client, &mut unchecked).await);
         files.add("events", last_events(client, now).await);
     }
 
     let missing = files.missing.clone();
-    let about =
-        json!({ "version": env!("CARGO_PKG_VERSION"), "time_ms": now.0, "missing": missing });
+    let about = json!({ "version": env!("CARGO_PKG_VERSION"), "time_ms": now.0, "missing": missing, "unchecked": unchecked });
     files.add("bundle", Ok(about));
     let bytes = archive::tar_gz(&files.files, now.0 / 1_000)?;
     let written = stream::write(path, &bytes);
@@ -99,6 +100,7 @@ pub(super) async fn write(
     for (name, reason) in &missing {
         context.output.note(&format!("The archive lacks {name}.json: {reason}"));
     }
+    context.output.unchecked(&unchecked);
     context.output.note(&format!(
         "Wrote {}. It contains names of hosts, topics, groups and users, but no secrets or \
          records.",
@@ -119,7 +121,10 @@ fn without_secrets(settings: &[Setting]) -> BTreeMap<String, String> {
     settings.iter().filter(|setting| setting.source != "default").map(shown).collect()
 }
 
-async fn topics(client: &Client) -> Result<Vec<Value>, chronik_client::Error> {
+async fn topics(
+    client: &Client,
+    unchecked: &mut Unchecked,
+) -> Result<Vec<Value>, chronik_client::Error> {
     let partition = |partition: &Partition| {
         json!({
             "partition": partition.index,
@@ -129,23 +134,20 @@ async fn topics(client: &Client) -> Result<Vec<Value>, chronik_client::Error> {
         })
     };
 
-    let mut described = Vec::new();
-    for part in client.metadata(Topics::All).await?.topics.chunks(TOPICS_AT_ONCE) {
-        let target = |topic: &Topic| Target::Topic(topic.name.to_string());
-        let targets: Vec<_> = part.iter().map(target).collect();
-        // Not all users may read settings.
-        let mut all =
-            settings::describe(client, &targets, None).await.unwrap_or_default().into_iter();
-        described.extend(part.iter().map(|topic| {
-            let own = all.next().and_then(Result::ok).map(|mut all: Vec<Setting>| {
-                all.retain(Setting::is_own);
-                without_secrets(&all)
-            });
-            let partitions: Vec<_> = topic.partitions.iter().map(partition).collect();
-            json!({ "topic": &*topic.name, "settings": own, "partitions": partitions })
-        }));
-    }
-    Ok(described)
+    let topics = client.metadata(Topics::All).await?.topics;
+    let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
+    let mut settings =
+        settings::of_topics(client, &names, None, "the settings of topics", unchecked).await?;
+
+    let describe = |topic: &Topic| {
+        let own = settings.remove(&*topic.name).map(|mut all| {
+            all.retain(Setting::is_own);
+            without_secrets(&all)
+        });
+        let partitions: Vec<_> = topic.partitions.iter().map(partition).collect();
+        json!({ "topic": &*topic.name, "settings": own, "partitions": partitions })
+    };
+    Ok(topics.iter().map(describe).collect())
 }
 
 async fn last_events(

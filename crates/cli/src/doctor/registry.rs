@@ -1,5 +1,6 @@
 //! Check of the schema registry, if the profile or the cluster shows that there is one.
 
+use chronik_admin::{lookup::Unchecked, schemas};
 use chronik_client::Client;
 use chronik_registry::api::Mode;
 
@@ -15,6 +16,7 @@ pub(super) async fn check(
     context: &Context,
     client: &Client,
     report: &mut Report<'_>,
+    unchecked: &mut Unchecked,
 ) -> Result<()> {
     let help = |failure: &Failure| failure.help.clone().unwrap_or_else(|| HELP.to_owned());
     let OptionalRegistry { registry, is_guessed } = match expected_registry(context, client).await {
@@ -36,8 +38,8 @@ pub(super) async fn check(
     };
 
     let name = registry.name();
-    // Not all registries have modes.
-    match registry.mode("").await.unwrap_or_default() {
+    let mode = schemas::optional_setting(registry.mode("").await);
+    match mode.or_note("the mode of the schema registry", unchecked).flatten().unwrap_or_default() {
         Mode::ReadWrite => {
             report.ok(format!("{name} is a schema registry; its compatibility is {level}"))
         }

@@ -1,22 +1,18 @@
 //! Check of the access control entries for groups and roles.
 
-use chronik_admin::acls::review;
+use chronik_admin::{acls::review, lookup::Unchecked, rights::Right};
 use chronik_client::Client;
-use chronik_types::ErrorCode;
 
 use super::Report;
 use crate::{failure::Result, output::plain};
 
-pub(super) async fn check(client: &Client, report: &mut Report<'_>) -> Result<()> {
-    let notices = match review::read(client).await {
-        Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-            let help = "This check needs the right to describe the cluster.";
-            return report.warning("the access control entries were not checked", help);
-        }
-        notices => notices?,
-    };
-
-    for notice in notices {
+pub(super) async fn check(
+    client: &Client,
+    report: &mut Report<'_>,
+    unchecked: &mut Unchecked,
+) -> Result<()> {
+    let notices = Right::DESCRIBE_CLUSTER.look_up(client, review::read(client)).await;
+    for notice in notices.or_note("the access control entries", unchecked).iter().flatten() {
         report.warning(plain(&notice.finding), plain(&notice.help))?;
     }
     Ok(())

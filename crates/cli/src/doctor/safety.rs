@@ -1,9 +1,11 @@
 //! Checks of replicas and of settings that put records at risk.
 
+use chronik_admin::{lookup::Unchecked, rights};
 use chronik_client::{Client, Partition, Topic, Topics};
 
 use super::Report;
 use crate::{
+    cluster::HIDDEN_PARTITIONS,
     failure::Result,
     settings::{self, Setting, Target},
     units::plural,
@@ -12,8 +14,14 @@ use crate::{
 /// From this number of brokers on, records should survive the loss of one.
 const REDUNDANT_BROKERS: usize = 3;
 
-pub(super) async fn check(client: &Client, down: &[i32], report: &mut Report<'_>) -> Result<()> {
+pub(super) async fn check(
+    client: &Client,
+    down: &[i32],
+    report: &mut Report<'_>,
+    unchecked: &mut Unchecked,
+) -> Result<()> {
     let metadata = client.metadata(Topics::All).await?;
+    rights::sees_all_topics(client, HIDDEN_PARTITIONS, unchecked).await;
     let partitions = || metadata.topics.iter().flat_map(|topic| &topic.partitions);
     // The others are in the list of problems.
     let is_in_sync = |one: &Partition| one.leader.is_some() && !one.is_under_replicated();
@@ -36,7 +44,11 @@ pub(super) async fn check(client: &Client, down: &[i32], report: &mut Report<'_>
     let Some(broker) = metadata.brokers.iter().find(|broker| !down.contains(&broker.id)) else {
         return Ok(());
     };
-    let settings = settings::describe_one(client, &Target::Broker(broker.id)).await?;
+    let settings = settings::look_up(client, &Target::Broker(broker.id)).await;
+    let Some(settings) = settings.or_note("the settings of the brokers", unchecked) else {
+        return Ok(());
+    };
+
     let risks = risks(&settings, is_redundant);
     if risks.is_empty() {
         report.ok("no risky broker settings")?;

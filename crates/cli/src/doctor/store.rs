@@ -1,7 +1,10 @@
 //! Check of the object store from each broker, if the cluster has one.
 
-use chronik_admin::mirrors::check::listed;
 use chronik_admin::tier::{self, Probe};
+use chronik_admin::{
+    lookup::{Lookup, Unchecked},
+    mirrors::check::listed,
+};
 use chronik_client::{Client, Topics};
 use chronik_types::ErrorCode;
 use futures_util::future::join_all;
@@ -21,7 +24,16 @@ const PERMISSIONS: [(&str, &str); 4] = [
     ("delete", "s3:DeleteObject"),
 ];
 
-pub(super) async fn check(client: &Client, down: &[i32], report: &mut Report<'_>) -> Result<()> {
+pub(super) async fn check(
+    client: &Client,
+    down: &[i32],
+    report: &mut Report<'_>,
+    unchecked: &mut Unchecked,
+) -> Result<()> {
+    if !tier::may_describe(client, unchecked).await? {
+        return Ok(());
+    }
+
     let brokers = client.metadata(Topics::None).await?.brokers;
     let ids: Vec<_> =
         brokers.iter().map(|broker| broker.id).filter(|id| !down.contains(id)).collect();
@@ -46,9 +58,9 @@ pub(super) async fn check(client: &Client, down: &[i32], report: &mut Report<'_>
         }
     }
 
-    // The probes have reported a broker that does not respond.
     if has_store
-        && let Ok(status) = tier::status(client, None).await
+        && let Some(status) =
+            Lookup::from(tier::status(client, None).await).or_note("the backup", unchecked)
         && !status.not_backed_up.is_empty()
     {
         report.warning(
@@ -59,10 +71,10 @@ pub(super) async fn check(client: &Client, down: &[i32], report: &mut Report<'_>
     Ok(())
 }
 
-/// Kafka and older nodes have no store, not all users may describe it, and other checks report unreachable brokers.
+/// Older nodes have no store, and other checks report unreachable brokers.
 fn is_unexpected(error: &chronik_client::Error) -> bool {
     match error.code() {
-        Some(ErrorCode::UnsupportedVersion | ErrorCode::ClusterAuthorizationFailed) => false,
+        Some(ErrorCode::UnsupportedVersion) => false,
         Some(_) => true,
         None => matches!(error, chronik_client::Error::TimedOut { api: "DescribeTier", .. }),
     }

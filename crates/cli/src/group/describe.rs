@@ -106,23 +106,19 @@ struct Described {
 pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
     let client = context.client().await?;
     watch(context, args.watch, async || {
-        let (group, mut lags) = groups::read(&client, &args.group, context.now()).await?;
-        lags.retain(|one| args.topic.as_ref().is_none_or(|topic| one.topic == *topic));
-        let deleted: i64 = lags.iter().map(|one| one.deleted).sum();
+        let mut described =
+            groups::read(&client, &args.group, args.topic.as_deref(), context.now()).await?;
+        let deleted: i64 = described.partitions.iter().map(|one| one.lag.deleted).sum();
         if deleted > 0 {
             let records = units::plural(usize::try_from(deleted).unwrap_or(0), "record");
             context.output.note(&format!("Deleted before the group has read them: {records}."));
         }
-        let mut described = Description::new(&args.group, group, lags);
+
         let is_behind = |one: &AssignedLag| {
             args.lag_over.is_none_or(|limit| one.lag.lag.is_none_or(|lag| lag > limit))
         };
         described.partitions.retain(is_behind);
-        if described.hides_members() {
-            context
-                .output
-                .note("The members are not shown, because you may not describe all their topics.");
-        }
+        context.output.unchecked(&described.unchecked);
         let queue = match &args.console {
             Some(url) if described.group_type() == GroupType::Share => {
                 let all: Queue =

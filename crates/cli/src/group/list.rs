@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use chronik_admin::groups::{self, Positions};
+use chronik_admin::{
+    groups::{self, Positions},
+    lookup::Unchecked,
+};
 use chronik_client::{Client, GroupType};
 use clap::{Args, builder::PossibleValuesParser};
 use regex::Regex;
@@ -86,7 +89,10 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
         let (mut listed, completeness) = listed(context, &client, args).await?;
         listed.sort_by(|a, b| b.lag.cmp(&a.lag).then_with(|| a.group.cmp(&b.group)));
         if listed.is_empty() {
+            let mut unchecked = Unchecked::default();
+            groups::check_visibility(&client, &mut unchecked).await?;
             context.output.note("No group matches.");
+            context.output.unchecked(&unchecked);
         }
         context.output.rows(&COLUMNS, &listed)?;
         completeness
@@ -104,10 +110,13 @@ async fn listed(
     groups.retain(|group| args.pattern.as_ref().is_none_or(|pattern| pattern.is_match(&group.id)));
     let types: Vec<_> = args.types.iter().filter_map(|name| GroupType::from_name(name)).collect();
     groups.retain(|group| types.is_empty() || types.contains(&group.kind));
-    let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
-    let described: BTreeMap<_, _> = client.describe_groups(&ids).await?.into_iter().collect();
-    let Positions { groups: mut offsets, lacks_groups } =
+
+    let Positions { groups: mut offsets, lacks_groups, mut unchecked } =
         groups::positions_of_listed(client, &groups).await?;
+    let mut ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
+    groups::retain_describable(client, &mut ids, &mut unchecked).await?;
+    let described: BTreeMap<_, _> = client.describe_groups(&ids).await?.into_iter().collect();
+
     if let Some(topic) = &args.topic {
         for offsets in offsets.values_mut() {
             offsets.retain(|partition, _| *partition.topic == **topic);
@@ -115,9 +124,10 @@ async fn listed(
         groups.retain(|group| offsets.get(&group.id).is_some_and(|offsets| !offsets.is_empty()));
     }
     let mut lags = lag::read(client, &offsets).await?;
-    if !lag::add_ages(client, &mut lags, context.now()).await {
+    if !lag::add_ages(client, &mut lags, context.now(), &mut unchecked).await {
         context.output.note("Too many partitions have unread records, so BEHIND is not known.");
     }
+    context.output.unchecked(&unchecked);
     let row = |group: chronik_client::GroupListing| {
         let total = lags.get(&group.id).map(Total::of).unwrap_or_default();
         let details = described.get(&group.id).and_then(|result| result.as_ref().ok());

@@ -67,7 +67,8 @@ pub(super) async fn run(context: &Context, CheckArgs { copy }: &CheckArgs) -> Re
 /// The cluster that receives the copy. The default address can be that of the source.
 async fn local(context: &Context, source: &Client) -> Result<Client> {
     let client = context.client().await?;
-    mirrors::list(&client).await?;
+    mirrors::require_support(&client.any().await?).await?;
+    mirrors::look_up(&client).await.or_fail("its mirrors")?;
     if context.is_default_cluster()
         && client.metadata(Topics::None).await?.cluster_id
             == source.metadata(Topics::None).await?.cluster_id

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use chronik_admin::mirrors::{self, Action, Cause, Mirror, MirroredTopic, State, Totals};
+use chronik_admin::{
+    lookup::{Lookup, Unchecked},
+    mirrors::{self, Action, Cause, Mirror, MirroredTopic, State, Totals},
+};
 use chronik_client::Client;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
@@ -131,9 +134,12 @@ pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()>
 
     if cutover.state(&mirror) != State::Promoted {
         // This check renews the notices. The attempts below show its obstacles and errors.
+        let mut unchecked = Unchecked::default();
+        let checked = Lookup::from(mirrors::validate(&client.any().await?, name, action).await);
         let checked =
-            mirrors::validate(&client.any().await?, name, action).await.unwrap_or_default();
+            checked.or_note("whether the notices are current", &mut unchecked).unwrap_or_default();
         cutover.show_notices(&cutover.describe(&client).await?, &checked.obstacles);
+        crate::output::warn(&unchecked.warnings());
 
         let topics = plural(cutover.open(&mirror).count(), "topic");
         let effect =

@@ -1,10 +1,12 @@
 //! `chronik partition list`.
 
+use chronik_admin::{lookup::Unchecked, rights};
 use clap::Args;
 use serde::Serialize;
 
 use super::{TopicPart, find};
 use crate::{
+    cluster::HIDDEN_PARTITIONS,
     columns::{Align, Cell, Column, ids},
     context::Context,
     failure::Result,
@@ -70,7 +72,8 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     let mut partitions = find(&client, &args.topics).await?;
     partitions.retain(|(_, state)| !args.under_replicated || state.is_under_replicated());
     let is_wide = context.output.needs(&["size_bytes"]);
-    let sizes = if is_wide { Some(sizes::read(&client).await?) } else { None };
+    let mut unchecked = Unchecked::default();
+    let sizes = if is_wide { Some(sizes::read(&client, &mut unchecked).await?) } else { None };
     let listed = partitions.into_iter().map(|(name, state)| Listed {
         topic: name.topic.to_string(),
         partition: name.partition,
@@ -81,8 +84,12 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     });
     let listed: Vec<Listed> = listed.collect();
     if listed.is_empty() && args.under_replicated {
+        if args.topics.is_empty() {
+            rights::sees_all_topics(&client, HIDDEN_PARTITIONS, &mut unchecked).await;
+        }
         context.output.note("All partitions are in sync.");
     }
+    context.output.unchecked(&unchecked);
     let columns = if is_wide { COLUMNS.as_slice() } else { COLUMNS.split_at(QUICK).0 };
     context.output.rows(columns, &listed)
 }

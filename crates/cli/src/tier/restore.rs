@@ -5,7 +5,9 @@ use std::time::Duration;
 use chronik_admin::{
     Error,
     acls::review,
+    lookup::Unchecked,
     mirrors::check::listed,
+    rights::Right,
     tier::{self, RestoreOptions, RestorePlan},
 };
 use chronik_client::Client;
@@ -96,9 +98,12 @@ pub(super) async fn run(context: &Context, client: &Client, args: &RestoreArgs) 
 
     // The settings of nodes are in no backup, so this cluster can lack the claim for the restored groups.
     // The restored entries can forbid this login the review, which is no failure of the restore.
-    for notice in review::read(client).await.unwrap_or_default() {
+    let mut unchecked = Unchecked::default();
+    let notices = Right::DESCRIBE_CLUSTER.look_up(client, review::read(client)).await;
+    for notice in notices.or_note("the restored entries", &mut unchecked).iter().flatten() {
         warn(&[notice.text()]);
     }
+    warn(&unchecked.warnings());
 
     context.output.object(&plan, || {
         format!("Restored {}. Start the clients with the address of this cluster.\n", size(&plan))

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, fmt::Write as _};
 
 use chronik_admin::{
     groups,
+    lookup::{Lookup, Unchecked},
     retention::count_records,
     schemas::Part,
     tier::{self, Usage},
@@ -56,6 +57,8 @@ struct Described {
     groups: Vec<GroupRow>,
     /// `None` without a schema registry.
     schemas: Option<Vec<list::Listed>>,
+    /// The reasons for missing values.
+    unchecked: Unchecked,
 }
 
 #[derive(Debug, Serialize)]
@@ -126,14 +129,21 @@ const GROUP_COLUMNS: [Column<GroupRow>; 3] = [
 pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
     let client = context.client().await?;
     let topic = find_one(&client, &args.name).await?;
-    let settings = settings::describe_one(&client, &Target::Topic(args.name.clone())).await;
-    let settings = settings.unwrap_or_else(|error| {
-        context.output.note(&format!("The settings are unknown: {}", Failure::from(error).message));
-        Vec::new()
-    });
-    let partitions = partition_rows(&client, &topic).await?;
+    let mut unchecked = Unchecked::default();
+    let settings = settings::look_up(&client, &Target::Topic(args.name.clone())).await;
+    let settings = settings.or_note("the settings", &mut unchecked).unwrap_or_default();
+    let partitions = partition_rows(&client, &topic, &mut unchecked).await?;
+    let tier = tier::usage(&client, &args.name).await.or_note("the object store", &mut unchecked);
     let records: Sum = partitions.iter().map(|row| Some(row.end? - row.start?)).collect();
     let positions = groups::positions_in_topic(&client, &topic.name).await?;
+    unchecked.include(&positions.unchecked);
+    let groups = group_rows(context, &client, &positions.groups, &mut unchecked).await?;
+    let schemas = schema_rows(context, &client, &args.name)
+        .await
+        .map_or_else(Failure::into_lookup, Lookup::Known);
+    let schemas = schemas.or_note("the schemas", &mut unchecked);
+    context.output.unchecked(&unchecked);
+
     let described = Described {
         topic: topic.name.to_string(),
         id: topic.id.to_string(),
@@ -141,16 +151,14 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
         records: records.value.unwrap_or(0),
         unknown_partitions: records.unknown,
         size_bytes: partitions.iter().map(|row| row.size_bytes).sum(),
-        tier: tier::usage(&client, &args.name).await,
+        tier: tier.flatten(),
         under_replicated: topic.partitions.iter().filter(|one| one.is_under_replicated()).count(),
         offline: topic.partitions.iter().filter(|one| one.leader.is_none()).count(),
         partitions,
         settings,
-        groups: group_rows(context, &client, &positions.groups).await?,
-        schemas: schema_rows(context, &client, &args.name).await.unwrap_or_else(|failure| {
-            context.output.note(&format!("The schemas are unknown: {}", failure.message));
-            None
-        }),
+        groups,
+        schemas: schemas.flatten(),
+        unchecked,
     };
     let count = match (records.value, records.unknown) {
         (_, 0) => count_records(&client, &args.name, described.records).await,
@@ -164,10 +172,14 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
     Failure::if_incomplete(records.unknown, positions.lacks_groups)
 }
 
-async fn partition_rows(client: &Client, topic: &Topic) -> Result<Vec<PartitionRow>> {
+async fn partition_rows(
+    client: &Client,
+    topic: &Topic,
+    unchecked: &mut Unchecked,
+) -> Result<Vec<PartitionRow>> {
     let names = extent::partitions(topic);
     let extents = extent::read(client, &names, Isolation::ReadUncommitted).await?;
-    let sizes = sizes::read(client).await?;
+    let sizes = sizes::read(client, unchecked).await?;
     let row = |partition: &chronik_client::Partition| {
         let name = PartitionName::new(topic.name.clone(), partition.index);
         let extent = extents.get(&name).copied().unwrap_or_default();
@@ -206,9 +218,10 @@ async fn group_rows(
     context: &Context,
     client: &Client,
     offsets: &BTreeMap<String, GroupPositions>,
+    unchecked: &mut Unchecked,
 ) -> Result<Vec<GroupRow>> {
     let mut lags = lag::read(client, offsets).await?;
-    lag::add_ages(client, &mut lags, context.now()).await;
+    lag::add_ages(client, &mut lags, context.now(), unchecked).await;
     let row = |(group, partitions): (String, Vec<lag::PartitionLag>)| {
         let Total { lag, unknown_partitions, behind_ms } = Total::of(&partitions);
         GroupRow { group, lag, unknown_partitions, behind_ms }

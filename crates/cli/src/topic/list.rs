@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use chronik_admin::{groups, tier};
+use chronik_admin::{groups, lookup::Unchecked, retention, rights, tier};
 use chronik_client::{Client, Metadata, PartitionName, Topics};
 use clap::{Args, ValueEnum};
 use regex::Regex;
@@ -13,7 +13,6 @@ use crate::{
     context::Context,
     failure::{Failure, Result},
     lag::{self, PartitionLag, Total},
-    settings::{self, Target},
     sizes, sum, units,
 };
 
@@ -109,7 +108,12 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     let mut listed: Vec<Listed> = listed.collect();
     let is_wide = args.sort.is_some() || context.output.needs(&SLOW_FIELDS);
     // The sizes are needed when disks are full, and coordinators fail. So the list comes before the error.
-    let details = if is_wide { add_details(&client, &metadata, &mut listed).await } else { Ok(()) };
+    let mut unchecked = Unchecked::default();
+    let details = if is_wide {
+        add_details(&client, &metadata, &mut listed, &mut unchecked).await
+    } else {
+        Ok(())
+    };
     match args.sort {
         Some(Order::Size) => {
             listed.sort_by_key(|row| std::cmp::Reverse((row.total_bytes, row.size_bytes)))
@@ -120,26 +124,40 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     if listed.is_empty() {
         let what = if args.pattern.is_some() { "matches the pattern" } else { "exists" };
         context.output.note(&format!("No topic {what}. `chronik topic create NAME` creates one."));
+        rights::sees_all_topics(
+            &client,
+            "the topics that this user may not describe",
+            &mut unchecked,
+        )
+        .await;
     }
+    context.output.unchecked(&unchecked);
     let has_tier = listed.iter().any(|row| row.total_bytes != row.size_bytes);
     let columns = if is_wide { COLUMNS.len() - usize::from(!has_tier) } else { QUICK };
     context.output.rows(COLUMNS.split_at(columns).0, &listed)?;
     details
 }
 
-async fn add_details(client: &Client, metadata: &Metadata, listed: &mut [Listed]) -> Result<()> {
-    let sizes = sizes::read(client).await?;
-    let tiered = tier::tiered_bytes(client).await;
-    let targets: Vec<Target> = listed.iter().map(|row| Target::Topic(row.topic.clone())).collect();
-    let policies = settings::describe(client, &targets, Some(&["cleanup.policy"])).await?;
-    for (row, policy) in listed.iter_mut().zip(policies) {
+async fn add_details(
+    client: &Client,
+    metadata: &Metadata,
+    listed: &mut [Listed],
+    unchecked: &mut Unchecked,
+) -> Result<()> {
+    let sizes = sizes::read(client, unchecked).await?;
+    let tiered = tier::tiered_bytes(client).await.or_note("the object store", unchecked);
+    let names: Vec<&str> = listed.iter().map(|row| row.topic.as_str()).collect();
+    let retentions = retention::read(client, &names, unchecked).await;
+    for (row, retention) in listed.iter_mut().zip(retentions) {
         let size = |index| sizes.get(&PartitionName::new(row.topic.as_str(), index));
         row.size_bytes = (0..).take(row.partitions).map(size).sum();
-        row.total_bytes = *tiered.get(&row.topic).unwrap_or(&row.size_bytes);
-        row.cleanup_policy =
-            policy.ok().and_then(|settings| settings.into_iter().next()).and_then(|one| one.value);
+        row.total_bytes =
+            tiered.as_ref().and_then(|tiered| *tiered.get(&row.topic).unwrap_or(&row.size_bytes));
+        row.cleanup_policy = retention.cleanup_policy;
     }
     let committed = groups::positions_of_listed(client, &client.list_groups().await?).await?;
+    groups::check_visibility(client, unchecked).await?;
+    unchecked.include(&committed.unchecked);
     let lags = lag::read(client, &committed.groups).await?;
     let mut readers: HashMap<&str, Vec<&[PartitionLag]>> = HashMap::new();
     for of_topic in lags.values().flat_map(|lags| lags.chunk_by(|a, b| a.topic == b.topic)) {

@@ -1,12 +1,13 @@
 //! Changes of the number of replicas, for `topic alter` and `topic apply`.
 
-use chronik_admin::{placement::Placement, reassignments};
+use chronik_admin::{lookup::Unchecked, placement::Placement, reassignments};
 use chronik_client::{Client, Topic};
 
 use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::warn,
     reassignment::Moves,
     units::plural,
 };
@@ -51,7 +52,10 @@ pub(crate) async fn plan<'a>(
         return Err(not_met(text).help("`chronik cluster status` shows all nodes."));
     }
 
-    let minimums = reassignments::min_in_sync(client, &moves).await?;
+    let mut unchecked = Unchecked::default();
+    let minimums = reassignments::min_in_sync(client, &moves, &mut unchecked).await?;
+    warn(&unchecked.warnings());
+
     let requested = configs.iter().rfind(|(key, _)| key == MIN_IN_SYNC);
     let requested = requested.and_then(|(_, value)| value.parse().ok());
     for reduction in moves.iter().filter(|reduction| reduction.is_reduction()) {

@@ -14,7 +14,7 @@ use chronik_admin::{
 use chronik_client::{Client, GroupType};
 use clap::Args;
 
-use super::{Diagnosis, history::Period, observe};
+use super::{Diagnosis, history::Period, observe, was_checked};
 use crate::{
     console_api, context::Context, failure::Result, group::summary, units::parse_duration,
 };
@@ -49,14 +49,15 @@ pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diag
         trend = is_known.then(|| compare(&before, &group, time));
     }
     let topics: Vec<&str> = group.topics.iter().map(|topic| topic.topic.as_str()).collect();
-    // Not all users may read settings.
-    let retention = retention::read(&client, &topics).await.unwrap_or_default();
+    let mut unchecked = group.unchecked.clone();
+    let retention = retention::read(&client, &topics, &mut unchecked).await;
     let of_topic = |name: &str| -> Option<&Retention> {
         retention.get(topics.iter().position(|topic| *topic == name)?)
     };
-    let mut findings = findings_of_topics(&client, &group).await?;
+    let mut findings = findings_of_topics(&client, &group, &mut unchecked).await?;
     findings.extend(findings_of_group(&group, of_topic, trend));
     let mut checks = checks_of_group(group.group_type());
+    checks.retain(|check| was_checked(check, &unchecked));
     if let Some(url) = &args.console {
         findings.append(
             &mut console_api::get(context, url, &["groups", &args.group, "consumers"]).await?,
@@ -76,14 +77,14 @@ pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diag
         state: format!("{}: {}", args.group, summary(&group)),
         findings,
         checks,
+        unchecked,
         history: None,
     };
     args.period.examine(context, &scope, diagnosis).await
 }
 
 async fn describe(context: &Context, client: &Client, id: &str) -> Result<Description> {
-    let (group, lags) = groups::read(client, id, context.now()).await?;
-    Ok(Description::new(id, group, lags))
+    Ok(groups::read(client, id, None, context.now()).await?)
 }
 
 fn compare(before: &Description, now: &Description, time: Duration) -> Trend {

@@ -3,6 +3,7 @@
 use chronik_admin::{
     findings::{Finding, LATENCY_CHECKS},
     history::Scope,
+    lookup::Unchecked,
 };
 use chronik_types::HostPort;
 use clap::Args;
@@ -35,8 +36,14 @@ pub(super) async fn diagnose(context: &Context, args: &LatencyArgs) -> Result<Di
     if args.period.since.is_some() {
         // No console is needed, because its node can be the failed one.
         let state = "Latency according to the history of all nodes".to_owned();
-        let diagnosis =
-            Diagnosis { about, state, findings: Vec::new(), checks: Vec::new(), history: None };
+        let diagnosis = Diagnosis {
+            about,
+            state,
+            findings: Vec::new(),
+            checks: Vec::new(),
+            unchecked: Unchecked::default(),
+            history: None,
+        };
         return args.period.examine(context, &Scope::default(), diagnosis).await;
     }
     let url = args.console.clone().unwrap_or_else(|| {
@@ -44,5 +51,12 @@ pub(super) async fn diagnose(context: &Context, args: &LatencyArgs) -> Result<Di
         format!("http://{}", HostPort { host, port: CONSOLE_PORT })
     });
     let Latency { state, findings } = console_api::get(context, &url, &["latency"]).await?;
-    Ok(Diagnosis { about, state, findings, checks: LATENCY_CHECKS.to_vec(), history: None })
+    Ok(Diagnosis {
+        about,
+        state,
+        findings,
+        checks: LATENCY_CHECKS.to_vec(),
+        unchecked: Unchecked::default(),
+        history: None,
+    })
 }

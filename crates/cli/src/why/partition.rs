@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, str::FromStr, time::Duration};
 use chronik_admin::{
     findings::{PARTITION_CHECKS, findings_of_partitions},
     history::Scope,
+    lookup::Unchecked,
     min_isr::BelowMinIsr,
     replicas,
     settings::{self, Target},
@@ -13,7 +14,7 @@ use chronik_admin::{
 use chronik_client::{Client, Partition, PartitionName};
 use clap::Args;
 
-use super::{Diagnosis, history::Period, observe};
+use super::{Diagnosis, history::Period, observe, was_checked};
 use crate::{
     columns::ids,
     context::Context,
@@ -58,20 +59,25 @@ pub(super) async fn diagnose(context: &Context, args: &PartitionArgs) -> Result<
         find(&client, &[part]).await?.into_iter().map(|(_, state)| state).collect();
     let (status, _) = status::read(&client).await?;
     let is_active = |id| status.nodes.iter().any(|node| node.id == id && node.is_active());
+    let mut unchecked = Unchecked::default();
     let mut reports = BTreeMap::new();
     if partitions.iter().any(Partition::is_under_replicated) {
-        let sizes =
-            async || replicas::read_sizes(&client, &name.topic, &partitions, is_active).await;
-        let (begin, before) = (context.env.clock.monotonic(), sizes().await);
+        let mut sizes = async || {
+            replicas::read_sizes(&client, &name.topic, &partitions, is_active, &mut unchecked).await
+        };
+        let begin = context.env.clock.monotonic();
+        let before = sizes().await;
         observe(context, args.time).await;
         let now = sizes().await;
         let time = context.env.clock.monotonic().since(begin);
         reports = replicas::compare(&partitions, &now, Some((&before, time)));
     }
-    let min_in_sync = min_in_sync(&client, &name.topic).await;
+    let min_in_sync = min_in_sync(&client, &name.topic, &mut unchecked).await;
     let below_min_isr = BelowMinIsr::read(&client, &name.topic, &partitions, min_in_sync).await;
     let nodes: Vec<i32> = partitions.iter().flat_map(|one| &one.replicas).copied().collect();
     let scope = Scope { objects: vec![format!("topic/{}", name.topic)], nodes: Some(nodes) };
+    let mut checks = PARTITION_CHECKS.to_vec();
+    checks.retain(|check| was_checked(check, &unchecked));
     let diagnosis = Diagnosis {
         about: format!("partition/{name}"),
         state: partitions.iter().map(|partition| state(name, partition)).collect(),
@@ -82,16 +88,17 @@ pub(super) async fn diagnose(context: &Context, args: &PartitionArgs) -> Result<
             is_active,
             &reports,
         ),
-        checks: PARTITION_CHECKS.to_vec(),
+        checks,
+        unchecked,
         history: None,
     };
     args.period.examine(context, &scope, diagnosis).await
 }
 
-/// `min.insync.replicas` of a topic, if the user may read it.
-async fn min_in_sync(client: &Client, topic: &str) -> Option<usize> {
-    let settings = settings::describe_one(client, &Target::Topic(topic.to_owned())).await.ok()?;
-    settings::value(&settings, "min.insync.replicas")?.parse().ok()
+async fn min_in_sync(client: &Client, topic: &str, unchecked: &mut Unchecked) -> Option<usize> {
+    const KEY: &str = "min.insync.replicas";
+    let settings = settings::look_up(client, &Target::Topic(topic.to_owned())).await;
+    settings::value(&settings.or_note(KEY, unchecked)?, KEY)?.parse().ok()
 }
 
 fn state(name: &PartitionName, partition: &Partition) -> String {

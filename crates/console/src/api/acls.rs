@@ -7,9 +7,12 @@ use axum::{
     extract::Query,
     http::{StatusCode, Uri},
 };
-use chronik_admin::acls::{
-    self, Decision, Entry, Grant, Question, Resource, parse_host, parse_operation, parse_principal,
-    warnings,
+use chronik_admin::{
+    acls::{
+        self, Decision, Entry, Grant, Question, Resource, parse_host, parse_operation,
+        parse_principal, warnings,
+    },
+    rights::Right,
 };
 use chronik_client::{Client, Results};
 use chronik_security::acl::{Acl, Permission, WILDCARD};
@@ -22,7 +25,10 @@ use super::{
     Caller, Change, Done, Intent,
     list::{ListQuery, Order, Page},
 };
-use crate::failure::{ApiError, Result, check};
+use crate::{
+    failure::{ApiError, Result, check},
+    rights::client_with,
+};
 
 /// The entries of the cluster.
 #[derive(Debug, Serialize, ToSchema)]
@@ -58,7 +64,7 @@ async fn read(client: &Client) -> Result<Option<Vec<Acl>>> {
     responses((status = OK, body = Acls))
 )]
 async fn list(Extension(view): Caller, Query(query): Query<ListQuery<()>>) -> Result<Json<Acls>> {
-    let acls = read(view.client().await?).await?;
+    let acls = read(client_with(&view, Right::DESCRIBE_CLUSTER).await?).await?;
     let entries: Vec<Entry> = acls.iter().flatten().map(Entry::from).collect();
     let matches = |entry: &Entry| query.finds(&entry.text());
     let page = query.page(

@@ -1,12 +1,16 @@
 //! Events of the cluster: from its event log, or as far as the console has observed them.
 
 use axum::{Extension, Json, extract::Query};
-use chronik_admin::events::Event;
-use serde::Deserialize;
+use chronik_admin::{
+    events::{self, Event},
+    lookup::Unchecked,
+};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::Caller;
-use crate::failure::Result;
+use crate::{failure::Result, rights::client_with};
 
 /// The number of events in a response.
 const ROWS: usize = 200;
@@ -34,8 +38,17 @@ impl Selection {
     }
 }
 
+/// The origin of the events that a user gets.
+#[derive(Debug, Serialize, ToSchema)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct EventOrigin {
+    /// Otherwise they are only the changes that the console has observed while the user had it open.
+    is_event_log: bool,
+    unchecked: Unchecked,
+}
+
 pub(crate) fn routes() -> OpenApiRouter {
-    OpenApiRouter::new().routes(routes!(list))
+    OpenApiRouter::new().routes(routes!(list)).routes(routes!(describe_origin))
 }
 
 /// Lists events, the newest first.
@@ -45,9 +58,20 @@ async fn list(
     Query(selection): Query<Selection>,
 ) -> Result<Json<Vec<Event>>> {
     if view.snapshot().await?.has_event_log() {
+        client_with(&view, events::right_to_read()).await?;
         let client = view.reading_client().await?;
         let mut log = view.event_log.lock().await;
         return Ok(Json(selection.select(log.update(client).await?.iter())));
     }
     Ok(Json(selection.select(view.events.lock().rows())))
+}
+
+/// Describes where the events come from.
+#[utoipa::path(get, path = "/events/origin", responses((status = OK, body = EventOrigin)))]
+async fn describe_origin(Extension(view): Caller) -> Result<Json<EventOrigin>> {
+    let mut unchecked = Unchecked::default();
+    events::check_visibility(view.client().await?, &mut unchecked).await?;
+
+    let is_event_log = view.snapshot().await?.has_event_log();
+    Ok(Json(EventOrigin { is_event_log, unchecked }))
 }

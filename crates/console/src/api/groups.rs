@@ -14,10 +14,12 @@ use chronik_admin::{
     },
     groups::{self, Description, Destination, Move, Queue},
     losses,
+    rights::Right,
     settings::{self, Setting, Target},
     units::plural,
 };
 use chronik_client::{GroupType, PartitionName, Rejection, Topics};
+use chronik_security::acl::Operation;
 use chronik_types::{ErrorCode, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -32,6 +34,7 @@ use super::{
 use crate::{
     failure::{ApiError, Result, check},
     history::{HistoryQuery, Key, Measure, Series},
+    rights::client_with,
     snapshot::GroupState,
     view::{NextSnapshot, View},
 };
@@ -125,7 +128,8 @@ async fn list(
     let groups = (snapshot.groups.iter(), snapshot.groups.len());
     let busy = (query.sort == Sort::Lag).then(|| snapshot.groups.busy().collect());
     let page = query.page(groups, busy, matches, |group| order(query.sort, group), row);
-    Ok((next, Json(Page { incomplete: snapshot.incomplete(), ..page })))
+    let unchecked = snapshot.unchecked.groups.clone();
+    Ok((next, Json(Page { incomplete: snapshot.incomplete(), unchecked, ..page })))
 }
 
 fn order(sort: Sort, group: &GroupState) -> Order<'_> {
@@ -146,10 +150,9 @@ async fn describe(
     Path(id): Path<String>,
     Query(query): Query<HistoryQuery>,
 ) -> Result<Json<GroupDetail>> {
-    let client = view.client().await?;
-    let (group, lags) = groups::read(client, &id, view.env().clock.wall()).await?;
+    let client = client_with(&view, Right::group(Operation::Describe, &id)).await?;
+    let mut description = groups::read(client, &id, None, view.env().clock.wall()).await?;
     let snapshot = view.snapshot().await?;
-    let description = Description::new(&id, group, lags);
     let coordinator = client.coordinator(&id).await?;
     let is_coordinator =
         |node: &&chronik_admin::status::Node| node.address.as_ref() == Some(coordinator.address());
@@ -159,7 +162,9 @@ async fn describe(
         let history = view.history.lock();
         (history.figure(&key, lag, query.hours), history.slope(&key, GROWTH_STEPS))
     };
-    let mut findings = findings_of_topics(client, &description).await?;
+    let mut unchecked = snapshot.unchecked.retention.clone();
+    let mut findings = findings_of_topics(client, &description, &mut unchecked).await?;
+    description.unchecked.include(&unchecked);
     findings.extend(findings_of_group(
         &description,
         |topic| snapshot.topic(topic).map(|topic| &topic.retention),
@@ -183,16 +188,16 @@ async fn describe_consumers(
     Extension(view): Caller,
     Path(id): Path<String>,
 ) -> Result<Json<Vec<Finding>>> {
-    let (group, lags) = groups::read(view.client().await?, &id, view.env().clock.wall()).await?;
-    let group = Description::new(&id, group, lags);
+    let group = groups::read(view.client().await?, &id, None, view.env().clock.wall()).await?;
+
     Ok(Json(diagnose_consumers(&view, &group, read_queue(&view, &group).await?.as_ref()).await?))
 }
 
 /// The records of a share group by state.
 #[utoipa::path(get, path = "/groups/{group}/queue", responses((status = OK, body = Queue)))]
 async fn describe_queue(Extension(view): Caller, Path(id): Path<String>) -> Result<Json<Queue>> {
-    let (group, lags) = groups::read(view.client().await?, &id, view.env().clock.wall()).await?;
-    let queue = read_queue(&view, &Description::new(&id, group, lags)).await?;
+    let group = groups::read(view.client().await?, &id, None, view.env().clock.wall()).await?;
+    let queue = read_queue(&view, &group).await?;
     let reason = "only share groups have these numbers, and only the console of a Chronik Stream node knows them";
     queue.map(Json).ok_or_else(|| ApiError::invalid(reason))
 }

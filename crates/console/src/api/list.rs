@@ -1,5 +1,6 @@
 //! Lists: filter, order and page, from the snapshot.
 
+use chronik_admin::lookup::Unchecked;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -36,6 +37,8 @@ pub(crate) struct Page<T> {
     pub rows: Vec<T>,
     /// The reason why rows or values are missing.
     pub incomplete: Option<String>,
+    /// What the rights of the user, or failed requests, leave out.
+    pub unchecked: Unchecked,
 }
 
 /// A value by which rows are ordered. Unknown values are always last.
@@ -81,7 +84,13 @@ impl<S: Default + PartialEq + ToSchema> ListQuery<S> {
         let is_filtered = self.with_lag || !self.search.trim().is_empty();
         if !is_filtered && self.sort == S::default() && !self.descending {
             let rows = items.skip(self.skip).take(limit).map(row).collect();
-            return Page { total, matched: total, rows, incomplete: None };
+            return Page {
+                total,
+                matched: total,
+                rows,
+                incomplete: None,
+                unchecked: Unchecked::default(),
+            };
         }
         let with_order = |item: &'i T| (order(item), item);
         let mut found: Vec<(Order<'i>, &T)> = Vec::new();
@@ -106,7 +115,13 @@ impl<S: Default + PartialEq + ToSchema> ListQuery<S> {
             is_unknown(a).cmp(&is_unknown(b)).then(known.unwrap_or(std::cmp::Ordering::Equal))
         });
         let rows = found.into_iter().skip(self.skip).take(limit).map(|(_, item)| row(item));
-        Page { total, matched, rows: rows.collect(), incomplete: None }
+        Page {
+            total,
+            matched,
+            rows: rows.collect(),
+            incomplete: None,
+            unchecked: Unchecked::default(),
+        }
     }
 }
 

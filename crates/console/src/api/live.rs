@@ -20,6 +20,7 @@ use tower_service::Service as _;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
+    failure::Denial,
     failure::{ApiError, Result},
     view::NextSnapshot,
 };
@@ -45,7 +46,7 @@ pub(crate) fn routes(resources: Router) -> OpenApiRouter {
 
 /// Sends the response of another address as server-sent events, again after each change.
 ///
-/// Errors of that address are events of the type `failed`.
+/// Errors of that address are events of the type `failed`. No event follows one with `is_denial`.
 #[utoipa::path(
     get, path = "/live", params(Live),
     responses((status = OK, body = String, content_type = "text/event-stream"))
@@ -62,11 +63,15 @@ async fn stream(
     }
     let cookies: Vec<_> = headers.get_all(COOKIE).iter().cloned().collect();
     let cookies: HeaderMap = cookies.into_iter().map(|cookie| (COOKIE, cookie)).collect();
-    let first = (resources, None, None);
-    let events = unfold(first, move |(mut resources, mut last, mut next)| {
+    let first = (resources, None, None, false);
+    let events = unfold(first, move |(mut resources, mut last, mut next, mut is_denied)| {
         let (path, cookies) = (path.clone(), cookies.clone());
         async move {
             loop {
+                // A browser would open a stream that ends again at once.
+                if is_denied {
+                    std::future::pending::<()>().await;
+                }
                 if last.is_some() {
                     tokio::time::sleep(INTERVAL).await;
                 }
@@ -78,12 +83,13 @@ async fn stream(
                 request.headers_mut().extend(cookies.clone());
                 let Ok(response) = resources.call(request).await;
                 next = response.extensions().get().cloned();
+                is_denied = response.extensions().get::<Denial>().is_some();
                 let status = response.status();
                 let body = to_bytes(response.into_body(), BODY_BYTES_MAX).await.ok()?;
                 let current = Some((status, body));
                 if current != last {
                     let event = current.as_ref().map(event)?;
-                    return Some((Ok(event), (resources, current, next)));
+                    return Some((Ok(event), (resources, current, next, is_denied)));
                 }
                 last = current;
             }

@@ -7,6 +7,7 @@ use axum::{
 use chronik_admin::{
     membership::{self, Endpoint, VoterChange},
     quorum::{self, Member, MetadataRole},
+    rights::Right,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -16,6 +17,7 @@ use super::{Caller, Change, Done};
 use crate::{
     failure::{ApiError, Result},
     own_node,
+    rights::client_with,
 };
 
 /// The metadata quorum.
@@ -69,7 +71,7 @@ pub(crate) fn routes() -> OpenApiRouter {
 /// Describes the metadata quorum.
 #[utoipa::path(get, path = "/metadata", responses((status = OK, body = Quorum)))]
 async fn describe(Extension(view): Caller) -> Result<Json<Quorum>> {
-    let quorum = quorum::read(view.client().await?).await?;
+    let quorum = quorum::read(client_with(&view, Right::DESCRIBE_CLUSTER).await?).await?;
     let quorum = quorum.ok_or_else(|| {
         ApiError::invalid("the cluster has no metadata quorum, because it uses ZooKeeper")
     })?;

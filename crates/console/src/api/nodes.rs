@@ -1,11 +1,13 @@
 //! Nodes of the cluster.
 
-use axum::{Extension, Json, extract::Path};
+use axum::{Extension, Json, extract::Path, http::StatusCode};
 use chronik_admin::{
+    lookup::Unchecked,
     placement::Placement,
     reassignments::{self, Reassignment},
     units::plural,
 };
+use chronik_client::Client;
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -24,8 +26,10 @@ pub(crate) struct NodeRow {
     /// The address for clients; `null` for nodes without one.
     address: Option<String>,
     rack: Option<String>,
-    /// Whether it votes in the metadata quorum.
+    /// Whether it is known to vote in the metadata quorum.
     controller: bool,
+    /// The same; `null` if the quorum could not be checked.
+    voter: Option<bool>,
     /// Whether clients can use it.
     active: bool,
     /// The number of replicas.
@@ -39,6 +43,7 @@ pub(crate) struct NodeRow {
     /// The time until the disk is full at the rate of the last hour; `null` if it does not fill up or too few values are
     /// known.
     disk_full_in_ms: Option<i64>,
+    unchecked: Unchecked,
 }
 
 pub(crate) fn routes() -> OpenApiRouter {
@@ -50,6 +55,9 @@ pub(crate) fn routes() -> OpenApiRouter {
 async fn list(Extension(view): Caller) -> Result<Json<Vec<NodeRow>>> {
     let snapshot = view.snapshot().await?;
     let history = view.history.lock();
+    let parts = &snapshot.unchecked;
+    let unchecked = Unchecked::from_iter([&parts.quorum, &parts.sizes, &parts.hidden_topics]);
+
     let row = |node: &chronik_admin::status::Node| {
         let disk = snapshot.disks.get(&node.id);
         NodeRow {
@@ -57,6 +65,7 @@ async fn list(Extension(view): Caller) -> Result<Json<Vec<NodeRow>>> {
             address: node.address.as_ref().map(ToString::to_string),
             rack: node.rack.clone(),
             controller: node.controller,
+            voter: parts.quorum.is_empty().then_some(node.controller),
             active: node.is_active(),
             partitions: node.replicas,
             led: node.leads,
@@ -64,6 +73,7 @@ async fn list(Extension(view): Caller) -> Result<Json<Vec<NodeRow>>> {
             disk_total_bytes: disk.and_then(|disk| disk.total),
             disk_free_bytes: disk.and_then(|disk| disk.free),
             disk_full_in_ms: history.zero_in_ms(&Key::Free(node.id)),
+            unchecked: unchecked.clone(),
         }
     };
     Ok(Json(snapshot.nodes.iter().map(row).collect()))
@@ -82,7 +92,7 @@ pub(crate) struct Drain {
 /// Shows the effect of draining a node.
 #[utoipa::path(get, path = "/nodes/{node}/drain", responses((status = OK, body = Drain)))]
 async fn plan_drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Drain>> {
-    let moves = Placement::read(view.client().await?).await?.drain(node);
+    let moves = placement_for_drain(view.client().await?, node).await?.drain(node);
     let without_replacement = moves.iter().filter(|one| one.is_reduction()).count();
     Ok(Json(Drain { partitions: moves.len(), without_replacement }))
 }
@@ -92,10 +102,11 @@ async fn plan_drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Js
 async fn drain(
     Extension(view): Caller,
     Path(node): Path<i32>,
-    Change(intent, _): Change,
+    Change(mut intent, _): Change,
 ) -> Result<Json<Done>> {
     let client = view.client().await?;
-    let placement = Placement::read(client).await?;
+    let placement = placement_for_drain(client, node).await?;
+    intent.warnings.extend(placement.unchecked.warnings());
     let moves = placement.drain(node);
     for one in &moves {
         if let Some(obstacle) = one.obstacle(&placement.metadata) {
@@ -118,4 +129,12 @@ async fn drain(
     check(reassignments::start(client, &moves).await?)?;
     view.changed().await;
     Ok(Json(intent.done()))
+}
+
+async fn placement_for_drain(client: &Client, node: i32) -> Result<Placement> {
+    let placement = Placement::read(client).await?;
+    match placement.obstacle_to_drain(node) {
+        Some(obstacle) => Err(ApiError::new(StatusCode::FORBIDDEN, obstacle)),
+        None => Ok(placement),
+    }
 }

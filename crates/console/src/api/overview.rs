@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::{Extension, Json, extract::Query};
+use chronik_admin::lookup::Unchecked;
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -27,6 +28,10 @@ pub(crate) struct Overview {
     incomplete: Option<String>,
     /// The most severe ones first.
     problems: Vec<Problem>,
+    /// Otherwise only those of the topics that the user may describe are known.
+    has_all_problems: bool,
+    /// What the rights of the user, or failed requests, leave out.
+    unchecked: Unchecked,
     nodes: usize,
     active_nodes: usize,
     topics: usize,
@@ -79,9 +84,21 @@ async fn describe(
     let traffic = snapshot.traffic.as_ref();
     let p99 = traffic.and_then(|traffic| traffic.produce_p99_ms);
     let full_in = |node: &i32| history.zero_in_ms(&Key::Free(*node));
+    let mut unchecked = Unchecked::default();
+    let problems = problems(reported, &snapshot, &history, view.warnings(), &mut unchecked);
+    let has_all_problems = unchecked.is_empty();
+    let parts = &snapshot.unchecked;
+
     let overview = Overview {
         incomplete: snapshot.incomplete(),
-        problems: problems(reported, &snapshot, &history, view.warnings()),
+        problems,
+        has_all_problems,
+        unchecked: Unchecked::from_iter([
+            &unchecked,
+            &parts.sizes,
+            &parts.hidden_topics,
+            &parts.groups,
+        ]),
         nodes: snapshot.nodes.len(),
         active_nodes: snapshot.nodes.iter().filter(|node| node.is_active()).count(),
         topics: snapshot.user_topics,

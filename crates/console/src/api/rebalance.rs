@@ -5,18 +5,24 @@ use std::time::Duration;
 use axum::{Extension, Json};
 use chronik_admin::{
     elections,
+    lookup::Unchecked,
     placement::{Placement, RebalancePlan},
     reassignments::{self, Transfer},
+    rights::Right,
     throttle,
     units::plural,
 };
 use chronik_client::{Client, Error};
+use chronik_types::ErrorCode;
 use serde::Deserialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{Caller, Change, Done};
-use crate::failure::{ApiError, Result, check};
+use crate::{
+    failure::{ApiError, Result, check},
+    rights::client_with,
+};
 
 /// Pause between two checks whether the moves have ended.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -57,12 +63,13 @@ struct NewRebalance {
 )]
 async fn start(
     Extension(view): Caller,
-    Change(intent, request): Change<NewRebalance>,
+    Change(mut intent, request): Change<NewRebalance>,
 ) -> Result<Json<Done>> {
     let rate = request.throttle.as_deref().map_or(Ok(throttle::REBALANCE_RATE), throttle::parse);
     let rate = rate.map_err(|reason| ApiError::invalid(format!("throttle: {reason}")))?;
     let client = view.client().await?;
     let plan = read_plan(client).await?;
+    intent.warnings.extend(plan.unchecked.warnings());
     if let Some(obstacle) = plan.obstacle {
         return Err(ApiError::invalid(obstacle));
     }
@@ -89,7 +96,8 @@ async fn complete(client: Client) {
         if !reassignments::ongoing(&client).await?.is_empty() {
             return Ok(false);
         }
-        throttle::clear(&client).await?;
+        // No page waits for this. The plan has named the topics that the user cannot see.
+        throttle::clear(&client, &mut Unchecked::default()).await?;
         elections::elect_preferred(&client).await?;
         Ok(true)
     };
@@ -99,6 +107,8 @@ async fn complete(client: Client) {
         match attempt().await {
             Ok(true) => return,
             Ok(false) => failures = 0,
+            // A refused request is not repeated.
+            Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => return,
             Err(_) => failures += 1,
         }
     }
@@ -107,13 +117,13 @@ async fn complete(client: Client) {
 /// Shows the progress of all moves of replicas.
 #[utoipa::path(get, path = "/moves", responses((status = OK, body = Transfer)))]
 async fn progress(Extension(view): Caller) -> Result<Json<Transfer>> {
-    let client = view.client().await?;
+    let client = client_with(&view, Right::DESCRIBE_CLUSTER).await?;
     Ok(Json(reassignments::transfer(client, &reassignments::list(client).await?).await?))
 }
 
 /// Cancels all moves of replicas.
 #[utoipa::path(delete, path = "/moves", responses((status = OK, body = Done)))]
-async fn cancel(Extension(view): Caller, Change(intent, _): Change) -> Result<Json<Done>> {
+async fn cancel(Extension(view): Caller, Change(mut intent, _): Change) -> Result<Json<Done>> {
     intent.refuse_unknown(&["topic", "partition", "node"], "all moves would be cancelled")?;
     let client = view.client().await?;
     let moves = reassignments::list(client).await?;
@@ -123,7 +133,9 @@ async fn cancel(Extension(view): Caller, Change(intent, _): Change) -> Result<Js
     }
 
     let results = reassignments::cancel(client, &moves).await?;
-    throttle::clear(client).await?;
+    let mut unchecked = Unchecked::default();
+    throttle::clear(client, &mut unchecked).await?;
+    intent.warnings.extend(unchecked.warnings());
     view.changed().await;
     check(results)?;
     Ok(Json(intent.done()))

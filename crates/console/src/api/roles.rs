@@ -4,7 +4,10 @@ use axum::{
     Extension, Json,
     extract::{Path, Query},
 };
-use chronik_admin::roles::{self, Memberships, Role, Support, parse_member, parse_name};
+use chronik_admin::{
+    rights::Right,
+    roles::{self, Memberships, Role, Support, parse_member, parse_name},
+};
 use chronik_client::Client;
 use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -15,7 +18,10 @@ use super::{
     Caller, Change, Done, Intent,
     list::{ListQuery, Order, Page},
 };
-use crate::failure::{ApiError, Result};
+use crate::{
+    failure::{ApiError, Result},
+    rights::client_with,
+};
 
 /// The words of unknown fields that are probably meant to name members.
 const MEMBER_WORDS: [&str; 4] = ["member", "user", "group", "principal"];
@@ -46,7 +52,7 @@ pub(crate) fn routes() -> OpenApiRouter {
     responses((status = OK, body = Roles))
 )]
 async fn list(Extension(view): Caller, Query(query): Query<ListQuery<()>>) -> Result<Json<Roles>> {
-    let memberships = match roles::read(view.client().await?).await {
+    let memberships = match roles::read(client_with(&view, Right::DESCRIBE_CLUSTER).await?).await {
         Ok(memberships) => (memberships.support == Support::Enabled).then_some(memberships),
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => None,
         Err(error) => return Err(error.into()),

@@ -8,6 +8,7 @@ use axum::{
 };
 use chronik_admin::{
     explanation::Cause,
+    lookup::Unchecked,
     schemas::{self, CONCURRENCY, Part, Registry, Version, text},
 };
 use chronik_registry::api::{self, SchemaBody};
@@ -42,6 +43,7 @@ pub(crate) struct SubjectDetail {
     deleted_versions: Vec<i32>,
     level: Option<String>,
     has_own_level: bool,
+    unchecked: Unchecked,
     mode: Option<String>,
     version: i32,
     id: Option<i32>,
@@ -132,7 +134,7 @@ async fn list(
         String::clone,
     );
     let (rows, incomplete) = latest(&schemas.registry, rows).await;
-    Ok(Json(Page { total, matched, rows, incomplete }))
+    Ok(Json(Page { total, matched, rows, incomplete, unchecked: Unchecked::default() }))
 }
 
 /// Lists the subjects that serializers use by default for the keys and values of a topic.
@@ -147,7 +149,13 @@ async fn of_topic(Extension(view): Caller, Path(topic): Path<String>) -> Json<Pa
         Err(error) => (Vec::new(), Some(error.text().to_owned())),
     };
     rows.retain(|row| row.version.is_some());
-    Json(Page { total: rows.len(), matched: rows.len(), rows, incomplete })
+    Json(Page {
+        total: rows.len(),
+        matched: rows.len(),
+        rows,
+        incomplete,
+        unchecked: Unchecked::default(),
+    })
 }
 
 /// The latest versions of subjects, and the reason if some are unknown.
@@ -209,12 +217,18 @@ async fn describe(
         let context = if other.starts_with(":.") { "" } else { schemas::context_of(&subject) };
         SchemaReference { name, subject: format!("{context}{other}"), version }
     };
+    let mut unchecked = Unchecked::default();
+    let config = schemas::optional_setting(config).or_note("the compatibility", &mut unchecked);
+    let own = schemas::optional_setting(own).or_note("the compatibility", &mut unchecked);
+    let mode = schemas::optional_setting(mode).or_note("the mode", &mut unchecked);
+
     Ok(Json(SubjectDetail {
+        unchecked,
         deleted_versions: all.difference(&versions).copied().collect(),
         versions: versions.into_iter().collect(),
-        level: config.ok().and_then(|config| Some(config.compatibility_level?.to_string())),
-        has_own_level: own.ok().flatten().is_some_and(|own| own.compatibility_level.is_some()),
-        mode: mode.ok().map(|mode| mode.to_string()),
+        level: config.flatten().and_then(|config| Some(config.compatibility_level?.to_string())),
+        has_own_level: own.flatten().flatten().is_some_and(|own| own.compatibility_level.is_some()),
+        mode: mode.flatten().map(|mode| mode.to_string()),
         version: body.version.unwrap_or_default(),
         id: body.id,
         format: format_name(&body),
@@ -245,11 +259,16 @@ async fn compare(
     let registry = &view.schemas().await?.registry;
     let old = registry.version(&subject, Version::Number(versions.old)).await?;
     let new = registry.version(&subject, Version::Number(versions.new)).await?;
-    let policy = registry.config(&subject).await.ok().and_then(|all| all.compatibility_policy);
+    let config = match registry.config(&subject).await {
+        Err(error) if error.is_unsupported() => Ok(None),
+        config => config.map(Some),
+    };
+    let policy = config.as_ref().ok().and_then(|config| config.as_ref()?.compatibility_policy);
     let policy =
         if policy == Some(api::Policy::Lenient) { Policy::Lenient } else { Policy::Strict };
     let _permit = view.searches.acquire().await;
-    let parsed = tokio::try_join!(registry.load(&old), registry.load(&new));
+    // The compatibility depends on the policy.
+    let parsed = config.and(tokio::try_join!(registry.load(&old), registry.load(&new)));
     let compare = move || {
         let lines = text::diff(&with_references(&old), &with_references(&new)).into_iter();
         let lines = lines.map(|text::Line { old, new, text }| SchemaLine { old, new, text });

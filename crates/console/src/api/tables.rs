@@ -5,15 +5,20 @@ use axum::{
     extract::{Path, Query},
     http::HeaderMap,
 };
-use chronik_admin::tables::{self, Reader, ReaderLogin, TableCatalog, TableStatus};
+use chronik_admin::{
+    lookup::Unchecked,
+    rights::Right,
+    tables::{self, Reader, ReaderLogin, TableCatalog, TableStatus},
+};
 use chronik_client::Error;
+use chronik_security::acl::Operation;
 use chronik_types::{ErrorCode, internal_topics::SCHEMAS};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::Caller;
-use crate::{failure::Result, prefix};
+use crate::{failure::Result, prefix, rights::client_with};
 
 /// The table with the name of a topic. It is null if there is none.
 #[derive(Debug, Default, Serialize, ToSchema)]
@@ -28,6 +33,7 @@ pub(crate) struct TopicTable {
     needs_login: bool,
     /// A sentence that explains these placeholders.
     login_hint: Option<String>,
+    unchecked: Unchecked,
 }
 
 /// The settings with which `duckdb`, `pyiceberg`, `spark`, `trino`, `clickhouse` or `polars` finds the tables.
@@ -62,8 +68,13 @@ async fn describe(
     let console_url = origin.map(|origin| origin + prefix::of(&headers));
     let login = view.reader_login();
 
-    let unavailable = match tables::status(view.client().await?, Some(&name)).await {
-        Ok(catalog) => return Ok(Json(of_catalog(catalog, console_url.as_deref(), login))),
+    let client = client_with(&view, Right::topic(Operation::Describe, &name)).await?;
+    let unavailable = match tables::status(client, Some(&name)).await {
+        Ok(catalog) => {
+            let mut described = of_catalog(catalog, console_url.as_deref(), login);
+            tables::check_columns(client, &name, &mut described.unchecked).await;
+            return Ok(Json(described));
+        }
         Err(Error::Rejected { rejection, .. })
             if rejection.code == ErrorCode::UnsupportedVersion =>
         {
@@ -97,5 +108,6 @@ fn of_catalog(
         readers: Reader::ALL.into_iter().filter_map(reader).collect(),
         needs_login: catalog.needs_login,
         login_hint: catalog.needs_login.then(|| login.hint().to_owned()),
+        unchecked: Unchecked::default(),
     }
 }

@@ -9,8 +9,10 @@ use axum::{
 use chronik_admin::{
     extent,
     findings::{Finding, findings_of_partitions},
+    lookup::Unchecked,
     losses,
     min_isr::BelowMinIsr,
+    rights::Right,
     settings::{self, Setting, Target},
     tier::{self, Usage},
     topics::{NewTopic, add_partitions, create_topics, delete_topics},
@@ -18,6 +20,7 @@ use chronik_admin::{
     units::plural,
 };
 use chronik_client::{Client, Isolation, PartitionName, Rejection, Topic, Topics};
+use chronik_security::acl::Operation;
 use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -31,6 +34,7 @@ use super::{
 use crate::{
     failure::{ApiError, Result, check},
     history::{Figure, History, HistoryQuery, Key, Measure, Series},
+    rights::client_with,
     snapshot::TopicState,
     table::Row,
     view::NextSnapshot,
@@ -107,6 +111,9 @@ pub(crate) struct TopicDetail {
     groups: Vec<GroupLag>,
     /// Whether `groups` is known to be complete.
     has_all_groups: bool,
+    /// Whether `settings` could be read.
+    has_settings: bool,
+    unchecked: Unchecked,
 }
 
 /// A partition of a topic.
@@ -139,6 +146,7 @@ pub(crate) struct GroupLag {
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TopicTier {
     tier: Option<Usage>,
+    unchecked: Unchecked,
 }
 
 pub(crate) fn routes() -> OpenApiRouter {
@@ -174,7 +182,10 @@ async fn list(
     let busy = is_by_activity.then(|| snapshot.topics.busy().filter(is_shown).collect());
     let row = |topic: &TopicState| row(topic, &history);
     let page = query.page(topics, busy, matches, |topic| order(query.sort, topic), row);
-    Ok((next, Json(Page { incomplete: snapshot.incomplete(), ..page })))
+    let parts = &snapshot.unchecked;
+    let unchecked =
+        Unchecked::from_iter([&parts.hidden_topics, &parts.sizes, &parts.retention, &parts.groups]);
+    Ok((next, Json(Page { incomplete: snapshot.incomplete(), unchecked, ..page })))
 }
 
 fn largest_lag(topic: &TopicState) -> Option<i64> {
@@ -261,7 +272,7 @@ async fn describe(
     Path(name): Path<String>,
     Query(query): Query<HistoryQuery>,
 ) -> Result<Json<TopicDetail>> {
-    let client = view.client().await?;
+    let client = client_with(&view, Right::topic(Operation::Describe, &name)).await?;
     let mut snapshot = view.snapshot().await?;
     if snapshot.topic(&name).is_none() && exists(client, &name).await? {
         // The topic is newer than the snapshot.
@@ -273,8 +284,11 @@ async fn describe(
     let names: Vec<_> =
         partitions.map(|one| PartitionName::new(topic.name().clone(), one.index)).collect();
     let extents = extent::read(client, &names, Isolation::ReadUncommitted).await?;
-    // Not all users may read them.
-    let settings = settings::describe_one(client, &Target::Topic(name.clone())).await;
+    let mut unchecked =
+        Unchecked::from_iter([&snapshot.unchecked.sizes, &snapshot.unchecked.groups]);
+    let settings = settings::look_up(client, &Target::Topic(name.clone())).await;
+    let settings = settings.or_note("the settings", &mut unchecked);
+    let has_settings = settings.is_some();
     let settings = settings.unwrap_or_default();
     let partition = |(position, name): (usize, &PartitionName)| {
         let partition = topic.topic.partitions.get(position)?;
@@ -295,7 +309,13 @@ async fn describe(
     let lagging: Vec<_> = lagging.take(PARTITIONS_MAX).cloned().collect();
     let reports = match lagging.as_slice() {
         [] => BTreeMap::new(),
-        lagging => view.catch_up.lock().await.measure(client, &name, lagging, is_active).await,
+        lagging => {
+            view.catch_up
+                .lock()
+                .await
+                .measure(client, &name, lagging, is_active, &mut unchecked)
+                .await
+        }
     };
     let groups = topic.groups.iter().flatten().map(|(group, total)| GroupLag {
         group: group.to_string(),
@@ -328,7 +348,11 @@ async fn describe(
         ),
         settings,
         groups: groups.collect(),
-        has_all_groups: topic.groups.is_some() && snapshot.incomplete().is_none(),
+        has_all_groups: topic.groups.is_some()
+            && snapshot.incomplete().is_none()
+            && !chronik_admin::groups::are_hidden(&snapshot.unchecked.groups),
+        has_settings,
+        unchecked,
         topic: name,
     }))
 }
@@ -339,7 +363,10 @@ async fn describe_tier(
     Extension(view): Caller,
     Path(topic): Path<String>,
 ) -> Result<Json<TopicTier>> {
-    Ok(Json(TopicTier { tier: tier::usage(view.client().await?, &topic).await }))
+    let mut unchecked = Unchecked::default();
+    let usage = tier::usage(view.client().await?, &topic).await;
+    let tier = usage.or_note("the object store", &mut unchecked).flatten();
+    Ok(Json(TopicTier { tier, unchecked }))
 }
 
 #[derive(Debug, Deserialize, ToSchema)]

@@ -3,6 +3,8 @@
 use axum::{Extension, Json, http::StatusCode};
 use chronik_admin::{
     explanation::explain,
+    lookup::Unchecked,
+    rights,
     transactions::{
         self, Transaction,
         hanging::{self, HangingTransaction, Refusal},
@@ -33,6 +35,7 @@ pub(crate) struct Transactions {
     idle_ms: u64,
     /// The reason why hanging transactions can be missing.
     incomplete: Option<String>,
+    unchecked: Unchecked,
     /// The time of the response.
     time_ms: i64,
 }
@@ -54,7 +57,11 @@ pub(crate) fn routes() -> OpenApiRouter {
 async fn list(Extension(view): Caller) -> Result<Json<Transactions>> {
     let client = view.client().await?;
     let mut open = transactions::list(client, false).await?;
-    let idle = hanging::timeout_max(client).await;
+    let mut unchecked = Unchecked::default();
+    transactions::check_visibility(client, &mut unchecked).await;
+    rights::sees_all_topics(client, "the topics that this user may not describe", &mut unchecked)
+        .await;
+    let idle = hanging::timeout_max(client, &mut unchecked).await;
     let hanging::Search { mut hanging, failed } = hanging::find(client, None, idle).await?;
     let open_count = open.len();
     let hanging_count = hanging.len();
@@ -74,6 +81,7 @@ async fn list(Extension(view): Caller) -> Result<Json<Transactions>> {
         hanging_count,
         idle_ms,
         incomplete,
+        unchecked,
         time_ms,
     }))
 }
@@ -85,11 +93,13 @@ async fn list(Extension(view): Caller) -> Result<Json<Transactions>> {
 )]
 async fn abort(
     Extension(view): Caller,
-    Change(intent, start): Change<TransactionStart>,
+    Change(mut intent, start): Change<TransactionStart>,
 ) -> Result<Json<Done>> {
     let client = view.client().await?;
     let partition = PartitionName::new(start.topic, start.partition);
-    let idle = hanging::timeout_max(client).await;
+    let mut unchecked = Unchecked::default();
+    let idle = hanging::timeout_max(client, &mut unchecked).await;
+    intent.warnings.extend(unchecked.warnings());
     let checked = hanging::check(client, &partition, start.start_offset, idle).await?;
     let refused =
         |Refusal { message, help }| ApiError::new(StatusCode::CONFLICT, message).hint(help);

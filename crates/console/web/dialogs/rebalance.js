@@ -8,7 +8,7 @@ import { el, use } from "../lib/element.js";
 import { bytes, count, plural } from "../lib/units.js";
 import { Dialog } from "../parts/dialog.js";
 import { Field } from "../parts/field.js";
-import { whenLoaded } from "../parts/states.js";
+import { Unchecked, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 
 /** @typedef {import("../api").RebalancePlan} Plan */
@@ -44,6 +44,7 @@ export function Rebalance() {
     run,
     children: whenLoaded(data, (plan) => [
       summary(plan),
+      use(Unchecked, { items: plan.unchecked }),
       table({ label: "Plan", columns: COLUMNS, rows: plan.nodes, id: (row) => row.node }),
       isPossible &&
         use(Field, {

@@ -10,12 +10,14 @@ const UNAUTHORIZED = 401;
 
 /** A failed request: what failed and why, the next step, and a command that helps. */
 export class Failure extends Error {
-  /** @param {string} message @param {{ status?: number, hint?: string | null, command?: string | null }} [details] */
-  constructor(message, { status = 0, hint = null, command = null } = {}) {
+  /** @param {string} message @param {{ status?: number, hint?: string | null, command?: string | null, is_denial?: boolean }} [details] */
+  constructor(message, { status = 0, hint = null, command = null, is_denial: isDenial = false } = {}) {
     super(message);
     this.status = status;
     this.hint = hint;
     this.command = command;
+    /** Each repetition would be another denial in the audit log. */
+    this.isDenial = isDenial;
   }
 }
 

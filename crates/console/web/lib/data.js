@@ -57,7 +57,7 @@ export function useLive(path) {
 }
 
 /**
- * The value of `path`, requested once, and again at intervals while the tab is visible.
+ * The value of `path`, requested once, and again at intervals while the tab is visible. A denial ends the intervals.
  * @template Value
  * @param {string | null} path null: no request
  * @param {number} [everyMs]
@@ -68,13 +68,18 @@ export function useOnce(path, everyMs) {
     const controller = new AbortController();
     // Slow requests must not accumulate, because browsers limit the connections to one host.
     let isOpen = false;
+    let isDenied = false;
+    const failed = (/** @type {Failure} */ failure) => {
+      isDenied = failure.isDenial;
+      if (!controller.signal.aborted) fail(failure);
+    };
     const request = async () => {
       isOpen = true;
-      await get(path ?? "", controller.signal).then(receive, (error) => controller.signal.aborted || fail(error));
+      await get(path ?? "", controller.signal).then(receive, failed);
       isOpen = false;
     };
     request();
-    const timer = everyMs && setInterval(() => document.hidden || isOpen || request(), everyMs);
+    const timer = everyMs && setInterval(() => document.hidden || isOpen || isDenied || request(), everyMs);
     return () => {
       controller.abort();
       if (timer) clearInterval(timer);

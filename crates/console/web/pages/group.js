@@ -14,7 +14,7 @@ import { openDialog } from "../parts/dialog.js";
 import { Diagnosis } from "../parts/findings.js";
 import { Head, section, tabs } from "../parts/page.js";
 import { Settings } from "../parts/settings.js";
-import { whenLoaded } from "../parts/states.js";
+import { Unchecked, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
 import { withRange } from "../parts/time-range.js";
@@ -60,6 +60,7 @@ function overview(detail) {
     section("Members", members(detail), protocolOf(detail)),
     detail.topology && section("Topology", subtopologies(detail.topology), `The topology has epoch ${detail.topology.epoch}.`),
     section("Partitions", partitions(detail)),
+    use(Unchecked, { items: detail.unchecked }),
   ];
 }
 

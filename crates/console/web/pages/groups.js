@@ -10,7 +10,7 @@ import { Command } from "../parts/command.js";
 import { Check, Filter } from "../parts/field.js";
 import { Head } from "../parts/page.js";
 import { Sparkline } from "../parts/sparkline.js";
-import { Empty, matches, whenLoaded } from "../parts/states.js";
+import { Empty, matches, Unchecked, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
 
@@ -51,7 +51,8 @@ export function Groups() {
           el(
             "p",
             { class: "quiet" },
-            "No consumer group exists. A group appears when a consumer with a group.id subscribes to a topic, for example:",
+            `No consumer group ${page.unchecked.length > 0 ? "that you may see " : ""}exists.`,
+            " A group appears when a consumer with a group.id subscribes to a topic, for example:",
           ),
           use(Command, { text: command("consume", "TOPIC", "-g", "GROUP") }),
         )
@@ -72,5 +73,6 @@ export function Groups() {
               : table({ label: "Consumer groups", columns: COLUMNS, rows, id: (row) => row.group, ...view }),
           ]),
         ],
+    use(Unchecked, { items: page?.unchecked ?? [] }),
   ];
 }

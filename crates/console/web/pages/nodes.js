@@ -8,7 +8,7 @@ import { DrainNode } from "../dialogs/drain-node.js";
 import { Rebalance } from "../dialogs/rebalance.js";
 import { openDialog } from "../parts/dialog.js";
 import { Head } from "../parts/page.js";
-import { whenLoaded } from "../parts/states.js";
+import { Unchecked, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
 import { Clients } from "./nodes/clients.js";
@@ -25,7 +25,7 @@ const columns = (disks, isAnyInactive) => [
   { title: "STATE", width: isAnyInactive ? 160 : 72, cell: (row) => (row.active ? "Active" : el("span", { class: "bad" }, "! Does not respond")) },
   { title: "ADDRESS", code: true, cell: (row) => el("span", { class: "wrapped" }, row.address ?? UNKNOWN) },
   { title: "RACK", width: 64, from: 1100, cell: (row) => row.rack ?? UNKNOWN },
-  { title: "VOTER", width: 68, from: 720, cell: (row) => (row.controller ? "Yes" : "No") },
+  { title: "VOTER", width: 68, from: 720, cell: (row) => (row.voter === null ? UNKNOWN : row.voter ? "Yes" : "No") },
   { title: "PARTITIONS", width: 104, number: true, from: 720, cell: (row) => count(row.partitions) },
   { title: "LEADS", width: 72, number: true, from: 720, cell: (row) => count(row.led) },
   { title: "SYNC P99", width: 96, number: true, from: 1100, cell: (row) => syncTime(disks.find((disk) => disk.node === row.node)) },
@@ -47,6 +47,7 @@ export function Nodes() {
     use(Head, { title: "Nodes", state: data.value && state, children: canRebalance && rebalanceButton() }),
     use(Moves, {}),
     whenLoaded(data, (rows) => table({ label: "Nodes", columns: columns(times.value?.disks ?? [], inactive > 0), rows, id: (row) => row.node })),
+    use(Unchecked, { items: data.value?.[0]?.unchecked ?? [] }),
     use(Clients, {}),
   ];
 }

@@ -8,7 +8,7 @@ import { FirstRecord } from "../parts/first-record.js";
 import { Head, section } from "../parts/page.js";
 import { Problems } from "../parts/problems.js";
 import { Sparkline } from "../parts/sparkline.js";
-import { Incomplete, whenLoaded } from "../parts/states.js";
+import { Incomplete, Unchecked, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
 import { rangeName, TimeRange } from "../parts/time-range.js";
@@ -42,14 +42,15 @@ export function Overview({ data }) {
       cluster.topics === 0
         ? cluster.nodes > 0 && use(FirstRecord, { topic: null })
         : el("div", { class: "columns" }, use(BusyTopics, { data: topics }), use(LateGroups, { data: groups })),
+      use(Unchecked, { items: cluster.unchecked }),
     ]),
   ];
 }
 
 /** @param {Cluster} cluster */
-function stateOf({ problems, incomplete, nodes, active_nodes: active }) {
+function stateOf({ problems, has_all_problems: hasAll, incomplete, nodes, active_nodes: active }) {
   const causes = problems.filter((problem) => !problem.is_consequence).length;
-  const found = causes === 0 ? "No problems." : `${plural(causes, "problem")}.`;
+  const found = `${causes === 0 ? "No problems" : plural(causes, "problem")}${hasAll ? "" : " that you may see"}.`;
   const all = nodes === 1 ? "The node is active." : `All ${nodes} nodes are active.`;
   // The nodes are sampled less often than the problems, and "all active" must not contradict these.
   if (active === nodes && (incomplete || problems.some((problem) => problem.is_outage))) return found;
@@ -124,9 +125,10 @@ function LateGroups({ data }) {
         { title: "BEHIND", width: 88, number: true, cell: (row) => (row.lag === 0 ? UNKNOWN : duration(row.behind_ms)) },
       ],
     });
-  const none = el("p", { class: "quiet" }, "No consumer group has committed offsets.");
+  const none = (/** @type {boolean} */ seesAll) =>
+    el("p", { class: "quiet" }, `No consumer group ${seesAll ? "" : "that you may see "}has committed offsets.`);
   return section(
     "Groups with the largest lag",
-    whenLoaded(data, (page) => (page.rows.length > 0 ? rows(page.rows) : none)),
+    whenLoaded(data, (page) => (page.rows.length > 0 ? rows(page.rows) : none(page.unchecked.length === 0))),
   );
 }

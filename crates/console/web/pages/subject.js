@@ -12,7 +12,7 @@ import { RegisterSchema } from "../dialogs/register-schema.js";
 import { CopyButton } from "../parts/command.js";
 import { openDialog } from "../parts/dialog.js";
 import { Head, section } from "../parts/page.js";
-import { whenLoaded } from "../parts/states.js";
+import { Unchecked, whenLoaded } from "../parts/states.js";
 import { Readable } from "../parts/text.js";
 import { Differences } from "./subject/differences.js";
 
@@ -35,6 +35,7 @@ export function Subject({ subject }) {
     whenLoaded(data, (detail) => [
       toolbar(detail, other),
       other === null ? version(detail) : use(Differences, { subject, versions: [Number(other), detail.version] }),
+      use(Unchecked, { items: detail.unchecked }),
     ]),
   ];
 }

@@ -9,7 +9,7 @@ import { AddPartitions, DeleteTopic, TrimTopic } from "../dialogs/change-topic.j
 import { Produce } from "../dialogs/produce.js";
 import { openDialog } from "../parts/dialog.js";
 import { Head, tabs } from "../parts/page.js";
-import { whenLoaded } from "../parts/states.js";
+import { Unchecked, whenLoaded } from "../parts/states.js";
 import { withRange } from "../parts/time-range.js";
 import { Messages } from "./topic/messages.js";
 import { TopicOverview } from "./topic/overview.js";
@@ -60,6 +60,7 @@ export function Topic({ topic, tab, partition, offset }) {
       if (tab === "table") return use(TopicTable, { detail });
       return tab === "settings" ? use(TopicSettings, { detail }) : use(TopicOverview, { detail, isReadOnly: mirror !== null });
     }),
+    tab === "overview" && use(Unchecked, { items: [data.value, tiered.value, mirrored.value].flatMap((part) => part?.unchecked ?? []) }),
   ];
 }
 

@@ -12,7 +12,7 @@ import { Check, Filter } from "../parts/field.js";
 import { FirstRecord } from "../parts/first-record.js";
 import { Head } from "../parts/page.js";
 import { Sparkline } from "../parts/sparkline.js";
-import { Empty, matches, whenLoaded } from "../parts/states.js";
+import { Empty, matches, Unchecked, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
 
@@ -67,6 +67,7 @@ export function Topics() {
               : table({ label: "Topics", columns: COLUMNS, rows, id: (row) => row.topic, ...view }),
           ]),
         ],
+    use(Unchecked, { items: page?.unchecked ?? [] }),
   ];
 }
 

@@ -8,7 +8,7 @@ import { count, duration, plural } from "../lib/units.js";
 import { AbortTransaction } from "../dialogs/abort-transaction.js";
 import { openDialog } from "../parts/dialog.js";
 import { Head, section } from "../parts/page.js";
-import { Incomplete, whenLoaded } from "../parts/states.js";
+import { Incomplete, Unchecked, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { Name } from "../parts/text.js";
 
@@ -25,15 +25,16 @@ export function Transactions() {
       use(Incomplete, { text: found.incomplete }),
       found.hanging.length > 0 && hanging(found, data.reload),
       found.open.length > 0 && open(found),
+      use(Unchecked, { items: found.unchecked }),
     ]),
   ];
 }
 
 /** @param {Found} found */
-function stateOf({ open_count: opened, hanging_count: stuck, incomplete }) {
+function stateOf({ open_count: opened, hanging_count: stuck, incomplete, unchecked }) {
   const sentence = `${plural(opened, "open transaction")}.`;
   if (stuck > 0) return [el("span", { class: "bad" }, `! ${plural(stuck, "hanging transaction")}.`), ` ${sentence}`];
-  return incomplete ? sentence : `${sentence} None hangs.`;
+  return incomplete || unchecked.length > 0 ? sentence : `${sentence} None hangs.`;
 }
 
 /** @param {Found} found @param {() => void} reload */

@@ -64,3 +64,17 @@ export function matches({ matched, total }, noun, filtered) {
 export function Incomplete({ text }) {
   return text && el("p", { class: "incomplete", role: "status" }, text);
 }
+
+/**
+ * What the rights of the user, or failed requests, leave out: one sentence for each cause.
+ * @param {{ items: import("../api").Unchecked }} properties
+ */
+export function Unchecked({ items }) {
+  const causes = [...new Set(items.map(({ cause }) => cause))];
+  const sentence = (/** @type {string} */ cause) => {
+    const objects = [...new Set(items.filter((item) => item.cause === cause).map(({ what }) => what))];
+    const last = objects.pop();
+    return el("li", { key: cause }, `Could not check ${objects.length > 0 ? `${objects.join(", ")} and ` : ""}${last}: ${cause}.`);
+  };
+  return causes.length > 0 && el("ul", { class: "unchecked quiet", "aria-label": "Not checked" }, causes.map(sentence));
+}

@@ -3,17 +3,23 @@
 use std::num::NonZeroU32;
 
 use chronik_admin::{
+    lookup::Unchecked,
     quotas::{self, Entity},
+    rights::Right,
     settings::Changes,
     users,
 };
 use chronik_cli::Failure;
 use chronik_client::Client;
-use chronik_security::sasl::{ITERATIONS_MAX, Mechanism, ScramMechanism};
+use chronik_security::{
+    acl::Operation,
+    sasl::{ITERATIONS_MAX, Mechanism, ScramMechanism},
+};
 use chronik_types::Secret;
 
 use crate::{
     Result,
+    output::note_unchecked,
     output::{java_number, join, note, print},
 };
 
@@ -95,8 +101,18 @@ pub(super) async fn alter(
 }
 
 async fn warn_about_missing_quotas(client: &Client, entity: &Entity, changes: &Changes) {
+    if changes.iter().all(|(_, value)| value.is_some()) {
+        return;
+    }
+
     // The change needs no right to read.
-    let Ok(mut existing) = quotas::read(client).await else { return };
+    let mut unchecked = Unchecked::default();
+    let existing =
+        Right::cluster(Operation::DescribeConfigs).look_up(client, quotas::read(client)).await;
+    let Some(mut existing) = existing.or_note("whether the keys were set", &mut unchecked) else {
+        return note_unchecked(&unchecked);
+    };
+
     let is_same = |Entity(parts)| {
         parts.len() == entity.0.len() && parts.iter().all(|part| entity.0.contains(part))
     };

@@ -2,7 +2,11 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use chronik_admin::settings::{self, Changes, Target};
+use chronik_admin::{
+    lookup::{Lookup, Unchecked},
+    rights::Right,
+    settings::{self, Changes, Target},
+};
 use chronik_cli::Failure;
 use chronik_client::{Client, Connection, Error, Rejection, Topics};
 use chronik_protocol::messages::{
@@ -10,10 +14,12 @@ use chronik_protocol::messages::{
     IncrementalAlterConfigsAlterableConfig, IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResource, ListConfigResourcesRequest,
 };
+use chronik_security::acl::Operation;
 use chronik_types::ErrorCode;
 
 use crate::{
     Result,
+    output::note_unchecked,
     output::{join, note, print},
 };
 
@@ -115,7 +121,19 @@ impl Resource {
             _ => return false,
         };
         // The list needs more rights than the description.
-        names(client, entity_type).await.is_ok_and(|names| !names.contains(name))
+        let mut unchecked = Unchecked::default();
+        let right = Right::cluster(Operation::DescribeConfigs);
+        let what = format!("whether the {self} exists");
+        let mut listed = None;
+        if right.or_note(client, &what, &mut unchecked).await {
+            let names = names(client, entity_type).await;
+            listed = names
+                .map_or_else(Failure::into_lookup, Lookup::Known)
+                .or_note(&what, &mut unchecked);
+        }
+
+        note_unchecked(&unchecked);
+        listed.is_some_and(|names| !names.contains(name))
     }
 
     pub fn print_missing(&self) -> Result {
@@ -126,7 +144,9 @@ impl Resource {
 
     pub async fn alter(&self, client: &Client, changes: &Changes) -> Result {
         // Only for messages. If the keys cannot be read, the change itself succeeds or gives the reason.
-        let before = self.entries(client).await.ok();
+        let mut unchecked = Unchecked::default();
+        let before =
+            Lookup::from(self.entries(client).await).or_note("the earlier keys", &mut unchecked);
 
         match self {
             Self::Settings(target) => {
@@ -142,6 +162,7 @@ impl Resource {
             }
         }
 
+        note_unchecked(&unchecked);
         for (key, _) in changes.iter().filter(|(_, value)| value.is_none()) {
             let is_set = |entry: &Entry| entry.is_own && entry.key == *key;
             if before.as_ref().is_some_and(|entries| !entries.iter().any(is_set)) {
@@ -288,8 +309,12 @@ pub(crate) async fn warn_without_effect(client: &Client, target: &Target, keys: 
     }
 
     // The change has succeeded, also for a user who may not read settings.
-    let settings = settings::describe_one(client, target).await.unwrap_or_default();
-    for setting in settings.iter().filter(|setting| keys.contains(&&setting.key)) {
+    let mut unchecked = Unchecked::default();
+    let settings = settings::look_up(client, target).await;
+    let settings = settings.or_note("whether the keys have an effect", &mut unchecked);
+    note_unchecked(&unchecked);
+
+    for setting in settings.iter().flatten().filter(|setting| keys.contains(&&setting.key)) {
         if let Some(reason) = setting.without_effect() {
             note(&format!("{} has no effect: {reason}.", setting.key));
         }

@@ -2,7 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use chronik_admin::{groups, losses};
+use chronik_admin::{
+    groups,
+    lookup::{Lookup, Unchecked},
+    losses,
+};
 use chronik_cli::Failure;
 use chronik_client::{Client, Connection, Error, PartitionName, Rejection, Results};
 use chronik_protocol::messages::{
@@ -13,6 +17,7 @@ use chronik_types::ErrorCode;
 use super::selection::TopicSelection;
 use crate::{
     Result,
+    output::note_unchecked,
     output::{Row, fail_if_any, note, or_dash, print, print_table},
 };
 
@@ -20,9 +25,20 @@ type PartitionResults = Results<PartitionName, ()>;
 
 pub(super) async fn delete_groups(client: &Client, names: &[String]) -> Result {
     for name in names {
-        // If the group cannot be deleted, the deletion gives the reason.
-        if let Ok(loss) = losses::of_group(client, name).await {
-            note(&format!("Deleting: {loss}"));
+        match losses::of_group(client, name).await {
+            Ok(loss) => note(&format!("Deleting: {loss}")),
+            // The deletion fails too, and gives the reason.
+            Err(error)
+                if matches!(
+                    error.code(),
+                    Some(ErrorCode::GroupIdNotFound | ErrorCode::NonEmptyGroup)
+                ) => {}
+            Err(error) => {
+                let mut unchecked = Unchecked::default();
+                Lookup::<()>::from(Err(error))
+                    .or_note("the offsets that are deleted", &mut unchecked);
+                note_unchecked(&unchecked);
+            }
         }
     }
 

@@ -42,6 +42,10 @@ pub(super) async fn print_all(
             _ => note(&format!("\nWarning: Consumer group '{name}' is rebalancing.")),
         }
 
+        if groups::hides_members(&group) {
+            note("Could not check the members: this needs Describe on all topics that they read.");
+        }
+
         let description = Description { name, group, is_verbose };
         let rows = match view {
             View::Offsets => description.offsets(client).await?,

@@ -3,18 +3,21 @@
 use std::collections::BTreeMap;
 
 use chronik_admin::{
+    lookup::Unchecked,
     reassignments,
+    rights::Right,
     settings::{self, Setting, Target},
 };
 use chronik_client::{Client, Error, Partition, PartitionName, Topic};
 use chronik_protocol::messages::{
     Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsTopicRequest,
 };
-use chronik_types::ErrorCode;
+
 use clap::{ArgGroup, Args, value_parser};
 
 use crate::{
     Result,
+    output::note_unchecked,
     output::{join, print},
 };
 
@@ -39,12 +42,10 @@ pub(super) struct DescribeArgs {
 
 impl DescribeArgs {
     pub async fn run(&self, client: &Client, topics: &[Topic]) -> Result {
-        let moves = match reassignments::ongoing(client).await {
-            Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-                Default::default()
-            }
-            moves => moves?,
-        };
+        let mut unchecked = Unchecked::default();
+        let moves = Right::DESCRIBE_CLUSTER.look_up(client, reassignments::ongoing(client)).await;
+        let moves = moves.or_note("the moves of replicas", &mut unchecked).unwrap_or_default();
+        note_unchecked(&unchecked);
 
         for topic in topics {
             let name = &topic.name;

@@ -18,7 +18,7 @@ fn a_table_is_described_with_the_rights_of_the_user() {
     );
     assert_eq!(browser.log_in("admin", "secret").status, 200);
     browser.change("POST", "/topics", &json!({"topic": "a", "partitions": 1}));
-    let none = json!({"table": null, "unavailable": null, "readers": [], "needs_login": false, "login_hint": null});
+    let none = json!({"table": null, "unavailable": null, "readers": [], "needs_login": false, "login_hint": null, "unchecked": []});
     assert_eq!(browser.get("/topics/a/table"), none);
     assert!(browser.get("/topics/_schemas/table")["unavailable"].is_string());
 

@@ -4,11 +4,14 @@
 //! their IDs would be acknowledged as duplicates, and not stored.
 
 use chronik_client::{Client, PartitionName, Topic};
+use chronik_security::acl::Operation;
 use chronik_types::ProducerId;
 
 use super::{Check, Level};
 use crate::{
     Result, extent,
+    lookup::{Lookup, Unchecked},
+    rights::{self, Right},
     transactions::hanging::{self, request_producers},
     versions,
 };
@@ -26,8 +29,16 @@ struct Producer {
 }
 
 pub(super) async fn hanging(check: &mut Check<'_>) -> Result<()> {
-    let idle = hanging::timeout_max(check.source).await;
-    let mut transactions = hanging::find(check.source, None, idle).await?.hanging;
+    // The check of the logins warns if the settings of the brokers are unknown.
+    let idle = hanging::timeout_max(check.source, &mut Unchecked::default()).await;
+    let hanging::Search { hanging: mut transactions, mut failed } =
+        hanging::find(check.source, None, idle).await?;
+
+    failed.retain(|(partition, _)| check.plan.selection.contains(&partition.topic));
+    let unsearched = failed.iter().map(|(partition, _)| partition);
+    let help = "`chronik transaction list --hanging` for the source shows the cause.";
+    check.each(Level::Warning, "could not check for hanging transactions in", unsearched, help);
+
     transactions.retain(|open| check.plan.selection.contains(&open.topic));
 
     let partitions = transactions.iter().map(|open| format!("{}-{}", open.topic, open.partition));
@@ -45,14 +56,20 @@ pub(super) async fn ranges(check: &mut Check<'_>) -> Result<()> {
             || local.mirrors.iter().any(|mirror| mirror.topic(&topic.name).is_some())
             || (check.plan.replaces && check.topics.iter().any(|copied| copied.name == topic.name)))
     };
-    let own = producers(local.client, local.metadata.topics.iter().filter(is_own)).await?;
+    let mut unchecked = Unchecked::default();
+    let own = producers(local.client, local.metadata.topics.iter().filter(is_own), &mut unchecked)
+        .await?;
+    check.warn_of(&unchecked);
     if own.is_empty() {
         return Ok(());
     }
 
-    let theirs = producers(check.source, check.topics.iter().copied())
+    let mut unchecked = Unchecked::default();
+    let theirs = producers(check.source, check.topics.iter().copied(), &mut unchecked)
         .await
         .or_else(crate::Error::empty_if_unsupported)?;
+    check.warn_of(&unchecked);
+
     if share_a_range(&own, &theirs) {
         check.error(
             "both clusters assign producer IDs from the same range",
@@ -89,12 +106,30 @@ fn share_a_range(own: &[Producer], theirs: &[Producer]) -> bool {
 }
 
 /// The producers of the partitions that the login may read.
-async fn producers(client: &Client, topics: impl Iterator<Item = &Topic>) -> Result<Vec<Producer>> {
-    let partitions: Vec<_> = topics.flat_map(extent::partitions).map(|name| (name, ())).collect();
+async fn producers(
+    client: &Client,
+    topics: impl Iterator<Item = &Topic>,
+    unchecked: &mut Unchecked,
+) -> Result<Vec<Producer>> {
+    const WHAT: &str = "the IDs of all producers";
+    let mut topics: Vec<&Topic> = topics.collect();
+    rights::retain_permitted(
+        client,
+        &mut topics,
+        |topic| Right::topic(Operation::Read, &topic.name),
+        WHAT,
+        unchecked,
+    )
+    .await?;
+
+    let partitions = topics.into_iter().flat_map(extent::partitions);
+    let partitions: Vec<_> = partitions.map(|name| (name, ())).collect();
     let mut producers = Vec::new();
     for part in partitions.chunks(PARTITIONS_AT_ONCE) {
         for (partition, states) in client.call_leaders(part.to_vec(), request_producers).await? {
-            producers.extend(states.unwrap_or_default().iter().map(|state| Producer {
+            let states = states.map_err(|rejection| rejection.about(partition.to_string()));
+            let states = Lookup::from(states).or_note(WHAT, unchecked);
+            producers.extend(states.iter().flatten().map(|state| Producer {
                 id: ProducerId(state.producer_id),
                 last_record_ms: state.last_timestamp,
                 partition: partition.clone(),

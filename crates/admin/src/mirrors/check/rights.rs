@@ -11,8 +11,9 @@ use super::{Check, Connected, Level};
 use crate::{
     Result,
     acls::{self, Entry, Question, Resource},
+    lookup::{Lookup, Unchecked},
     quotas, roles,
-    settings::{Setting, value},
+    settings::{self, Setting, value},
     units::plural,
     users,
 };
@@ -107,7 +108,9 @@ async fn shared_roles(check: &mut Check<'_>, own: &Roles, theirs: &Roles, local:
                 `chronik role remove` for outdated ones, or rename a role.";
     check.each(Level::Warning, "roles of both clusters would be merged", merged, help);
 
-    let copies = roles::copies(local.client).await;
+    let mut unchecked = Unchecked::default();
+    let copies = roles::copies(local.client, &mut unchecked).await;
+    check.warn_of(&unchecked);
     let lasting: Vec<String> = own
         .entries()
         .filter(|entry| theirs.contains(entry))
@@ -155,6 +158,8 @@ async fn lockout(
         "with the copied ACLs, User:{user} may not alter this cluster or the mirror: {}",
         decision.reason
     );
+    let parts = std::iter::once(finding).chain(decision.unchecked.warnings());
+    let finding = Vec::from_iter(parts).join("; ").trim_end_matches('.').to_owned();
     Ok((!decision.allowed).then_some(finding))
 }
 
@@ -187,19 +192,30 @@ pub(super) async fn logins(check: &mut Check<'_>) -> Result<()> {
         check.warning("the mirror cannot renew the token of its login", help);
     }
 
+    let mut unchecked = Unchecked::default();
     let mut own_users = users::Users::new();
     let mut own_settings = Vec::new();
     if let Some(local) = check.local {
-        own_users = users::read(local.client).await.unwrap_or_default();
-        own_settings = acls::broker_settings(local.client).await?;
+        let users = Lookup::from(users::read(local.client).await);
+        own_users = users.or_note("the users of this cluster", &mut unchecked).unwrap_or_default();
+        let settings = settings::of_any_broker(local.client, None).await;
+        own_settings =
+            settings.or_note("the settings of this cluster", &mut unchecked).unwrap_or_default();
     }
+
     // Hosted clusters manage their users elsewhere.
-    let users = users::read(check.source).await.unwrap_or_default();
+    let users = users::read(check.source).await.or_else(crate::Error::empty_if_unsupported);
+    let users =
+        Lookup::from(users).or_note("the users of the source", &mut unchecked).unwrap_or_default();
+    check.warn_of(&unchecked);
     let missing = users.keys().filter(|user| !own_users.contains_key(*user));
     let help = "Create them with `chronik user create` before their clients move.";
     check.each(Level::Warning, "the passwords of SCRAM users cannot be copied", missing, help);
 
-    let settings = acls::broker_settings(check.source).await?;
+    let settings = match settings::of_any_broker(check.source, None).await {
+        Lookup::Known(settings) => settings,
+        Lookup::NotPermitted(_) | Lookup::Unavailable(_) => Vec::new(),
+    };
     if settings.is_empty() {
         check.warning(
             "the settings of the brokers cannot be read, so logins and rights outside ACLs are \

@@ -7,8 +7,10 @@ use chronik_protocol::messages::{ListOffsetsPartition, ListOffsetsRequest, ListO
 
 use super::{Check, Level, Local, topics};
 use crate::{
-    Result, acls,
+    Result,
     extent::{self, Extent},
+    lookup::Unchecked,
+    settings,
     settings::{Setting, value},
     sizes,
     units::{bytes, duration},
@@ -47,7 +49,8 @@ impl Retention {
 }
 
 pub(super) async fn check(check: &mut Check<'_>, retentions: &[Retention]) -> Result<()> {
-    let mut sizes = sizes::read(check.source).await?;
+    let mut unchecked = Unchecked::default();
+    let mut sizes = sizes::read(check.source, &mut unchecked).await?;
     topics::invisible(check, sizes.keys().map(|name| &*name.topic).collect()).await?;
     if sizes.is_empty() && !check.topics.is_empty() {
         let help = "Compare it with the free space yourself, or give the user of the mirror \
@@ -55,6 +58,8 @@ pub(super) async fn check(check: &mut Check<'_>, retentions: &[Retention]) -> Re
         check.warning("the source does not report the size of its topics", help);
         return Ok(());
     }
+
+    check.warn_of(&unchecked);
 
     let tiered: Vec<_> = retentions.iter().flat_map(|retention| retention.tiered.clone()).collect();
     let unknown = add_remote_tier(check.source, &tiered, &mut sizes).await?;
@@ -114,7 +119,12 @@ fn check_duration(
 /// Compares the size of all replicas of the copy with the free space of this cluster.
 async fn check_space(check: &mut Check<'_>, sizes: &HashMap<PartitionName, i64>) -> Result<()> {
     let Some(local) = check.local else { return Ok(()) };
-    let settings = acls::broker_settings(local.client).await?;
+    let mut unchecked = Unchecked::default();
+    let settings = settings::of_any_broker(local.client, None).await;
+    let settings =
+        settings.or_note("default.replication.factor", &mut unchecked).unwrap_or_default();
+    check.warn_of(&unchecked);
+
     let configured = settings
         .iter()
         .find(|setting| setting.key == "default.replication.factor" && setting.source != "default");

@@ -210,7 +210,8 @@ async fn own_rights(
     let theirs = read_acls(source.client).await?;
     // Only the brokers know which groups have moved, so any can have.
     let groups = local.client.list_groups().await?.into_iter().map(|group| group.id).collect();
-    let is_open = acls::is_open(&acls::broker_settings(local.client).await?);
+    // A wrong guess would excuse entries that differ, or report those that must differ.
+    let is_open = acls::authorizer::is_open(local.client).await.or_fail("open resources")?;
     let roles = read_roles(local.client, None).await?;
     let moved = Moved::new(cut_over, &groups, &own, is_open).with_members(&own, &roles);
     let exceptions = moved.exceptions(&Vec::from_iter(&own), &Vec::from_iter(&theirs));

@@ -122,10 +122,8 @@ fn if_supported<T>(scope: &str, result: Result<Option<T>>) -> Result<Option<T>> 
     let Err(error) = result else { return result };
     // Hosted registries reserve the global context.
     let is_reserved = scope == GLOBAL && error.cause == Cause::NotAuthorized;
-    match error.status {
-        Some(400 | 404 | 405 | 422 | 501) => Ok(None),
-        _ if is_reserved => Ok(None),
-        _ if scope.is_empty() => Err(error),
-        _ => Err(error.about(format!("settings of {scope}"))),
+    if error.is_unsupported() || is_reserved {
+        return Ok(None);
     }
+    Err(if scope.is_empty() { error } else { error.about(format!("settings of {scope}")) })
 }

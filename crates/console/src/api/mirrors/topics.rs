@@ -4,7 +4,11 @@ use axum::{
     Extension, Json,
     extract::{Path, Query},
 };
-use chronik_admin::mirrors::{Mirror, MirroredTopic};
+use chronik_admin::{
+    lookup::{Lookup, Unchecked},
+    mirrors::{Mirror, MirroredTopic},
+    rights::Right,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -39,6 +43,7 @@ pub(crate) struct MirrorTopicRow {
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TopicMirror {
     mirror: Option<String>,
+    unchecked: Unchecked,
 }
 
 #[derive(Debug, Default, Deserialize, PartialEq, ToSchema)]
@@ -91,9 +96,16 @@ async fn topics(
 #[utoipa::path(get, path = "/topics/{topic}/mirror", responses((status = OK, body = TopicMirror)))]
 async fn of_topic(Extension(view): Caller, Path(topic): Path<String>) -> Json<TopicMirror> {
     // A topic is usable without the right to describe the cluster.
-    let listing = mirrors::list(&view).await.unwrap_or_default();
-    let mirror = listing.mirrors.iter().find(|mirror| mirror.writes(&topic));
-    Json(TopicMirror { mirror: mirror.map(|mirror| mirror.mirror.clone()) })
+    let mut unchecked = Unchecked::default();
+    let listing = match mirrors::list(&view).await {
+        Ok(listing) => Lookup::Known(listing),
+        Err(error) => error.into_lookup(Right::DESCRIBE_CLUSTER),
+    };
+    let listing = listing.or_note("whether a mirror copies the topic", &mut unchecked);
+
+    let mut mirrors = listing.iter().flat_map(|listing| &listing.mirrors);
+    let mirror = mirrors.find(|mirror| mirror.writes(&topic)).map(|mirror| mirror.mirror.clone());
+    Json(TopicMirror { mirror, unchecked })
 }
 
 fn row(mirror: &Mirror, topic: &MirroredTopic) -> MirrorTopicRow {

@@ -1,10 +1,7 @@
 //! New records, and copies of existing ones.
 
 use axum::{Extension, Json, extract::Path};
-use chronik_admin::{
-    retention::{self, Retention},
-    schemas,
-};
+use chronik_admin::{lookup::Unchecked, retention, schemas};
 use chronik_client::{PartitionName, Partitioner, Producer, ProducerOptions, Record, RecordHeader};
 use chronik_protocol::compression::CompressionType;
 use serde::{Deserialize, Serialize};
@@ -73,7 +70,7 @@ pub(super) fn routes() -> OpenApiRouter {
 async fn produce(
     Extension(view): Caller,
     Path(topic): Path<String>,
-    Change(intent, new): Change<NewRecord>,
+    Change(mut intent, new): Change<NewRecord>,
 ) -> Result<Json<Produced>> {
     if !new.copy_of.as_ref().is_some_and(|original| original.value) {
         intent.refuse_unknown_without(
@@ -136,12 +133,15 @@ async fn produce(
         });
     let partition = topics::find_partition(&target, index)?;
     if intent.is_dry_run {
-        let retention = retention::read(client, &[&topic]).await?;
-        if record.key.is_none() && retention.iter().any(Retention::is_compacted) {
+        let mut unchecked = Unchecked::default();
+        if record.key.is_none()
+            && retention::of_topic(client, &topic, &mut unchecked).await.is_compacted()
+        {
             return Err(ApiError::invalid(format!(
                 "topic {topic} is compacted, so a record needs a key"
             )));
         }
+        intent.warnings.extend(unchecked.warnings());
         return Ok(Json(Produced { partition: index, offset: None, done: intent.done() }));
     }
 

@@ -86,7 +86,10 @@ async fn check(
 
 async fn examine(registry: &Registry, subject: &str, schema: &SchemaBody) -> Result<SchemaCheck> {
     let result = registry.check(subject, schema, false).await?;
-    let version = registry.find(subject, schema, false).await.ok().flatten();
+    let version = match registry.find(subject, schema, false).await {
+        Err(error) if error.is_unsupported() => None,
+        found => found?,
+    };
     let version = version.and_then(|found| found.version);
     let is_compatible = result.is_compatible || version.is_some();
     let message = result.messages.unwrap_or_default().join(", ");

@@ -41,7 +41,7 @@ export function TopicOverview({ detail, isReadOnly }) {
     section(
       "Changed settings",
       changed.length === 0
-        ? el("p", { class: "quiet" }, "All settings have the defaults of the cluster.")
+        ? el("p", { class: "quiet" }, detail.has_settings ? "All settings have the defaults of the cluster." : "The settings are unknown.")
         : el(
             "dl",
             { class: "headers code" },

@@ -6,6 +6,7 @@ import { path, withQuery } from "../../lib/route.js";
 import { recent } from "../../lib/time.js";
 import { section } from "../../parts/page.js";
 import { Settings } from "../../parts/settings.js";
+import { Unchecked } from "../../parts/states.js";
 import { table } from "../../parts/table.js";
 import { Readable } from "../../parts/text.js";
 
@@ -13,10 +14,12 @@ const REFRESH_MS = 5000;
 const CHANGES_MAX = 20;
 
 /** @param {{ detail: import("../../api").TopicDetail }} properties */
-export function TopicSettings({ detail: { topic, settings } }) {
+export function TopicSettings({ detail: { topic, settings, has_settings: hasSettings, unchecked } }) {
   const target = `topic/${topic}`;
   return [
-    use(Settings, { settings, target, source: `${path("topics", topic)}/settings`, changed: "topic" }),
+    hasSettings
+      ? use(Settings, { settings, target, source: `${path("topics", topic)}/settings`, changed: "topic" })
+      : use(Unchecked, { items: unchecked }),
     use(RecentChanges, { about: target }),
   ];
 }
