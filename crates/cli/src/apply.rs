@@ -6,13 +6,15 @@
 //! - The new values of a topic or group are set together. A policy without its retention could delete records.
 //! - No step permits what neither the old nor the new rights permit. Roles have two exceptions, because no request changes
 //!   more than one role: a role whose members and entries both change, which causes a warning, and a member of several roles that each
-//!   allow and deny.
+//!   allow and deny. The change that ends the right to alter the cluster is a third one, because no step can follow it.
+//! - The user who runs the command keeps its rights and its password until all other changes have succeeded.
 
 mod access;
 mod change;
 mod command;
 mod file;
 mod limits;
+mod own_rights;
 mod roles;
 mod schemas;
 mod topics;
@@ -119,6 +121,20 @@ impl Change {
         change.rights_effect()
     }
 
+    fn is_last(&self) -> bool {
+        matches!(self, Self::Other(change) if change.is_last)
+    }
+
+    fn entries(&self) -> &[Acl] {
+        let Self::Other(change) = self else { return &[] };
+        change.entries()
+    }
+
+    fn into_other(self) -> Option<change::Change> {
+        let Self::Other(change) = self else { return None };
+        Some(change)
+    }
+
     fn settings(&self) -> Option<(Target, Keys)> {
         match self {
             Self::Topic(topics::Change::Set { topic, key, new, .. }) => {
@@ -129,8 +145,14 @@ impl Change {
         }
     }
 
-    /// One change that sets the keys of both, if they belong together.
+    /// One change for the keys or the entries of both, if they belong together.
     fn merge(&self, next: &Self) -> Option<Self> {
+        if let (Self::Other(one), Self::Other(other)) = (self, next)
+            && let Some(merged) = one.merge_last(other)
+        {
+            return Some(merged.into());
+        }
+
         let ((target, keys), (other, more)) = self.settings().zip(next.settings())?;
         (target == other && self.is_removal() == next.is_removal()).then(|| {
             Self::Other(change::Change::new(
@@ -325,6 +347,11 @@ impl Setup {
             planner.users(users).await?;
         }
         planner.plan.changes.sort_by_key(|change| (change.is_removal(), change.is_deletion()));
+        // A start logs in as a super user, and changes no password.
+        if mode != Mode::Start {
+            planner.keep_own_rights(file).await?;
+        }
+
         let mut plan = planner.plan;
         plan.warnings.extend(plan.unchecked.warnings());
         Ok(plan)
@@ -365,7 +392,9 @@ impl Setup {
             let is_removal = change.is_removal();
             let effect = change.rights_effect();
             let widens = matches!(effect, Some(RightsEffect::Widens | RightsEffect::Mixed));
-            let is_skipped = (is_removal && !may_remove) || (widens && !may_widen);
+            let is_skipped = (is_removal && !may_remove)
+                || (widens && !may_widen)
+                || (change.is_last() && !failures.is_empty());
             let result = match change {
                 _ if is_skipped => Err(Failure::other(format!(
                     "{change}: skipped, because another change has failed"

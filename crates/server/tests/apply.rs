@@ -194,7 +194,7 @@ fn a_secured_node_applies_its_file_before_it_is_ready() {
     run("echo '{users: [{name: ann, password_env: P}]}' >users.yaml", 0, "");
     assert_eq!(
         run(&format!("P=first chronik apply users.yaml --prune {root}"), 0, ""),
-        "No differences.\n"
+        "No differences.\nWarning: user admin stays, because this command has logged in with it.\n"
     );
     run(&format!("P=third chronik apply users.yaml {root}"), 0, "~ user ann password\n");
     let without_super_user = "chronik config --override setup.file=f --override super.users=User:a";

@@ -4,7 +4,7 @@ use std::{borrow::Cow, collections::BTreeSet};
 
 use chronik_client::{Client, Rejection};
 use chronik_protocol::messages::AlterRoleRequest;
-use chronik_security::acl::{Acl, Permission};
+use chronik_security::acl::{Acl, Permission, Roles};
 use chronik_types::ErrorCode;
 
 use super::{Memberships, Support, copies, read, role_of};
@@ -107,6 +107,18 @@ impl Change {
         }
         warnings.extend(unchecked.warnings());
         warnings
+    }
+
+    /// Makes the change in a copy of the roles.
+    pub fn replay(&self, roles: &mut Roles) {
+        if self.kind == Kind::Delete {
+            return roles.delete(&self.role);
+        }
+
+        roles.add(&self.role, &self.added);
+        for member in &self.removed {
+            roles.remove_member(&self.role, member);
+        }
     }
 
     /// Makes the change. The creation of an existing role only adds its members.

@@ -96,7 +96,7 @@ fn read_acl(acl: &WantedAcl) -> Result<Vec<Acl>, String> {
 impl Planner<'_> {
     pub(super) async fn users(&mut self, wanted: &[User]) -> Result<()> {
         let mut existing = users::read(self.client).await?;
-        let own = self.connection.security.login.as_ref().map(|login| login.user.clone());
+        let own = self.connection.security.login.clone();
         for user in wanted {
             let User { name, password, mechanisms } = user;
             let object = format!("user {name}");
@@ -122,6 +122,14 @@ impl Planner<'_> {
             }
             let superfluous = old.into_iter().filter(|mechanism| !mechanisms.contains(mechanism));
             for mechanism in superfluous.filter(|_| self.mode == Mode::Prune).collect::<Vec<_>>() {
+                let is_in_use = |own: &ClientCredentials| {
+                    own.user == *name && own.mechanism == Mechanism::Scram(mechanism)
+                };
+                if own.as_ref().is_some_and(is_in_use) {
+                    self.keep_own_login(&format!("{object} {}", mechanism.name()));
+                    continue;
+                }
+
                 let action = Action::DeletePasswords(name.clone(), vec![mechanism]);
                 self.add(Change::new(
                     Kind::Delete,
@@ -130,8 +138,12 @@ impl Planner<'_> {
                 ));
             }
         }
-        // The deletion of the own user would end the connection of this command.
-        existing.retain(|name, _| self.mode == Mode::Prune && Some(name) != own.as_ref());
+        if self.mode != Mode::Prune {
+            return Ok(());
+        }
+        if let Some((name, _)) = own.and_then(|own| existing.remove_entry(&own.user)) {
+            self.keep_own_login(&format!("user {name}"));
+        }
         for (name, mechanisms) in existing {
             self.add(Change::new(
                 Kind::Delete,
@@ -140,6 +152,12 @@ impl Planner<'_> {
             ));
         }
         Ok(())
+    }
+
+    /// Its deletion would end the connection of this command.
+    fn keep_own_login(&mut self, object: &str) {
+        let warning = format!("{object} stays, because this command has logged in with it.");
+        self.plan.warnings.push(warning);
     }
 
     /// Whether the user can log in; `None` if the listener has none of the mechanisms. A cluster tells nothing else.
@@ -208,7 +226,7 @@ impl Planner<'_> {
         let mut changes = Vec::new();
         for (meaning, acl) in by_meaning(wanted) {
             if existing.remove(&meaning).is_none() {
-                changes.push(Change::new(Kind::Create, object(&acl), Action::Grant(acl)));
+                changes.push(Change::new(Kind::Create, object(&acl), Action::Grant(vec![acl])));
             }
         }
 
@@ -217,7 +235,7 @@ impl Planner<'_> {
         self.plan.warnings.extend(warnings::of_removal(self.client, &removed, wanted).await);
 
         for acl in removed {
-            changes.push(Change::new(Kind::Delete, object(&acl), Action::Revoke(acl)));
+            changes.push(Change::new(Kind::Delete, object(&acl), Action::Revoke(vec![acl])));
         }
         Ok(changes)
     }

@@ -14,7 +14,7 @@ use chronik_admin::{
 use chronik_client::{Client, Results};
 use chronik_registry::api::{Config, Level, Mode};
 use chronik_security::{
-    acl::{Acl, Permission},
+    acl::{Acl, AclIndex, Permission},
     sasl::ScramMechanism,
 };
 use chronik_types::Secret;
@@ -49,6 +49,9 @@ pub(super) struct Change {
     new: Option<String>,
     #[serde(skip)]
     action: Action,
+    /// Whether it waits until all other changes have succeeded, because the command itself depends on what it ends.
+    #[serde(skip)]
+    pub is_last: bool,
 }
 
 /// The effect of a change on what clients may do, in the order in which such changes are safe.
@@ -88,8 +91,9 @@ pub(super) type Keys = Vec<(String, Option<String>)>;
 pub(super) enum Action {
     SetPassword(String, Secret, Vec<ScramMechanism>),
     DeletePasswords(String, Vec<ScramMechanism>),
-    Grant(Acl),
-    Revoke(Acl),
+    /// The entries have one permission, unless they are last.
+    Grant(Vec<Acl>),
+    Revoke(Vec<Acl>),
     AlterRole(roles::Change, RightsEffect),
     SetQuota(Entity, String, Option<f64>),
     SetKeys(Target, Keys),
@@ -100,7 +104,7 @@ pub(super) enum Action {
 
 impl Change {
     pub fn new(kind: Kind, object: String, action: Action) -> Self {
-        Self { kind, object, key: None, old: None, new: None, action }
+        Self { kind, object, key: None, old: None, new: None, action, is_last: false }
     }
 
     pub fn of_key(
@@ -108,7 +112,7 @@ impl Change {
         Difference { key, old, new }: Difference,
         action: Action,
     ) -> Self {
-        Self { kind: Kind::Set, object, key: Some(key), old, new, action }
+        Self { kind: Kind::Set, object, key: Some(key), old, new, action, is_last: false }
     }
 
     pub fn is_reset(&self) -> bool {
@@ -126,11 +130,66 @@ impl Change {
     /// `None` unless it changes an access control entry or a role.
     pub fn rights_effect(&self) -> Option<RightsEffect> {
         match &self.action {
-            Action::Grant(acl) => Some(RightsEffect::of(acl.permission)),
-            Action::Revoke(acl) => Some(RightsEffect::of(acl.permission).reversed()),
+            Action::Grant(acls) => Some(RightsEffect::of(acls.first()?.permission)),
+            Action::Revoke(acls) => Some(RightsEffect::of(acls.first()?.permission).reversed()),
             Action::AlterRole(_, effect) => Some(*effect),
             _ => None,
         }
+    }
+
+    /// The entries that it adds or removes.
+    pub fn entries(&self) -> &[Acl] {
+        match &self.action {
+            Action::Grant(acls) | Action::Revoke(acls) => acls,
+            _ => &[],
+        }
+    }
+
+    pub fn revokes(&self) -> bool {
+        matches!(self.action, Action::Revoke(_))
+    }
+
+    pub fn sets_password_of(&self, name: &str) -> bool {
+        matches!(&self.action, Action::SetPassword(user, ..) if user == name)
+    }
+
+    pub fn into_last(self) -> Self {
+        Self { is_last: true, ..self }
+    }
+
+    /// Makes the change in a copy of the entries and roles.
+    pub fn replay(&self, index: &mut AclIndex) {
+        match &self.action {
+            Action::Grant(acls) => acls.iter().for_each(|acl| _ = index.insert(acl)),
+            Action::Revoke(acls) => acls.iter().for_each(|acl| _ = index.remove(acl)),
+            Action::AlterRole(change, _) => change.replay(index.roles_mut()),
+            _ => {}
+        }
+    }
+
+    /// Whether one request can make both changes. The cluster checks the right for a request only once.
+    pub fn shares_request_with(&self, next: &Self) -> bool {
+        matches!(
+            (&self.action, &next.action),
+            (Action::Grant(_), Action::Grant(_)) | (Action::Revoke(_), Action::Revoke(_))
+        )
+    }
+
+    /// One change for the entries of both, if they are last.
+    pub fn merge_last(&self, next: &Self) -> Option<Self> {
+        if !(self.is_last && next.is_last && self.shares_request_with(next)) {
+            return None;
+        }
+
+        let acls = [self.entries(), next.entries()].concat();
+        let action = if self.revokes() { Action::Revoke(acls) } else { Action::Grant(acls) };
+        let object = format!("{}, {}", self.object, next.object);
+        Some(Self::new(self.kind, object, action).into_last())
+    }
+
+    /// The line of the change, without colors.
+    pub fn plain(&self) -> String {
+        anstream::adapter::strip_str(&self.to_string()).to_string()
     }
 
     pub async fn validate(&self, client: &Client) -> Result<()> {
@@ -167,8 +226,8 @@ impl Change {
             Action::DeletePasswords(user, mechanisms) => {
                 users::delete(client, &user, &mechanisms).await?
             }
-            Action::Grant(acl) => check(acls::add(client, vec![acl]).await?)?,
-            Action::Revoke(acl) => check(acls::remove(client, vec![acl]).await?)?,
+            Action::Grant(acls) => check(acls::add(client, acls).await?)?,
+            Action::Revoke(acls) => check(acls::remove(client, acls).await?)?,
             Action::AlterRole(change, _) => change.apply(client).await?,
             Action::SetQuota(entity, key, value) => {
                 quotas::alter(client, &entity, &[(&key, value)], false).await?;
