@@ -46,6 +46,7 @@ const EMPTY_GROUP = {
   ...{ group: "billing", kind: "classic", state: "Stable", assignor: "", epoch: null, target_epoch: null, lag: 0, behind_ms: null },
   ...{ topics: [], members: [], partitions: [], topology: null, queue: null, findings: [], lag_growth: null },
   lag_history: { end_ms: 0, step_ms: 10_000, values: [] },
+  unchecked: [],
 };
 
 /** @type {Cluster} */
@@ -105,7 +106,7 @@ test("a hanging transaction is aborted after a confirmation", async () => {
   // No command begins a transaction. The tests of the program cover the API.
   const hanging = [{ topic: "orders", partition: 2, start_offset: 41_207, producer_id: 9_007_194_959_773_696, last_record_ms: 0 }];
   const open = [{ transactional_id: "payments-1", state: "Ongoing", start_ms: 3_596_000, timeout_ms: 60_000, partitions: ["orders-0"] }];
-  const found = { open, open_count: 1, hanging, hanging_count: 1, idle_ms: 900_000, incomplete: null, time_ms: 3_600_000 };
+  const found = { open, open_count: 1, hanging, hanging_count: 1, idle_ms: 900_000, incomplete: null, time_ms: 3_600_000, unchecked: [] };
   await page.route("**/api/v1/transactions", (route) => route.fulfill({ json: found }));
   await page.route("**/api/v1/transactions/abort", (route) => route.fulfill({ json: {} }));
   await page.goto("/transactions");
@@ -124,7 +125,7 @@ test("a tiered topic shows its local, remote and pending bytes", async () => {
   const { page, errors } = await openPage(browser, cluster.url);
   // This cluster has no object store. The tests of the program cover the API.
   const tier = { mode: "tiered", local_bytes: 1.2e9, remote_bytes: 3.4e12, pending_bytes: 5.6e6 };
-  await page.route("**/api/v1/topics/orders/tier", (route) => route.fulfill({ json: { tier } }));
+  await page.route("**/api/v1/topics/orders/tier", (route) => route.fulfill({ json: { tier, unchecked: [] } }));
   await page.goto("/topics/orders");
   await page.getByText("Tiered: 1.2 GB local, 3.4 TB remote, 5.6 MB pending.").waitFor({ timeout: WAIT_MS });
   assert.deepEqual(errors, []);

@@ -121,7 +121,7 @@ impl Browser {
         wait_for(path, || self.get(path), condition)
     }
 
-    fn log_in(&mut self, user: &str, password: &str) -> Response {
+    pub fn log_in(&mut self, user: &str, password: &str) -> Response {
         let login = json!({"user": user, "password": password});
         self.send_and_keep_cookie("/login", &login)
     }

@@ -1,7 +1,7 @@
 //! Interfaces on which configurations, scripts and dashboards rely: `interfaces.txt` lists them, and no entry may
 //! disappear. The entries and the references of keys and metrics come from the definitions and from a running cluster.
 
-mod commands;
+pub mod commands;
 mod effects;
 mod json;
 mod keys;

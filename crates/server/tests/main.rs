@@ -25,6 +25,7 @@ mod diagnosis;
 mod directories;
 mod disks;
 mod failures;
+mod few_rights;
 mod file_limit;
 mod group_tools;
 mod health;

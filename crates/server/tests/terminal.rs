@@ -16,7 +16,7 @@ const ROWS: NonZeroU16 = NonZeroU16::new(30).unwrap();
 const COLUMNS: NonZeroU16 = NonZeroU16::new(120).unwrap();
 const CONTROL_C: &str = "\x03";
 
-struct Terminal {
+pub struct Terminal {
     script: Process,
     /// The process group of the shell and its commands, which `script` puts into a new session.
     group: Pid,
@@ -26,7 +26,7 @@ struct Terminal {
 
 impl Terminal {
     /// Runs a command on an empty screen, and then shows its exit code.
-    fn run(node: &Node, directory: &Directory, command: &str) -> Self {
+    pub fn run(node: &Node, directory: &Directory, command: &str) -> Self {
         let setup = format!("echo $$; stty rows {ROWS} cols {COLUMNS}; trap : INT");
         let line = format!("{setup}; {command}; echo exit code $?");
         let mut script = node.command("script", &directory.0);
@@ -53,7 +53,7 @@ impl Terminal {
     }
 
     /// Returns the screen as soon as it contains the text.
-    fn wait_for(&mut self, text: &str) -> String {
+    pub fn wait_for(&mut self, text: &str) -> String {
         let begin = Instant::now();
         loop {
             let screen = self.screen.screen().contents();
