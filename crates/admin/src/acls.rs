@@ -1,6 +1,7 @@
 //! Access control entries: who may do what with which topics, groups and transactional IDs.
 
 pub mod authorizer;
+pub mod block;
 mod decision;
 mod names;
 pub mod review;

@@ -7,6 +7,8 @@ use chronik_protocol::messages::{
     AlterClientQuotasRequest, AlteredQuotaEntity, DescribeClientQuotasRequest, QuotaEntityPart,
     QuotaOperation,
 };
+use chronik_security::acl::is_group_or_role;
+use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -34,6 +36,12 @@ impl Entity {
         Some(format!(
             "the quota of {self} applies only to the exact name `{name}`; write {ENTITY}."
         ))
+    }
+
+    /// Whether the user is written like a group or role of an access entry.
+    fn is_group_or_role(&self) -> bool {
+        let user = self.0.iter().find(|(of, _)| *of == "user");
+        user.and_then(|(_, name)| name.as_deref()).is_some_and(is_group_or_role)
     }
 }
 
@@ -138,6 +146,16 @@ pub async fn alter(
     quotas: &[(&str, Option<f64>)],
     validate_only: bool,
 ) -> Result<()> {
+    // A broker would store the quota for a user of that name. One that is stored can still be removed.
+    let sets_a_value = quotas.iter().any(|(_, value)| value.is_some());
+    if sets_a_value && entity.is_group_or_role() {
+        let message =
+            "roles and groups have no quotas; set one for each user, or a default for `user`";
+        let rejection =
+            Rejection { code: ErrorCode::InvalidRequest, message: Some(message.to_owned()) };
+        return Err(rejection.about(entity.to_string()));
+    }
+
     let part = |(of, name): &(&'static str, Option<String>)| QuotaEntityPart {
         entity_type: (*of).into(),
         entity_name: name.clone().map(Into::into),

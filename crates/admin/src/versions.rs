@@ -22,6 +22,8 @@ pub(crate) const TIER_LEVEL: i16 = 8;
 pub(crate) const TABLES_LEVEL: i16 = 10;
 /// The level of the first release with DescribeOwnRights and DescribeDecision.
 const RIGHTS_LEVEL: i16 = 12;
+/// The level from which brokers see the addresses of the users of the console.
+pub(crate) const CALLERS_LEVEL: i16 = 12;
 /// Kafka's number of the upgrade type.
 const UPGRADE: i8 = 1;
 

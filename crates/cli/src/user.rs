@@ -1,5 +1,6 @@
-//! `chronik user`: users with SCRAM passwords, which the cluster stores.
+//! `chronik user`: users with SCRAM passwords, which the cluster stores, and blocks of any user.
 
+mod block;
 mod change;
 mod list;
 mod password;
@@ -21,6 +22,10 @@ pub enum UserCommand {
     Delete(change::DeleteArgs),
     /// Change the password of a user
     Password(change::PasswordArgs),
+    /// End all access of a user at once
+    Block(block::BlockArgs),
+    /// Give a blocked user its rights back
+    Unblock(block::BlockArgs),
 }
 
 pub(crate) async fn run(context: &Context, command: &UserCommand) -> Result<()> {
@@ -29,5 +34,7 @@ pub(crate) async fn run(context: &Context, command: &UserCommand) -> Result<()> 
         UserCommand::Create(args) => change::create(context, args).await,
         UserCommand::Delete(args) => change::delete(context, args).await,
         UserCommand::Password(args) => change::change_password(context, args).await,
+        UserCommand::Block(args) => block::block(context, args).await,
+        UserCommand::Unblock(args) => block::unblock(context, args).await,
     }
 }

@@ -2,6 +2,7 @@
 
 mod answers;
 mod apply;
+mod block;
 mod cases;
 mod pages;
 
@@ -159,6 +160,15 @@ fn the_authorizer_explains_a_decision_to_a_user_who_may_not_read_settings() {
     ] {
         let answer = node.expect("auditor", arguments, 0, text);
         assert_eq!(answer, node.run("admin", arguments).text);
+    }
+}
+
+#[test]
+fn a_quota_for_a_role_is_refused() {
+    let node = SharedNode::start(&[]);
+    for entity in ["user/Role:team", "user/Group:devs,client/app"] {
+        let command = format!("quota set {entity} producer_byte_rate=1MB");
+        node.expect("admin", &command, 1, "roles and groups have no quotas");
     }
 }
 

@@ -1,4 +1,4 @@
-//! Review of stored entries for groups and roles: those without an effect, and those that an upgrade gives one.
+//! Review of stored entries: those without an effect, and those whose effect changes with an upgrade.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,9 +15,12 @@ use crate::{
     command_line::command,
     lookup::Unchecked,
     roles::{self, Claims, Memberships, Support, role_of},
+    versions::{self, CALLERS_LEVEL},
 };
 
 pub(super) const GROUPS_CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
+/// The number of entries with a host that a notice names.
+const NAMED_ENTRIES_MAX: usize = 20;
 
 /// Entries that do not do what they seem to do.
 #[derive(Debug)]
@@ -57,7 +60,39 @@ pub async fn read(client: &Client) -> Result<Vec<Notice>> {
             help: "Repeat the check when all brokers respond.".to_owned(),
         }));
     }
+
+    let broker = client.any().await?;
+    let levels = versions::chronik_levels(&broker).await?;
+    if levels.is_some_and(|(level, _)| level < CALLERS_LEVEL) {
+        notices.extend(entries_with_hosts(&acls));
+    }
     Ok(notices)
+}
+
+/// The notice for the entries that depend on the address of a user of the console.
+fn entries_with_hosts(acls: &[Acl]) -> Option<Notice> {
+    let with_host: Vec<&Acl> = acls.iter().filter(|acl| &*acl.host != WILDCARD).collect();
+    if with_host.is_empty() {
+        return None;
+    }
+
+    let named = with_host.iter().take(NAMED_ENTRIES_MAX);
+    let mut texts: Vec<String> =
+        named.map(|acl| format!("`{}`", Entry::from(*acl).text())).collect();
+    let others = with_host.len() - texts.len();
+    if others > 0 {
+        texts.push(format!("and {others} more with a host in `{}`", command(&["acl", "list"])));
+    }
+
+    Some(Notice {
+        finding: format!(
+            "in the console, entries with a host match the address of a node, and after the upgrade that of the \
+             browser: {}",
+            texts.join(", ")
+        ),
+        help: "Allow the addresses of the users of the console. Behind a proxy, set http.trusted.proxies."
+            .to_owned(),
+    })
 }
 
 /// The notice if the groups of a token depend on the broker. Only the operator knows which claim is right.

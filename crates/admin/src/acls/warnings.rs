@@ -299,7 +299,7 @@ fn allows_everything(acl: &Acl) -> bool {
 }
 
 /// The resources of `acls` to which none of `others` applies, as a list; `None` if there are none.
-fn uncovered_resources(acls: &[Acl], others: &[&Acl]) -> Option<String> {
+pub(super) fn uncovered_resources(acls: &[Acl], others: &[&Acl]) -> Option<String> {
     let uncovered: BTreeSet<String> = acls
         .iter()
         .map(Resource::of)

@@ -233,6 +233,7 @@ impl Planner<'_> {
         let removed = Vec::from_iter(existing.into_values().filter(|_| self.mode == Mode::Prune));
         self.plan.warnings.extend(warnings::of_grant_with(self.client, wanted, roles).await);
         self.plan.warnings.extend(warnings::of_removal(self.client, &removed, wanted).await);
+        self.plan.warnings.extend(acls::block::ended_by(&removed, before));
 
         for acl in removed {
             changes.push(Change::new(Kind::Delete, object(&acl), Action::Revoke(vec![acl])));

@@ -96,7 +96,7 @@ pub(super) async fn finish(context: &Context, args: &FinishArgs) -> Result<()> {
     context.output.message(&format!("Raised {changes}. The upgrade is finished.\n"))
 }
 
-/// The end of an upgrade gives stored entries for groups and roles their effect.
+/// The end of an upgrade changes the effect of some stored entries.
 async fn entries_to_review(client: &Client) -> Vec<String> {
     match review::read(client).await {
         Ok(notices) => notices.iter().map(Notice::text).collect(),

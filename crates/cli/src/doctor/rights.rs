@@ -1,4 +1,4 @@
-//! Check of the access control entries for groups and roles.
+//! Check of the access control entries.
 
 use chronik_admin::{acls::review, lookup::Unchecked, rights::Right};
 use chronik_client::Client;

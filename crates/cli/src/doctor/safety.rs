@@ -59,6 +59,10 @@ pub(super) async fn check(
     for finding in open_listeners(&settings) {
         report.warning(finding, "docs/security.md shows how to require a login.")?;
     }
+    if let Some(finding) = super_users_of_provider(&settings) {
+        let help = "Give super users a name that the provider cannot issue, such as local:admin.";
+        report.warning(finding, help)?;
+    }
     if is_secured(&settings) && has_open_metrics(&settings) {
         let finding = "/metrics names topics and groups to any host without a login";
         report
@@ -74,6 +78,31 @@ fn is_secured(settings: &[Setting]) -> bool {
         (key.ends_with("ssl.client.auth") && value == "required")
             || (["authorizer.class.name", "sasl.enabled.mechanisms"].contains(&key.as_str())
                 && !value.is_empty())
+    })
+}
+
+/// The finding if a user of the identity provider can have the name of a super user.
+fn super_users_of_provider(settings: &[Setting]) -> Option<String> {
+    // A listener can have its own value, under a prefix.
+    let values = |suffix: &'static str| {
+        let matching = settings.iter().filter(move |setting| setting.key.ends_with(suffix));
+        matching.filter_map(|setting| setting.value.as_deref())
+    };
+    values("sasl.enabled.mechanisms").find(|mechanisms| mechanisms.contains("OAUTHBEARER"))?;
+
+    // The provider generates the values of `sub`. Those of other claims are chosen by people.
+    let claim = values("sasl.oauthbearer.sub.claim.name").find(|claim| *claim != "sub")?;
+
+    // Providers refuse these characters in the names of users, and no login can be ANONYMOUS.
+    let principals = values("super.users").flat_map(|list| list.split(';'));
+    let names = principals.filter_map(|principal| principal.trim().strip_prefix("User:"));
+    let plain: Vec<&str> =
+        names.filter(|name| !name.contains([':', '=', '/']) && *name != "ANONYMOUS").collect();
+    (!plain.is_empty()).then(|| {
+        format!(
+            "a user of the identity provider is a super user if the claim {claim} is {}",
+            plain.join(" or ")
+        )
     })
 }
 

@@ -162,7 +162,7 @@ const NOT_RUN: &str = "\
     partition move, profile delete, profile import, profile set, profile use, \
     role add, role create, role delete, role remove, \
     quota set, quota unset, schema delete, schema import, start, table drop, table give-up, table rebuild, tier give-up, tier restore, top, topic alter, topic trim, user create, \
-    transaction abort, transaction describe, user delete, user password, version";
+    transaction abort, transaction describe, user block, user delete, user password, user unblock, version";
 
 /// Objects whose keys are data.
 const MAPS: [&str; 2] = [".summaries", ".phases"];

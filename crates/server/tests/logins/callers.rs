@@ -90,6 +90,9 @@ fn rights_quotas_and_the_audit_log_have_the_address_of_the_browser() {
     let of_upgrade = consoles.log_in(1, "ann");
     let statuses = || write_and_read(&consoles, DENIED, &of_upgrade);
     wait_for("the console logs in at the listeners", statuses, |seen| *seen == [200; 4]);
+    for command in ["cluster finish-upgrade --dry-run", "doctor"] {
+        consoles.cluster.run_until_failure(command, 0, "deny User:ann read topic:t from 127.0.0.2");
+    }
     consoles.cluster.run("cluster finish-upgrade --yes");
     wait_for("the denial applies again", statuses, |seen| *seen == [403; 4]);
 }

@@ -41,7 +41,7 @@ impl Origin {
 
 impl Consoles {
     pub fn start(name: &str, mut settings: Vec<String>) -> Self {
-        settings.extend(SETTINGS.map(str::to_owned));
+        settings.splice(..0, SETTINGS.map(str::to_owned));
         settings.push(format!(
             "listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.\
              plain.PlainLoginModule required user_ben=\"{PASSWORD}\";"

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{assert_output, personal::Person};
+use super::{assert_output, consoles::Consoles, personal::Person};
 use crate::{
     console::Browser,
     identity_provider::{CLIENT_ID, CLIENT_SECRET, IdentityProvider, PUBLIC_CLIENT_ID, Vendor},
@@ -80,4 +80,17 @@ fn a_client_learns_why_its_token_is_refused() {
     };
     assert_output(list(person.provider.sign("mail", "")), 7, r#"has the audience ["mail"]"#);
     assert_output(list(person.provider.sign_expired()), 7, "the token has expired");
+}
+
+#[test]
+fn doctor_names_the_super_users_whose_names_the_provider_can_issue() {
+    let provider = IdentityProvider::start();
+    let mut settings = provider.settings();
+    settings.retain(|setting| !setting.contains("ssl.truststore"));
+    settings.push("sasl.enabled.mechanisms=OAUTHBEARER".to_owned());
+    settings.push("sasl.oauthbearer.sub.claim.name=preferred_username".to_owned());
+    settings.push("super.users=User:ANONYMOUS;User:admin;User:local:root".to_owned());
+    let consoles = Consoles::start("plain-super-users", settings);
+
+    consoles.cluster.run_until("doctor", "if the claim preferred_username is admin\n");
 }

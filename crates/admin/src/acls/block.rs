@@ -1,0 +1,115 @@
+//! A block: the denials that together end all access of a user.
+//!
+//! Each request is checked against the present entries, so a block also applies to open connections, sessions of the
+//! console and tokens. It has no state of its own, and so works with Kafka too.
+
+use chronik_client::Client;
+use chronik_security::{
+    Principal,
+    acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, USER_TYPE, WILDCARD},
+};
+
+use super::{
+    authorizer::{self, OPEN_ACCESS},
+    warnings::uncovered_resources,
+};
+use crate::{Result, command_line::command, lookup::Unchecked, roles};
+
+/// The reason not to add a block.
+#[derive(Debug)]
+pub struct Obstacle {
+    /// What the block would do, without a final period.
+    pub cause: String,
+    /// The next step.
+    pub help: String,
+}
+
+/// The entries of a block, for a principal such as `User:ann`.
+#[must_use]
+pub fn entries(principal: &str) -> Vec<Acl> {
+    let denial = |(resource_type, resource): (ResourceType, &str)| Acl {
+        resource_type,
+        pattern_type: PatternType::Literal,
+        resource: resource.into(),
+        principal: principal.into(),
+        host: WILDCARD.into(),
+        operation: Operation::All,
+        permission: Permission::Deny,
+    };
+
+    // The cluster is first, so that a blocked administrator cannot remove the others.
+    let resources = [
+        (ResourceType::Cluster, CLUSTER),
+        (ResourceType::Topic, WILDCARD),
+        (ResourceType::Group, WILDCARD),
+        (ResourceType::TransactionalId, WILDCARD),
+    ];
+    resources.map(denial).into()
+}
+
+/// Whether `existing` has all entries of a block.
+#[must_use]
+pub fn is_blocked(principal: &str, existing: &[Acl]) -> bool {
+    entries(principal).iter().all(|entry| existing.contains(entry))
+}
+
+/// The warnings for the blocks that end if `removed` are taken from `existing`.
+#[must_use]
+pub fn ended_by(removed: &[Acl], existing: &[Acl]) -> Vec<String> {
+    let of_blocks = removed.iter().filter(|acl| entries(&acl.principal).contains(acl));
+    let mut names: Vec<&str> =
+        of_blocks.filter_map(|acl| acl.principal.strip_prefix(USER_TYPE)).collect();
+    names.sort_unstable();
+    names.dedup();
+    names.retain(|name| is_blocked(&format!("{USER_TYPE}{name}"), existing));
+
+    let warning = |name: &str| format!("this ends the block of user {name}.");
+    names.into_iter().map(warning).collect()
+}
+
+/// Checks that a block stops the user, and only that user.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn find_obstacle(
+    client: &Client,
+    user: &Principal,
+    existing: &[Acl],
+    unchecked: &mut Unchecked,
+) -> Result<Option<Obstacle>> {
+    let name = user.name();
+
+    let is_super_user = authorizer::is_super_user(client, user).await;
+    if is_super_user.or_note("whether super.users overrides the block", unchecked) == Some(true) {
+        return Ok(Some(Obstacle {
+            cause: format!("no entry applies to {name}, because super.users has this user"),
+            help: "Remove the user from super.users on all nodes, and restart them one at a time."
+                .to_owned(),
+        }));
+    }
+
+    let own = roles::own(client).await?;
+    if own.is_some_and(|own| own.principal == user.as_str()) {
+        return Ok(Some(Obstacle {
+            cause: format!("this command has logged in as {name}, who could not end the block"),
+            help: "Run the command as another user.".to_owned(),
+        }));
+    }
+
+    // Any entry, also a denial for one user, closes its resources to all users without a grant.
+    let covering: Vec<&Acl> = existing.iter().collect();
+    let Some(open) = uncovered_resources(&entries(user.as_str()), &covering) else {
+        return Ok(None);
+    };
+    let is_open = authorizer::is_open(client).await;
+    let is_open = is_open.or_note(&format!("whether {OPEN_ACCESS} is true"), unchecked);
+    Ok((is_open == Some(true)).then(|| Obstacle {
+        cause: format!(
+            "with {OPEN_ACCESS}=true, the first entry for {open} would also stop all users without a grant"
+        ),
+        help: format!(
+            "Grant the other users their rights, and set that key to false. `{}` stops new logins with a password.",
+            command(&["user", "delete", name])
+        ),
+    }))
+}
