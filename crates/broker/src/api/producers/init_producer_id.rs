@@ -57,7 +57,7 @@ struct Takeover {
 }
 
 impl Takeover {
-    fn conclude(mut self: Box<Self>, has_succeeded: bool) {
+    fn conclude(mut self, has_succeeded: bool) {
         if has_succeeded {
             self.outcome = Outcome::Done;
         }
