@@ -14,6 +14,10 @@ const SLOW_SAMPLES_MIN: usize = 10;
 const BULK_RATE_MAX: u64 = 3 << 20;
 /// The bulk writes that cause a burst can be this many samples older.
 const CAUSE_SAMPLES: usize = 2;
+/// Bulk writes have not caused bursts in which their rate is at most this multiple of that in the pauses.
+const BURST_RATE_FACTOR: u64 = 2;
+/// That holds only for bursts that are this much slower than the pauses. A disk at its limit is slow in both.
+const BURST_TIME_FACTOR: u32 = 10;
 
 /// The state of a volume at one check.
 #[derive(Clone, Copy)]
@@ -22,6 +26,28 @@ pub(super) struct Sample {
     pub time: Option<Duration>,
     /// All its bulk bytes since the start.
     pub bulk_written: u64,
+    /// Whether it has light writes. Bulk bytes then count when the disk writes them, and not seconds earlier.
+    pub is_shared: bool,
+}
+
+/// The samples of the bursts, or of the pauses between them.
+#[derive(Default)]
+struct Phase {
+    times: Vec<Duration>,
+    bulk_bytes: u64,
+    shared_samples: usize,
+}
+
+impl Phase {
+    fn median_time(&self) -> Option<Duration> {
+        let mut times = self.times.clone();
+        times.sort_unstable();
+        times.get(times.len() / 2).copied()
+    }
+
+    fn bulk_rate(&self) -> u64 {
+        self.bulk_bytes / self.times.len().max(1) as u64
+    }
 }
 
 /// The recent samples of a volume.
@@ -54,7 +80,27 @@ impl Bursts {
 
     /// The mean time, or zero if the bulk writes of this node can have caused the bursts.
     pub fn unexplained_time(&self) -> Duration {
-        if self.bulk_rate() > Some(BULK_RATE_MAX) { Duration::ZERO } else { self.mean_time() }
+        let is_explained = self.bulk_rate() > Some(BULK_RATE_MAX) && !self.is_fast_at_same_rate();
+        if is_explained { Duration::ZERO } else { self.mean_time() }
+    }
+
+    /// Whether the volume is fast between the bursts, with about as many bulk writes as in them.
+    fn is_fast_at_same_rate(&self) -> bool {
+        let (mut bursts, mut pauses) = (Phase::default(), Phase::default());
+        for (before, sample) in self.0.iter().zip(self.0.iter().skip(1)) {
+            let Some(time) = sample.time else { continue };
+            let phase = if time >= SLOW_SYNC_TIME { &mut bursts } else { &mut pauses };
+            phase.times.push(time);
+            phase.bulk_bytes += sample.bulk_written.saturating_sub(before.bulk_written);
+            phase.shared_samples += usize::from(sample.is_shared);
+        }
+
+        let Some((slow, fast)) = bursts.median_time().zip(pauses.median_time()) else {
+            return false;
+        };
+        pauses.shared_samples > pauses.times.len() / 2
+            && bursts.bulk_rate() <= pauses.bulk_rate() * BURST_RATE_FACTOR
+            && slow >= fast * BURST_TIME_FACTOR
     }
 
     fn count(&self) -> usize {
@@ -84,7 +130,11 @@ mod tests {
         let mut bursts = Bursts::default();
         let is_slow = |second: &u64| {
             let time = Duration::from_millis(if waits(*second) { 1_000 } else { 2 });
-            bursts.add(Sample { time: Some(time), bulk_written: second * bulk_rate });
+            bursts.add(Sample {
+                time: Some(time),
+                bulk_written: second * bulk_rate,
+                is_shared: false,
+            });
             bursts.is_slow()
         };
         (0..100).filter(is_slow).collect()
@@ -102,12 +152,37 @@ mod tests {
         assert!(slow_seconds(5_000_000, |second| second % 5 < 3).is_empty());
     }
 
+    /// Whether a volume with light writes is slow, from the milliseconds and the bulk MB/s in its bursts and pauses.
+    fn is_slow_when_shared(burst: (u64, u64), pause: (u64, u64)) -> bool {
+        let mut bursts = Bursts::default();
+        let mut bulk_written = 0;
+        for second in 0..30 {
+            let (millis, megabytes) = if second % 5 < 3 { burst } else { pause };
+            bulk_written += megabytes * 1_000_000;
+            let time = Some(Duration::from_millis(millis));
+            bursts.add(Sample { time, bulk_written, is_shared: true });
+        }
+        bursts.is_slow()
+    }
+
+    #[test]
+    fn bursts_count_beside_bulk_writes_that_pass_quickly_in_the_pauses() {
+        assert!(is_slow_when_shared((500, 5), (3, 5)));
+        assert!(is_slow_when_shared((500, 2), (8, 60)));
+        assert!(!is_slow_when_shared((500, 25), (3, 5)));
+        assert!(!is_slow_when_shared((120, 5), (40, 5)));
+    }
+
     #[test]
     fn a_busy_volume_with_bursts_does_not_look_fast() {
         let mut bursts = Bursts::default();
         for second in 0..30 {
             let time = Duration::from_secs(u64::from(second % 5 < 3));
-            bursts.add(Sample { time: Some(time), bulk_written: second * 5_000_000 });
+            bursts.add(Sample {
+                time: Some(time),
+                bulk_written: second * 5_000_000,
+                is_shared: false,
+            });
         }
         assert_eq!(bursts.mean_time(), Duration::from_millis(600));
         assert_eq!(bursts.unexplained_time(), Duration::ZERO);
