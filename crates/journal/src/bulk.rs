@@ -10,6 +10,7 @@
 //!
 //! **Not here:** which appends are bulk (`chronik-log`), the rate (`pace`).
 
+mod excluded;
 mod pace;
 
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use chronik_env::Clock;
 use chronik_types::Monotonic;
 use parking_lot::{Condvar, Mutex};
 
+pub use self::excluded::Exclusion;
 use self::pace::BulkPace;
 
 /// The pieces that all writers together give to a shared disk before they wait for a sync.
@@ -55,11 +57,22 @@ impl BulkBudget {
         self.state.lock().pace.rate(self.clock.monotonic()).is_some()
     }
 
-    /// The size of a piece, which follows the rate of the disk; `None` if the disk is not shared.
-    pub fn piece_bytes(&self) -> Option<usize> {
-        let now = self.clock.monotonic();
-        let pace = &self.state.lock().pace;
-        pace.is_shared(now).then(|| pace.piece_bytes(now))
+    /// The size of a piece, which follows the rate and the sync time of the disk.
+    pub fn piece_bytes(&self) -> usize {
+        self.state.lock().pace.piece_bytes(self.clock.monotonic())
+    }
+
+    /// Called each second; with `None` unless the disk is slow and the cluster continues without it. Its light writes
+    /// are then slow in any case, and it must keep up to take over after a failure. So bulk writes have no pace.
+    pub fn follow_exclusion(&self, exclusion: Option<Exclusion>) {
+        let pace = &mut self.state.lock().pace;
+        let pieces = pace.excluded.unwrap_or_default();
+        pace.excluded = exclusion.map(|exclusion| pieces.next(exclusion));
+    }
+
+    /// See [`Self::follow_exclusion`].
+    pub fn is_excluded(&self) -> bool {
+        self.state.lock().pace.excluded.is_some()
     }
 
     /// All bulk bytes since the start.

@@ -24,6 +24,10 @@ use crate::log::Log;
 const HEAVY_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The queue of a heavy log for a shared disk, in pieces of bulk writes.
 const QUEUED_PIECES_MAX: usize = 8;
+/// A step of a backlog has this many pieces, so that its sync takes a small part of its time.
+const STEP_PIECES: usize = 2;
+const STEP_BYTES_MIN: usize = 512 << 10;
+const STEP_BYTES_MAX: usize = 16 << 20;
 
 impl Log {
     /// Reserves append capacity for `bytes` of a client's batches.
@@ -71,7 +75,12 @@ impl Log {
     }
 
     fn has_long_queue(&self) -> bool {
-        let Some(piece) = self.shared.journal.bulk_budget().piece_bytes() else { return false };
+        let budget = self.shared.journal.bulk_budget();
+        if !budget.is_shared() {
+            return false;
+        }
+
+        let piece = budget.piece_bytes();
         let state = self.lock();
         state.written.as_ref().is_some_and(|written| {
             let durable = state.offsets.durable();
@@ -80,6 +89,17 @@ impl Log {
             let cached = written.tail.bytes(durable, state.offsets.acknowledged());
             unsynced > piece * QUEUED_PIECES_MAX + cached.min(self.shared.early_write_bytes())
         })
+    }
+
+    /// The bytes of old records that a follower copies before it waits for their sync.
+    #[must_use]
+    pub fn backlog_step_bytes(&self) -> usize {
+        // Each step of an excluded disk takes seconds, and writes can be refused until it has caught up.
+        let budget = self.shared.journal.bulk_budget();
+        if budget.is_excluded() {
+            return STEP_BYTES_MAX;
+        }
+        (budget.piece_bytes() * STEP_PIECES).clamp(STEP_BYTES_MIN, STEP_BYTES_MAX)
     }
 
     /// Whether the leader should send no further records of this log for now. All partitions of a leader share one

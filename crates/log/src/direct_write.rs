@@ -45,6 +45,10 @@ const WAITING_LOGS_MAX: usize = 32;
 /// load vary, and an append that is journaled also delays the next direct write.
 const FOLLOWING_WRITE_DIVISOR: usize = 2;
 
+/// On an excluded disk, direct writes can be smaller by this factor. Beside another program, each write of the journal
+/// waits for the queue of the disk, while all bytes of a direct write wait together.
+const EXCLUDED_WRITE_DIVISOR: usize = 8;
+
 /// The appends of a log that were not submitted to the journal.
 #[derive(Default)]
 pub(crate) struct WithheldAppends {
@@ -204,6 +208,14 @@ impl Volume {
 }
 
 impl SharedVolume {
+    /// The full size of a direct write.
+    fn direct_write_bytes(&self) -> usize {
+        match self.journal.bulk_budget().is_excluded() {
+            true => self.options.direct_write_bytes / EXCLUDED_WRITE_DIVISOR,
+            false => self.options.direct_write_bytes,
+        }
+    }
+
     /// Submits the withheld appends of a log to the journal.
     pub(crate) fn journal_withheld(&self, class: WriteClass, written: &mut WrittenLog) {
         let appends = std::mem::take(&mut written.withheld.appends);
@@ -237,7 +249,7 @@ impl Log {
         let can_wait = || is_heavy || !self.shared.journal.bulk_budget().is_paced();
         !written.withheld.is_empty()
             || (self.prefers_direct_writes(state, bytes)
-                && self.unflushed_part_is_small(state)
+                && self.can_wait_for_unflushed_part(state)
                 && can_wait())
     }
 
@@ -273,14 +285,17 @@ impl Log {
         let waiting =
             written.tail.bytes(state.offsets.durable(), state.offsets.end()).saturating_add(bytes);
         self.class == WriteClass::Client
-            && waiting >= written.withheld.bytes_min(self.shared.options.direct_write_bytes)
+            && waiting >= written.withheld.bytes_min(self.shared.direct_write_bytes())
     }
 
-    fn unflushed_part_is_small(&self, state: &LogState) -> bool {
+    fn can_wait_for_unflushed_part(&self, state: &LogState) -> bool {
         let unflushed =
             |written: &WrittenLog| written.tail.bytes(written.segments.end(), state.offsets.end());
-        state.written.as_deref().map_or(0, unflushed)
-            <= self.shared.options.direct_write_bytes.saturating_mul(UNFLUSHED_WRITES_MAX)
+        let bytes_max = self.shared.options.direct_write_bytes.saturating_mul(UNFLUSHED_WRITES_MAX);
+
+        // The journal of an excluded disk is no faster way, see `EXCLUDED_WRITE_DIVISOR`.
+        state.written.as_deref().map_or(0, unflushed) <= bytes_max
+            || self.shared.journal.bulk_budget().is_excluded()
     }
 
     /// Called when a journaled record of this log has become durable: decides whether withheld appends
@@ -291,7 +306,7 @@ impl Log {
         }
         // A log can withhold appends only when most of it is in segments.
         let needs_flush =
-            self.prefers_direct_writes(state, 0) && !self.unflushed_part_is_small(state);
+            self.prefers_direct_writes(state, 0) && !self.can_wait_for_unflushed_part(state);
         let end = state.offsets.end();
         let Some(written) = &mut state.written else { return };
         if written.withheld.is_empty() {
@@ -307,7 +322,7 @@ impl Log {
         if !written.is_all_durable() && !mutations::write_directly_before_the_journal() {
             return;
         }
-        if bytes < written.withheld.bytes_min(self.shared.options.direct_write_bytes) {
+        if bytes < written.withheld.bytes_min(self.shared.direct_write_bytes()) {
             self.shared.journal_withheld(self.class, written);
         } else {
             self.shared.direct_writes.push(self);

@@ -3,7 +3,7 @@
 //! The groups of the journal show that at no cost, but they are also slow behind this node's own bulk writes. So a
 //! volume that has looked slow for seconds is tested: bulk writes stop, and a few groups are timed without them.
 //!
-//! A volume that is slow only in bursts would pass that test. `bursts` finds it in times with few bulk writes.
+//! A volume that is slow only in bursts would pass that test. `bursts` finds it from the times between them.
 //!
 //! **Invariant:** no time counts as slow that the bulk writes of this node can explain.
 //!
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::SLOW_SYNC_TIME;
-use chronik_journal::{Journal, JournalStats};
+use chronik_journal::{Exclusion, Journal, JournalStats};
 use chronik_log::Volume;
 use chronik_metadata::DiskSpeed;
 use chronik_types::Monotonic;
@@ -118,7 +118,12 @@ impl VolumeWatch {
         // In a burst, no group completes, or hundreds of fast ones hide the one that has waited.
         let waited = self.checked.writing_since.map(|since| core.now().since(since));
         let time = mean.max(waited.filter(|waited| *waited >= SLOW_SYNC_TIME));
-        self.bursts.add(Sample { time, bulk_written: journal.bulk_budget().written() });
+        let budget = journal.bulk_budget();
+        self.bursts.add(Sample {
+            time,
+            bulk_written: budget.written(),
+            is_shared: budget.is_shared(),
+        });
 
         match mean {
             Some(mean) => self.estimate.observe(core.now(), mean),
@@ -132,6 +137,12 @@ impl VolumeWatch {
             let result = test(core, journal).await;
             self.estimate.on_tested(core.now(), result);
         }
+
+        // Not for bursts: large pieces would make the pauses slow too, and so hide the end of the bursts.
+        let is_out = matches!(core.disk_speed(), DiskSpeed::Excluded | DiskSpeed::Returning);
+        let is_behind = core.replication.links.is_behind(core.now());
+        let exclusion = Exclusion { is_behind, write_time: time };
+        budget.follow_exclusion((is_out && self.estimate.is_slow).then_some(exclusion));
     }
 }
 

@@ -18,6 +18,8 @@ use std::time::Duration;
 
 use chronik_types::Monotonic;
 
+use super::excluded::ExcludedPieces;
+
 /// The disk counts as shared while light writes follow each other within this time. Rarer ones say too little about
 /// the disk: a wrong pace would last for many seconds.
 const SHARED_TIME: Duration = Duration::from_secs(2);
@@ -60,7 +62,7 @@ const SYNCS_PER_PIECE: u32 = 4;
 /// The pieces that a disk has at once must not look like a stalled disk.
 const PIECE_WRITE_TIME_MAX: Duration = Duration::from_millis(400);
 /// Smaller pieces would use up the operations of a cloud volume.
-const PIECE_BYTES_MIN: usize = if cfg!(chronik_sim) { 2 << 10 } else { 256 << 10 };
+pub(super) const PIECE_BYTES_MIN: usize = if cfg!(chronik_sim) { 2 << 10 } else { 256 << 10 };
 const PIECE_BYTES_MAX: usize = 16 << 20;
 
 /// See the module.
@@ -88,6 +90,8 @@ pub(super) struct BulkPace {
     /// The time from which the next piece may be written.
     next_turn: Monotonic,
     pause_end: Monotonic,
+    /// See [`BulkBudget::follow_exclusion`](super::BulkBudget::follow_exclusion).
+    pub excluded: Option<ExcludedPieces>,
 }
 
 /// The value of [`BulkPace::written`] at one time.
@@ -149,7 +153,8 @@ impl BulkPace {
         let Mode::Paced { rate, since, doubling_time, .. } = self.mode else { return None };
         let calm = now.since(since);
         let growth = calm.div_duration_f64(doubling_time).powi(3);
-        (calm < PACED_TIME && self.is_shared(now)).then_some(rate * (1.0 + growth))
+        let is_paced = calm < PACED_TIME && self.is_shared(now) && self.excluded.is_none();
+        is_paced.then_some(rate * (1.0 + growth))
     }
 
     /// Nothing may be written before this time, not even in a turn that was reserved earlier.
@@ -169,7 +174,8 @@ impl BulkPace {
             _ => older.min(newer),
         };
         let bytes = rate * self.piece_write_time().as_secs_f64();
-        (bytes as usize).clamp(PIECE_BYTES_MIN, PIECE_BYTES_MAX)
+        let bytes_min = self.excluded.map_or(PIECE_BYTES_MIN, ExcludedPieces::bytes);
+        (bytes as usize).clamp(bytes_min, PIECE_BYTES_MAX)
     }
 
     fn piece_write_time(&self) -> Duration {

@@ -8,21 +8,21 @@
 
 use chronik_types::{Offset, TopicPartition};
 
-/// A step ends with the message that reaches this size.
-const STEP_BYTES: u64 = 512 << 10;
-
 /// The current step of one catch-up stream.
 #[derive(Default)]
 pub(crate) struct CatchUpStep {
     /// The log end offsets after the appends of this step.
     ends: Vec<(TopicPartition, Offset)>,
     bytes: u64,
+    is_full: bool,
 }
 
 impl CatchUpStep {
-    pub fn on_appended(&mut self, tp: TopicPartition, end: Offset, bytes: u64) {
+    /// The step ends with the message that reaches `step_bytes`.
+    pub fn on_appended(&mut self, tp: TopicPartition, end: Offset, bytes: u64, step_bytes: u64) {
         self.ends.push((tp, end));
         self.bytes += bytes;
+        self.is_full |= self.bytes >= step_bytes;
     }
 
     /// Begins the next step if this one is full and synced.
@@ -34,12 +34,13 @@ impl CatchUpStep {
         self.ends.retain(|(tp, end)| awaits_sync(*tp, *end));
         if self.ends.is_empty() {
             self.bytes = 0;
+            self.is_full = false;
         }
     }
 
     /// Whether no further message may be read from the catch-up stream yet.
     pub fn is_full(&self) -> bool {
-        self.bytes >= STEP_BYTES
+        self.is_full
     }
 }
 
@@ -52,17 +53,17 @@ mod tests {
         let durable = |end| move |_, appended| appended > Offset(end);
         let mut step = CatchUpStep::default();
         let tp = TopicPartition::METADATA;
-        step.on_appended(tp, Offset(1), STEP_BYTES - 1);
+        step.on_appended(tp, Offset(1), 99, 100);
         step.advance(durable(0));
         assert!(!step.is_full());
 
-        step.on_appended(tp, Offset(2), 1);
+        step.on_appended(tp, Offset(2), 1, 100);
         step.advance(durable(1));
         assert!(step.is_full());
         step.advance(durable(2));
         assert!(!step.is_full());
 
-        step.on_appended(tp, Offset(3), 1);
+        step.on_appended(tp, Offset(3), 1, 100);
         step.advance(durable(2));
         assert!(!step.is_full());
     }

@@ -259,6 +259,9 @@ impl Link {
                 replica.is_some_and(|replica| replica.awaits_sync(end))
             });
             let awaits_step = self.step.is_full();
+            if awaits_step {
+                self.note_behind();
+            }
             let next_check = awaits_step.then(|| core.after(STEP_CHECK_INTERVAL));
             let timers = [next_retry, next_subscribe, next_check, out.heavy.next_renewal()];
             let timer = timers.into_iter().flatten().min();

@@ -212,3 +212,17 @@ fn a_disk_with_slow_syncs_and_a_low_rate_gets_a_short_queue() {
     let after_queue = model.now().after(Duration::from_millis(2_500));
     assert!(model.pace.is_shared(after_queue), "light writes are only waiting");
 }
+
+#[test]
+fn an_excluded_disk_has_large_pieces_and_no_pace_but_does_not_stall() {
+    let mut model = Model::new();
+    model.run(CLOUD, 10);
+    assert!(model.pace.rate(model.now()).is_some());
+
+    model.pace.excluded = Some(ExcludedPieces::default());
+    assert_eq!(model.pace.rate(model.now()), None);
+    assert_eq!(model.pace.piece_bytes(model.now()), 1 << 20);
+
+    let outcome = model.run(Disk { mb_per_s: 5, sync_ms: 300, ..CLOUD }, 120);
+    assert!(outcome.share_of_rate > 0.7 && outcome.p99_ms < 2_500, "{outcome:?}");
+}

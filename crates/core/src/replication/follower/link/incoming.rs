@@ -136,7 +136,8 @@ impl Link {
                     at: core.now(),
                 });
                 if is_backlog {
-                    self.step.on_appended(tp, position.end, bytes);
+                    let step_bytes = replica.partition.log.backlog_step_bytes() as u64;
+                    self.step.on_appended(tp, position.end, bytes, step_bytes);
                 }
                 let update = replica.follower.on_appended(part, position);
                 out.acks.extend(replica.apply(update));
