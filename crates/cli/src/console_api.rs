@@ -1,7 +1,7 @@
 //! Requests to the console of a node, for measurements that Kafka's protocol does not contain.
 
-use chronik_env::http::ConsoleSession;
-use serde::de::DeserializeOwned;
+use chronik_env::http::{ConsoleSession, Document};
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::json;
 
 use crate::{
@@ -10,6 +10,10 @@ use crate::{
     failure::{Failure, Result},
     security::tokens::is_confidential,
 };
+
+const OK: u16 = 200;
+/// The HTTP statuses Unauthorized and Forbidden.
+const REFUSALS: [u16; 2] = [401, 403];
 
 /// Reads a document of the API at `url`, with the login of the command.
 pub(crate) async fn get<T: DeserializeOwned>(
@@ -34,22 +38,44 @@ pub(crate) async fn get<T: DeserializeOwned>(
     let path: Vec<String> = path.iter().map(|part| (*part).to_owned()).collect();
     let document = chronik_env::blocking(move || {
         let Some(login) = login else { return session.get(&path) };
-        session.post(
-            "login",
-            &json!({"user": login.user, "password": login.password.expose()}).to_string(),
-        )?;
+        let credentials = json!({"user": login.user, "password": login.password.expose()});
+        let logged_in = session.post("login", &credentials.to_string())?;
+        if logged_in.status != OK {
+            return Ok(logged_in);
+        }
+
         let document = session.get(&path);
         // A session that remains expires after an hour.
         let _ = session.post("logout", "");
         document
     });
-    let parsed = document
-        .await
-        .and_then(|json| serde_json::from_slice(&json).map_err(|error| error.to_string()));
-    parsed.map_err(|reason| {
+
+    let unreadable = |reason: String| {
         Failure::other(format!("the console at {url} cannot be read: {reason}"))
             .help("Only Chronik Stream has these measurements. `--console URL` selects the admin listener of a node.")
-    })
+    };
+    let document = document.await.map_err(unreadable)?;
+    if let Some(failure) = refusal(&document) {
+        return Err(failure);
+    }
+
+    let body = document.into_success().map_err(unreadable)?;
+    serde_json::from_slice(&body).map_err(|error| unreadable(error.to_string()))
+}
+
+/// The failure if the console has refused the login or the user.
+fn refusal(document: &Document) -> Option<Failure> {
+    #[derive(Deserialize)]
+    struct Refusal {
+        error: String,
+        hint: Option<String>,
+    }
+
+    if !REFUSALS.contains(&document.status) {
+        return None;
+    }
+    let Refusal { error, hint } = serde_json::from_slice(&document.body).ok()?;
+    Some(Failure { exit: Exit::NotAuthorized, message: error, help: hint })
 }
 
 #[cfg(test)]

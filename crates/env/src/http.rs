@@ -33,7 +33,7 @@ const REASON_CHARS_MAX: usize = 300;
 /// # Errors
 /// The server does not respond in time, or not with a document of at most 1 MiB.
 pub fn get(url: &str) -> Result<Vec<u8>, String> {
-    Client::new().get(url, None)
+    Client::new().get(url, None)?.into_success()
 }
 
 /// Like [`get`], but trusts only these certificates, in DER.
@@ -41,7 +41,7 @@ pub fn get(url: &str) -> Result<Vec<u8>, String> {
 /// # Errors
 /// As [`get`].
 pub fn get_trusting(url: &str, roots: &[impl AsRef<[u8]>]) -> Result<Vec<u8>, String> {
-    Client::trusting(roots).get(url, None)
+    Client::trusting(roots).get(url, None)?.into_success()
 }
 
 /// Sends an encoded form, with an `Authorization` header if there is one. Returns the response.
@@ -79,7 +79,7 @@ impl ProviderClient {
     /// # Errors
     /// As [`get`].
     pub fn get(&self, url: &str) -> Result<Vec<u8>, String> {
-        self.0.get(url, None)
+        self.0.get(url, None)?.into_success()
     }
 
     /// Like [`post_form`], but also returns a refusal, whose body has a meaning in OAuth.
@@ -129,11 +129,11 @@ impl ConsoleSession {
         Self { client: Client::new(), api, cookie: String::new() }
     }
 
-    /// The document at the path with these parts.
+    /// The response for the path with these parts.
     ///
     /// # Errors
-    /// As [`post_form`].
-    pub fn get(&self, path: &[String]) -> Result<Vec<u8>, String> {
+    /// The console does not respond in time, or not with a document of at most 1 MiB.
+    pub fn get(&self, path: &[String]) -> Result<Document, String> {
         let mut url = self.api.clone();
         for part in path {
             url.push('/');
@@ -145,8 +145,8 @@ impl ConsoleSession {
     /// Sends JSON to `login` or `logout`, and keeps the cookie of the response.
     ///
     /// # Errors
-    /// As [`post_form`].
-    pub fn post(&mut self, path: &str, json: &str) -> Result<(), String> {
+    /// As [`Self::get`].
+    pub fn post(&mut self, path: &str, json: &str) -> Result<Document, String> {
         let headers =
             [("Content-Type", "application/json"), ("X-Chronik", "1"), ("Cookie", &self.cookie)];
         let response = self.client.post(&format!("{}/{path}", self.api), &headers, json)?;
@@ -155,7 +155,7 @@ impl ConsoleSession {
             .and_then(|cookie| cookie.split(';').next())
             .unwrap_or_default()
             .clone_into(&mut self.cookie);
-        read(response).map(drop)
+        read_document(response)
     }
 }
 
@@ -203,7 +203,7 @@ impl Client {
     }
 
     /// Handles redirects, because ureq would keep the proxy of the first URL. Only that URL receives the cookie.
-    fn get(&self, url: &str, mut cookie: Option<&str>) -> Result<Vec<u8>, String> {
+    fn get(&self, url: &str, mut cookie: Option<&str>) -> Result<Document, String> {
         let clock = RealClock::new();
         let deadline = clock.monotonic().after(TIMEOUT);
         let mut url = url.to_owned();
@@ -212,7 +212,7 @@ impl Client {
             let headers = cookie.take().map(|cookie| ("Cookie", cookie));
             let timeout = deadline.since(clock.monotonic());
             let response = self.send(Request::get(&uri), headers.as_slice(), (), timeout)?;
-            let Some(location) = redirect(&response) else { return read(response) };
+            let Some(location) = redirect(&response) else { return read_document(response) };
             url = resolve(&uri, location);
         }
         Err(format!("more than {REDIRECTS_MAX} redirects"))
@@ -282,10 +282,6 @@ fn resolve(base: &Uri, location: &str) -> String {
         "" => format!("{origin}{}{location}", base.path()),
         _ => format!("{origin}{directory}/{location}"),
     }
-}
-
-fn read(response: Response<Body>) -> Result<Vec<u8>, String> {
-    read_document(response)?.into_success()
 }
 
 fn read_document(response: Response<Body>) -> Result<Document, String> {

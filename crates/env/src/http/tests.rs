@@ -82,21 +82,21 @@ fn client(name: &'static str, value: &str) -> Client {
 fn requests_to_other_machines_pass_the_proxy() {
     let proxy = Mock::start();
     let http = client("http_proxy", &proxy.url.replace("://", "://ann:a%40b@"));
-    assert_eq!(http.get("http://id.test/keys", None).unwrap(), b"ok");
+    assert_eq!(http.get("http://id.test/keys", None).unwrap().body, b"ok");
     let credentials = "Proxy-Authorization: Basic YW5uOmFAYg==";
     assert_eq!(proxy.received(), ["CONNECT id.test:80", credentials, "GET /keys"]);
     http.post("http://id.test:81/token", &[], "").unwrap();
     assert_eq!(proxy.received(), ["CONNECT id.test:81", credentials, "POST /token"]);
 
     let socks = client("ALL_PROXY", &proxy.url.replace("http", "socks5h"));
-    assert_eq!(socks.get("http://id.test/keys", None).unwrap(), b"ok");
+    assert_eq!(socks.get("http://id.test/keys", None).unwrap().body, b"ok");
     assert_eq!(proxy.received(), ["SOCKS id.test", "GET /keys"]);
 }
 
 #[test]
 fn errors_name_the_variable_of_the_proxy() {
     // No process can listen on port 0.
-    let error = client("https_proxy", "127.0.0.1:0").get("https://id.test", None).unwrap_err();
+    let error = client("https_proxy", "127.0.0.1:0").get("https://id.test", None).err().unwrap();
     assert!(error.contains("https_proxy") && error.contains("no_proxy"), "{error}");
 }
 
@@ -126,9 +126,10 @@ fn the_proxy_is_selected_again_after_a_redirect() {
     assert_eq!(local.received(), [&first, "cookie: session=1", "GET /keys"]);
     assert_eq!(proxy.received(), ["CONNECT id.test:80", &format!("GET /to/{last}")]);
 
-    let error = client.get(&format!("{direct}/loop"), None).unwrap_err();
+    let error = client.get(&format!("{direct}/loop"), None).err().unwrap();
     assert!(error.contains("redirects"), "{error}");
-    let error = read(client.post(&format!("{direct}/to/{last}"), &[], "").unwrap()).unwrap_err();
+    let error =
+        read_document(client.post(&format!("{direct}/to/{last}"), &[], "").unwrap()).err().unwrap();
     assert!(error.contains("307") && error.contains(&last), "{error}");
 }
 
