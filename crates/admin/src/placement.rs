@@ -365,7 +365,13 @@ mod tests {
             let leader = Some(from[0]);
             let replicas = from.clone();
             let in_sync = from.clone();
-            states.push(chronik_client::Partition { index, leader, replicas, in_sync });
+            states.push(chronik_client::Partition {
+                index,
+                leader,
+                replicas,
+                in_sync,
+                offline: Vec::new(),
+            });
             sizes.insert(name.clone(), 1_000_000_000);
             if from != to {
                 ongoing.insert(name.clone(), Reassignment { name, from, to });

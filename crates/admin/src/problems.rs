@@ -292,7 +292,12 @@ impl<'t> Symptoms<'t> {
 
             let verb = if count == 1 { "has" } else { "have" };
             let text = format!("{} {verb} {state}.", plural(count, "partition"));
-            let remedy = "Start the nodes of the missing replicas.";
+            let remedy = match self.inactive.is_empty() {
+                true => {
+                    "All nodes run. A replica can be catching up, or its disk can be slow or have failed."
+                }
+                false => "Start the nodes of the missing replicas.",
+            };
             let problem =
                 new(kind, severity, text, remedy, "chronik partition list --under-replicated");
             let names: BTreeSet<_> =

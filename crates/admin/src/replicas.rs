@@ -129,6 +129,7 @@ mod tests {
             leader,
             replicas: vec![1, 2, 3],
             in_sync: in_sync.to_vec(),
+            offline: Vec::new(),
         };
         let partitions = [partition(0, Some(1), &[1]), partition(1, Some(2), &[1, 2])];
         let sizes = |leader, follower| {

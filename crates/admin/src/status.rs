@@ -340,6 +340,7 @@ mod tests {
             leader: Some(*leader).filter(|leader| *leader >= 0),
             replicas: replicas.to_vec(),
             in_sync: isr.to_vec(),
+            offline: Vec::new(),
         };
         let topic = Topic {
             name: "t".into(),

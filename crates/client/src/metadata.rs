@@ -80,6 +80,8 @@ pub struct Partition {
     pub replicas: Vec<i32>,
     /// The in-sync replicas.
     pub in_sync: Vec<i32>,
+    /// The replicas whose broker is down, or whose log directory has failed.
+    pub offline: Vec<i32>,
 }
 
 impl Partition {
@@ -154,6 +156,7 @@ fn topic(topic: MetadataResponseTopic<'_>) -> Topic {
         leader: Some(partition.leader_id).filter(|leader| *leader >= 0),
         replicas: partition.replica_nodes,
         in_sync: partition.isr_nodes,
+        offline: partition.offline_replicas,
     };
     let mut partitions: Vec<_> = topic.partitions.into_iter().map(partition).collect();
     partitions.shrink_to_fit();

@@ -260,6 +260,7 @@ mod tests {
             leader: *leader,
             replicas: vec![1, 2],
             in_sync: in_sync.to_vec(),
+            offline: Vec::new(),
         };
         TopicState::new(Topic {
             name: name.into(),

@@ -263,8 +263,13 @@ mod tests {
     use super::*;
 
     fn topic(ends: &[Option<i64>]) -> TopicState {
-        let partition =
-            |index| Partition { index, leader: Some(1), replicas: vec![1], in_sync: vec![1] };
+        let partition = |index| Partition {
+            index,
+            leader: Some(1),
+            replicas: vec![1],
+            in_sync: vec![1],
+            offline: Vec::new(),
+        };
         let partitions = (0..).take(ends.len()).map(partition).collect();
         let topic = Topic {
             name: "t".into(),

@@ -33,7 +33,7 @@ pub fn findings_of_partitions(
     // Partitions by the node that lacks records of them.
     let mut lacking: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for partition in partitions {
-        let Partition { index, replicas, in_sync, leader } = partition;
+        let Partition { index, replicas, in_sync, leader, .. } = partition;
         if leader.is_none() {
             let eligible = if in_sync.is_empty() { replicas } else { in_sync };
             let stopped = eligible.iter().copied().filter(|node| !is_active(*node)).collect();
@@ -141,8 +141,8 @@ impl Affected<'_> {
                 Finding::new(text).evidence(format!("The log directory {directory} is offline."))
             }
             Replica::Stored { missing: ..=0, .. } => {
-                let text = format!("Node {node} has almost caught up with the leader of {name}.");
-                let evidence = "The logs have the same size. A node stays out of sync while it is excluded for a slow disk.";
+                let text = format!("Node {node} has received all records of {name}.");
+                let evidence = "The logs have the same size. A node stays out of sync until its disk has written them, and while it is excluded for a slow disk.";
                 Finding::new(text).evidence(evidence.to_owned())
             }
             Replica::Stored { missing, growth: Some(growth) } if growth <= -1.0 => {
@@ -159,7 +159,7 @@ impl Affected<'_> {
             Replica::Stored { missing, .. } => {
                 let missing = bytes(missing);
                 let text = format!("Node {node} lacks {missing} of {name} and does not catch up.");
-                let reason = "The node responds, and its disk works. Check its network and log, and replication quotas.";
+                let reason = "The node responds, and no directory of it has failed. Check the speed of its disk, its network and log, and replication quotas.";
                 Finding::new(text).evidence(reason.to_owned())
             }
         }
@@ -176,6 +176,7 @@ mod tests {
             leader: *leader,
             replicas: vec![1, 2, 3],
             in_sync: in_sync.to_vec(),
+            offline: Vec::new(),
         };
         let partitions: Vec<_> = (0..).zip(partitions).map(partition).collect();
         let found = findings_of_partitions(
@@ -217,8 +218,13 @@ mod tests {
 
     #[test]
     fn a_single_replica_is_described_by_its_node() {
-        let partition =
-            Partition { index: 0, leader: Some(1), replicas: vec![1, 2], in_sync: vec![1] };
+        let partition = Partition {
+            index: 0,
+            leader: Some(1),
+            replicas: vec![1, 2],
+            in_sync: vec![1],
+            offline: Vec::new(),
+        };
         let text = |report: Replica| {
             let reports = BTreeMap::from([(2, report)]);
             let partitions = std::slice::from_ref(&partition);
@@ -231,7 +237,7 @@ mod tests {
             (stored(2_000_000, Some(-1e6)), "Node 2 lacks 2.0 MB of t-0 and needs 2 s for them."),
             (stored(2_000_000, Some(1e6)), "Node 2 lacks 2.0 MB of t-0 and does not catch up."),
             (stored(2_000_000, None), "Node 2 lacks 2.0 MB of t-0."),
-            (stored(0, None), "Node 2 has almost caught up with the leader of t-0."),
+            (stored(0, None), "Node 2 has received all records of t-0."),
             (
                 text(Replica::Failed("/a".into())),
                 "A disk of node 2 with a replica of t-0 has failed.",

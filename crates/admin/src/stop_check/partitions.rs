@@ -111,8 +111,12 @@ impl View {
                 let others = partition.replicas.iter().copied().filter(|id| *id != node);
 
                 // A replica that is excluded for its slow disk returns before the stop, and must not be missing then.
-                let can_be_excluded =
-                    |id: &i32| slow.contains(id) && partition.replicas.len() > COPIES_MIN;
+                // One in a failed directory of the same node does not return.
+                let can_be_excluded = |id: &i32| {
+                    slow.contains(id)
+                        && partition.replicas.len() > COPIES_MIN
+                        && !partition.offline.contains(id)
+                };
                 let copies_min =
                     if others.clone().any(|id| can_be_excluded(&id)) { COPIES_MIN } else { 1 };
                 let minimum = limits.minimum(configured.max(copies_min), &topic.name, partition);
@@ -149,4 +153,48 @@ fn obstacle(outage: Outage, affected: Affected) -> Obstacle {
         false => wait_for(&affected.awaited),
     };
     Obstacle { kind, text, remedy, nodes: affected.awaited, topics: affected.topics, unavoidable }
+}
+
+#[cfg(test)]
+mod tests {
+    use chronik_client::{Broker, Topic};
+    use chronik_types::{ErrorCode, HostPort, Uuid};
+
+    use super::*;
+
+    /// The obstacles to the stop of node 3 while node 2 is excluded for its slow disk.
+    fn obstacles(offline: &[i32]) -> Vec<ObstacleKind> {
+        let partition = Partition {
+            index: 0,
+            leader: Some(1),
+            replicas: vec![1, 2, 3],
+            in_sync: vec![1, 3],
+            offline: offline.to_vec(),
+        };
+        let topic = Topic {
+            name: "t".into(),
+            id: Uuid::ZERO,
+            error: ErrorCode::None,
+            is_internal: false,
+            partitions: vec![partition],
+        };
+        let broker = |id| Broker { id, address: HostPort::parse("a:1").unwrap(), rack: None };
+        let metadata = Metadata {
+            brokers: (1..=3).map(broker).collect(),
+            topics: vec![topic],
+            ..Metadata::default()
+        };
+
+        let configured = BTreeMap::from([("t".to_owned(), 2)]);
+        let view = View { metadata, configured, unchecked: BTreeSet::new() };
+        let found =
+            view.outages(3, &BTreeSet::new(), &BTreeSet::from([2]), &MinIsrLimits::default());
+        found.iter().map(|obstacle| obstacle.kind).collect()
+    }
+
+    #[test]
+    fn a_slow_node_takes_over_only_with_replicas_that_are_online() {
+        assert_eq!(obstacles(&[]), []);
+        assert_eq!(obstacles(&[2]), [ObstacleKind::BelowMinIsr]);
+    }
 }

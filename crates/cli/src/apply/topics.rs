@@ -398,8 +398,13 @@ mod tests {
     use super::*;
 
     fn topic(name: &str, partitions: i32) -> Topic {
-        let partition =
-            |index| Partition { index, leader: Some(1), replicas: vec![1], in_sync: vec![1] };
+        let partition = |index| Partition {
+            index,
+            leader: Some(1),
+            replicas: vec![1],
+            in_sync: vec![1],
+            offline: Vec::new(),
+        };
         Topic {
             name: name.into(),
             id: Uuid::ZERO,

@@ -128,7 +128,7 @@ impl DescribeArgs {
 }
 
 fn partition_columns(topic: &str, partition: &Partition) -> String {
-    let Partition { index, leader, replicas, in_sync } = partition;
+    let Partition { index, leader, replicas, in_sync, .. } = partition;
     format!(
         "\tTopic: {topic}\tPartition: {index}\tLeader: {}\tReplicas: {}\tIsr: {}",
         leader.map_or("none".to_owned(), |id| id.to_string()),
