@@ -10,7 +10,6 @@
 //!
 //! **Not here:** which appends are bulk (`chronik-log`), the rate (`pace`).
 
-mod excluded;
 mod pace;
 
 use std::sync::Arc;
@@ -20,7 +19,6 @@ use chronik_env::Clock;
 use chronik_types::Monotonic;
 use parking_lot::{Condvar, Mutex};
 
-pub use self::excluded::Exclusion;
 use self::pace::BulkPace;
 
 /// The pieces that all writers together give to a shared disk before they wait for a sync.
@@ -62,17 +60,15 @@ impl BulkBudget {
         self.state.lock().pace.piece_bytes(self.clock.monotonic())
     }
 
-    /// Called each second; with `None` unless the disk is slow and the cluster continues without it. Its light writes
-    /// are then slow in any case, and it must keep up to take over after a failure. So bulk writes have no pace.
-    pub fn follow_exclusion(&self, exclusion: Option<Exclusion>) {
-        let pace = &mut self.state.lock().pace;
-        let pieces = pace.excluded.unwrap_or_default();
-        pace.excluded = exclusion.map(|exclusion| pieces.next(exclusion));
+    /// Whether the disk is slow and the cluster continues without it. Its light writes are then slow in any case, and it
+    /// must keep up to take over after a failure. So bulk writes have no pace, and larger pieces.
+    pub fn set_excluded(&self, is_excluded: bool) {
+        self.state.lock().pace.is_excluded = is_excluded;
     }
 
-    /// See [`Self::follow_exclusion`].
+    /// See [`Self::set_excluded`].
     pub fn is_excluded(&self) -> bool {
-        self.state.lock().pace.excluded.is_some()
+        self.state.lock().pace.is_excluded
     }
 
     /// All bulk bytes since the start.

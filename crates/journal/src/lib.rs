@@ -64,7 +64,7 @@ mod threads;
 mod writer;
 mod writer_error;
 
-pub use bulk::{BulkBudget, BulkHold, BulkLimit, BulkWriter, Exclusion};
+pub use bulk::{BulkBudget, BulkHold, BulkLimit, BulkWriter};
 pub use check::JournalFileCheck;
 pub use compression::JournalCompression;
 pub use crc::batch_crc;

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::SLOW_SYNC_TIME;
-use chronik_journal::{Exclusion, Journal, JournalStats};
+use chronik_journal::{Journal, JournalStats};
 use chronik_log::Volume;
 use chronik_metadata::DiskSpeed;
 use chronik_types::Monotonic;
@@ -140,9 +140,7 @@ impl VolumeWatch {
 
         // Not for bursts: large pieces would make the pauses slow too, and so hide the end of the bursts.
         let is_out = matches!(core.disk_speed(), DiskSpeed::Excluded | DiskSpeed::Returning);
-        let is_behind = core.replication.links.is_behind(core.now());
-        let exclusion = Exclusion { is_behind, write_time: time };
-        budget.follow_exclusion((is_out && self.estimate.is_slow).then_some(exclusion));
+        budget.set_excluded(is_out && self.estimate.is_slow);
     }
 }
 

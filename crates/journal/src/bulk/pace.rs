@@ -18,8 +18,6 @@ use std::time::Duration;
 
 use chronik_types::Monotonic;
 
-use super::excluded::ExcludedPieces;
-
 /// The disk counts as shared while light writes follow each other within this time. Rarer ones say too little about
 /// the disk: a wrong pace would last for many seconds.
 const SHARED_TIME: Duration = Duration::from_secs(2);
@@ -62,7 +60,10 @@ const SYNCS_PER_PIECE: u32 = 4;
 /// The pieces that a disk has at once must not look like a stalled disk.
 const PIECE_WRITE_TIME_MAX: Duration = Duration::from_millis(400);
 /// Smaller pieces would use up the operations of a cloud volume.
-pub(super) const PIECE_BYTES_MIN: usize = if cfg!(chronik_sim) { 2 << 10 } else { 256 << 10 };
+const PIECE_BYTES_MIN: usize = if cfg!(chronik_sim) { 2 << 10 } else { 256 << 10 };
+/// Beside another program, a disk gives the node a share of its rate by the bytes that the node has queued. Pieces that
+/// follow the rate would shrink, and the rate with them. Still larger ones would stall a disk of 5 MB/s.
+const EXCLUDED_PIECE_BYTES_MIN: usize = 8 * PIECE_BYTES_MIN;
 const PIECE_BYTES_MAX: usize = 16 << 20;
 
 /// See the module.
@@ -90,8 +91,8 @@ pub(super) struct BulkPace {
     /// The time from which the next piece may be written.
     next_turn: Monotonic,
     pause_end: Monotonic,
-    /// See [`BulkBudget::follow_exclusion`](super::BulkBudget::follow_exclusion).
-    pub excluded: Option<ExcludedPieces>,
+    /// See [`BulkBudget::set_excluded`](super::BulkBudget::set_excluded).
+    pub is_excluded: bool,
 }
 
 /// The value of [`BulkPace::written`] at one time.
@@ -153,7 +154,7 @@ impl BulkPace {
         let Mode::Paced { rate, since, doubling_time, .. } = self.mode else { return None };
         let calm = now.since(since);
         let growth = calm.div_duration_f64(doubling_time).powi(3);
-        let is_paced = calm < PACED_TIME && self.is_shared(now) && self.excluded.is_none();
+        let is_paced = calm < PACED_TIME && self.is_shared(now) && !self.is_excluded;
         is_paced.then_some(rate * (1.0 + growth))
     }
 
@@ -174,7 +175,7 @@ impl BulkPace {
             _ => older.min(newer),
         };
         let bytes = rate * self.piece_write_time().as_secs_f64();
-        let bytes_min = self.excluded.map_or(PIECE_BYTES_MIN, ExcludedPieces::bytes);
+        let bytes_min = if self.is_excluded { EXCLUDED_PIECE_BYTES_MIN } else { PIECE_BYTES_MIN };
         (bytes as usize).clamp(bytes_min, PIECE_BYTES_MAX)
     }
 

@@ -219,9 +219,9 @@ fn an_excluded_disk_has_large_pieces_and_no_pace_but_does_not_stall() {
     model.run(CLOUD, 10);
     assert!(model.pace.rate(model.now()).is_some());
 
-    model.pace.excluded = Some(ExcludedPieces::default());
+    model.pace.is_excluded = true;
     assert_eq!(model.pace.rate(model.now()), None);
-    assert_eq!(model.pace.piece_bytes(model.now()), 1 << 20);
+    assert_eq!(model.pace.piece_bytes(model.now()), 2 << 20);
 
     let outcome = model.run(Disk { mb_per_s: 5, sync_ms: 300, ..CLOUD }, 120);
     assert!(outcome.share_of_rate > 0.7 && outcome.p99_ms < 2_500, "{outcome:?}");
