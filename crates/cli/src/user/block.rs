@@ -67,7 +67,7 @@ pub(super) async fn unblock(context: &Context, args: &BlockArgs) -> Result<()> {
     let client = context.client().await?;
     let (principal, name) = (args.name.as_str(), args.name.name());
 
-    // A part of these denials is somebody's choice, and no block.
+    // Only all denials together are a block. An operator can have added some of them for another reason.
     let mut remaining = acls::read(&client).await?;
     if !block::is_blocked(principal, &remaining) {
         let list = command(&["acl", "list", name]);
