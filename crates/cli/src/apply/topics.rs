@@ -147,11 +147,9 @@ impl Planner<'_> {
         // During an outage of its source, a mirror has the only copy.
         let unchecked = &mut self.plan.unchecked;
         let mirrors = match mirrors::look_up(self.client).await {
-            _ if unnamed.is_empty() => Vec::new(),
-            refused @ Lookup::NotPermitted(_) => {
-                refused.or_note(MIRRORED, unchecked).unwrap_or_default()
-            }
-            mirrors => mirrors.or_fail(MIRRORED)?,
+            _ if unnamed.is_empty() => Some(Vec::new()),
+            refused @ Lookup::NotPermitted(_) => refused.or_note(MIRRORED, unchecked),
+            mirrors => Some(mirrors.or_fail(MIRRORED)?),
         };
         rights::sees_all_topics(
             self.client,
@@ -159,6 +157,16 @@ impl Planner<'_> {
             unchecked,
         )
         .await;
+
+        // What cannot be checked counts as in use.
+        let Some(mirrors) = mirrors else {
+            let names: Vec<&str> = unnamed.iter().map(|topic| &*topic.name).collect();
+            self.plan.warnings.push(format!(
+                "these topics stay, because they could belong to a mirror: {}. `chronik topic delete` removes them.",
+                names.join(", ")
+            ));
+            return Ok(());
+        };
 
         let mut kept = Vec::new();
         for topic in unnamed {

@@ -73,3 +73,11 @@ fn a_right_from_a_role_goes_last_unless_no_order_works() {
     node.expect("auditor", prune, 0, "Applied.");
     node.expect("admin", "apply setup.yaml --prune --dry-run", 0, "No differences.");
 }
+
+#[test]
+fn topics_stay_if_the_user_cannot_see_whether_a_mirror_copies_them() {
+    let node = SharedNode::with_teams(&[]);
+    node.write("setup.yaml", "topics: []");
+    node.expect("member", "apply setup.yaml --prune --yes", 0, "could belong to a mirror");
+    node.expect("admin", "topic describe team.orders", 0, "");
+}
