@@ -13,7 +13,7 @@ use super::{
     authorizer::{self, OPEN_ACCESS},
     warnings::uncovered_resources,
 };
-use crate::{Result, command_line::command, lookup::Unchecked, roles};
+use crate::{Result, command_line::command, lookup::Unchecked, roles, users};
 
 /// The reason not to add a block.
 #[derive(Debug)]
@@ -47,6 +47,54 @@ pub fn entries(principal: &str) -> Vec<Acl> {
     resources.map(denial).into()
 }
 
+/// The entries that `block` has to add.
+///
+/// A denial that exists already must outlast the block. Entries have no field for that, so a note records it.
+#[must_use]
+pub fn to_add(principal: &str, existing: &[Acl]) -> Vec<Acl> {
+    if is_blocked(principal, existing) {
+        return Vec::new();
+    }
+    let denial_or_note =
+        |denial| if existing.contains(&denial) { note_of(&denial) } else { denial };
+    entries(principal).into_iter().map(denial_or_note).collect()
+}
+
+/// The entries that [`to_add`] has added.
+#[must_use]
+pub fn to_remove(principal: &str, existing: &[Acl]) -> Vec<Acl> {
+    let note_or_denial =
+        |denial| Some(note_of(&denial)).filter(|note| existing.contains(note)).unwrap_or(denial);
+    entries(principal).into_iter().map(note_or_denial).collect()
+}
+
+/// An entry that says that `denial` is older than the block. It has no effect, because the block denies all groups.
+fn note_of(denial: &Acl) -> Acl {
+    let resource = format!("denied-before-block-{:?}", denial.resource_type).to_lowercase();
+    Acl { resource_type: ResourceType::Group, resource: resource.into(), ..denial.clone() }
+}
+
+/// The warning if the cluster knows no user of this name, which is probably not the one that the broker sees.
+pub async fn of_unknown_user(
+    client: &Client,
+    user: &Principal,
+    existing: &[Acl],
+) -> Option<String> {
+    let name = user.name();
+    if existing.iter().any(|acl| *acl.principal == *user.as_str()) {
+        return None;
+    }
+
+    let has_password = users::read(client).await.is_ok_and(|users| users.contains_key(name));
+    let has_role = roles::read(client).await.is_ok_and(|found| !found.roles.of(user).is_empty());
+    (!has_password && !has_role).then(|| {
+        format!(
+            "no password, entry or role has the name {name}, so check its spelling. The name of a user with a token \
+             is the claim sub by default. The audit log shows it."
+        )
+    })
+}
+
 /// Whether `existing` has all entries of a block.
 #[must_use]
 pub fn is_blocked(principal: &str, existing: &[Acl]) -> bool {
@@ -67,13 +115,14 @@ pub fn ended_by(removed: &[Acl], existing: &[Acl]) -> Vec<String> {
     names.into_iter().map(warning).collect()
 }
 
-/// Checks that a block stops the user, and only that user.
+/// Checks that a block stops the user, and only that user. `login` is the name with which the client has logged in.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
 pub async fn find_obstacle(
     client: &Client,
     user: &Principal,
+    login: Option<&str>,
     existing: &[Acl],
     unchecked: &mut Unchecked,
 ) -> Result<Option<Obstacle>> {
@@ -88,8 +137,9 @@ pub async fn find_obstacle(
         }));
     }
 
+    // Kafka does not say who a client is.
     let own = roles::own(client).await?;
-    if own.is_some_and(|own| own.principal == user.as_str()) {
+    if own.map_or(login == Some(name), |own| own.principal == user.as_str()) {
         return Ok(Some(Obstacle {
             cause: format!("this command has logged in as {name}, who could not end the block"),
             help: "Run the command as another user.".to_owned(),

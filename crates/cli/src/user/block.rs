@@ -44,12 +44,22 @@ pub(super) async fn block(context: &Context, args: &BlockArgs) -> Result<()> {
     let existing = acls::read(&client).await?;
 
     let mut unchecked = Unchecked::default();
-    if let Some(obstacle) = block::find_obstacle(&client, user, &existing, &mut unchecked).await? {
+    let login =
+        context.connection_options().security.login.as_ref().map(|login| login.user.as_str());
+    if let Some(obstacle) =
+        block::find_obstacle(&client, user, login, &existing, &mut unchecked).await?
+    {
         let message = format!("user {name} was not blocked: {}", obstacle.cause);
         return Err(Failure::other(message).help(obstacle.help));
     }
 
-    let entries = block::entries(user.as_str());
+    let entries = block::to_add(user.as_str(), &existing);
+    if entries.is_empty() {
+        return context.output.message(&format!("User {name} is blocked already.\n"));
+    }
+
+    // It asks for no confirmation, because the name is right for a user whose rights all come from groups.
+    warn(&Vec::from_iter(block::of_unknown_user(&client, user, &existing).await));
     let warnings = [warnings::of_spelling(&entries), unchecked.warnings()].concat();
     if args.options.dry_run {
         warn(&warnings);
@@ -75,7 +85,7 @@ pub(super) async fn unblock(context: &Context, args: &BlockArgs) -> Result<()> {
             .help(format!("`{list}` shows the entries of the user.")));
     }
 
-    let entries = block::entries(principal);
+    let entries = block::to_remove(principal, &remaining);
     remaining.retain(|acl| !entries.contains(acl));
     let warnings = Vec::from_iter(warnings::of_removal(&client, &entries, &remaining).await);
     if args.options.dry_run {

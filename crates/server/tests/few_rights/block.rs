@@ -48,6 +48,24 @@ fn a_block_ends_each_kind_of_access_until_it_is_lifted() {
 }
 
 #[test]
+fn a_denial_from_before_a_block_outlasts_it() {
+    let node = SharedNode::with_teams(&[]);
+    node.expect("admin", "acl grant member all topic:* --deny --yes", 0, "");
+    let before = node.expect("admin", "acl list member", 0, "");
+
+    node.expect("admin", "user block member", 0, "Blocked user member.");
+    node.expect("admin", "user block member", 0, "is blocked already");
+    node.expect("admin", "user unblock member", 0, "Unblocked user member.");
+    assert_eq!(node.expect("admin", "acl list member", 0, ""), before);
+}
+
+#[test]
+fn a_block_of_an_unknown_name_has_a_warning() {
+    let node = SharedNode::with_teams(&[]);
+    node.expect("admin", "user block membre", 0, "no password, entry or role has the name membre");
+}
+
+#[test]
 fn a_block_does_not_close_an_open_cluster_to_everyone() {
     let node = SharedNode::start(&["allow.everyone.if.no.acl.found=true"]);
     node.expect("admin", "user block member", FAILED, "would also stop all users without a grant");
