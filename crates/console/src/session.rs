@@ -240,6 +240,10 @@ impl Sessions {
 
     async fn end(&self, cookie: &Cookie) -> Result<()> {
         let Some(key) = self.key_of(cookie)? else { return Ok(()) };
+        if let Ok(Some(session)) = self.find(&key).await {
+            self.views.forget_session(&session);
+        }
+
         self.store()?.remove(key.scope, key.id()).await.map_err(|error| {
             let text = format!("other nodes do not know of your logout yet: {}", error.text());
             ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text)

@@ -147,6 +147,12 @@ struct ServerContext {
 }
 
 /// What a connection occupies until it is closed, or until another node has sent its first message.
+struct Admission {
+    _place: ConnectionPlace,
+    _address: AddressSlot,
+}
+
+/// The place of a connection among those of the broker.
 enum ConnectionPlace {
     /// A place for clients.
     Taken { _broker: Place, _listener: Option<Place> },
@@ -312,11 +318,8 @@ impl ServerContext {
         let connection = self.connections.add(peer, info, &*self.clock);
         let place = place.unwrap_or_else(|| self.place_of_node(&connection));
         let service = Arc::clone(service);
-        let task = Arc::clone(self).run(stream, tls.clone(), connection, place, service);
-        tokio::spawn(async move {
-            task.await;
-            drop(address);
-        });
+        let admission = Admission { _place: place, _address: address };
+        tokio::spawn(Arc::clone(self).run(stream, tls.clone(), connection, admission, service));
     }
 
     /// Waits until the broker and the listener can have another connection.
@@ -356,7 +359,7 @@ impl ServerContext {
         stream: TcpStream,
         tls: Option<Arc<TlsListener>>,
         connection: Arc<Connection>,
-        place: ConnectionPlace,
+        admission: Admission,
         service: Arc<S>,
     ) {
         let ready = if tls.is_none() && !connection.listener.sasl {
@@ -364,7 +367,7 @@ impl ServerContext {
         } else {
             self.handshake(stream, tls, &connection, &service).await
         };
-        self.serve_ready(ready, connection, place, service).await;
+        self.serve_ready(ready, connection, admission, service).await;
     }
 
     /// Serves a connection from the end of its handshake until it is closed.
@@ -372,7 +375,7 @@ impl ServerContext {
         self: Arc<Self>,
         ready: ConnectionOutcome<Stream>,
         connection: Arc<Connection>,
-        place: ConnectionPlace,
+        admission: Admission,
         service: Arc<S>,
     ) {
         let outcome = match ready {
@@ -388,7 +391,7 @@ impl ServerContext {
             ConnectionOutcome::LoggedIn { .. } => CloseReason::Login,
             ConnectionOutcome::HandedOver { io, already_read } => {
                 // Connections of other nodes do not count against the limits of clients.
-                drop(place);
+                drop(admission);
                 let handshake = service.internal_connection(&connection, io, already_read);
                 self.serve_node(&connection, handshake).await
             }

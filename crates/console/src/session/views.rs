@@ -92,6 +92,11 @@ impl Views {
         view
     }
 
+    /// Closes the connections of a session that has ended.
+    pub fn forget_session(&self, session: &SessionState) {
+        self.by_key.lock().retain(|key, _| key.view_id.as_ref() != Some(&session.content.view_id));
+    }
+
     /// Makes the next request of its sessions connect to the cluster again.
     pub fn forget(&self, view: &Arc<View>) {
         self.by_key.lock().retain(|_, cached| !Arc::ptr_eq(&cached.view, view));

@@ -15,7 +15,7 @@ use tokio::{
     sync::{mpsc, oneshot},
 };
 
-use super::ServerContext;
+use super::{Admission, ServerContext};
 use crate::{
     CloseReason, Connection, ListenerInfo, Service, Stream, driver::ConnectionOutcome,
     listener::Listener, metrics::add,
@@ -148,7 +148,7 @@ impl ServerContext {
         let serving = Arc::clone(self).serve_ready(
             ready,
             Arc::clone(&connection),
-            place,
+            Admission { _place: place, _address: address_slot },
             Arc::clone(service),
         );
         let expiry = close_after(lifetime, Arc::clone(&connection));
@@ -158,7 +158,6 @@ impl ServerContext {
                 () = expiry => {}
                 () = serving => {}
             }
-            drop(address_slot);
         });
         Ok(CallerConnection { io, connection })
     }
