@@ -1,6 +1,6 @@
 //! The rights of this client. A tool asks for them before a lookup, so that it sends no request that would be refused.
 //!
-//! Nothing is remembered, so a right that is granted later counts from the next lookup on.
+//! The answers of Chronik are not remembered, so a right that is granted later counts from the next lookup on.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,8 +9,7 @@ use std::{
 
 use chronik_client::{Client, Connection, Rejection};
 use chronik_protocol::messages::{
-    DescribeClusterRequest, DescribeOwnRightsRequest, MetadataRequest, MetadataRequestTopic,
-    RequestedAction,
+    DescribeOwnRightsRequest, MetadataRequest, MetadataRequestTopic, RequestedAction,
 };
 use chronik_security::acl::{CLUSTER, Operation, ResourceType, WILDCARD};
 use chronik_types::ErrorCode;
@@ -155,7 +154,7 @@ pub(crate) fn ask<'a>(
         for part in rights.chunks(DescribeOwnRightsRequest::ACTIONS_MAX) {
             answers.extend(match has_api {
                 true => ask_authorizer(&broker, part).await?,
-                false => read_operations(&broker, part).await?,
+                false => read_operations(client, &broker, part).await?,
             });
         }
         Ok(answers)
@@ -182,7 +181,11 @@ async fn ask_authorizer(broker: &Connection, rights: &[Right<'_>]) -> Result<Vec
 }
 
 /// The answers in Kafka's authorized operations, which exist for the cluster and for topics.
-async fn read_operations(broker: &Connection, rights: &[Right<'_>]) -> Result<Vec<Option<bool>>> {
+async fn read_operations(
+    client: &Client,
+    broker: &Connection,
+    rights: &[Right<'_>],
+) -> Result<Vec<Option<bool>>> {
     let mut topics = Vec::new();
     let mut needs_cluster = false;
     for right in rights {
@@ -194,7 +197,7 @@ async fn read_operations(broker: &Connection, rights: &[Right<'_>]) -> Result<Ve
         }
     }
 
-    let of_cluster = if needs_cluster { cluster_operations(broker).await? } else { None };
+    let of_cluster = if needs_cluster { client.cluster_operations().await? } else { None };
     let of_topics = topic_operations(broker, &topics).await?;
     let answer = |right: &Right<'_>| match right.resource_type {
         // No request tells this without a denial. A user who may not describe the cluster hardly sees all else.
@@ -206,19 +209,6 @@ async fn read_operations(broker: &Connection, rights: &[Right<'_>]) -> Result<Ve
         _ => None,
     };
     Ok(rights.iter().map(answer).collect())
-}
-
-async fn cluster_operations(broker: &Connection) -> Result<Option<i32>> {
-    if !broker.supports::<DescribeClusterRequest>() {
-        return Ok(None);
-    }
-    let request = DescribeClusterRequest {
-        include_cluster_authorized_operations: true,
-        ..Default::default()
-    };
-    let reply = broker.call(&request).await?;
-    let response = reply.decode()?;
-    Ok((response.error_code == 0).then_some(response.cluster_authorized_operations))
 }
 
 async fn topic_operations(broker: &Connection, names: &[&str]) -> Result<BTreeMap<String, i32>> {

@@ -5,9 +5,9 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use chronik_env::Env;
 use chronik_protocol::{
     codec::{Request, Versioned},
-    messages::{MetadataRequest, MetadataRequestTopic, MetadataResponse},
+    messages::{DescribeClusterRequest, MetadataRequest, MetadataRequestTopic, MetadataResponse},
 };
-use chronik_types::HostPort;
+use chronik_types::{HostPort, Monotonic};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
@@ -18,6 +18,9 @@ use crate::{
     race::first_success,
     route::Destination,
 };
+
+/// How long a client assumes that it still has no right on the cluster.
+const REFUSAL_LIFETIME: Duration = Duration::from_secs(20);
 
 /// Options of a client.
 #[derive(Clone, Debug)]
@@ -59,6 +62,8 @@ struct Cluster {
     /// The options of new connections.
     connection: Mutex<ConnectionOptions>,
     known: Mutex<Known>,
+    /// When the cluster last answered that this client has no right on it.
+    refused_at: Mutex<Option<Monotonic>>,
 }
 
 /// The addresses of the last metadata response.
@@ -93,6 +98,7 @@ impl Client {
                 timeout: options.connection.timeout,
                 connection: Mutex::new(options.connection),
                 known: Mutex::new(known),
+                refused_at: Mutex::default(),
             }),
             connections: Arc::new(Mutex::new(HashMap::from([(Destination::at(&address), slot)]))),
         })
@@ -114,6 +120,35 @@ impl Client {
     #[must_use]
     pub fn with_own_connections(&self) -> Self {
         Self { cluster: Arc::clone(&self.cluster), connections: Arc::default() }
+    }
+
+    /// The operations that this client may perform on the cluster, as Kafka's bit field. `None` if the broker does not tell.
+    ///
+    /// Kafka logs this request as a denial if the client has no right on the cluster, so that answer is kept for a while.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn cluster_operations(&self) -> Result<Option<i32>, Error> {
+        let now = self.env().clock.monotonic();
+        if self.cluster.refused_at.lock().is_some_and(|time| now.since(time) < REFUSAL_LIFETIME) {
+            return Ok(Some(0));
+        }
+
+        let broker = self.any().await?;
+        if !broker.supports::<DescribeClusterRequest>() {
+            return Ok(None);
+        }
+        let request = DescribeClusterRequest {
+            include_cluster_authorized_operations: true,
+            ..Default::default()
+        };
+        let reply = broker.call(&request).await?;
+        let response = reply.decode()?;
+
+        let operations =
+            (response.error_code == 0).then_some(response.cluster_authorized_operations);
+        *self.cluster.refused_at.lock() = (operations == Some(0)).then_some(now);
+        Ok(operations)
     }
 
     /// The environment of the client.
