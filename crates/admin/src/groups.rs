@@ -54,6 +54,7 @@ pub async fn read(
 
     let mut lags = lag::read(client, &BTreeMap::from([(group.to_owned(), positions)])).await?;
     lag::add_ages(client, &mut lags, now, &mut unchecked).await;
+    rights::sees_all_topics(client, "its offsets in other topics", &mut unchecked).await;
     let lags = lags.remove(group).unwrap_or_default();
     Ok(Description { unchecked, ..Description::new(group, state, lags) })
 }

@@ -78,11 +78,14 @@ impl Total {
     /// The total of these partitions.
     pub fn of<'a>(partitions: impl IntoIterator<Item = &'a PartitionLag>) -> Self {
         let mut behind_ms = None;
-        let partitions =
-            partitions.into_iter().inspect(|one| behind_ms = behind_ms.max(one.behind_ms));
+        let mut lacks_an_age = false;
+        let partitions = partitions.into_iter().inspect(|one| {
+            behind_ms = behind_ms.max(one.behind_ms);
+            lacks_an_age |= one.lag != Some(0) && one.behind_ms.is_none();
+        });
         let Sum { value: lag, unknown } = partitions.map(|one| one.lag).collect();
         // Partitions without unread records say nothing about the age of those in the others.
-        let behind_ms = behind_ms.filter(|age| *age > 0 || unknown == 0);
+        let behind_ms = behind_ms.filter(|age| *age > 0 || !lacks_an_age);
         Self { lag, unknown_partitions: unknown, behind_ms }
     }
 

@@ -174,6 +174,10 @@ impl Sampler {
         };
         let all: Vec<usize> = (0..self.snapshot.topics.len()).collect();
         self.summarize(&all);
+        // The first list of topics must already say that it is incomplete.
+        if old.nodes.is_empty() {
+            self.check_visibility().await;
+        }
         publish(&self.snapshot);
         self.snapshot.missing.clear();
         let is_new = |topic: &TopicState| {

@@ -123,13 +123,12 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     }
     if listed.is_empty() {
         let what = if args.pattern.is_some() { "matches the pattern" } else { "exists" };
-        context.output.note(&format!("No topic {what}. `chronik topic create NAME` creates one."));
-        rights::sees_all_topics(
-            &client,
-            "the topics that this user may not describe",
-            &mut unchecked,
-        )
-        .await;
+        let hidden = "the topics that this user may not describe";
+        let sees_all = rights::sees_all_topics(&client, hidden, &mut unchecked).await;
+        let topic = if sees_all { "topic" } else { "visible topic" };
+        context
+            .output
+            .note(&format!("No {topic} {what}. `chronik topic create NAME` creates one."));
     }
     context.output.unchecked(&unchecked);
     let has_tier = listed.iter().any(|row| row.total_bytes != row.size_bytes);

@@ -27,7 +27,7 @@ export function Events() {
   const origin = /** @type {import("../lib/data.js").Data<import("../api").EventOrigin>} */ (useOnce("/events/origin", ORIGIN_MS));
   const unchecked = origin.value?.unchecked ?? [];
   // Without the event log, a lack of rows says nothing about the time before the console was opened.
-  const seesAll = origin.value !== null && unchecked.length === 0;
+  const seesAll = origin.value?.is_event_log === true && unchecked.length === 0;
   const timeField = (/** @type {string} */ name, /** @type {string} */ label) =>
     use(AppliedField, { label, style: "position", value: parameter(name), change: (text) => setQuery({ [name]: text }) });
   const empty =
