@@ -96,6 +96,14 @@ pub struct Quota {
     pub value: f64,
 }
 
+impl Quota {
+    /// Whether it is for a name such as `Role:payments`, which Kafka's tools can store. It matches no client.
+    #[must_use]
+    pub fn is_of_group_or_role(&self) -> bool {
+        self.entity.strip_prefix("user/").is_some_and(is_group_or_role)
+    }
+}
+
 /// Parses `producer_byte_rate=10MB`.
 ///
 /// # Errors

@@ -60,7 +60,7 @@ pub(super) async fn check(
         report.warning(finding, "docs/security.md shows how to require a login.")?;
     }
     if let Some(finding) = super_users_of_provider(&settings) {
-        let help = "Give super users a name that the provider cannot issue, such as local:admin.";
+        let help = "Give super users a name that the provider cannot issue, such as local/admin.";
         report.warning(finding, help)?;
     }
     if is_secured(&settings) && has_open_metrics(&settings) {
