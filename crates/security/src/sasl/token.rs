@@ -160,7 +160,9 @@ impl TokenVerifier<'_> {
         let signature =
             |error: jsonwebtoken::errors::Error| InvalidToken::Signature(error.to_string());
         // A signed token has three parts. An encrypted one has five, and only its provider can read it.
-        if token.split('.').count() != 3 {
+        // The first part is a JSON object, whose start is `ey` or `ew` in base64.
+        let has_header = token.starts_with("ey") || token.starts_with("ew");
+        if token.split('.').count() != 3 || !has_header {
             return Err(InvalidToken::Opaque);
         }
         let header = decode_header(token).map_err(signature)?;

@@ -197,7 +197,7 @@ fn a_token_that_cannot_be_verified_says_whether_a_later_attempt_can_succeed() {
 
     assert_eq!(error(&provider.sign("1", &claims())), None);
     assert_eq!(error(&provider.sign("2", &claims())), Some(InvalidToken::KeysUnavailable));
-    for opaque in ["ya29.a0Af", "2YotnFZFEjr1zCsicMWpAA", "a..b.c.d"] {
+    for opaque in ["ya29.a0Af", "2YotnFZFEjr1zCsicMWpAA", "a..b.c.d", "v1.Zm9v.YmFy"] {
         assert_eq!(error(opaque), Some(InvalidToken::Opaque));
     }
 }
