@@ -345,9 +345,14 @@ impl Cluster {
     /// Starts a cluster in which node 1 is the first leader, and keeps its lease through the pauses of a busy
     /// machine. No other node starts an election because of a timeout.
     pub fn without_timed_elections(seed: u64, voters: i32, observers: i32) -> Self {
+        Self::with_late_elections(seed, voters, observers, Duration::from_secs(3_600))
+    }
+
+    /// The same, but the other nodes have this election timeout.
+    pub fn with_late_elections(seed: u64, voters: i32, observers: i32, late: Duration) -> Self {
         let mut cluster = Self::new(seed, voters, observers);
         for host in &mut cluster.hosts {
-            let timeout = Duration::from_secs(if host.id.0 == 1 { 3 } else { 3_600 });
+            let timeout = if host.id.0 == 1 { Duration::from_secs(3) } else { late };
             host.timeouts.election_timeout_min = timeout;
             host.timeouts.election_timeout_max = timeout + Duration::from_secs(1);
             host.start();

@@ -41,14 +41,24 @@ fn a_new_leader_is_elected_after_a_leader_failure() {
 
 #[test]
 fn a_crashed_leader_is_replaced_without_an_election_timeout() {
+    // A busy machine can delay a voter into the turn of the next one. Only a timeout ends that split vote.
+    let timeout = Duration::from_secs(15);
     for voters in [3, 5] {
-        let mut cluster = Cluster::without_timed_elections(1, voters, 1);
+        let mut cluster = Cluster::with_late_elections(1, voters, 1, timeout);
         let last = cluster.run(Proposer::new(cluster.leader()).propose_and_apply(10));
         // One after the other, as long as a majority remains.
         for _ in 0..voters / 2 {
             cluster.wait_until_caught_up();
             let old = cluster.leader_id();
+            let epoch = cluster.leader().leadership_status().epoch;
+            let crashed_at = Instant::now();
             cluster.host(old).power_cut();
+
+            eventually("an election begins", || {
+                let mut nodes = cluster.hosts.iter().filter_map(harness::Host::try_node);
+                nodes.any(|node| node.leadership_status().epoch > epoch)
+            });
+            assert!(crashed_at.elapsed() < timeout, "the election has waited for its timeout");
             assert!(cluster.leader().committed().borrow().end() > last);
         }
     }
