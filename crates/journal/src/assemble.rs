@@ -23,6 +23,7 @@ impl JournalWriter {
     /// Builds a group of the submissions that fit, in a new file when the first one does not fit in
     /// the current file.
     pub(crate) fn next_group(&mut self) -> Result<Option<Group>, WriterError> {
+        self.advance_erasure();
         if !self.in_flight.is_empty() {
             // A header names the last group of the previous file as durable. And a repeated flush
             // record must not follow a newer one, which the table has only when it is durable.
@@ -226,6 +227,7 @@ impl JournalWriter {
                 JournalRecord::Append { last_offset, .. } => Some(Offset::next(*last_offset)),
                 _ => None,
             };
+            self.files.has_batches |= end.is_some();
             let needs_flush = !matches!(record, JournalRecord::Flushed(_) | JournalRecord::Drop);
             let lsn = builder.add_record(log, record);
             if needs_flush {

@@ -86,17 +86,26 @@ impl Journal {
 impl JournalWriter {
     /// Whether the oldest live file must be retired, although the journal may have space.
     pub(crate) fn replaces_oldest_file(&self) -> bool {
-        let through = self.shared.replaced_through.load(Ordering::Relaxed);
-        self.files.live.front().is_some_and(|oldest| oldest.sequence <= through)
+        let damaged_through = self.shared.replaced_through.load(Ordering::Relaxed);
+        self.has_live_file_through(damaged_through.max(self.files.discarded_through))
     }
 
-    /// Whether a replacement needs a new file: in place of the current one, or for the header that excludes the old ones.
+    fn has_live_file_through(&self, sequence: u64) -> bool {
+        self.files.live.front().is_some_and(|oldest| oldest.sequence <= sequence)
+    }
+
+    /// Whether the replacement of damaged files or an erasure needs a new file.
     pub(crate) fn replacement_needs_file(&self) -> bool {
-        let through = self.shared.replaced_through.load(Ordering::Relaxed);
+        let damaged_through = self.shared.replaced_through.load(Ordering::Relaxed);
+        self.needs_file_to_replace(damaged_through) || self.erasure_needs_file()
+    }
+
+    /// Whether the files up to `through` need a new one: in place of the current file, or for the header that excludes them.
+    pub(crate) fn needs_file_to_replace(&self, through: u64) -> bool {
         if through == 0 {
             return false;
         }
-        if self.replaces_oldest_file() {
+        if self.has_live_file_through(through) {
             return self.files.current.as_ref().is_none_or(|current| current.sequence <= through);
         }
         self.shared.recovered.lock().front().is_some_and(|oldest| oldest.sequence <= through)

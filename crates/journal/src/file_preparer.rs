@@ -126,9 +126,16 @@ struct PreparerState {
     is_paused: bool,
     /// Whether the journal has begun a group since it was last found idle.
     is_journal_busy: bool,
+    /// Whether the file is wanted before the current one is full.
+    is_hurried: bool,
 }
 
 impl PreparerState {
+    /// A full disk is no result, because it can have space at the next attempt.
+    fn has_result(&self) -> bool {
+        !matches!(self.result, None | Some(Err(WriterError::DiskFull)))
+    }
+
     /// The write after `written` bytes; `None` for a pause.
     fn next_write(&self, written: u32) -> Option<NextWrite> {
         let overdue = self.due_bytes.saturating_sub(written);
@@ -137,7 +144,7 @@ impl PreparerState {
         } else if overdue >= ZEROS.len() as u32 {
             Some(NextWrite::Large)
         } else {
-            (overdue > 0 || !self.is_journal_busy).then_some(NextWrite::Small)
+            (overdue > 0 || !self.is_journal_busy || self.is_hurried).then_some(NextWrite::Small)
         }
     }
 }
@@ -150,19 +157,37 @@ pub struct FilePreparer {
 }
 
 impl FilePreparer {
-    /// Requests a file. Does nothing if no thread runs, or if the result of an earlier request has
+    /// Requests a file. Returns `false` if no thread runs, or if the result of an earlier request has
     /// not been taken.
-    pub fn request(&self, file: impl FnOnce() -> FreeFile) {
+    pub fn request(&self, file: FreeFile) -> bool {
         let mut state = self.state.lock();
-        let is_free = state.requested.is_none() && !state.in_progress && state.result.is_none();
-        if state.enabled && is_free {
-            let file = file();
-            state.file_bytes = file.bytes;
-            state.due_bytes = 0;
-            state.written_bytes = 0;
-            state.requested = Some(file);
+        let is_free = state.requested.is_none() && !state.in_progress && !state.has_result();
+        if !state.enabled || !is_free {
+            return false;
+        }
+
+        state.result = None;
+        state.file_bytes = file.bytes;
+        state.due_bytes = 0;
+        state.written_bytes = 0;
+        state.is_hurried = false;
+        state.requested = Some(file);
+        self.changed.notify_all();
+        true
+    }
+
+    /// Writes the rest of the requested file without pauses, as far as the budget of bulk writes permits.
+    pub fn hurry(&self) {
+        let was_hurried = std::mem::replace(&mut self.state.lock().is_hurried, true);
+        if !was_hurried {
             self.changed.notify_all();
         }
+    }
+
+    /// Whether the requested file is complete, or has failed. Without a thread, no file would ever be readier.
+    pub fn is_ready(&self) -> bool {
+        let state = self.state.lock();
+        state.has_result() || !state.enabled
     }
 
     /// Called for each group, with the `used` part of the current file.
@@ -276,7 +301,7 @@ mod tests {
     fn zeros_keep_pace_with_a_busy_journal() {
         let preparer = FilePreparer::default();
         preparer.enable();
-        preparer.request(|| FreeFile { path: PathBuf::new(), bytes: 64 << 20 });
+        assert!(preparer.request(FreeFile { path: PathBuf::new(), bytes: 64 << 20 }));
         let next_write = |written| preparer.state.lock().next_write(written);
         assert_eq!(next_write(0), Some(NextWrite::Small), "the journal is idle");
 
@@ -285,6 +310,10 @@ mod tests {
         assert_eq!(next_write((16 << 20) - SMALL_WRITE_BYTES), Some(NextWrite::Small));
         assert_eq!(next_write(16 << 20), None);
         assert_eq!(preparer.wait_for_turn(16 << 20), NextWrite::Small, "no further group came");
+
+        preparer.follow_journal(3 << 20, 16 << 20);
+        preparer.hurry();
+        assert_eq!(next_write(16 << 20), Some(NextWrite::Small));
 
         preparer.follow_journal(12 << 20, 16 << 20);
         assert_eq!(next_write(63 << 20), Some(NextWrite::Large));

@@ -9,7 +9,7 @@
 //! # Invariants
 //!
 //! - Live files have consecutive sequences; the current file, if any, is the last.
-//! - A file becomes free only after a header with a higher `oldest_live` has been synced.
+//! - A file becomes free, or is discarded, only after a header with a higher `oldest_live` has been synced.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -76,8 +76,16 @@ pub struct JournalFiles {
     pub live: VecDeque<LiveFile>,
     /// The live files according to the last durable header, which also has those that were retired since.
     pub recovered: Arc<Mutex<VecDeque<LiveFile>>>,
-    retired: Vec<FreeFile>,
+    retired: Vec<LiveFile>,
     free: Vec<FreeFile>,
+    /// Whether the first free file can have a part of the next header.
+    has_unfinished_header: bool,
+    /// Whether a file that is not discarded can contain a batch.
+    pub has_batches: bool,
+    /// The files up to this sequence are discarded instead of recycled; 0 for none.
+    pub discarded_through: u64,
+    /// Those that no recovery needs any more.
+    pub discarded: Vec<PathBuf>,
     next_slot: u64,
     next_sequence: u64,
     pub current: Option<CurrentFile>,
@@ -104,9 +112,13 @@ impl JournalFiles {
             options,
             preparer: Arc::default(),
             recovered: Arc::new(Mutex::new(recovered.live.clone())),
+            has_batches: !recovered.live.is_empty(),
             live: recovered.live,
             retired: Vec::new(),
             free: recovered.free,
+            has_unfinished_header: false,
+            discarded_through: 0,
+            discarded: Vec::new(),
             next_slot: recovered.next_slot,
             next_sequence: recovered.next_sequence,
             current: None,
@@ -137,24 +149,50 @@ impl JournalFiles {
 
     /// Removes the oldest file, which recovery no longer needs, from the live files.
     pub fn retire_oldest(&mut self) {
-        if let Some(LiveFile { path, bytes, .. }) = self.live.pop_front() {
-            self.retired.push(FreeFile { path, bytes });
-        }
+        self.retired.extend(self.live.pop_front());
     }
 
     /// Requests a new file from the background thread, unless a free file exists.
     pub fn prepare_next(&mut self) {
         if self.free.is_empty() {
-            let (slot, file) = (self.next_slot, self.new_file());
-            let mut requested = false;
-            self.preparer.request(|| {
-                requested = true;
-                file
-            });
-            if requested {
-                self.next_slot = slot + 1;
-            }
+            self.request_file();
         }
+    }
+
+    fn request_file(&mut self) {
+        if self.preparer.request(self.new_file()) {
+            self.next_slot += 1;
+        }
+    }
+
+    /// Has the next file prepared now, however little of the current one is used.
+    pub fn hurry_next(&mut self) {
+        self.prepare_next();
+        self.preparer.hurry();
+    }
+
+    /// Whether the next file can begin without a wait for its zeros.
+    pub fn is_next_ready(&self) -> bool {
+        !self.free.is_empty() || self.preparer.is_ready()
+    }
+
+    /// Gives up the recycling of all present files, as soon as a new one is ready. Returns whether it has done so.
+    pub fn discard_all_when_prepared(&mut self) -> bool {
+        self.request_file();
+        self.preparer.hurry();
+        if !self.preparer.is_ready() || self.has_unfinished_header {
+            return false;
+        }
+
+        self.discarded.extend(self.free.drain(..).map(|file| file.path));
+        self.discarded_through = self.next_sequence - 1;
+        true
+    }
+
+    /// Whether a recovery would still read a file that is to be discarded.
+    pub fn recovers_discarded_file(&self) -> bool {
+        let recovered = self.recovered.lock();
+        recovered.front().is_some_and(|oldest| oldest.sequence <= self.discarded_through)
     }
 
     /// Name and size of the next file to create. The first files are small, so that a new journal
@@ -252,12 +290,16 @@ impl JournalFiles {
                 let error = WriterError::write(&path, 0, error);
                 // The retry must use this file: a part of the header may have reached the disk.
                 self.free.insert(0, FreeFile { path, bytes });
+                self.has_unfinished_header = true;
                 return Err(error);
             }
         };
         if let Some(first) = handles.first() {
             first.file.sync_data().map_err(|error| WriterError::sync(&path, error))?;
         }
+        self.has_unfinished_header = false;
+        // The batches so far are all in discarded files.
+        self.has_batches &= sequence > self.discarded_through + 1;
         self.next_sequence += 1;
         self.begun += 1;
         self.live.push_back(LiveFile {
@@ -271,7 +313,13 @@ impl JournalFiles {
             Some(CurrentFile { handles, format, sequence, salt, position, bytes, is_kept: false });
         // The header that is now durable excludes the retired files from recovery.
         self.recovered.lock().clone_from(&self.live);
-        self.free.append(&mut self.retired);
+        for LiveFile { sequence, path, bytes, .. } in self.retired.drain(..) {
+            if sequence <= self.discarded_through {
+                self.discarded.push(path);
+            } else {
+                self.free.push(FreeFile { path, bytes });
+            }
+        }
         self.remove_surplus();
         self.prepare_next();
         Ok(())

@@ -288,6 +288,7 @@ impl ModelTest {
             968..978 => self.crash_inside()?,
             978..980 => self.fail_sync()?,
             980..982 => self.stop_cleanly()?,
+            982..988 => self.erase()?,
             _ => self.clock.advance(std::time::Duration::from_millis(300)),
         }
         Ok(())
@@ -475,6 +476,15 @@ impl ModelTest {
                 writer.journal().save_vote(Bytes::copy_from_slice(&self.tag.to_le_bytes()));
             self.votes_pending.push((ticket, self.tag));
         }
+    }
+
+    /// Begins or continues an erasure. The other operations provide its flushes and its crashes.
+    fn erase(&mut self) -> Result<(), String> {
+        let journal = self.writer()?.journal();
+        if self.rng.chance(0.3) {
+            journal.request_erasure();
+        }
+        journal.continue_erasure().map(drop).map_err(|error| format!("erasure: {error}"))
     }
 
     fn drop_a_log(&mut self) {

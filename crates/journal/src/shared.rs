@@ -12,6 +12,7 @@ use chronik_env::{Clock, Disk};
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
+use crate::erasure::SharedErasure;
 use crate::files::{JournalFiles, LiveFile};
 use crate::log_table::LogTable;
 use crate::{
@@ -87,7 +88,8 @@ pub struct SubmissionQueue {
     pub writer_waker: Option<Waker>,
 }
 
-/// Shared by all handles and the writer. A thread holds at most one of the locks at a time.
+/// Shared by all handles and the writer. A thread holds at most one of the locks at a time, except that the writer
+/// takes others while it has `erasure`.
 pub struct JournalShared {
     pub options: JournalOptions,
     pub disk: Arc<dyn Disk>,
@@ -110,6 +112,7 @@ pub struct JournalShared {
     pub last_durable_group: AtomicU64,
     /// The newest file that must be replaced; 0 for none.
     pub replaced_through: AtomicU64,
+    pub erasure: Mutex<SharedErasure>,
     pub threads: Mutex<Vec<JoinHandle<()>>>,
     #[cfg(chronik_sim)]
     pub simulated_writer: Mutex<crate::simulated::SimulatedWriter>,
@@ -154,6 +157,7 @@ impl JournalShared {
             recovered: Arc::clone(&files.recovered),
             last_durable_group: files.last_group.into(),
             replaced_through: AtomicU64::new(0),
+            erasure: Mutex::default(),
             threads: Mutex::new(Vec::new()),
             #[cfg(chronik_sim)]
             simulated_writer: Mutex::default(),

@@ -1,5 +1,6 @@
 mod bulk;
 mod damage;
+mod erasure;
 mod formats;
 mod harness;
 mod in_flight;
