@@ -10,6 +10,7 @@ pub mod exact;
 pub(crate) mod json;
 pub(crate) mod meaning;
 mod mongodb;
+mod to_json;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use std::ops::Range;
 pub use self::connect::{JsonLayout, KeyField, split_envelope};
 use self::exact::Exact;
 pub use self::mongodb::read_document;
+pub use self::to_json::object_text;
 use crate::{Error, time};
 
 /// Levels of structs, lists and maps. Deeper values are JSON text.
