@@ -119,9 +119,10 @@ def many_names(topic, _):
     ]
     found = topic.rows_of(objects(values))
     for value, row in zip(values, found):
-        if not row["_kafka_error"]:
-            expect("the fields of a row without an error", fields(row), value)
-    expect("the columns for fields", sum(not name.startswith("_kafka_") for name in found[0]), 200)
+        expect("the error of a row", row["_kafka_error"], None)
+        expect("the fields of a row", fields(row) | json.loads(row["_kafka_other"] or "{}"), value)
+    # The names of the tenth record would not all fit, so none of them gets a column.
+    expect("the columns for fields", sum(not name.startswith("_kafka_") for name in found[0]), 181)
 
 
 def odd_names(topic, _):

@@ -9,7 +9,9 @@
 mod fallback;
 mod kind;
 pub(crate) mod numbers;
+mod other;
 mod partition_source;
+mod paths;
 mod widening;
 
 use std::collections::BTreeMap;
@@ -20,6 +22,7 @@ use serde::{Deserialize, Serialize};
 pub use self::fallback::{FallbackColumn, FallbackReason};
 pub(crate) use self::kind::Kind;
 use self::numbers::{Extent, Number};
+pub(crate) use self::other::Allowance;
 pub use self::widening::{Misfit, Widening};
 use crate::keys::KeyShapes;
 
@@ -132,6 +135,8 @@ pub(crate) struct Fields {
     all: Vec<Field>,
     /// The last field with each name.
     by_name: BTreeMap<String, usize>,
+    /// The field without a name, whose column has the fields that have no own one.
+    other: Option<usize>,
 }
 
 /// The counters of the columns of a table.
@@ -248,7 +253,8 @@ impl From<Vec<Field>> for Fields {
             .iter()
             .enumerate()
             .flat_map(|(index, field)| field.names.iter().map(move |name| (name.clone(), index)));
-        Self { by_name: names.collect(), all }
+        let other = all.iter().position(|field| field.names.is_empty());
+        Self { by_name: names.collect(), other, all }
     }
 }
 
@@ -293,7 +299,7 @@ impl Fields {
     /// Frees the former name of a field if a struct has it beside a newer one: it is then that of another field.
     pub fn free_reused_names(&mut self, members: &[Member<'_>]) {
         // Usually, no field has several names.
-        if self.by_name.len() <= self.all.len() {
+        if self.by_name.len() + usize::from(self.other.is_some()) <= self.all.len() {
             return;
         }
 
@@ -393,7 +399,8 @@ impl Fields {
 
     /// Adds a field without columns. Returns its index; `None` at a limit, or for a value without a type.
     fn add(&mut self, member: &Member<'_>, counters: &Counters) -> Option<usize> {
-        let is_full = member.origin == Origin::Undeclared && self.all.len() >= UNDECLARED_MAX;
+        let is_full = member.origin == Origin::Undeclared
+            && self.all.len() - usize::from(self.other.is_some()) >= UNDECLARED_MAX;
         if is_full || member.name.len() > FIELD_NAME_BYTES_MAX || !counters.has_room(&member.value)
         {
             return None;

@@ -8,7 +8,7 @@ use chronik_schema::framing::{Framed, Payload, SchemaId};
 use chronik_schema::typed::{Datum, JsonLayout, Member, Typed, split_envelope};
 use chronik_schema::{Format, Schema};
 
-use crate::columns::{Columns, id};
+use crate::columns::{Allowance, Columns, id};
 use crate::debezium::{self, Operation};
 use crate::envelope::{self, EnvelopeLayout};
 use crate::partitions::Partition;
@@ -74,6 +74,8 @@ pub(crate) struct Backing {
 pub struct Decoder {
     pub(crate) columns: Columns,
     pub(crate) settings: RowSettings,
+    /// Whether a record with too many new fields adds none.
+    pub(crate) limits_each_record: bool,
     /// The schema of values without an ID, and the indexes of its Protobuf message.
     implied: Option<(Schema, Vec<usize>)>,
     /// The layout of JSON without any schema.
@@ -102,6 +104,7 @@ impl Decoder {
         let mut decoder = Self {
             columns,
             settings,
+            limits_each_record: true,
             implied: implied.clone(),
             plain,
             envelope: EnvelopeLayout::default(),
@@ -153,13 +156,14 @@ impl Decoder {
         rows: &mut Rows,
     ) -> bool {
         let slot = rows.count;
-        let unfit = rows.set_fields(&mut self.columns, &decoded.members).map(|name| {
-            format!(
-                "the field {name} occurs twice, has items of several types, or is beyond the \
-                 limit of columns"
-            )
-        });
-        let mut error = unfit.or(decoded.error);
+        let allowance = if self.limits_each_record {
+            Allowance::of_record(&self.columns)
+        } else {
+            Allowance::Unlimited
+        };
+        let repeated = rows.set_fields(&mut self.columns, &decoded.members, allowance);
+        let mut error =
+            repeated.map(|name| format!("the field {name} occurs twice")).or(decoded.error);
 
         rows.set_number(id::PARTITION, slot, record.partition.into());
         rows.set_number(id::OFFSET, slot, record.offset);
@@ -371,7 +375,7 @@ fn declare(columns: &mut Columns, settings: &RowSettings, sample: Datum<'_>) {
     }
 
     let last_id = columns.counters.last_id;
-    Rows::default().set_fields(columns, &members);
+    Rows::declare(columns, &members);
     if settings.mode == TableMode::Debezium {
         columns.note_renames(&members, last_id);
     }

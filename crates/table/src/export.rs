@@ -29,7 +29,9 @@ struct OpenFile<W: Write + Send> {
 impl<W: Write + Send> Export<W> {
     /// Begins the first pass.
     #[must_use]
-    pub fn new(decoder: Decoder) -> Self {
+    pub fn new(mut decoder: Decoder) -> Self {
+        // The fields that are new in a record differ between the passes, and a file has no later records to protect.
+        decoder.limits_each_record = false;
         Self { decoder, rows: Rows::default(), file: None }
     }
 

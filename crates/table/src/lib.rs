@@ -17,6 +17,7 @@ mod columns;
 mod debezium;
 mod decoder;
 mod envelope;
+pub mod erasure;
 mod export;
 pub mod garbage;
 mod iceberg;

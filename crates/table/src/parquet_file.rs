@@ -2,12 +2,14 @@
 
 mod copy;
 mod downloaded;
+mod find;
 mod read;
 mod scan;
 mod write;
 
 pub(crate) use copy::{KeptRows, copy};
 pub use downloaded::Downloaded;
+pub(crate) use find::Wanted;
 pub use read::{Stored, footer_bytes};
 pub use scan::Selection;
 pub(crate) use write::{Finished, delete_file, finish, open, write_rows};

@@ -2,15 +2,15 @@
 //!
 //! **Invariant:** a null takes no memory, so a new column needs no entries for the earlier rows.
 
-use chronik_schema::typed::{Datum, Member};
+use chronik_schema::typed::{Datum, Member, object_text};
 
 use crate::columns::numbers::{Cell, Number};
-use crate::columns::{Column, Columns, Counters, Fields, Kind, id};
+use crate::columns::{Allowance, Column, Columns, Counters, Fields, Kind, id};
 
 /// The approximate memory of a value without its bytes: a slot and a number.
 const VALUE_BYTES: usize = 12;
 /// An error names a field with at most this many characters.
-const UNFIT_NAME_CHARACTERS_MAX: usize = 100;
+const NAME_CHARACTERS_MAX: usize = 100;
 
 /// The values of one column.
 #[derive(Default)]
@@ -49,8 +49,12 @@ pub(crate) struct Rows {
     pub count: u32,
     /// The approximate memory.
     pub bytes: usize,
-    /// The first field of the current row that has no column.
-    unfit: Option<String>,
+    /// The first field that the current row has twice.
+    repeated: Option<String>,
+    /// What the current row may still add.
+    allowance: Allowance,
+    /// Whether a field inside the current one has no column.
+    lacks_inner_column: bool,
 }
 
 impl Rows {
@@ -107,20 +111,41 @@ impl Rows {
         }
     }
 
-    /// Sets the fields of a value in the current row. Returns the name of the first one that has no column.
-    pub fn set_fields(&mut self, columns: &mut Columns, members: &[Member<'_>]) -> Option<String> {
-        self.set_members(&mut columns.fields, self.count, members, &mut columns.counters);
-        self.unfit.take()
+    /// Sets the fields of a value in the current row. Returns the name of the first one that occurs twice.
+    pub fn set_fields(
+        &mut self,
+        columns: &mut Columns,
+        members: &[Member<'_>],
+        allowance: Allowance,
+    ) -> Option<String> {
+        self.allowance = allowance;
+        let others =
+            self.set_members(&mut columns.fields, self.count, members, &mut columns.counters);
+
+        if !others.is_empty()
+            && let Some(id) = columns.add_other()
+        {
+            self.set_bytes(id, self.count, object_text(&others).as_bytes());
+        }
+        self.repeated.take()
     }
 
-    fn set_members(
+    /// Adds the columns for the sample of a schema.
+    pub fn declare(columns: &mut Columns, members: &[Member<'_>]) {
+        Self::default().set_members(&mut columns.fields, 0, members, &mut columns.counters);
+    }
+
+    /// Returns the members that have no column, or contain a field without one.
+    fn set_members<'m, 'a>(
         &mut self,
         fields: &mut Fields,
         slot: u32,
-        members: &[Member<'_>],
+        members: &'m [Member<'a>],
         counters: &mut Counters,
-    ) {
+    ) -> Vec<&'m Member<'a>> {
         fields.free_reused_names(members);
+        let mut others = Vec::new();
+        let mut admits_new = None;
         let mut next = 0;
         for member in members {
             if matches!(member.value, Datum::Null) {
@@ -128,15 +153,26 @@ impl Rows {
                 continue;
             }
 
-            let fits = match fields.column_for(member, &mut next, counters) {
-                Some(column) => self.set(column, slot, &member.value, counters).is_some(),
-                // A list or map has no column until an item shows its type. That is no error.
-                None => is_empty(&member.value),
+            let is_refused = fields.lacks_undeclared(member, next)
+                && !*admits_new.get_or_insert_with(|| self.allowance.admits(fields, members));
+            let column =
+                if is_refused { None } else { fields.column_for(member, &mut next, counters) };
+            let Some(column) = column else {
+                // A list or map has no column until an item shows its type. It loses nothing.
+                others.extend((!is_empty(&member.value)).then_some(member));
+                continue;
             };
-            if !fits && self.unfit.is_none() {
-                self.unfit = Some(member.name.chars().take(UNFIT_NAME_CHARACTERS_MAX).collect());
+
+            let outer_lacks = std::mem::take(&mut self.lacks_inner_column);
+            if self.set(column, slot, &member.value, counters).is_none() && self.repeated.is_none()
+            {
+                self.repeated = Some(member.name.chars().take(NAME_CHARACTERS_MAX).collect());
+            }
+            if std::mem::replace(&mut self.lacks_inner_column, outer_lacks) {
+                others.push(member);
             }
         }
+        others
     }
 
     /// Sets a value that the column holds; `None` if the slot has a value already.
@@ -166,7 +202,8 @@ impl Rows {
             (_, Datum::Binary(bytes)) => return self.set_bytes(id, slot, bytes),
             (Kind::Struct(fields), Datum::Struct(members)) => {
                 let (index, _) = self.begin(id, slot)?;
-                self.set_members(fields, index, members, counters);
+                let others = self.set_members(fields, index, members, counters);
+                self.lacks_inner_column |= !others.is_empty();
                 return Some(());
             }
             (Kind::List(item), Datum::List(items)) => {

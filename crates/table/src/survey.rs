@@ -258,6 +258,7 @@ fn applies(column: &FallbackColumn, file: &DataFile) -> bool {
         FallbackReason::Split { .. }
         | FallbackReason::Plain
         | FallbackReason::Renamed { .. }
+        | FallbackReason::OtherFields
         | FallbackReason::KeyChanged => true,
     }
 }

@@ -3,6 +3,7 @@
 mod change_events;
 mod columns;
 mod commits;
+mod erasure;
 mod formats;
 mod numbers;
 mod partitions;
@@ -378,7 +379,11 @@ impl Table {
     fn texts(&self) -> Vec<String> {
         self.rows()
             .iter()
-            .map(|row| text(row, |name| !name.starts_with("_kafka") || name == "_kafka_error"))
+            .map(|row| {
+                text(row, |name| {
+                    !name.starts_with("_kafka") || ["_kafka_error", "_kafka_other"].contains(&name)
+                })
+            })
             .collect()
     }
 

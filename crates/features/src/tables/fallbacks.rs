@@ -124,9 +124,10 @@ impl Fallbacks<'_> {
                     .to_owned()
             }
             ErrorCause::NoColumn => format!(
-                "a field occurs twice, has items of several types, or is beyond the limit of \
-                 columns. Register a JSON Schema for {table}-value, then run {rebuild}."
+                "a release before 0.13.0 had no column for a field. Run {rebuild}, which keeps such \
+                 fields as JSON in the column _kafka_other."
             ),
+            ErrorCause::RepeatedField => "a field occurs twice. Correct the producer.".to_owned(),
             ErrorCause::Other => "see the column _kafka_error.".to_owned(),
         }
     }
@@ -152,6 +153,10 @@ impl Fallbacks<'_> {
                 FallbackReason::KeyChanged => format!(
                     "The primary key has changed, so up to {rows} can be outdated; a snapshot of \
                      the connector into a new topic cures that."
+                ),
+                FallbackReason::OtherFields => format!(
+                    "In {rows}, some fields are only in the JSON of {path}. The record had too many new \
+                     fields, a list has items of several types, or the table is at its limit of columns."
                 ),
                 FallbackReason::Envelope { .. } => {
                     format!("In {rows}, the fields are only in the text of {path}.")

@@ -35,6 +35,8 @@ pub enum FallbackReason {
     },
     /// The primary key has other columns now, so further events do not find the earlier rows.
     KeyChanged,
+    /// They are JSON with the fields that have no column.
+    OtherFields,
     /// They are payloads of Kafka Connect whose typed columns are null.
     Envelope {
         /// The version of the columns from which files have typed values.
@@ -94,6 +96,10 @@ impl Columns {
                 let reason = FallbackReason::Renamed { other: other.name.clone() };
                 fallbacks.push(FallbackColumn { id: column.id, path: column.name.clone(), reason });
             }
+        }
+        if let Some(other) = self.other() {
+            let reason = FallbackReason::OtherFields;
+            fallbacks.push(FallbackColumn { id: other.id, path: other.name.clone(), reason });
         }
         if self.key_shapes.has_changed {
             fallbacks.push(FallbackColumn {

@@ -15,6 +15,8 @@ pub struct Changes {
     pub removed: BTreeSet<String>,
     /// Whether rows and columns stay the same, so that incremental readers skip the commit.
     pub is_rewrite: bool,
+    /// Whether the new snapshot must say nothing about the removed files. Their entries have values of their rows.
+    pub is_erasure: bool,
 }
 
 /// Rows that a commit deletes from one data file.

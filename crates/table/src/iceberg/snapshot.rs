@@ -47,7 +47,8 @@ impl State {
         let live =
             in_manifests(&added).chain(in_manifests(&kept)).map(|entries| (entries, Vec::new()));
         // Release 0.11.0 would take the entry of a removed file for a live one.
-        let listed = if namer.format >= TableFormat::V2 { &removed[..] } else { &[] };
+        let lists_removed = namer.format >= TableFormat::V2 && !changes.is_erasure;
+        let listed = if lists_removed { &removed[..] } else { &[] };
         let of_removed = in_manifests(listed).map(|removed| (Vec::new(), removed));
 
         let mut files = Vec::new();

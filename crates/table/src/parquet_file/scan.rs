@@ -223,7 +223,7 @@ impl<T: DataType> Step<T> {
     }
 
     /// The levels of each row.
-    fn rows(&self) -> impl Iterator<Item = Range<usize>> {
+    pub fn rows(&self) -> impl Iterator<Item = Range<usize>> {
         let mut levels = 0..0;
         self.repetitions.chunk_by(|_, next| *next > 0).map(move |row| {
             levels = levels.end..levels.end + row.len();

@@ -25,8 +25,10 @@ pub enum ErrorCause {
     NoRow,
     /// Its change event lacks an unchanged large value.
     Placeholder,
-    /// A field has no column.
+    /// A release before 0.13.0 had no column for a field.
     NoColumn,
+    /// A field occurs twice.
+    RepeatedField,
     /// Any other cause.
     Other,
 }
@@ -34,7 +36,7 @@ pub enum ErrorCause {
 impl ErrorCause {
     /// The rows of all releases have these texts, so they must not change.
     pub(super) fn of(text: &str) -> Self {
-        const BY_PART: [(&str, ErrorCause); 13] = [
+        const BY_PART: [(&str, ErrorCause); 14] = [
             ("the value does not match", ErrorCause::Mismatch),
             ("by TopicRecordNameStrategy", ErrorCause::TopicRecordSubject),
             ("by RecordNameStrategy", ErrorCause::RecordSubject),
@@ -47,6 +49,7 @@ impl ErrorCause {
             ("has no row in", ErrorCause::NoRow),
             ("has only a placeholder", ErrorCause::Placeholder),
             ("the limit of columns", ErrorCause::NoColumn),
+            ("occurs twice", ErrorCause::RepeatedField),
             ("has no field", ErrorCause::Mismatch),
         ];
         BY_PART

@@ -72,20 +72,42 @@ fn a_value_that_does_not_fit_keeps_its_bytes_and_leaves_no_column() {
         assert_eq!(text(row, |name| name == "_kafka_value"), format!("_kafka_value={value:?}"));
         assert_ne!(text(row, |name| name == "_kafka_error"), "");
     }
-    let wide: Vec<_> = (0..10_000).map(|index| format!(r#""f{index}":1"#)).collect();
-    table.add(&[
-        format!("{{{}}}", wide.join(",")),
-        r#"{"f0":1,"f0":2}"#.to_owned(),
-        r#"{"f1":3}"#.to_owned(),
-    ]);
-    let texts = table.texts();
-    assert_eq!(table.state().columns.describe().len(), 208);
-    assert!(
-        texts[6].contains("f199=1.0 _kafka_error=\"the field f200 ")
-            && texts[7].contains("occurs twice")
-            && texts[8] == "f1=3.0",
-        "{texts:?}"
-    );
+    table.add(&[r#"{"f0":1,"f0":2}"#]);
+    assert!(table.texts()[6].contains("the field f0 occurs twice"), "{:?}", table.texts());
+}
+
+/// A JSON object with `id`, and this number of further fields.
+fn wide(prefix: &str, fields: usize) -> String {
+    let further: String = (0..fields).map(|index| format!(r#","{prefix}{index}":1"#)).collect();
+    format!(r#"{{"id":1{further}}}"#)
+}
+
+#[test]
+fn a_record_with_too_many_new_fields_adds_none_and_keeps_its_known_ones() {
+    for earlier in [vec![], vec![r#"{"id":0}"#]] {
+        let mut table = Table::new(TableMode::Append);
+        earlier.iter().for_each(|value| table.add(&[value]));
+        table.add(&[wide("f", 250)]);
+        table.add(&[r#"{"id":2,"real":"x"}"#]);
+
+        let texts = table.texts();
+        assert_eq!(table.state().columns.describe().len(), 8 + 3);
+        assert_eq!(texts.last().unwrap(), r#"id=2.0 real="x""#);
+        assert!(texts[earlier.len()].ends_with(r#""f248":1,"f249":1}""#), "{texts:?}");
+        assert_eq!(texts[earlier.len()].starts_with("id=1.0 "), !earlier.is_empty());
+        assert_eq!(
+            (table.findings(&[]).errors, table.fallbacks()),
+            (None, vec!["_kafka_other 1".to_owned()])
+        );
+    }
+}
+
+#[test]
+fn a_table_at_its_limit_keeps_further_fields_as_json() {
+    let mut table = Table::new(TableMode::Append);
+    table.add(&[wide("a", 150), wide("b", 49), r#"{"id":3,"late":{"x": [1]}}"#.to_owned()]);
+    assert_eq!(table.state().columns.describe().len(), 8 + 200 + 1);
+    assert_eq!(table.texts()[2], r#"id=3.0 _kafka_other="{"late":{"x": [1]}}""#);
 }
 
 #[test]

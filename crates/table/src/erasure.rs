@@ -1,0 +1,203 @@
+//! The search for the rows that an operator erases.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use chronik_schema::typed::Datum;
+use chronik_schema::typed::exact::Exact;
+
+use crate::columns::{Column, Kind, id};
+use crate::parquet_file::{Selection, Stored, Wanted};
+use crate::{Columns, Result};
+
+/// A condition that an erased row meets.
+#[derive(Clone, Copy, Debug)]
+pub enum Condition<'c> {
+    /// The key of its record has this text, this number in binary, or this JSON if the key has a schema.
+    Key(&'c str),
+    /// A column has this value, or a list in that column contains it.
+    Column {
+        /// The name of the column, after those of the structs around it.
+        path: &'c str,
+        /// The value as text.
+        value: &'c str,
+    },
+}
+
+/// Why the conditions could match no row. That would look like a finished erasure.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum FilterError {
+    /// There is no condition.
+    #[error("name a key or the value of a column")]
+    Empty,
+    /// The table lacks this column.
+    #[error(
+        "the table has no column {0} with single values. For a field inside JSON, find the rows with a query, and \
+         name their _kafka_partition and _kafka_offset"
+    )]
+    NoColumn(String),
+    /// The value is of another type.
+    #[error("the column {path} has the type {kind}, which cannot hold this value")]
+    OtherType {
+        /// The column.
+        path: String,
+        /// Its type.
+        kind: String,
+    },
+}
+
+/// A value to look for in a primitive column.
+#[derive(Clone, Debug)]
+struct Comparison {
+    column_id: i32,
+    wanted: Wanted,
+}
+
+/// The rows that meet all of some conditions.
+#[derive(Clone, Debug)]
+pub struct Filter {
+    /// For each condition, the comparisons of which one must hold.
+    conditions: Vec<Vec<Comparison>>,
+    /// The search for the values of the conditions in all columns with text. A field can have another spelling, or be inside JSON or an error row.
+    in_any_text: Vec<Vec<Comparison>>,
+}
+
+/// The result of a search in one file.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Found {
+    /// The sorted positions of the matching rows, also of those that a delete file hides.
+    pub positions: Vec<u64>,
+    /// The highest offset of these rows, by partition.
+    pub last_offsets: BTreeMap<i32, i64>,
+    /// The other rows that contain the values in any text.
+    pub possible_rows: u64,
+}
+
+impl Filter {
+    /// # Errors
+    /// If a condition does not suit the columns.
+    pub fn new(columns: &Columns, conditions: &[Condition<'_>]) -> Result<Self, FilterError> {
+        if conditions.is_empty() {
+            return Err(FilterError::Empty);
+        }
+
+        let text_ids: Vec<i32> = columns.text_ids().into_iter().chain([id::VALUE]).collect();
+        let mut filter = Self { conditions: Vec::new(), in_any_text: Vec::new() };
+        for condition in conditions {
+            match *condition {
+                Condition::Key(key) => {
+                    let as_bytes = key_forms(key)
+                        .into_iter()
+                        .map(|wanted| Comparison { column_id: id::KEY, wanted });
+                    let as_json = json_forms(key)
+                        .map(|wanted| Comparison { column_id: id::KEY_JSON, wanted });
+                    filter.conditions.push(as_bytes.chain(as_json).collect());
+                }
+                Condition::Column { path, value } => {
+                    filter.conditions.push(comparisons(columns, path, value)?);
+                    let contains =
+                        |column_id| Comparison { column_id, wanted: Wanted::Part(value.into()) };
+                    filter.in_any_text.push(text_ids.iter().copied().map(contains).collect());
+                }
+            }
+        }
+        Ok(filter)
+    }
+
+    /// The bytes of a file that [`Self::search`] needs, and that are not downloaded.
+    #[must_use]
+    pub fn ranges(&self, file: &Stored) -> Vec<Range<u64>> {
+        let compared = self.conditions.iter().chain(&self.in_any_text).flatten();
+        let ids =
+            compared.map(|comparison| comparison.column_id).chain(id::PARTITION..=id::KEY_JSON);
+        file.missing(BTreeSet::from_iter(ids).into_iter(), &Selection::All)
+    }
+
+    /// # Errors
+    /// If the file is damaged.
+    pub fn search(&self, file: &Stored) -> Result<Found> {
+        let matching = rows_with_all(file, &self.conditions)?;
+        let possible_rows =
+            rows_with_all(file, &self.in_any_text)?.difference(&matching).count() as u64;
+
+        let positions = Vec::from_iter(matching);
+        let mut last_offsets = BTreeMap::new();
+        file.visit_keys(None, &Selection::Rows(positions.clone()), |row| {
+            let last = last_offsets.entry(row.event.partition).or_insert(row.event.offset);
+            *last = row.event.offset.max(*last);
+        })?;
+        Ok(Found { positions, last_offsets, possible_rows })
+    }
+}
+
+fn rows_with_all(file: &Stored, conditions: &[Vec<Comparison>]) -> Result<BTreeSet<u64>> {
+    let mut common: Option<BTreeSet<u64>> = None;
+    for alternatives in conditions {
+        let mut rows = BTreeSet::new();
+        for Comparison { column_id, wanted } in alternatives {
+            rows.extend(file.rows_with(*column_id, wanted)?);
+        }
+        if let Some(earlier) = &common {
+            rows.retain(|row| earlier.contains(row));
+        }
+        common = Some(rows);
+    }
+    Ok(common.unwrap_or_default())
+}
+
+fn comparisons(columns: &Columns, path: &str, value: &str) -> Result<Vec<Comparison>, FilterError> {
+    let leaves = columns.leaves_at(path);
+    let first = leaves.first().ok_or_else(|| FilterError::NoColumn(path.to_owned()))?;
+
+    let mut comparisons = Vec::new();
+    for Column { id, kind, .. } in &leaves {
+        comparisons.extend(
+            forms(kind, value).into_iter().map(|wanted| Comparison { column_id: *id, wanted }),
+        );
+    }
+    if comparisons.is_empty() {
+        return Err(FilterError::OtherType { path: path.to_owned(), kind: first.kind.text() });
+    }
+    Ok(comparisons)
+}
+
+/// The forms in which a column of this type stores a value.
+fn forms(kind: &Kind, text: &str) -> Vec<Wanted> {
+    let number = Exact::parse(text);
+    let form = match (kind, Datum::parse_time(text)) {
+        (Kind::Json, _) => return json_forms(text).into(),
+        (Kind::String | Kind::Binary, _) => Some(Wanted::Bytes(text.into())),
+        (Kind::Boolean, _) => text.parse().ok().map(Wanted::Boolean),
+        (Kind::Int | Kind::Long, _) => {
+            number.and_then(|number| number.at_scale(0)).map(Wanted::Integer)
+        }
+        (Kind::Decimal(_, scale), _) => {
+            number.and_then(|number| number.at_scale(*scale)).map(Wanted::Integer)
+        }
+        (Kind::Float | Kind::Double, _) => number.and_then(Exact::to_double).map(Wanted::Double),
+        (Kind::Date, Some(Datum::Date(days))) => Some(Wanted::Integer(days.into())),
+        (Kind::Timestamp | Kind::Timestamptz, Some(Datum::Timestamp { micros, .. })) => {
+            Some(Wanted::Integer(micros.into()))
+        }
+        _ => None,
+    };
+    Vec::from_iter(form)
+}
+
+/// The bytes of a key: its text, and for a number what Kafka's serializers of Long and Integer write.
+fn key_forms(text: &str) -> Vec<Wanted> {
+    let long = text.parse::<i64>().ok().map(|number| number.to_be_bytes().to_vec());
+    let integer = text.parse::<i32>().ok().map(|number| number.to_be_bytes().to_vec());
+
+    // Such bytes could be the text of another key.
+    let is_text =
+        |bytes: &[u8]| str::from_utf8(bytes).is_ok_and(|text| !text.contains(char::is_control));
+    let numbers = long.into_iter().chain(integer).filter(|bytes| !is_text(bytes));
+    [text.into()].into_iter().chain(numbers).map(Wanted::Bytes).collect()
+}
+
+/// The text as JSON itself, and as a string in JSON.
+fn json_forms(text: &str) -> [Wanted; 2] {
+    let quoted = serde_json::Value::from(text).to_string();
+    [Wanted::Bytes(text.into()), Wanted::Bytes(quoted.into())]
+}
