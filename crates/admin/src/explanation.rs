@@ -165,6 +165,15 @@ fn rejected(about: &str, rejection: &Rejection) -> Explanation {
         {
             return Explanation::new(Cause::NotFound, format!("{about}: {rejection}"));
         }
+        ErrorCode::ResourceNotFound if about == crate::undo::ABOUT => {
+            return Explanation::new(Cause::NotFound, format!("{about}: {rejection}"));
+        }
+        ErrorCode::TopicAlreadyExists if about == crate::undo::ABOUT => {
+            return Explanation::new(Cause::Other, format!("{about}: {rejection}"));
+        }
+        ErrorCode::TopicAuthorizationFailed if about == crate::undo::ABOUT => {
+            return Explanation::new(Cause::NotAuthorized, format!("{about}: {rejection}"));
+        }
         ErrorCode::KafkaStorageError if rejection.message.is_none() => {
             return Explanation::new(Cause::Other, format!("{about}: {rejection}")).help(
                 "A disk or the object store has failed. `chronik cluster health` shows the cause.",

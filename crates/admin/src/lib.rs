@@ -45,6 +45,7 @@ pub mod tier;
 pub mod topics;
 pub mod transactions;
 pub mod trim;
+pub mod undo;
 pub mod units;
 pub mod users;
 pub mod versions;

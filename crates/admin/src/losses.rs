@@ -23,8 +23,8 @@ use crate::{
     retention::count_records,
     rights, sizes,
     tables::{self, TableStatus},
-    tier,
-    units::{bytes, plural},
+    tier, undo,
+    units::{bytes, duration, plural},
 };
 
 /// The number of topics that are looked up together, so that a distant cluster does not cost a round trip for each.
@@ -42,6 +42,10 @@ pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
     let tables = in_time(all_tables(client)).await;
     let tables = tables.or_note("the tables", &mut unchecked).unwrap_or_default();
     let positions = readers(client, &mut unchecked).await;
+    let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
+    let deletions = in_time(undo::deletions(client, Some(&names))).await;
+    let deletions =
+        deletions.or_note("the protection and the backup", &mut unchecked).unwrap_or_default();
 
     let mut records = Vec::new();
     for part in topics.chunks(LOOKUPS_AT_ONCE) {
@@ -64,6 +68,14 @@ pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
         if let Some(fate) = tables.iter().find(|table| table.name == name).and_then(fate_of) {
             line += &fate;
             line += &behind_transactions(client, name).await;
+        }
+        if deletions.protected.contains(name) {
+            line += " It has deletion.protection=true, so its deletion is refused.";
+        } else if deletions.saved.contains(name) {
+            let delay = duration(deletions.delete_delay_ms);
+            line += &format!(
+                " For {delay}, `chronik topic restore {name}` can bring it back from the backup."
+            );
         }
         lines.push(line);
     }

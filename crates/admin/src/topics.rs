@@ -1,6 +1,10 @@
 //! Changes of topics.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use chronik_client::{Client, Connection, Error, PartitionName, Rejection, Results};
 use chronik_protocol::messages::{
@@ -10,8 +14,16 @@ use chronik_protocol::messages::{
 };
 use chronik_types::ErrorCode;
 
-use crate::Result;
+use crate::{
+    Result,
+    lookup::Lookup,
+    settings::{self, Target},
+    undo,
+};
 
+/// A broker ends the closing of a topic after 20 s.
+const CLOSING_TIME: Duration = Duration::from_secs(30);
+const POLL: Duration = Duration::from_millis(250);
 /// Selects the default of the cluster.
 const DEFAULT: i16 = -1;
 /// The first version of DeleteTopics with one structure for each topic.
@@ -81,6 +93,61 @@ pub async fn create_topic(client: &Client, topic: NewTopic) -> Result<()> {
 
 /// Deletes topics. Returns the result of each.
 pub async fn delete_topics(client: &Client, names: &[String]) -> Result<Vec<(String, Result<()>)>> {
+    let mut results = request_deletion(client, names).await?;
+
+    // The deletion of a topic with a backup waits for its last upload, which can take longer than the request.
+    let is_late = |result: &Result<()>| {
+        result.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::RequestTimedOut))
+    };
+    let late: Vec<&str> =
+        results.iter().filter(|(_, result)| is_late(result)).map(|(name, _)| &**name).collect();
+    if late.is_empty() {
+        return Ok(results);
+    }
+    let Lookup::Known(gone) =
+        Lookup::within(CLOSING_TIME, async { wait_for_closing(client, &late).await.into() }).await
+    else {
+        return Ok(results);
+    };
+
+    for (_, result) in results.iter_mut().filter(|(name, _)| gone.contains(name)) {
+        *result = Ok(());
+    }
+    Ok(results)
+}
+
+/// Waits until those of the topics that have a backup are deleted, and returns them.
+async fn wait_for_closing(client: &Client, names: &[&str]) -> Result<BTreeSet<String>> {
+    let before = undo::deletions(client, Some(names)).await?;
+    let known: BTreeSet<&str> = before.deleted.iter().map(|topic| &*topic.id).collect();
+    let mut gone = BTreeSet::new();
+    while !before.saved.is_subset(&gone) {
+        tokio::time::sleep(POLL).await;
+        // A producer can have created the name again, so only a new entry in this list shows the deletion.
+        let deleted = undo::deletions(client, Some(names)).await?.deleted;
+        gone.extend(
+            deleted
+                .into_iter()
+                .filter(|topic| !known.contains(&*topic.id))
+                .map(|topic| topic.topic),
+        );
+    }
+    Ok(gone)
+}
+
+/// Deletes a topic that this program has created for a test, although the default of the cluster can protect it.
+///
+/// # Errors
+/// See [`Error`].
+pub async fn delete_temporary_topic(client: &Client, name: &str) -> Result<()> {
+    if undo::deletions(client, Some(&[name])).await?.protected.contains(name) {
+        let unprotected = [("deletion.protection".to_owned(), Some("false".to_owned()))];
+        settings::alter(client, &Target::Topic(name.to_owned()), &unprotected, false).await?;
+    }
+    delete_topics(client, &[name.to_owned()]).await?.into_iter().try_for_each(|(_, result)| result)
+}
+
+async fn request_deletion(client: &Client, names: &[String]) -> Result<Vec<(String, Result<()>)>> {
     let connection = client.controller().await?;
     let has_states = connection.version::<DeleteTopicsRequest<'_>>(i16::MAX) >= Some(WITH_STATES);
     let names = || names.iter().map(|name| name.as_str().into());

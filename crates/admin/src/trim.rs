@@ -14,7 +14,7 @@ use crate::{
     lookup::Unchecked,
     losses::{list, readers},
     retention::{self, count_records},
-    topics,
+    topics, undo,
     units::plural,
 };
 
@@ -26,6 +26,15 @@ const PARTITIONS_SHOWN: usize = 20;
 pub struct Trim {
     topic: String,
     deleted: BTreeMap<PartitionName, Range<i64>>,
+}
+
+/// The outcome of a trim.
+#[derive(Debug)]
+pub struct Trimmed {
+    /// The result for each partition.
+    pub results: Results<PartitionName, ()>,
+    /// For a topic with a backup, a sentence that says how the records can return.
+    pub undo: Option<String>,
 }
 
 impl Trim {
@@ -73,10 +82,11 @@ impl Trim {
     /// Lines with the offsets of each partition, and with the groups that have not read them.
     ///
     /// # Errors
-    /// The cluster would refuse the trim, because the topic is only compacted.
+    /// The cluster would refuse the trim, because the topic is protected or only compacted.
     pub async fn details(&self, client: &Client) -> Result<String> {
         let mut unchecked = Unchecked::default();
         self.check_policy(client, &mut unchecked).await?;
+        let has_backup = self.check_protection(client).await?;
 
         let mut lines = Vec::new();
         for (partition, range) in self.deleted.iter().take(PARTITIONS_SHOWN) {
@@ -93,17 +103,33 @@ impl Trim {
                 lines.push(format!("Groups that have not read all of them: {}.", list(&groups)))
             }
         }
+        if has_backup {
+            lines.push("The records are uploaded first, so `chronik topic restore --at` can bring them back.".to_owned());
+        }
         lines.extend(unchecked.sentences());
         Ok(lines.join("\n"))
     }
 
-    /// Deletes the planned records, and none that were written since.
+    /// Deletes the planned records, and none that were written since. A topic with a backup is uploaded first.
     ///
     /// # Errors
-    /// See [`crate::Error`]. The results can contain further errors.
-    pub async fn execute(self, client: &Client) -> Result<Results<PartitionName, ()>> {
+    /// The topic is protected, or see [`crate::Error`]. The results can contain further errors.
+    pub async fn execute(self, client: &Client) -> Result<Trimmed> {
+        let has_backup = undo::check_trim(client, &self.topic).await?;
+        let undo =
+            if has_backup { Some(undo::save_before_trim(client, &self.topic).await) } else { None };
+
         let ends = self.deleted.into_iter().map(|(partition, range)| (partition, range.end));
-        topics::trim(client, ends.collect()).await
+        Ok(Trimmed { results: topics::trim(client, ends.collect()).await?, undo })
+    }
+
+    /// Refuses a protected topic, also for a user who may only plan a trim. Returns whether it has a backup.
+    async fn check_protection(&self, client: &Client) -> Result<bool> {
+        let deletions = undo::deletions(client, Some(&[&self.topic])).await?;
+        if deletions.protected.contains(&self.topic) {
+            undo::check_trim(client, &self.topic).await?;
+        }
+        Ok(deletions.saved.contains(&self.topic))
     }
 
     async fn check_policy(&self, client: &Client, unchecked: &mut Unchecked) -> Result<()> {

@@ -3,15 +3,19 @@
 mod alter;
 mod create;
 mod delete;
+mod deleted;
 mod describe;
 mod list;
 pub(crate) mod replicas;
+mod restore;
 mod select;
 mod trim;
 
 use clap::Subcommand;
 
-pub(crate) use chronik_admin::topics::{NewTopic, create_topic, delete_topics};
+pub(crate) use chronik_admin::topics::{
+    NewTopic, create_topic, delete_temporary_topic, delete_topics,
+};
 pub(crate) use select::{existing, find_one, require};
 
 use crate::{apply, context::Context, failure::Result};
@@ -36,6 +40,8 @@ pub enum TopicCommand {
     Delete(delete::DeleteArgs),
     /// Delete the oldest records of a topic
     Trim(trim::TrimArgs),
+    /// Bring back a deleted topic, or an earlier state of a topic, from the backup
+    Restore(restore::RestoreArgs),
 }
 
 pub(crate) async fn run(context: &Context, command: &TopicCommand) -> Result<()> {
@@ -46,6 +52,7 @@ pub(crate) async fn run(context: &Context, command: &TopicCommand) -> Result<()>
         TopicCommand::Alter(args) => alter::run(context, args).await,
         TopicCommand::Apply(args) => apply::run_for_topics(context, args).await,
         TopicCommand::Delete(args) => delete::run(context, args).await,
+        TopicCommand::Restore(args) => restore::run(context, args).await,
         TopicCommand::Trim(args) => trim::run(context, args).await,
     }
 }

@@ -128,6 +128,8 @@ topic_table! {
         "Allow the election of a replica that is not in sync when no in-sync replica is available; records can be lost.";
     "write.caching": String = Some("false"), OneOfIgnoringCase(&["false", "true", "all"]), ["write.caching" SAME],
         "Acknowledge records before they are on disk: on the leader (true), or on all replicas as Kafka does (all). A crash can then lose acknowledged records.";
+    "deletion.protection": Bool = Some("false"), Any, ["deletion.protection" SAME],
+        "Whether the deletion of the topic is refused. Chronik's tools also refuse to trim it.";
     "confluent.key.schema.validation": Bool = Some("false"), Any, [],
         "Whether the key of each produced record must have the ID of a schema that is registered under its subject.";
     "confluent.key.subject.name.strategy": String = Some(TOPIC_NAME_STRATEGY), OneOf(STRATEGIES), [],

@@ -119,6 +119,8 @@ pub struct NodeConfig {
     pub retention_check_interval: Duration,
     /// `journal.flush.interval.ms`.
     pub journal_flush_interval: Duration,
+    /// `journal.erase.interval.ms`.
+    pub journal_erase_interval: Duration,
     /// `log.open.files.max`.
     pub open_files_max: usize,
     /// `worker.threads`; `None` means one for each core.
@@ -359,6 +361,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         compaction: values.flag("log.cleaner.enable"),
         retention_check_interval: values.millis("log.retention.check.interval.ms"),
         journal_flush_interval: values.millis("journal.flush.interval.ms"),
+        journal_erase_interval: values.millis("journal.erase.interval.ms"),
         open_files_max: values.size("log.open.files.max"),
         worker_threads: NonZeroUsize::new(values.size("worker.threads")),
         log_format: match values.text("log.format").as_str() {

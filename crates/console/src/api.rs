@@ -3,6 +3,7 @@
 pub(crate) mod acls;
 mod change;
 pub(crate) mod clients;
+pub(crate) mod deleted_topics;
 pub(crate) mod events;
 pub(crate) mod groups;
 pub(crate) mod latency;
@@ -61,6 +62,7 @@ pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
     let mut resources = openapi::group([
         ("overview", overview::routes()),
         ("topics", topics::routes()),
+        ("deleted_topics", deleted_topics::routes()),
         ("tables", tables::routes()),
         ("records", records::routes()),
         ("subjects", subjects::routes()),

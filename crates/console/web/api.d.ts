@@ -316,6 +316,73 @@ remote_bytes: number | null,
 pending_bytes: number | null, };
 
 /**
+ * The deleted topics that the user may describe, the newest first.
+ */
+export type DeletedTopics = { 
+/**
+ * At most 1,000.
+ */
+rows: Array<DeletedTopic>, total: number, };
+
+/**
+ * A deleted topic that a restore can bring back.
+ */
+export type DeletedTopic = { 
+/**
+ * Its name.
+ */
+topic: string, 
+/**
+ * Its ID, which tells deletions of one name apart.
+ */
+id: string, 
+/**
+ * The client that has deleted it.
+ */
+deleted_by: string, 
+/**
+ * The time of the deletion, in milliseconds since the Unix epoch.
+ */
+deleted_ms: number, 
+/**
+ * The time up to which it can certainly be restored.
+ */
+restorable_until_ms: number, 
+/**
+ * The number of partitions.
+ */
+partitions: number, 
+/**
+ * The number of saved offsets. Compacted topics and those with transactions have fewer records.
+ */
+records: number, 
+/**
+ * The offsets that cannot return.
+ */
+missing: Array<MissingOffsets>, 
+/**
+ * The topics that have its records now.
+ */
+restored_as: Array<string>, };
+
+/**
+ * Offsets that were deleted before their upload.
+ */
+export type MissingOffsets = { 
+/**
+ * The partition.
+ */
+partition: number, 
+/**
+ * The first offset.
+ */
+first: number, 
+/**
+ * The last offset; null if the partition had no leader, which can also mean that none is missing.
+ */
+last: number | null, };
+
+/**
  * The table with the name of a topic. It is null if there is none.
  */
 export type TopicTable = { table: TableStatus | null, 

@@ -18,8 +18,8 @@ use crate::features::check_recovery_level;
 use crate::internal_topics::is_internal;
 use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
-use crate::schema_topic;
 use crate::topic_name::validate_topic_name;
+use crate::{deletions, schema_topic};
 
 /// Kafka's limit: some messages encode the length of a value in 16 bits.
 const VALUE_CHARS_MAX: usize = i16::MAX as usize;
@@ -33,6 +33,8 @@ pub(crate) fn check_configs(
     resource: &ConfigResource,
     configs: &ConfigMap,
 ) -> Result<(), ApiError> {
+    deletions::check_protection_level(image, resource, configs)?;
+
     let changed = || {
         let (stored, mut changed) = (image.configs(resource), configs.clone());
         changed.retain(|name, value| stored.get(name) != Some(value));

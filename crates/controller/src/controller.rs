@@ -209,6 +209,7 @@ impl Controller {
             sessions: &mut self.sessions,
             topic_configs: &mut self.topic_configs,
             mutation_quotas: &mut self.mutation_quotas,
+            author: author.unwrap_or(("", Timestamp(0))),
         };
         let response = handlers.handle(&mut update, context, request);
         if !validate_only {

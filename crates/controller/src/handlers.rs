@@ -51,8 +51,8 @@ pub use alter_role::{AlterRole, RoleAction, check_roles_level};
 pub use alter_scram_credentials::{AlterScramCredentials, ScramChange};
 pub use alter_table::{AlterTable, TableChange};
 pub use alter_tier::{
-    AlterTier, PointerChange, PointerUpdate, RestoredPartitions, TierChange, check_empty,
-    restored_shards,
+    AlterTier, PointerChange, PointerUpdate, RestoreTopic, RestoredPartitions, TierChange,
+    check_empty, restored_shards,
 };
 pub use bootstrap::Bootstrap;
 pub use broker_heartbeat::{BrokerHeartbeat, BrokerHeartbeatReply};
@@ -68,6 +68,7 @@ pub use register_broker::RegisterBroker;
 pub use transfer_leadership::TransferLeadership;
 pub use update_features::{FeatureUpdate, UpdateFeatures};
 
+use crate::deletions::Author;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::MutationQuotas;
 use crate::options::Options;
@@ -84,6 +85,8 @@ pub(crate) struct Handlers<'a> {
     pub(crate) sessions: &'a mut Sessions,
     pub(crate) topic_configs: &'a mut TopicConfigs,
     pub(crate) mutation_quotas: &'a mut MutationQuotas,
+    /// Empty for the request of a node.
+    pub(crate) author: Author<'a>,
 }
 
 impl Handlers<'_> {
@@ -94,7 +97,7 @@ impl Handlers<'_> {
         context: &Context,
         request: Request,
     ) -> Response {
-        let Self { options, sessions, topic_configs, mutation_quotas } = self;
+        let Self { options, sessions, topic_configs, mutation_quotas, author } = self;
         let Context { now, seed } = *context;
         match request {
             Request::Bootstrap(request) => {
@@ -121,7 +124,7 @@ impl Handlers<'_> {
             }
             Request::DeleteTopics(request) => {
                 let mut quota = mutation_quotas.of(update.image(), request.client.as_ref(), now);
-                let results = delete_topics::handle(options, &mut quota, update, &request);
+                let results = delete_topics::handle(options, &mut quota, update, &request, author);
                 quota.throttle(Response::DeleteTopics(results))
             }
             Request::AlterConfigs(request) => {
@@ -179,7 +182,10 @@ impl Handlers<'_> {
                 Response::AlterTable(alter_table::handle(update, request))
             }
             Request::AlterTier(request) => {
-                Response::AlterTier(alter_tier::handle(options, update, seed, request))
+                let mut quota = mutation_quotas.of(update.image(), None, now);
+                let topics =
+                    alter_mirror::TopicCreation { options, topic_configs, quota: &mut quota, seed };
+                Response::AlterTier(alter_tier::handle(topics, update, request, author))
             }
             Request::AlterRole(request) => {
                 Response::AlterRole(alter_role::handle(update, &request))

@@ -57,6 +57,7 @@ mod balance;
 mod broker_lifecycle;
 mod config_rules;
 mod controller;
+mod deletions;
 mod disk_faults;
 mod durability;
 mod error;
@@ -90,6 +91,7 @@ pub mod unclean_recovery;
 
 pub use auto_rebalance::{REBALANCE_STATE, RebalanceState, has_automatic_moves};
 pub use controller::{Controller, NotActive, Outcome};
+pub use deletions::{check_undo_level, is_protected, is_saved, is_saved_at_deletion};
 pub use disk_faults::disks_allow_in_isr;
 pub use durability::{Durability, LeaderGate, MetadataAcks, Release};
 pub use error::ApiError;

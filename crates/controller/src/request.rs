@@ -16,8 +16,8 @@ use crate::handlers::{
     AlterPartitionResult, AlterRole, AlterScramCredentials, AlterTable, AlterTier, Bootstrap,
     BrokerHeartbeat, BrokerHeartbeatReply, CreateAcls, CreatePartitions, CreateTopicResult,
     CreateTopics, DeleteAcls, DeleteTopicResult, DeleteTopics, ElectLeaderResult, ElectLeaders,
-    IncrementalAlterConfigs, ReassignResult, Refusals, RegisterBroker, TransferLeadership,
-    UpdateFeatures,
+    IncrementalAlterConfigs, ReassignResult, Refusals, RegisterBroker, TierChange,
+    TransferLeadership, UpdateFeatures,
 };
 
 /// The time and a random number, which the driver provides for each request.
@@ -126,6 +126,9 @@ impl Request {
             Self::IncrementalAlterConfigs(request) => request.validate_only,
             Self::UpdateFeatures(request) => request.validate_only,
             Self::AlterClientQuotas(request) => request.validate_only,
+            Self::AlterTier(AlterTier { change: TierChange::RestoreTopic(request), .. }) => {
+                request.validate_only
+            }
             _ => false,
         }
     }

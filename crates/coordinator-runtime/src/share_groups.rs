@@ -73,9 +73,30 @@ pub async fn reset(
     group: &Arc<str>,
     offsets: &BTreeMap<TopicPartition, Option<Offset>>,
 ) -> Result<(), ErrorCode> {
+    set_starts(runtime, group, offsets, |partitions| ShareChange::Reset(partitions)).await
+}
+
+/// The same for a restored topic that no member can read yet.
+///
+/// # Errors
+/// As [`reset`], but the group can have members.
+pub async fn restore(
+    runtime: &Arc<Coordinators>,
+    group: &Arc<str>,
+    offsets: &BTreeMap<TopicPartition, Option<Offset>>,
+) -> Result<(), ErrorCode> {
+    set_starts(runtime, group, offsets, |partitions| ShareChange::Restore(partitions)).await
+}
+
+async fn set_starts(
+    runtime: &Arc<Coordinators>,
+    group: &Arc<str>,
+    offsets: &BTreeMap<TopicPartition, Option<Offset>>,
+    change: fn(&[TopicPartition]) -> ShareChange<'_>,
+) -> Result<(), ErrorCode> {
     let _locked = runtime.share_group_locks.lock(group).await;
     let partitions: Vec<_> = offsets.keys().copied().collect();
-    let lists = settle(runtime, group, ShareChange::Reset(&partitions)).await?;
+    let lists = settle(runtime, group, change(&partitions)).await?;
 
     let reset = |key: SharePartitionKey| {
         let start = offsets.get(&key.tp).copied().flatten();

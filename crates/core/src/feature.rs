@@ -197,6 +197,12 @@ pub trait Caller: Sync {
     /// Whether the client has this right on a topic.
     fn may(&self, operation: chronik_security::acl::Operation, topic: &str) -> bool;
 
+    /// Whether the client may create a topic with this name.
+    fn may_create(&self, topic: &str) -> bool;
+
+    /// Whether the client may describe a group.
+    fn may_describe_group(&self, group: &str) -> bool;
+
     /// Adds a change that has not passed the controller to the audit log and the event log.
     fn audit_change(&self, change: &crate::audit::Change, outcome: crate::audit::Outcome);
 

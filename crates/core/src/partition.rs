@@ -330,8 +330,10 @@ impl Partition {
         batch: ValidBatch,
         origin: AppendOrigin,
     ) -> Result<AppendInfo, RequestError> {
+        // The lock covers the check too; see `closed_end`.
+        let ended = self.ended.read();
         self.check_writable()?;
-        self.append_own(permit, batch, origin)
+        self.append_in_term(*ended, permit, batch, origin)
     }
 
     /// The same, also while the partition is frozen.
@@ -345,7 +347,18 @@ impl Partition {
         origin: AppendOrigin,
     ) -> Result<AppendInfo, RequestError> {
         let ended = self.ended.read();
-        if *ended || !self.is_leader() {
+        self.append_in_term(*ended, permit, batch, origin)
+    }
+
+    /// The caller holds the lock of `ended`.
+    fn append_in_term(
+        &self,
+        has_ended: bool,
+        permit: &mut AppendPermit,
+        batch: ValidBatch,
+        origin: AppendOrigin,
+    ) -> Result<AppendInfo, RequestError> {
+        if has_ended || !self.is_leader() {
             return Err(ErrorCode::NotLeaderOrFollower.into());
         }
         let appended = self.log.append_as_leader(permit, batch, self.leader_epoch(), origin);

@@ -10,7 +10,7 @@ mod encoding;
 use chronik_controller::{
     AlterConsoleSession, AlterMirror, AlterTable, AlterTier, CopiedQuota, CopiedTopic,
     MirrorChange, PartitionFact, PartitionReport, PointerChange, PointerUpdate, Request, Response,
-    RestoredPartitions, SessionVersion, TableChange, TierChange,
+    RestoreTopic, RestoredPartitions, SessionVersion, TableChange, TierChange,
 };
 use chronik_core::control::feature_requests::{self, Variant};
 use chronik_core::control::protobuf::Protobuf;
@@ -96,8 +96,10 @@ chronik_core::messages! {
         5 = BeginRestore(restore),
         6 = Restore(parts),
         7 = EndCreation,
-        8 = Settle(shards),
+        8 = Settle(shards), 9 = Collect(number), 10 = Save(reports), 11 = EndClosing(topics),
+        12 = CloseReplaced(topic), 13 = RestoreTopic(request), 14 = SettleTopic { topic_id, shards },
     }
+    struct RestoreTopic { 1 = name, 2 = restore, 3 = definition, 4 = pointers, 5 = catalog, 6 = validate_only }
     struct PointerUpdate { 1 = tp, 2 = leader_epoch, 3 = change }
     enum PointerChange { 1 = Replace(pointer), 2 = Start(offset) }
     struct TierCatalog { 1 = number, 2 = time_ms, 3 = random }

@@ -137,7 +137,7 @@ impl Queues {
         }
 
         let partition = self.core.partitions.by_id(tp).map_err(|error| error.code)?;
-        if partition.has_ended() {
+        if partition.has_ended() || partition.check_readable().is_err() {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
 

@@ -7,6 +7,7 @@
 //! | each partition leader | reads for writers | `leader` |
 //! | each broker | the catalog, commands | `catalog`, `api`, `progress` |
 //! | the writer, and commands | missing and damaged files | `damage` |
+//! | each broker, for a command | rows that an operator erases | `erasure` |
 //! | the repair of a log or a tier | records that an operator gives up | `given_up` |
 //! | the collector of the tier | all deletions | `collector` |
 //!
@@ -22,6 +23,7 @@ mod catalog;
 mod collector;
 mod commit;
 mod damage;
+pub mod erasure;
 mod error;
 mod fallbacks;
 mod files;
@@ -223,7 +225,8 @@ impl Tables {
         let mut assigned = BTreeSet::new();
         if self.core.is_registered(&image) && image.running_restore().is_none() {
             for topic in candidates.iter().filter_map(|id| image.topic(*id)) {
-                if self.writer_of(&image, topic) == Some(self.core.options.node_id) {
+                let is_own = self.writer_of(&image, topic) == Some(self.core.options.node_id);
+                if is_own && !image.is_restoring(topic.id) {
                     assigned.insert(topic.id);
                 }
             }
@@ -378,7 +381,9 @@ impl Feature for Tables {
             .iter()
             .chain(&changes.deleted)
             .chain(changes.changed.iter().map(|change| &change.new));
-        let is_cluster_changed = !changes.brokers.is_empty() || old.running_restore().is_some();
+        let is_cluster_changed = !changes.brokers.is_empty()
+            || !changes.suspended.is_empty()
+            || old.running_restore().is_some();
         if !candidates.is_empty()
             && (is_cluster_changed || topics.any(|topic| candidates.contains(&topic.id)))
         {

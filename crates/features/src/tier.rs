@@ -6,6 +6,7 @@
 //! | each replica | reads below its local start | `cache`, `lookup` |
 //! | each broker | the check that this cluster owns its ID in the store | `catalogs` |
 //! | the active broker with the lowest ID | catalogs, all deletions; the topics of a restore | `catalogs`, `collector`; `restore` |
+//! | each leader and each coordinator | what the deletion of a topic saves; the groups of a restored topic | `closing`; `positions` |
 //!
 //! **Invariants**
 //! - Startup, elections, produce requests and reads of local records never wait for the store.
@@ -17,8 +18,10 @@
 pub mod api;
 pub(crate) mod cache;
 pub mod catalogs;
+mod closing;
 mod collector;
 mod commits;
+pub mod deleted_topics;
 pub mod error;
 mod leader;
 mod load;
@@ -27,6 +30,7 @@ mod markers;
 mod metrics;
 mod objects;
 pub mod partition;
+mod positions;
 pub(crate) mod problems;
 pub mod repair;
 pub mod report;
@@ -34,13 +38,14 @@ pub(crate) mod restore;
 mod restore_check;
 mod retention;
 mod takeover;
+mod topic_restore;
 pub mod upload;
 pub(crate) mod verify;
 mod writer;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use chronik_config_keys::TopicConfig;
@@ -56,7 +61,7 @@ use chronik_core::tasks::led_partitions::{self, LedPartitions};
 use chronik_metadata::record::TierKind;
 use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
 use chronik_tier::{Cause, Sizes};
-use chronik_types::{ErrorCode, Monotonic, TopicPartition};
+use chronik_types::{ErrorCode, Monotonic, Offset, TopicPartition};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::encoding::DescriptorEncoder;
@@ -78,6 +83,11 @@ const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The bounds of the interval at which the tasks look for work.
 const TICK_MIN: Duration = Duration::from_millis(10);
 const TICK_MAX: Duration = Duration::from_secs(1);
+
+/// The reasons for which a write is refused.
+const CLUSTER_RESTORE: &str = "The cluster is being restored.";
+const TOPIC_RESTORE: &str = "The topic is being restored.";
+const CLOSING: &str = "The topic is being saved for its deletion or its restore.";
 
 /// Options of tiered storage and backup.
 #[derive(Clone, Default)]
@@ -161,6 +171,14 @@ impl Tier {
     pub fn maintains(&self, tp: TopicPartition) -> bool {
         self.led.get(tp).is_some_and(|led| !led.partition.has_ended())
     }
+
+    /// Lets a led partition upload its records below `end` without waiting for the interval. Its task can begin a tick
+    /// later, so the caller repeats the call.
+    fn await_upload(&self, tp: TopicPartition, end: Offset) {
+        if let Some(led) = self.led.get(tp) {
+            led.awaited_end.fetch_max(end.0, Ordering::Relaxed);
+        }
+    }
 }
 
 /// Runs all tasks. A broker without a store has none until another one has used a store.
@@ -175,14 +193,15 @@ async fn run(tier: Arc<Tier>) {
 
     if tier.core.options.cluster.roles.broker && is_needed.await.is_ok() {
         let leader = led_partitions::run(&tier.core, Arc::clone(&tier), (tick(&tier), tick(&tier)));
-        futures_util::future::join5(
+        tokio::join!(
             leader,
             commits::run(&tier),
             catalogs::run(&tier),
             collector::run(&tier),
             restore::run(&tier),
-        )
-        .await;
+            closing::run(&tier),
+            positions::run(&tier),
+        );
     }
 }
 
@@ -252,18 +271,25 @@ impl Feature for Tier {
         mode: &mut PartitionMode,
     ) {
         let pointer = image.pointer(tp);
+        let is_loading = pointer.is_some_and(|pointer| pointer.is_restoring);
         if let Some(pointer) = pointer {
             mode.older = Some(Arc::new(StoredRecords::new(self, pointer)));
         }
 
-        // A backup is copied into its log, and no topic is writable before the groups have their
-        // offsets.
-        mode.writes = match image.running_restore() {
-            Some(_) if pointer.is_some_and(|pointer| pointer.is_restoring) => WriteMode::Copy,
-            Some(_) if !is_internal(&topic.name) => WriteMode::Frozen,
+        let (writes, refusal) = match image.running_restore() {
+            // A backup is copied into its log, and no topic is writable before the groups have their offsets.
+            Some(_) if is_loading => (WriteMode::Copy, CLUSTER_RESTORE),
+            Some(_) if !is_internal(&topic.name) => (WriteMode::Frozen, CLUSTER_RESTORE),
+            None if image.is_restoring(topic.id) && is_loading => (WriteMode::Copy, TOPIC_RESTORE),
+            None if image.is_restoring(topic.id) => (WriteMode::Frozen, TOPIC_RESTORE),
+            None if image.is_closing(topic.id) && mode.writes == WriteMode::Clients => {
+                (WriteMode::Closed, CLOSING)
+            }
             _ => return,
         };
-        mode.refusal = "The cluster is being restored.".to_owned();
+        mode.writes = writes;
+        mode.refusal = refusal.to_owned();
+        mode.is_hidden = image.is_restoring(topic.id);
     }
 
     fn image_changed(&self, old: &MetadataImage, image: &MetadataImage, changes: &MetadataDelta) {
@@ -280,6 +306,12 @@ impl Feature for Tier {
                 if old.pointer(tp).is_some_and(|pointer| pointer.is_restoring) {
                     self.coordinators.partition_changed(&topic.name, tp);
                 }
+            }
+        }
+
+        for topic in changes.suspended.iter().filter_map(|id| image.topic(*id)) {
+            for (partition, _) in topic.partitions.iter() {
+                partitions.apply_image(TopicPartition { topic_id: topic.id, partition });
             }
         }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use chronik_types::{BrokerId, PartitionId, TopicPartition};
+use chronik_types::{BrokerId, PartitionId, TopicId, TopicPartition};
 use imbl::ordmap::DiffItem;
 
 use crate::image::{ConfigResource, MetadataImage, ScramUser, Topic};
@@ -34,6 +34,8 @@ pub struct MetadataDelta {
     pub changed: Vec<TopicDelta>,
     /// The partitions with a new or changed pointer, in order.
     pub pointers: Vec<TopicPartition>,
+    /// The topics whose closing or restore has begun or ended.
+    pub suspended: Vec<TopicId>,
     /// The names of new, dropped and changed tables.
     pub tables: Vec<String>,
     /// New, removed and changed brokers.
@@ -82,6 +84,7 @@ impl MetadataDelta {
             }
         }
         delta.pointers = changed_pointers(old, new);
+        delta.suspended = changed_suspensions(old, new);
         delta.tables =
             old.tables.by_name.diff(&new.tables.by_name).map(|item| key(&item).clone()).collect();
         delta.brokers = old.brokers.diff(&new.brokers).map(|item| *key(&item)).collect();
@@ -96,6 +99,13 @@ impl MetadataDelta {
             .collect();
         delta
     }
+}
+
+fn changed_suspensions(old: &MetadataImage, new: &MetadataImage) -> Vec<TopicId> {
+    let saved = old.tiers.deleted.diff(&new.tiers.deleted).map(|item| *key(&item));
+    let restored = old.tiers.restores.diff(&new.tiers.restores).map(|item| *key(&item));
+    let state = |image: &MetadataImage, id| (image.is_closing(id), image.is_restoring(id));
+    saved.chain(restored).filter(|id| state(old, *id) != state(new, *id)).collect()
 }
 
 fn changed_pointers(old: &MetadataImage, new: &MetadataImage) -> Vec<TopicPartition> {

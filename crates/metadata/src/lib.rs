@@ -32,10 +32,10 @@ pub mod snapshot;
 pub use batch::{DecodeBatchError, decode_batch, encode_batch};
 pub use delta::{MetadataDelta, TopicDelta};
 pub use image::{
-    BatchId, BrokerList, BrokerRegistration, ConfigMap, ConfigResource, ConsoleSessions, DiskSpeed,
-    FeatureRange, GroupFeature, InternalEndpoint, Listener, MetadataImage, Mirror, Partition,
-    PartitionExtra, Partitions, ProducerIdBlock, ScramUser, StorageHealth, Table, Topic,
-    TopicMirror,
+    BatchId, BrokerList, BrokerRegistration, ConfigMap, ConfigResource, ConsoleSessions,
+    DeletedTopic, DiskSpeed, FeatureRange, GroupFeature, InternalEndpoint, Listener, MetadataImage,
+    Mirror, Partition, PartitionExtra, Partitions, ProducerIdBlock, ScramUser, StorageHealth,
+    Table, Topic, TopicMirror,
 };
 pub use min_isr::MinIsrRule;
 pub use record::{MetadataBatch, MetadataRecord};
@@ -46,5 +46,5 @@ pub use slow_replicas::SlowReplicas;
 /// cannot express it, because its levels are defined by Kafka.
 pub const RECORD_VERSION: &str = "chronik.metadata.version";
 /// The level of [`RECORD_VERSION`] from which replicas that are being added do not raise the minimum of in-sync
-/// replicas, and the controller knows the volumes that ignore case.
+/// replicas, the controller knows the volumes that ignore case, and topics can be protected and restored.
 pub const MAINTENANCE_LEVEL: i16 = 12;

@@ -7,25 +7,30 @@
 //! Fields that can be -1 for "none" use zigzag encoding (`sint32`), so that -1 takes one byte.
 
 mod console_session;
+mod deleted_topic;
 mod mirror;
 mod partition_changes;
 mod role;
+mod security;
 mod table;
 mod tier;
 
-use std::fmt;
-
-use chronik_security::acl::Acl;
-use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::{DirectoryId, TopicId, Uuid};
 
 pub use console_session::{ConsoleSession, RemoveConsoleSession};
+pub use deleted_topic::{
+    ClosedLog, DeletedTopic, Forget, SavedPosition, SavedState, TopicDefinition, TopicRestore,
+};
 pub use mirror::{
     FinalOffset, Halt, Marked, Mirror, MirrorMark, MirrorState, MirroredPartition, MirroredTopic,
     RemoveMirror,
 };
 pub use partition_changes::{PartitionChanges, PartitionChangesBuilder};
 pub use role::RoleEntry;
+pub use security::{
+    AccessControlEntry, ClientQuota, QuotaEntityPart, RemoveScramCredential, ScramCredential,
+    UnknownUserKey,
+};
 pub use table::{RemoveTable, TableCommit, TablePointer, TablePosition, TableTokenKey};
 pub use tier::{
     ClearTier, RestoreState, TakenOver, TierCatalog, TierKind, TierObject, TierPointer,
@@ -89,7 +94,7 @@ pub struct MetadataRecord {
     /// The change; `None` if this version does not know the record type.
     #[prost(
         oneof = "Change",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46"
     )]
     pub change: Option<Change>,
 }
@@ -226,6 +231,21 @@ pub enum Change {
     /// Ends a session of the web console.
     #[prost(message, tag = "41")]
     RemoveConsoleSession(RemoveConsoleSession),
+    /// Begins to save a topic for its deletion, or replaces that record.
+    #[prost(message, boxed, tag = "42")]
+    DeletedTopic(Box<DeletedTopic>),
+    /// Adds to what is saved of such a topic.
+    #[prost(message, boxed, tag = "43")]
+    SavedState(Box<SavedState>),
+    /// Removes what is saved of a topic. If that is closing, it accepts writes again.
+    #[prost(message, tag = "44")]
+    ForgetDeletedTopic(Forget),
+    /// Begins the restore of a topic, or replaces its record.
+    #[prost(message, boxed, tag = "45")]
+    TopicRestore(Box<TopicRestore>),
+    /// Removes that record.
+    #[prost(message, tag = "46")]
+    ForgetTopicRestore(Forget),
 }
 
 /// A UUID.
@@ -664,135 +684,4 @@ pub struct Counters {
     /// The first producer id that is not allocated.
     #[prost(int64, tag = "2")]
     pub next_producer_id: i64,
-}
-
-/// The SCRAM credential of a user.
-#[derive(Clone, PartialEq, Eq, ::prost::Message)]
-#[prost(skip_debug)]
-pub struct ScramCredential {
-    /// The user name.
-    #[prost(string, tag = "1")]
-    pub user: String,
-    /// Kafka's number of the mechanism: 1 SCRAM-SHA-256, 2 SCRAM-SHA-512.
-    #[prost(int32, tag = "2")]
-    pub mechanism: i32,
-    /// The number of iterations of the key derivation.
-    #[prost(int32, tag = "3")]
-    pub iterations: i32,
-    /// The salt.
-    #[prost(bytes = "vec", tag = "4")]
-    pub salt: Vec<u8>,
-    /// The key that verifies the client.
-    #[prost(bytes = "vec", tag = "5")]
-    pub stored_key: Vec<u8>,
-    /// The key that authenticates the server.
-    #[prost(bytes = "vec", tag = "6")]
-    pub server_key: Vec<u8>,
-}
-
-impl fmt::Debug for ScramCredential {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ScramCredential").field("user", &self.user).finish_non_exhaustive()
-    }
-}
-
-/// Identifies a SCRAM credential.
-#[derive(Clone, PartialEq, Eq, ::prost::Message)]
-pub struct RemoveScramCredential {
-    /// The user name.
-    #[prost(string, tag = "1")]
-    pub user: String,
-    /// Kafka's number of the mechanism.
-    #[prost(int32, tag = "2")]
-    pub mechanism: i32,
-}
-
-/// The key from which the salts of unknown users are derived.
-#[derive(Clone, PartialEq, Eq, ::prost::Message)]
-#[prost(skip_debug)]
-pub struct UnknownUserKey {
-    /// Random bytes.
-    #[prost(bytes = "vec", tag = "1")]
-    pub key: Vec<u8>,
-}
-
-impl fmt::Debug for UnknownUserKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("UnknownUserKey")
-    }
-}
-
-/// An access control entry. Types, operation and permission are Kafka's numbers.
-#[derive(Clone, PartialEq, Eq, ::prost::Message)]
-pub struct AccessControlEntry {
-    /// The resource type.
-    #[prost(int32, tag = "1")]
-    pub resource_type: i32,
-    /// The pattern type.
-    #[prost(int32, tag = "2")]
-    pub pattern_type: i32,
-    /// The resource.
-    #[prost(string, tag = "3")]
-    pub resource: String,
-    /// The principal with its type, such as `User:alice`.
-    #[prost(string, tag = "4")]
-    pub principal: String,
-    /// The host; `*` for all.
-    #[prost(string, tag = "5")]
-    pub host: String,
-    /// The operation.
-    #[prost(int32, tag = "6")]
-    pub operation: i32,
-    /// The permission.
-    #[prost(int32, tag = "7")]
-    pub permission: i32,
-}
-
-impl From<&Acl> for AccessControlEntry {
-    fn from(acl: &Acl) -> Self {
-        Self {
-            resource_type: acl.resource_type.code().into(),
-            pattern_type: acl.pattern_type.code().into(),
-            resource: acl.resource.to_string(),
-            principal: acl.principal.to_string(),
-            host: acl.host.to_string(),
-            operation: acl.operation.code().into(),
-            permission: acl.permission.code().into(),
-        }
-    }
-}
-
-/// A quota of a user, a client ID, both together, or an address.
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ClientQuota {
-    /// The parts of the entity.
-    #[prost(message, repeated, tag = "1")]
-    pub entity: Vec<QuotaEntityPart>,
-    /// Kafka's configuration key.
-    #[prost(string, tag = "2")]
-    pub key: String,
-    /// The value; `None` removes the quota.
-    #[prost(double, optional, tag = "3")]
-    pub value: Option<f64>,
-}
-
-/// One part of an entity with quotas.
-#[derive(Clone, PartialEq, Eq, ::prost::Message)]
-pub struct QuotaEntityPart {
-    /// Kafka's entity type: `user`, `client-id` or `ip`.
-    #[prost(string, tag = "1")]
-    pub entity_type: String,
-    /// The name; `None` for the default.
-    #[prost(string, optional, tag = "2")]
-    pub name: Option<String>,
-}
-
-impl ClientQuota {
-    /// The record that sets or removes a quota.
-    #[must_use]
-    pub fn new(entity: &QuotaEntity, quota: Quota, value: Option<f64>) -> Self {
-        let part = |(entity_type, name)| QuotaEntityPart { entity_type, name };
-        let entity = entity.to_parts().into_iter().map(part).collect();
-        Self { entity, key: quota.key().to_owned(), value }
-    }
 }

@@ -198,6 +198,18 @@ impl MetadataImage {
                 Arc::make_mut(&mut self.tiers).catalogs.insert(record.number, *record);
             }
             Change::TierState(record) => self.replay_tier_state(record)?,
+            Change::DeletedTopic(record) => self.replay_deleted_topic(record),
+            Change::SavedState(record) => self.replay_saved_state(record)?,
+            Change::ForgetDeletedTopic(record) => {
+                self.replay_forget_deleted_topic(record.topic_id.into());
+            }
+            Change::TopicRestore(record) => {
+                let restore = Arc::new(record::TopicRestore::clone(record));
+                Arc::make_mut(&mut self.tiers).restores.insert(record.topic_id.into(), restore);
+            }
+            Change::ForgetTopicRestore(record) => {
+                Arc::make_mut(&mut self.tiers).restores.remove(&TopicId::from(record.topic_id));
+            }
             Change::TableCommit(record) => self.replay_table_commit(record),
             Change::RemoveTable(record) => {
                 let removed = Arc::make_mut(&mut self.tables).by_name.remove(&record.name);
@@ -360,9 +372,7 @@ impl MetadataImage {
         {
             mirror.topics.remove(&id);
         }
-        if self.tiers.topics.contains_key(&id) {
-            Arc::make_mut(&mut self.tiers).topics.remove(&id);
-        }
+        self.remove_pointers(id);
         self.partition_count -= topic.partitions.len();
         if let Some(metric_name) = metric_name(&topic.name)
             && self.by_metric_name.get(metric_name.as_str()) == Some(&id)

@@ -252,6 +252,8 @@ fn records(image: &MetadataImage) -> impl Iterator<Item = MetadataRecord> {
         .chain(image.mirrors().flat_map(mirror_changes))
         .chain(image.topics().flat_map(|topic| topic_changes(topic)))
         .chain(tier_changes(image))
+        .chain(image.tiers.deleted.values().flat_map(crate::DeletedTopic::to_changes))
+        .chain(image.topic_restores().map(|one| Change::TopicRestore(Box::new((**one).clone()))))
         .chain(table_changes(image))
         .chain(image.console_sessions().iter().cloned().map(Change::ConsoleSession))
         .map(MetadataRecord::from)

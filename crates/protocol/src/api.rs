@@ -183,6 +183,9 @@ apis! {{
     DescribeRoles = 0x4350: Api::new(0, 0, Some(0));
     DescribeOwnRights = 0x4351: Api::new(0, 0, Some(0));
     DescribeDecision = 0x4352: Api::new(0, 0, Some(0));
+    DescribeDeletedTopics = 0x4353: Api::new(0, 0, Some(0));
+    RestoreTopic = 0x4354: Api::new(0, 0, Some(0));
+    EraseRows = 0x4355: Api::new(0, 0, Some(0));
 }}
 
 /// The API key in the first frame of a connection between nodes. Not used by Kafka and its extensions,

@@ -196,6 +196,7 @@ pub(crate) fn broker(
         compaction: config.compaction,
         retention_check: config.retention_check_interval,
         journal_flush_interval: config.journal_flush_interval,
+        journal_erase_interval: config.journal_erase_interval,
         groups: groups(config),
         transactions: transactions(config),
     }

@@ -2,16 +2,16 @@
 //! garbage.
 //!
 //! **Invariant:** an object is garbage only if no pointer after the base can add it
-//! ([`Sweep::candidate`]), and the pointer in the base does not reach it ([`Reachable::check`]).
+//! ([`Sweep::candidate`], [`Sharing::check`]), and no pointer in the base reaches it ([`Reachable::check`]).
 //!
 //! **Not here:** the choice of the base (`catalog`), and the right to delete (`ownership`).
 
 use std::cmp::Ordering;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{TakenOver, TierCatalog, TierObject};
-use chronik_types::{TopicPartition, Uuid};
+use chronik_types::{TopicId, TopicPartition, Uuid};
 
 use crate::names::ObjectName;
 use crate::{KeepReason, Objects, Trailer, mutations};
@@ -101,6 +101,57 @@ impl Sweep {
     }
 }
 
+/// The topics whose objects can also belong to another topic, through a restore.
+#[derive(Debug, Default)]
+pub struct Sharing {
+    /// The base does not show which of their objects are needed.
+    kept: BTreeSet<TopicId>,
+    /// For each origin, the other topics that can reach its objects in the base.
+    readers: BTreeMap<TopicId, BTreeSet<TopicId>>,
+}
+
+impl Sharing {
+    /// `current` must show that the collection has begun. The controller then refuses each further restore of an earlier
+    /// state than the base.
+    #[must_use]
+    pub fn new(base: &MetadataImage, current: &MetadataImage) -> Self {
+        let mut sharing = Self::default();
+        for pointer in base.pointers() {
+            for origin in pointer.origins() {
+                sharing.readers.entry(origin).or_default().insert(pointer.tp().topic_id);
+            }
+        }
+
+        for restore in current.topic_restores().filter(|_| !mutations::collect_restored_topic()) {
+            sharing.kept.extend(restore.origins.iter().copied().map(TopicId::from));
+        }
+        // A base that has the topic protects its later pointers like those of any other.
+        for deleted in current.deleted_topics().filter(|topic| base.topic(topic.id()).is_none()) {
+            sharing.kept.insert(deleted.id());
+            sharing.kept.extend(deleted.pointers.values().flat_map(|pointer| pointer.origins()));
+        }
+        sharing
+    }
+
+    /// Decides whether the base shows all that need an object.
+    ///
+    /// # Errors
+    /// The reason to keep the object, whatever the base reaches.
+    pub fn check(&self, name: &ObjectName) -> Result<(), KeepReason> {
+        if self.kept.contains(&name.tp.topic_id) {
+            return Err(KeepReason::Restorable);
+        }
+        Ok(())
+    }
+
+    /// The partitions whose pointers in the base can reach objects in this folder.
+    pub fn readers(&self, folder: TopicPartition) -> impl Iterator<Item = TopicPartition> {
+        let others = self.readers.get(&folder.topic_id).into_iter().flatten();
+        let others = others.map(move |id| TopicPartition { topic_id: *id, ..folder });
+        std::iter::once(folder).chain(others)
+    }
+}
+
 /// The objects that the base reaches in one partition, as far as their lists have been read.
 #[derive(Debug)]
 pub struct Reachable {
@@ -151,12 +202,13 @@ impl Reachable {
         }
     }
 
-    /// Decides whether a [candidate](Sweep::candidate) of this partition is garbage.
+    /// Decides whether this partition can do without a [candidate](Sweep::candidate) in one of the folders that it reads.
     ///
     /// # Errors
     /// The reason to keep the object.
     pub fn check(&self, name: &ObjectName) -> Result<(), KeepReason> {
-        assert_eq!(name.tp, self.tp, "each object of another partition would look like garbage");
+        let is_same = name.tp.partition == self.tp.partition;
+        assert!(is_same, "each object of another partition would look like garbage");
 
         if self.names.contains(name) {
             return Err(KeepReason::Reached);

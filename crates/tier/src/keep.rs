@@ -56,6 +56,8 @@ pub enum KeepReason {
     LaterGeneration,
     /// The object can belong to a topic that was created after the base.
     LaterTopic,
+    /// A deleted topic can still be restored with the object, or a restore after the base has taken it over.
+    Restorable,
     /// The pointer in the base reaches the object.
     Reached,
     /// A list of the partition has not been read, and it can contain the object.

@@ -30,6 +30,7 @@ mod retention;
 mod retention_round;
 #[cfg(test)]
 mod tests;
+pub mod undo;
 mod upload;
 
 pub use backoff::Backoff;

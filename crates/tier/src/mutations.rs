@@ -11,6 +11,8 @@ chronik_types::define_mutations! {
     collect_later_generation;
     /// The collector deletes the objects of topics that were created after the base.
     collect_new_topic;
+    /// The collector deletes objects that a restore after the base has taken over.
+    collect_restored_topic;
     /// The catalogs of another cluster with the same ID stop nothing.
     ignore_foreign_catalog;
     /// The backup of a compacted log continues although tombstones and markers after its end were

@@ -20,6 +20,7 @@ impl ObjectName {
     /// The name of an object of this partition.
     #[must_use]
     pub fn of(tp: TopicPartition, object: &TierObject) -> Self {
+        let tp = folder(tp, object);
         Self { tp, generation: object.generation, catalog: object.catalog, random: object.random }
     }
 
@@ -48,6 +49,12 @@ fn numbers<T: std::str::FromStr>(name: &str) -> Option<(u64, T, u64)> {
     let (first, rest) = name.split_once('-')?;
     let (second, random) = rest.rsplit_once('-')?;
     Some((first.parse().ok()?, second.parse().ok()?, u64::from_str_radix(random, 16).ok()?))
+}
+
+/// The partition in whose folder an object of `tp` is.
+#[must_use]
+pub fn folder(tp: TopicPartition, object: &TierObject) -> TopicPartition {
+    TopicPartition { topic_id: object.origin.map_or(tp.topic_id, TopicId::from), ..tp }
 }
 
 /// The whole name of an object of this partition.

@@ -12,8 +12,8 @@ use prost::Message as _;
 use crate::mutations;
 
 const MAGIC: [u8; 7] = *b"CHRTIER";
-/// Format 2 has open transactions, objects without blocks, and lists in lists.
-const FORMAT: u8 = 2;
+/// Format 2 has open transactions, objects without blocks, and lists in lists. Format 3 lists objects of other topics.
+const FORMAT: u8 = 3;
 /// The length of the message, the magic and the format.
 const FOOTER_BYTES: usize = 12;
 /// The minimum number of blocks in one download.
@@ -194,7 +194,11 @@ impl Trailer {
         let (message, [.., format]) =
             bytes.split_last_chunk::<FOOTER_BYTES>().ok_or(Damage::Malformed)?;
         NewerFormat::check("the object", (*format).into(), FORMAT.into())?;
-        let trailer = Self::decode(message).map_err(|_| Damage::Malformed)?;
+        let mut trailer = Self::decode(message).map_err(|_| Damage::Malformed)?;
+        // An entry without an origin is in the folder of the object that lists it.
+        for entry in &mut trailer.earlier {
+            entry.origin = entry.origin.or(object.origin);
+        }
 
         let is_whole = trailer.end().is_some_and(|end| end >= object.end);
         if is_whole { Ok(trailer) } else { Err(Damage::Malformed) }
@@ -379,7 +383,11 @@ impl ObjectBuilder {
         let Range { start: first, end } = self.offsets();
         let bytes = self.bytes();
 
-        let format = if open.is_some() { FORMAT } else { 1 };
+        let format = match open {
+            None => 1,
+            Some(_) if earlier.iter().all(|entry| entry.origin.is_none()) => 2,
+            Some(_) => FORMAT,
+        };
         let open = open.map(|before| self.open(before, &aborted));
         aborted.retain(|abort| abort.last < end || !mutations::only_aborted_with_marker());
         let max_timestamp = self.blocks.iter().map(|block| block.max_timestamp).max().unwrap_or(-1);

@@ -77,6 +77,19 @@ fn an_object_matches_its_golden_file_and_each_damaged_byte_is_detected() {
 }
 
 #[test]
+fn a_list_with_an_object_of_another_topic_matches_its_golden_file() {
+    let foreign =
+        TierObject { origin: Some(TopicId(Uuid([2; 16])).into()), ..object(7, 2, Vec::new()).0 };
+    let named = TierObject { cluster_id: CLUSTER.into(), generation: 4, ..Default::default() };
+    let (list, trailer, chunks) =
+        ObjectBuilder::new(8).finish(named, Vec::new(), vec![foreign], Some(Vec::new()));
+
+    let bytes = chunks.concat();
+    chronik_golden::check("tier/object-3", "list", &bytes);
+    assert_eq!((bytes.last(), Trailer::read(&list, &bytes)), (Some(&3), Ok(trailer)));
+}
+
+#[test]
 fn a_catalog_matches_its_golden_file_and_has_no_mirrors() {
     let pointer =
         with_object(&TierPointer::empty(TP, TierKind::Tiered, 1, 7), object(7, 2, Vec::new()).0, 4);
@@ -160,6 +173,7 @@ fn a_catalog_of_a_clone_is_foreign_until_a_claim_or_the_next_base() {
             first_catalog,
             claimed,
             restore: None,
+            collected: 0,
         }));
         image(own.map(Change::TierCatalog).into_iter().chain([state]))
     };
@@ -366,7 +380,7 @@ proptest! {
 
 #[test]
 fn every_mutation_is_detected_by_a_test() {
-    let detected_by: [(&str, fn()); 7] = [
+    let detected_by: [(&str, fn()); 8] = [
         (
             "only_aborted_with_marker",
             an_object_matches_its_golden_file_and_each_damaged_byte_is_detected,
@@ -378,6 +392,7 @@ fn every_mutation_is_detected_by_a_test() {
         ),
         ("collect_later_generation", collection::an_object_of_a_later_generation_stays),
         ("collect_new_topic", collection::an_object_of_a_later_topic_stays),
+        ("collect_restored_topic", collection::the_objects_of_a_restore_stay_until_a_base_has_it),
         ("ignore_foreign_catalog", a_catalog_of_a_clone_is_foreign_until_a_claim_or_the_next_base),
         ("ignore_purged_end", a_backup_begins_again_if_it_would_lack_tombstones_or_is_too_large),
     ];

@@ -7,9 +7,12 @@ use chronik_core::feature::Caller;
 use chronik_features::{mirror, tables, tier};
 use chronik_protocol::messages::{
     AlterMirrorRequest, AlterMirrorResponse, AlterTableRequest, AlterTableResponse,
-    AlterTierRequest, AlterTierResponse, DescribeMirrorsRequest, DescribeMirrorsResponse,
+    AlterTierRequest, AlterTierResponse, DescribeDeletedTopicsRequest,
+    DescribeDeletedTopicsResponse, DescribeMirrorsRequest, DescribeMirrorsResponse,
     DescribeTablesRequest, DescribeTablesResponse, DescribeTierRequest, DescribeTierResponse,
+    EraseRowsRequest, EraseRowsResponse, RestoreTopicRequest, RestoreTopicResponse,
 };
+use chronik_security::acl::Operation;
 use chronik_types::{ErrorCode, Monotonic};
 use futures_util::future::BoxFuture;
 
@@ -52,13 +55,24 @@ feature_apis! {
     describe_mirrors: DescribeMirrorsRequest, DescribeMirrorsResponse => mirrors, mirror::api::describe, mirror::api::DESCRIBE;
     alter_tier: AlterTierRequest, AlterTierResponse => tier, tier::api::alter, tier::api::ALTER;
     describe_tier: DescribeTierRequest, DescribeTierResponse => tier, tier::api::describe, tier::api::DESCRIBE;
+    describe_deleted_topics: DescribeDeletedTopicsRequest, DescribeDeletedTopicsResponse => tier, tier::deleted_topics::describe;
+    restore_topic: RestoreTopicRequest, RestoreTopicResponse => tier, tier::deleted_topics::restore;
     alter_table: AlterTableRequest, AlterTableResponse => tables, tables::api::alter;
+    erase_rows: EraseRowsRequest, EraseRowsResponse => tables, tables::erasure::erase;
     describe_tables: DescribeTablesRequest, DescribeTablesResponse => tables, tables::api::describe;
 }
 
 impl Caller for RequestContext {
-    fn may(&self, operation: chronik_security::acl::Operation, topic: &str) -> bool {
+    fn may(&self, operation: Operation, topic: &str) -> bool {
         self.allows_topic(operation, topic)
+    }
+
+    fn may_create(&self, topic: &str) -> bool {
+        self.allows_cluster(Operation::Create) || self.allows_topic(Operation::Create, topic)
+    }
+
+    fn may_describe_group(&self, group: &str) -> bool {
+        self.allows_group(Operation::Describe, group)
     }
 
     fn audit_change(&self, change: &Change, outcome: Outcome) {

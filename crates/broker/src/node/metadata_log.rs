@@ -158,6 +158,21 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
             one.end
         ),
         Change::ClearTier(one) => format!("Gave up the objects of {}", topic(one.topic_id)),
+        Change::DeletedTopic(one) if one.next_catalog > 0 => {
+            format!("Saved topic {} for a restore", one.name)
+        }
+        Change::DeletedTopic(one) if one.refuses_commits => {
+            format!("Closed topic {} for commits", one.name)
+        }
+        Change::DeletedTopic(one) => format!("Closed topic {} for writes", one.name),
+        Change::SavedState(one) => format!("Saved offsets of {}", topic(one.topic_id)),
+        Change::ForgetDeletedTopic(one) => {
+            format!("Removed the saved state of {}", topic(one.topic_id))
+        }
+        Change::TopicRestore(one) => format!("Set the state of the restore of {}", one.source_name),
+        Change::ForgetTopicRestore(one) => {
+            format!("Removed the record of the restore of {}", topic(one.topic_id))
+        }
         Change::TableCommit(one) => {
             format!("Committed generation {} of table {}", one.pointer.generation, one.pointer.name)
         }

@@ -194,6 +194,19 @@ pub(super) fn describe(request: &Request, image: &MetadataImage) -> Option<Chang
         Request::AlterTier(AlterTier { change: TierChange::BeginRestore(restore), .. }) => {
             Change::new("restore cluster", [Uuid::from(restore.cluster_id)])
         }
+        Request::AlterTier(AlterTier { change: TierChange::CloseReplaced(id), .. }) => {
+            let name = topic_name(image, *id);
+            Change::new("suspend writes for the restore of topic", [&name]).about("topic", &name)
+        }
+        Request::AlterTier(AlterTier { change: TierChange::RestoreTopic(request), .. }) => {
+            let name = &request.name;
+            let source = format!(
+                "{} ({})",
+                request.restore.source_name,
+                TopicId::from(request.restore.source_id)
+            );
+            Change::new("restore topic", [format!("{source} as {name}")]).about("topic", name)
+        }
         Request::AllocateProducerIds(_)
         | Request::AlterConsoleSession(_)
         | Request::AlterOfflineReplicas(_)

@@ -128,7 +128,10 @@ handlers! {
     DescribeMirrors => features::describe_mirrors;
     AlterTier => features::alter_tier;
     DescribeTier => features::describe_tier;
+    DescribeDeletedTopics => features::describe_deleted_topics;
+    RestoreTopic => features::restore_topic;
     AlterTable => features::alter_table;
+    EraseRows => features::erase_rows;
     DescribeTables => features::describe_tables;
     AlterRole => roles::alter;
     DescribeRoles => roles::describe;

@@ -164,6 +164,7 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         all.extend(console_session_samples(version));
     }
     if version >= 13 {
+        all.extend(undo_samples(version));
         let request =
             Request::BrokerHeartbeat(BrokerHeartbeat { ignores_case: true, ..heartbeat() });
         let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
@@ -247,6 +248,44 @@ fn mirror_samples(version: u32) -> Vec<Sample> {
     });
     let response = completed(Response::AlterMirror(Ok(Vec::new())));
     requests.chain([sample(kind::FORWARDED, "AlterMirror", &response, version)]).collect()
+}
+
+fn undo_samples(version: u32) -> [Sample; 6] {
+    use chronik_controller::{AlterTier, RestoreTopic, TierChange};
+    use chronik_metadata::record::{SavedState, TierPointer, TopicDefinition, TopicRestore};
+    use chronik_types::{BrokerEpoch, BrokerId, TopicId, Uuid};
+
+    let topic_id = TopicId(Uuid([1; 16]));
+    let restore = RestoreTopic {
+        name: "orders".to_owned(),
+        restore: TopicRestore { source_id: topic_id.into(), ..Default::default() },
+        definition: TopicDefinition { partitions: 2, ..Default::default() },
+        pointers: vec![TierPointer::default()],
+        catalog: 3,
+        validate_only: true,
+    };
+    let changes = [
+        TierChange::Collect(1),
+        TierChange::Save(vec![SavedState { final_shards: vec![2], ..Default::default() }]),
+        TierChange::EndClosing(vec![topic_id]),
+        TierChange::CloseReplaced(topic_id),
+        TierChange::RestoreTopic(Box::new(restore)),
+        TierChange::SettleTopic { topic_id, shards: vec![1] },
+    ];
+    changes.map(|change| {
+        let name = format!("AlterTier {}", variant(&change));
+        let request = Request::AlterTier(AlterTier {
+            broker_id: BrokerId(1),
+            broker_epoch: BrokerEpoch(2),
+            change,
+        });
+        sample(
+            kind::FORWARD,
+            &name,
+            &ForwardedRequest { timeout_ms: 1500, acls: None, request },
+            version,
+        )
+    })
 }
 
 fn tier_samples(version: u32) -> Vec<Sample> {

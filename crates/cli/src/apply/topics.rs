@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use chronik_admin::topics::{NewTopic, add_partitions, create_topic, create_topics, delete_topics};
+use chronik_admin::undo;
 use chronik_admin::{
     lookup::{Lookup, Unchecked},
     losses::extends_retention,
@@ -349,7 +350,7 @@ pub(super) async fn validate(
         Change::SetReplicas { topic, new, .. } => {
             plan_moves(context, client, wanted, &topic, new).await?.result()?
         }
-        Change::Delete { .. } => {}
+        Change::Delete { topic } => undo::check_unprotected(client, &[&topic]).await?,
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use chronik_client::Client;
 use crate::{
     context::Context,
     failure::Result,
-    topic::{NewTopic, create_topic, delete_topics, find_one},
+    topic::{NewTopic, create_topic, delete_temporary_topic, find_one},
 };
 
 const PARTITIONS: i32 = 6;
@@ -33,9 +33,7 @@ impl Topic {
     /// Deletes a temporary topic.
     pub async fn remove(self, client: &Client) -> Result<()> {
         if self.is_temporary {
-            for (_, result) in delete_topics(client, &[self.name]).await? {
-                result?;
-            }
+            delete_temporary_topic(client, &self.name).await?;
         }
         Ok(())
     }

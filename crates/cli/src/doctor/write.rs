@@ -8,7 +8,7 @@ use super::Report;
 use crate::{
     context::Context,
     failure::{Failure, Result},
-    topic::{NewTopic, create_topic, delete_topics},
+    topic::{NewTopic, create_topic, delete_temporary_topic},
 };
 
 /// Difference between the clocks that affects retention and searches by time.
@@ -33,10 +33,9 @@ pub(super) async fn check(
         return report.failed(finding, "See the log of the controller.");
     }
     let checked = write_and_read(context, client, &name, report).await;
-    let deleted = delete_topics(client, &[name]).await?;
+    let deleted = delete_temporary_topic(client, &name).await;
     checked?;
-    let failures = deleted.into_iter().filter_map(|(_, result)| result.err().map(Failure::from));
-    Failure::summary(failures.collect(), 1)
+    Ok(deleted?)
 }
 
 async fn write_and_read(

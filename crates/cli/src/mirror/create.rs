@@ -80,6 +80,8 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
 
     let action = Action::Create(copy.definition(&options));
     validate_everywhere(&client, name, action).await?;
+    let replaced: Vec<&str> = conflicts.iter().map(String::as_str).collect();
+    chronik_admin::undo::check_unprotected(&client, &replaced).await?;
 
     let effect = if conflicts.is_empty() {
         format!("Create mirror {name}, which copies {}.", copy.from)

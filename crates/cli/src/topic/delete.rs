@@ -1,12 +1,21 @@
 //! `chronik topic delete`.
 
-use chronik_admin::{losses, topics::delete_topics};
+use std::collections::BTreeSet;
+
+use chronik_admin::{
+    lookup::{Lookup, Unchecked},
+    losses,
+    topics::delete_topics,
+    undo::{self, DeletedTopic},
+};
+use chronik_client::{Client, Topic};
 use clap::Args;
 
 use super::select::Selection;
 use crate::{
     context::Context,
     failure::{Failure, Result},
+    output::warn,
 };
 
 /// Arguments of `topic delete`.
@@ -28,26 +37,56 @@ pub(super) async fn run(context: &Context, args: &DeleteArgs) -> Result<()> {
     // A deletion is the remedy for full disks, so it must not depend on leaders and coordinators.
     let is_shown = args.dry_run || !args.yes;
     let effects = if is_shown { losses::of_topics(&client, &topics).await } else { String::new() };
+    let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
     if args.dry_run {
-        return context.output.message(&format!("{effects}\nNothing was deleted.\n"));
+        context.output.message(&format!("{effects}\nNothing was deleted.\n"))?;
+        return Ok(undo::check_unprotected(&client, &names).await?);
     }
-    let (word, what) = match topics.as_slice() {
-        [topic] => (topic.name.to_string(), "Deletion cannot be undone."),
-        topics => (
-            topics.len().to_string(),
-            "Deletion cannot be undone. Confirm with the number of topics.",
-        ),
+
+    let has_backups =
+        is_shown && undo::deletions(&client, Some(&names)).await?.saved.len() == names.len();
+    let mut notes = Vec::from_iter((!has_backups).then_some("Deletion cannot be undone."));
+    let word = match names.as_slice() {
+        [name] => (*name).to_owned(),
+        _ => {
+            notes.push("Confirm with the number of topics.");
+            names.len().to_string()
+        }
     };
-    context.confirm_loss(&format!("{effects}\n{what}"), &word, args.yes)?;
-    let names: Vec<String> = topics.iter().map(|topic| topic.name.to_string()).collect();
+    context.confirm_loss(format!("{effects}\n{}", notes.join(" ")).trim_end(), &word, args.yes)?;
+
+    let owned: Vec<String> = names.iter().map(ToString::to_string).collect();
+    let results = delete_topics(&client, &owned).await?;
+    let saved = saved_deletions(&client, &topics).await;
+
     let mut deleted = String::new();
     let mut failures = Vec::new();
-    for (name, result) in delete_topics(&client, &names).await? {
+    for (name, result) in results {
         match result {
+            Ok(()) if saved.iter().any(|one| one.topic == name) => {
+                deleted.push_str(&format!(
+                    "Deleted {name}. `chronik topic restore {name}` brings it back.\n"
+                ));
+            }
             Ok(()) => deleted.push_str(&format!("Deleted {name}.\n")),
             Err(error) => failures.push(error.into()),
         }
     }
     context.output.message(&deleted)?;
     Failure::summary(failures, topics.len())
+}
+
+/// The entries of these topics among the deleted ones. Warns of the offsets that they lack.
+async fn saved_deletions(client: &Client, topics: &[Topic]) -> Vec<DeletedTopic> {
+    let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
+    let mut unchecked = Unchecked::default();
+    let deletions = Lookup::from(undo::deletions(client, Some(&names)).await);
+    let mut saved =
+        deletions.or_note("what the backup has saved", &mut unchecked).unwrap_or_default().deleted;
+
+    let ids: BTreeSet<String> = topics.iter().map(|topic| topic.id.to_string()).collect();
+    saved.retain(|one| ids.contains(&one.id));
+    let missing = saved.iter().filter_map(|one| undo::describe_missing(&one.topic, &one.missing));
+    warn(&Vec::from_iter(missing.chain(unchecked.warnings())));
+    saved
 }

@@ -27,6 +27,9 @@ pub struct ListArgs {
     /// Show the largest topics first
     #[arg(long, value_name = "FIELD")]
     sort: Option<Order>,
+    /// List the deleted topics that `topic restore` can bring back
+    #[arg(long, conflicts_with_all = ["internal", "sort"])]
+    deleted: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -88,6 +91,10 @@ const SLOW_FIELDS: [&str; 6] =
     ["size_bytes", "total_bytes", "cleanup_policy", "groups", "lag", "unknown_partitions"];
 
 pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
+    if args.deleted {
+        return super::deleted::run(context, args.pattern.as_ref()).await;
+    }
+
     let client = context.client().await?;
     let metadata = client.metadata(Topics::All).await?;
     let is_listed = |topic: &&chronik_client::Topic| {

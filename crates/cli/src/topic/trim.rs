@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use chronik_admin::trim::Trim;
+use chronik_admin::{
+    trim::{Trim, Trimmed},
+    undo,
+};
 use chronik_client::{Isolation, PartitionName, Position, Rejection};
 use chronik_types::ErrorCode;
 use clap::Args;
@@ -102,16 +105,19 @@ pub(super) async fn run(context: &Context, args: &TrimArgs) -> Result<()> {
         return Failure::summary(failures, partitions.len());
     }
 
+    let has_backup = is_shown && undo::check_trim(&client, &args.name).await?;
+    let finality = if has_backup { "" } else { " This cannot be undone." };
     let effect = format!(
-        "Topic {} will lose {records} in {parts}, the oldest ones. This cannot be undone.\n{details}",
+        "Topic {} will lose {records} in {parts}, the oldest ones.{finality}\n{details}",
         args.name
     );
     context.confirm_loss(&effect, &args.name, args.yes)?;
     let total = trim.partitions() + failures.len();
-    let results = trim.execute(&client).await?;
+    let Trimmed { results, undo } = trim.execute(&client).await?;
     let rejected = reassignment::failures(results);
     if rejected.is_empty() {
-        context.output.message(&format!("Deleted {records} from {parts}.\n"))?;
+        let undo = undo.map(|sentence| format!(" {sentence}")).unwrap_or_default();
+        context.output.message(&format!("Deleted {records} from {parts}.{undo}\n"))?;
     }
     failures.extend(rejected);
     Failure::summary(failures, total)

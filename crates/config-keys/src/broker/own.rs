@@ -88,6 +88,8 @@ broker_table! { OWN;
         "The maximum size of each journal. It limits the recovery time; appends wait while the journal is full. A batch can have at most a quarter of this size. The default is at most a quarter of the smallest disk.";
     "journal.flush.interval.ms": Long = Some("600000"), AtLeast(100), ReadOnly,
         "The time after which records and metadata are written to segments, although the journal has space. A node whose flush takes more than a twentieth of this time waits longer.";
+    "journal.erase.interval.ms": Long = Some("3600000"), AtLeast(1000), ReadOnly,
+        "The interval in which the files of the journal are replaced, so that they keep no deleted records. Each time, the node writes up to journal.max.bytes of zeros.";
     "journal.group.max.bytes": Int = Some("4194304"), AtLeast(65536), ReadOnly,
         "The maximum size of a group commit: the bytes that are written and synced together.";
     "journal.recycle": Bool = Some("true"), Any, ReadOnly,
@@ -102,6 +104,8 @@ broker_table! { OWN;
         "The rate at which segments are read to find damage.";
     "record.validation": String = Some("full"), OneOf(&["full", "header"]), ClusterWide,
         "Accepted for compatibility: every record of a produced batch is checked.";
+    "deletion.protection": Bool = Some("false"), Any, ClusterWide,
+        "The default of the topic configuration deletion.protection. The controller applies it, so set it for the cluster, or in the files of all nodes.";
     "write.caching": String = Some("false"), OneOfIgnoringCase(&["false", "true", "all"]), ClusterWide,
         "The default of the topic configuration write.caching: acknowledge records before they are on disk, on the leader (true) or on all replicas (all). A crash can then lose acknowledged records.";
     "table.commit.interval.ms": Long = Some("60000"), AtLeast(100), ClusterWide,

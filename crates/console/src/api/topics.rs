@@ -466,7 +466,7 @@ struct Trim {
 async fn delete_records(
     Extension(view): Caller,
     Path(topic): Path<String>,
-    Change(intent, request): Change<Trim>,
+    Change(mut intent, request): Change<Trim>,
 ) -> Result<Json<Done>> {
     intent
         .refuse_unknown(&["from", "after", "start"], "all earlier records would be deleted too")?;
@@ -493,7 +493,9 @@ async fn delete_records(
         return Ok(Json(intent.planned(effect)));
     }
 
-    check(trim.execute(client).await?)?;
+    let trimmed = trim.execute(client).await?;
+    check(trimmed.results)?;
+    intent.warnings.extend(trimmed.undo);
     view.changed().await;
     Ok(Json(intent.done()))
 }

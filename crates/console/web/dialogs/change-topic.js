@@ -31,7 +31,7 @@ export function DeleteTopic({ detail: { topic } }) {
     run,
     children: [
       use(Consequences, dryRun),
-      el("p", null, "All records of the topic will be deleted. Deletion cannot be undone."),
+      el("p", null, "All records of the topic will be deleted. Without a backup, deletion cannot be undone."),
       use(Field, { label: "Type the name of the topic to delete it", value: name, change: setName }),
     ],
   });
@@ -87,7 +87,7 @@ export function TrimTopic({ detail: { topic, partitions, partition_count: partit
     command: command("topic", "trim", topic, "--before", before || "OFFSET", ...(partition === "" ? [] : ["-p", partition])),
     run,
     children: [
-      el("p", null, "A trim deletes the oldest records. Deletion cannot be undone."),
+      el("p", null, "A trim deletes the oldest records. Without a backup, deletion cannot be undone."),
       el(
         "div",
         { class: "pair" },

@@ -15,6 +15,7 @@ import { Sparkline } from "../parts/sparkline.js";
 import { Empty, matches, Unchecked, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
+import { DeletedTopics } from "./deleted-topics.js";
 
 /** @typedef {import("../api").TopicRow} TopicRow */
 
@@ -67,6 +68,7 @@ export function Topics() {
               : table({ label: "Topics", columns: COLUMNS, rows, id: (row) => row.topic, ...view }),
           ]),
         ],
+    use(DeletedTopics, { search }),
     use(Unchecked, { items: page?.unchecked ?? [] }),
   ];
 }

@@ -18,6 +18,7 @@ use chronik_security::quota::EntityPart;
 use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicPartition, Uuid};
 
 pub(super) use self::topics::TopicCreation;
+use crate::deletions::check_unprotected;
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::mirrors::{check_mirror_name, check_mirrors_level};
@@ -169,9 +170,15 @@ pub(super) fn handle(
         }
         MirrorChange::DeleteTopics(ids) => {
             // A topic that this mirror still writes has only copied records. Promoted topics are skipped.
-            for id in ids {
-                if update.image().topic(id).and_then(|topic| topic.written_by()) == Some(&name) {
-                    update.push(Change::RemoveTopic(RemoveTopic { topic_id: id.into() }));
+            let image = update.image().clone();
+            let topics = ids.iter().filter_map(|id| image.topic(*id));
+            let copies: Vec<_> = topics.filter(|topic| topic.written_by() == Some(&name)).collect();
+            copies
+                .iter()
+                .try_for_each(|topic| check_unprotected(creation.options, &image, topic))?;
+            for topic in copies {
+                if update.image().topic(topic.id).is_some() {
+                    update.push(Change::RemoveTopic(RemoveTopic { topic_id: topic.id.into() }));
                 }
             }
         }

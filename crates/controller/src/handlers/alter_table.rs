@@ -89,7 +89,10 @@ fn is_next(image: &MetadataImage, TableCommit { pointer, .. }: &TableCommit) -> 
         return pointer.generation == 0 && topic.is_some_and(|topic| has_running_table(topic));
     };
     let is_next = old.pointer.generation.checked_add(1) == Some(pointer.generation);
-    old.pointer.table_id == pointer.table_id && (is_next || mutations::ignore_table_generation())
+    // A writer from before the restore of the topic would take the table back to the deleted one.
+    let is_same =
+        old.pointer.table_id == pointer.table_id && old.pointer.topic_id == pointer.topic_id;
+    is_same && (is_next || mutations::ignore_table_generation())
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! AlterTier: pointers, catalogs and the steps of a restore. Only brokers send it.
+//! AlterTier: pointers, catalogs, and the steps of restores and of deletions with a backup. Only brokers send it.
 //!
 //! **Invariants**
 //! - Only the leader of a partition changes its pointer, so the image that makes a broker leader has the final tier.
@@ -10,20 +10,25 @@
 mod restore;
 #[cfg(test)]
 pub(crate) mod tests;
+mod topic_restore;
 
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{
-    Change, TierCatalog, TierKind, TierPointer, TierRestore, TierState,
+    Change, SavedState, TierCatalog, TierKind, TierPointer, TierRestore, TierState,
 };
 use chronik_tier::{catalog, with_start};
-use chronik_types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId, TopicPartition};
+use chronik_types::{
+    BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId, TopicId, TopicPartition,
+};
 
 pub use self::restore::{RestoredPartitions, check_empty, restored_shards};
+pub use self::topic_restore::RestoreTopic;
+use super::alter_mirror::TopicCreation;
 use crate::broker_lifecycle::check_epoch;
+use crate::deletions::{self, Author, check_undo_level};
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
-use crate::options::Options;
 use crate::tiers::{allows_tier, check_tier_level, is_compacted};
 
 /// A change by a broker.
@@ -56,6 +61,23 @@ pub enum TierChange {
     EndCreation,
     /// The groups in these shards are within the restored ends; see [`restored_shards`].
     Settle(Vec<PartitionId>),
+    /// A collection with this base begins, so no earlier state can be restored any more.
+    Collect(u64),
+    /// Reports on closing topics.
+    Save(Vec<SavedState>),
+    /// These topics have been closing for too long.
+    EndClosing(Vec<TopicId>),
+    /// Closes a topic that a restore will replace.
+    CloseReplaced(TopicId),
+    /// Begins the restore of one topic.
+    RestoreTopic(Box<RestoreTopic>),
+    /// The groups in some shards have their positions in a restored topic.
+    SettleTopic {
+        /// The new topic.
+        topic_id: TopicId,
+        /// The partitions of `__consumer_offsets`.
+        shards: Vec<PartitionId>,
+    },
 }
 
 /// A change of a pointer by the leader of its partition.
@@ -79,10 +101,10 @@ pub enum PointerChange {
 }
 
 pub(super) fn handle(
-    options: &Options,
+    mut creation: TopicCreation<'_, '_>,
     update: &mut MetadataUpdate,
-    seed: u64,
     request: AlterTier,
+    author: Author<'_>,
 ) -> Result<(), ApiError> {
     check_tier_level(update.image())?;
     if !mutations::accept_pointer_of_old_incarnation() {
@@ -110,12 +132,34 @@ pub(super) fn handle(
             change_state(update, |state| state.claimed = state.claimed.max(number))
         }
         TierChange::BeginRestore(new) => restore::begin(update, *new)?,
-        TierChange::Restore(parts) => restore::create(options, update, seed, parts)?,
+        TierChange::Restore(parts) => {
+            restore::create(creation.options, update, creation.seed, parts)?
+        }
         TierChange::EndCreation => restore::end_creation(update),
         TierChange::Settle(shards) => restore::settle(update, &shards),
+        TierChange::Collect(base) => {
+            check_undo_level(update.image())?;
+            change_state(update, |state| state.collected = state.collected.max(base));
+            deletions::forget_before(update, base);
+        }
+        TierChange::Save(reports) => {
+            reports.into_iter().for_each(|report| deletions::save(update, report));
+        }
+        TierChange::EndClosing(topics) => {
+            topics.into_iter().for_each(|id| deletions::end_closing(update, id));
+        }
+        TierChange::CloseReplaced(id) => topic_restore::close_replaced(update, id, author)?,
+        TierChange::RestoreTopic(restore) => {
+            topic_restore::begin(&mut creation, update, &restore, author)?;
+        }
+        TierChange::SettleTopic { topic_id, shards } => {
+            topic_restore::settle(update, topic_id, &shards)
+        }
     }
 
     restore::end_if_complete(update);
+    deletions::advance(update);
+    topic_restore::end_complete(update);
     Ok(())
 }
 

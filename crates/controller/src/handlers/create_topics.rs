@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use chronik_config_keys::ConfigMap;
 use chronik_metadata::record::{Change, Config, Topic as TopicRecord};
-use chronik_metadata::{MetadataImage, Topic};
+use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_types::internal_topics::{KAFKA_METADATA_TOPIC, METADATA_TOPIC, SCHEMAS};
 use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
 
@@ -21,7 +21,7 @@ use crate::options::Options;
 use crate::placement::Placement;
 use crate::topic_configs::TopicConfigs;
 use crate::topic_name::validate_topic_name;
-use crate::{schema_topic, tiers};
+use crate::{deletions, schema_topic, tiers};
 
 /// Creates topics.
 #[derive(Clone, Debug, Default)]
@@ -166,6 +166,8 @@ pub(super) fn create_topic(
     let resolved = topic_configs.resolve(options, update.image(), &configs);
     resolved.check?;
     check_topic_caching(update.image(), &topic.name, &configs)?;
+    let resource = ConfigResource::Topic(topic.name.as_str().into());
+    deletions::check_protection_level(update.image(), &resource, &configs)?;
     tiers::check_new_topic(update.image(), &topic.name, &configs)?;
     crate::tables::check_configs(options, update.image(), &topic.name, &configs)?;
     let new = partitions(options, update.image(), seed, topic)?;

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_metadata::MetadataImage;
-use chronik_metadata::record::{Change, RemoveTopic};
 use chronik_types::{ErrorCode, TopicId};
 
+use crate::deletions::{self, Author};
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::{MutatingClient, MutationQuota};
 use crate::options::Options;
-use crate::{mirrors, schema_topic};
+use crate::schema_topic;
 
 /// Deletes topics.
 #[derive(Clone, Debug, Default)]
@@ -47,6 +47,7 @@ pub(super) fn handle(
     quota: &mut MutationQuota<'_>,
     update: &mut MetadataUpdate,
     request: &DeleteTopics,
+    author: Author<'_>,
 ) -> Result<Vec<DeleteTopicResult>, ApiError> {
     if !options.flag("delete.topic.enable") {
         let message = "Topic deletion is disabled.";
@@ -80,7 +81,7 @@ pub(super) fn handle(
                 true
             }
         };
-        results.push(delete_topic(quota, update, topic, is_duplicate));
+        results.push(delete_topic(options, quota, update, topic, is_duplicate, author));
     }
     Ok(results)
 }
@@ -96,10 +97,12 @@ fn referenced_twice(image: &MetadataImage, topics: &[TopicReference]) -> BTreeMa
 }
 
 fn delete_topic(
+    options: &Options,
     quota: &mut MutationQuota<'_>,
     update: &mut MetadataUpdate,
     topic: &TopicReference,
     is_duplicate: bool,
+    author: Author<'_>,
 ) -> DeleteTopicResult {
     let reject = |code, message: &str| DeleteTopicResult {
         name: topic.name.clone(),
@@ -132,7 +135,8 @@ fn delete_topic(
             reject(ErrorCode::UnknownTopicId, "This server does not host this topic ID.")
         };
     };
-    let permitted = schema_topic::check_unmanaged(&found, "be deleted");
+    let permitted = schema_topic::check_unmanaged(&found, "be deleted")
+        .and_then(|()| deletions::check_unprotected(options, update.image(), &found));
     if let Err(error) = permitted.and_then(|()| quota.use_for(found.partitions.len())) {
         return DeleteTopicResult {
             name: topic.name.clone(),
@@ -140,8 +144,7 @@ fn delete_topic(
             result: Err(error),
         };
     }
-    mirrors::remember_deletion(update, &found);
-    update.push(Change::RemoveTopic(RemoveTopic { topic_id: found.id.into() }));
+    deletions::delete(options, update, &found, author);
     DeleteTopicResult { name: Some(found.name.to_string()), topic_id: found.id, result: Ok(()) }
 }
 

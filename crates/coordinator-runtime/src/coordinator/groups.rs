@@ -6,13 +6,13 @@ use chronik_coordinator::Request;
 use chronik_coordinator::group::ListCopies;
 use chronik_coordinator::group::MirroredOffset;
 use chronik_coordinator::group::{
-    GroupAction, GroupPosition, GroupShard, GroupType, OffsetsChanged,
+    GroupAction, GroupPosition, GroupShard, GroupType, ListPositions, OffsetsChanged, TopicReaders,
 };
 use chronik_coordinator::share_state::SharePartitionKey;
 use chronik_metadata::MetadataImage;
 use chronik_protocol::validate::ValidBatch;
 
-use chronik_types::{ErrorCode, Offset, PartitionId};
+use chronik_types::{ErrorCode, Offset, PartitionId, TopicId};
 
 use crate::Coordinators;
 use crate::coordinator::{Coordinator, ExecuteActions, ShardTerm, internal_client};
@@ -69,6 +69,19 @@ impl GroupCoordinator {
         request: ListCopies<'_>,
     ) -> Result<Vec<MirroredOffset>, ErrorCode> {
         self.submit_to(runtime, internal_client(), shard, &request).await?.response().await?.0
+    }
+
+    /// The groups of a shard that read a closing topic.
+    pub async fn readers(
+        &self,
+        runtime: &Arc<Coordinators>,
+        shard: PartitionId,
+        topic: TopicId,
+    ) -> Result<TopicReaders, ErrorCode> {
+        self.submit_to(runtime, internal_client(), shard, &ListPositions(topic))
+            .await?
+            .response()
+            .await?
     }
 
     /// Repeats a request of a mirror or a restore until the shard has handled and replicated all of it.

@@ -65,7 +65,7 @@ async fn write_one(
     let tp = TopicPartition { topic_id: marker.topic_id, partition: marker.partition };
     let partition = runtime.core.partitions.by_id(tp).map_err(|error| error.code)?;
     partition.check_epoch(marker.leader_epoch)?;
-    if partition.check_writable().is_err() {
+    if !partition.accepts_markers() {
         // No transaction of this cluster has a record here, and those of the source must not be aborted by hand.
         return marker.prepare_offset.map(|_| ()).ok_or(ErrorCode::PolicyViolation);
     }
@@ -77,7 +77,7 @@ async fn write_one(
         let permit =
             partition.log.volume().admit(WriteClass::Internal, batch.batch.len(), deadline).await;
         let mut permit = permit.map_err(|error| RequestError::from(error).code)?;
-        let appended = partition.append(&mut permit, batch, marker.origin());
+        let appended = partition.append_own(&mut permit, batch, marker.origin());
         appended.map_err(|error| error.code)?.last_offset.next()
     };
     if mutations::report_markers_before_replicated() {

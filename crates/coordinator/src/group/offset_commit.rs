@@ -163,6 +163,7 @@ fn committed_offset(
     expires_at: Option<Timestamp>,
 ) -> Result<CommittedOffset, ErrorCode> {
     let topic = call.image.topic_named(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    super::saved_positions::check_commit(call, topic.id)?;
     let metadata = partition.committed_metadata.as_deref().unwrap_or_default();
     if !is_at_most_utf16(metadata, call.config.offset_metadata_max) {
         return Err(ErrorCode::OffsetMetadataTooLarge);

@@ -36,6 +36,9 @@ impl Request<GroupShard> for OffsetFetch<'_> {
             let (member, epoch) = (self.group.member_id.as_deref(), self.group.member_epoch);
             let response = match group.map(|group| group.membership.validate_fetch(member, epoch)) {
                 Some(Err(code)) => error_response(&self.group.group_id, code),
+                _ if self.awaits_positions(call.image) => {
+                    error_response(&self.group.group_id, ErrorCode::CoordinatorLoadInProgress)
+                }
                 _ => self.fetch(call.image, group),
             };
             call.respond(id, response);
@@ -54,6 +57,14 @@ impl Response for OffsetFetchResponseGroup<'static> {
 }
 
 impl OffsetFetch<'_> {
+    /// Whether a restore has yet to store offsets in a requested topic. Without them, a consumer would reset its position.
+    fn awaits_positions(&self, image: &MetadataImage) -> bool {
+        let requested = self.group.topics.iter().flatten();
+        let mut topics = requested.filter_map(|topic| image.topic_named(&topic.name));
+        image.topic_restores().next().is_some()
+            && topics.any(|topic| image.awaits_positions(topic.id))
+    }
+
     /// The committed offsets; an unknown group has none.
     fn fetch(
         &self,

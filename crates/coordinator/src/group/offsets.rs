@@ -129,6 +129,21 @@ impl Offsets {
         self.committed.iter()
     }
 
+    /// The offsets in one topic.
+    pub(super) fn of_topic(
+        &self,
+        topic: &str,
+    ) -> impl Iterator<Item = (PartitionId, &CommittedOffset)> {
+        let offsets =
+            self.committed.get(topic).into_iter().flat_map(|partitions| partitions.iter());
+        offsets.map(|(partition, offset)| (*partition, offset))
+    }
+
+    /// Whether an open transaction commits an offset of the topic.
+    pub(super) fn has_unstable(&self, topic: &str) -> bool {
+        self.pending.keys().any(|(name, _)| **name == *topic)
+    }
+
     /// All offsets, by topic and partition.
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Arc<str>, PartitionId, &CommittedOffset)> {
         self.committed.iter().flat_map(|(topic, partitions)| {

@@ -30,6 +30,7 @@ pub(super) enum RebalanceCause {
     Converted,
     TooManyMembers,
     Restored,
+    TopicRestored,
     AssignmentNotStored,
 }
 
@@ -41,6 +42,7 @@ impl fmt::Display for RebalanceCause {
             Self::Requested(member) => write!(f, "{member} requested it as group leader"),
             Self::SubscriptionChanged(member) => write!(f, "{member} changed its subscription"),
             Self::Restored => write!(f, "the cluster was restored"),
+            Self::TopicRestored => write!(f, "one of its topics was restored"),
             Self::Left(member) => write!(f, "{member} left"),
             Self::SessionExpired(member) => write!(f, "{member} missed its heartbeats"),
             Self::SyncMissing(member) => write!(f, "{member} did not request its assignment"),

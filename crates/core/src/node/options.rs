@@ -123,6 +123,8 @@ pub struct Options {
     pub retention_check: Duration,
     /// `journal.flush.interval.ms`.
     pub journal_flush_interval: Duration,
+    /// `journal.erase.interval.ms`.
+    pub journal_erase_interval: Duration,
     /// Consumer groups: timeouts, sizes and offset retention.
     pub groups: GroupCoordinatorConfig,
     /// Transactions: timeouts and the expiration of transactional IDs.

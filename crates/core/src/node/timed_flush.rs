@@ -47,7 +47,7 @@ pub async fn run(core: Arc<Core>) {
 }
 
 /// Flushes all logs of a volume, with pauses whose time it adds to `paused`. Returns the first error.
-async fn flush_in_steps(
+pub(super) async fn flush_in_steps(
     core: &Arc<Core>,
     volume: &Volume,
     paused: &mut Duration,

@@ -22,6 +22,8 @@ pub enum WriteMode {
     Copy,
     /// The log has the leader epoch of this cluster, but clients cannot write yet.
     Frozen,
+    /// Clients cannot write any more, but their open transactions get their markers.
+    Closed,
 }
 
 /// The mode of a partition in one metadata image.
@@ -30,6 +32,8 @@ pub struct PartitionMode {
     pub writes: WriteMode,
     /// The message for clients that cannot write.
     pub refusal: String,
+    /// Whether clients cannot read, because the log or the positions of their groups are not complete.
+    pub is_hidden: bool,
     pub older: Option<Arc<dyn OlderRecords>>,
     /// With [`TopicMode::has_reader`], the next offset that the reader needs.
     pub reader_position: Option<Offset>,
@@ -63,6 +67,38 @@ impl Partition {
                 Err(RequestError::with_message(ErrorCode::NotEnoughReplicas, mode.refusal.clone()))
             }
         }
+    }
+
+    /// Rejects the writes of transactions to a closed partition, with a code that makes their producers abort.
+    ///
+    /// A producer that retries keeps its transaction open, and the records behind it could not be uploaded in time.
+    pub fn check_open_to_transactions(&self) -> Result<(), RequestError> {
+        match &*self.mode.read() {
+            PartitionMode { writes: WriteMode::Closed, refusal, .. } => {
+                Err(RequestError::with_message(ErrorCode::PolicyViolation, refusal.clone()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether transactions of this cluster can have records here.
+    pub fn accepts_markers(&self) -> bool {
+        matches!(self.write_mode(), WriteMode::Clients | WriteMode::Closed)
+    }
+
+    /// Rejects reads of a hidden partition, with a code that consumers retry without a reset.
+    pub fn check_readable(&self) -> Result<(), ErrorCode> {
+        if self.mode.read().is_hidden { Err(ErrorCode::ReplicaNotAvailable) } else { Ok(()) }
+    }
+
+    /// The log end offset of a closed partition, after which only markers can follow.
+    pub fn closed_end(&self) -> Option<Offset> {
+        if self.write_mode() != WriteMode::Closed {
+            return None;
+        }
+        // Waits for the appends that have seen the earlier mode.
+        drop(self.ended.write());
+        Some(self.log.end())
     }
 
     /// The offset below which retention must stay, if there is one.

@@ -3,11 +3,15 @@
 //! Rust does not let this crate implement the core's trait [`Protobuf`] for the types of a third crate. [`Encoding`]
 //! has the same methods, and writes the same bytes.
 
+use chronik_controller::RestoreTopic;
 use chronik_core::control::DecodeError;
 use chronik_core::control::protobuf::{
     Protobuf, Value, delimited, field, fields, put_delimited, put_unless_zero,
 };
-use chronik_metadata::record::{ConsoleSession, Mirror, TableCommit, TierPointer, TierRestore};
+use chronik_metadata::record::{
+    ConsoleSession, Mirror, SavedState, TableCommit, TierPointer, TierRestore, TopicDefinition,
+    TopicRestore,
+};
 use chronik_security::acl::{Acl, RoleEntry};
 use chronik_security::quota::EntityPart;
 use chronik_types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition, Uuid};
@@ -52,6 +56,16 @@ impl<T: Encoding> Encoding for Vec<T> {
     }
 }
 
+impl Encoding for Box<RestoreTopic> {
+    fn put(&self, tag: u32, out: &mut Vec<u8>) {
+        Encoding::put(&**self, tag, out);
+    }
+
+    fn get(value: Value<'_>) -> Result<Self, DecodeError> {
+        <RestoreTopic as Encoding>::get(value).map(Box::new)
+    }
+}
+
 /// Implements [`Encoding`] for types that the core encodes.
 macro_rules! encoded_by_core {
     ($($name:ty),+) => {$(
@@ -75,7 +89,7 @@ macro_rules! encoded_by_core {
     )+};
 }
 
-encoded_by_core!((), i16, i32, i64, u32, u64, Option<f64>, String, Vec<u8>);
+encoded_by_core!((), bool, i16, i32, i64, u32, u64, Option<f64>, String, Vec<u8>);
 encoded_by_core!(BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition, Uuid);
 encoded_by_core!((String, String), (Acl, bool), (RoleEntry, bool), EntityPart);
 
@@ -94,5 +108,5 @@ macro_rules! metadata_records {
     )+};
 }
 
-metadata_records!(ConsoleSession);
+metadata_records!(ConsoleSession, SavedState, TopicDefinition, TopicRestore);
 metadata_records!(Box<Mirror>, Box<TableCommit>, Box<TierPointer>, Box<TierRestore>, TierPointer);

@@ -28,7 +28,11 @@ const COLUMNS_TIMEOUT: Duration = Duration::from_secs(3);
 /// The longest wait of one request for a table.
 const SYNC_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 
-fn require(caller: &dyn Caller, operation: Operation, name: &str) -> Result<(), ApiError> {
+pub(super) fn require(
+    caller: &dyn Caller,
+    operation: Operation,
+    name: &str,
+) -> Result<(), ApiError> {
     if caller.may(operation, name) {
         return Ok(());
     }
@@ -41,7 +45,7 @@ fn not_running(name: &str) -> ApiError {
     ApiError::new(ErrorCode::PolicyViolation, message)
 }
 
-fn not_found(name: &str) -> ApiError {
+pub(super) fn not_found(name: &str) -> ApiError {
     let message = format!(
         "There is no table {name}. `chronik topic alter {name} -c table.enable=true` creates it."
     );
@@ -164,7 +168,7 @@ async fn let_writer_check(tables: &Tables, name: &str) {
     }
 }
 
-fn storage_error(cause: impl ToString) -> ApiError {
+pub(super) fn storage_error(cause: impl ToString) -> ApiError {
     ApiError::new(ErrorCode::KafkaStorageError, cause.to_string())
 }
 

@@ -81,6 +81,13 @@ impl Draft {
         Ok(Self { state, namer, mode, partitioning })
     }
 
+    /// Begins a commit that is not the writer's.
+    pub async fn begin_current(tables: &Tables, name: &str) -> Result<Self, WriteError> {
+        let image = tables.core.image();
+        let table = image.table(name).ok_or(WriteError::Dropped)?;
+        Self::begin(tables, &image, &table.pointer, None).await
+    }
+
     pub fn rewrite_options(&self, tables: &Tables) -> RewriteOptions {
         RewriteOptions::new(self.mode, &self.state.columns, tables.merge_bytes())
     }

@@ -223,7 +223,7 @@ pub(super) async fn give_up(
     name: &str,
     data_files: BTreeSet<&str>,
 ) -> Result<Vec<Fault>, GiveUpError> {
-    let checked_state = begin_commit(tables, name).await?.state;
+    let checked_state = Draft::begin_current(tables, name).await?.state;
     let mut suspects = checked_state.data_files();
     suspects.retain(|(data, _)| data_files.contains(&*data.name));
     let mut faults = lasting_faults(tables, suspects).await.map_err(WriteError::Store)?;
@@ -231,7 +231,7 @@ pub(super) async fn give_up(
     for _ in 0..COMMIT_ATTEMPTS {
         // Only files leave that the operator has named, and that have failed every check. The commit
         // is accepted only if the table is still in the state of this draft.
-        let mut draft = begin_commit(tables, name).await?;
+        let mut draft = Draft::begin_current(tables, name).await?;
         let changes = plan_removal(&draft.state, &mut faults);
         if faults.is_empty() {
             return Ok(faults);
@@ -246,12 +246,6 @@ pub(super) async fn give_up(
         }
     }
     Err(GiveUpError::Overtaken)
-}
-
-async fn begin_commit(tables: &Tables, name: &str) -> Result<Draft, WriteError> {
-    let image = tables.core.image();
-    let table = image.table(name).ok_or(WriteError::Dropped)?;
-    Draft::begin(tables, &image, &table.pointer, None).await
 }
 
 /// The changes that remove the faulty files from a state, which can be newer than the faults.

@@ -60,7 +60,10 @@ async fn read_partition(
     let image = core.image();
     let topic = image.topic(request.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
     // On a new disk, the log would be empty. During a restore, it is not complete.
-    if !core.is_registered(&image) || image.running_restore().is_some() {
+    if !core.is_registered(&image)
+        || image.running_restore().is_some()
+        || image.is_restoring(topic.id)
+    {
         return Err(ErrorCode::NotLeaderOrFollower);
     }
 

@@ -21,6 +21,7 @@ use chronik_types::{Monotonic, TopicId};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
+pub(super) use self::upkeep::MAINTENANCE_INTERVAL;
 use self::work::Work;
 use super::Tables;
 

@@ -44,11 +44,11 @@ const TIMEOUT_MS: i32 = 15_000;
 /// Limit of the faults in the response to a restore.
 const FAULTS_MAX: usize = 1_000;
 
-fn signed(number: impl TryInto<i64>) -> i64 {
+pub(super) fn signed(number: impl TryInto<i64>) -> i64 {
     number.try_into().unwrap_or(i64::MAX)
 }
 
-fn count(number: usize) -> i32 {
+pub(super) fn count(number: usize) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
 }
 
@@ -191,7 +191,7 @@ fn describe_restore(
     }
 }
 
-fn settings_of(tier: &Tier, image: &MetadataImage, topic: &Topic) -> TierSettings {
+pub(super) fn settings_of(tier: &Tier, image: &MetadataImage, topic: &Topic) -> TierSettings {
     TierSettings::new(image, &topic.name, &tier.core.partitions.settings_of(image, topic))
 }
 
@@ -282,7 +282,11 @@ async fn list_catalogs(
     Ok(described)
 }
 
-async fn send(tier: &Tier, caller: &dyn Caller, change: TierChange) -> Result<(), ApiError> {
+pub(super) async fn send(
+    tier: &Tier,
+    caller: &dyn Caller,
+    change: TierChange,
+) -> Result<(), ApiError> {
     tier::outcome(caller.change(tier::request(tier, change), tier.core.deadline(TIMEOUT_MS)).await)
 }
 

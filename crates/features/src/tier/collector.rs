@@ -1,19 +1,19 @@
 //! The collector: deletes the catalogs before the base, and the objects that the base proves to be garbage.
 //!
-//! **Invariant:** the result depends only on the base. A listing that is incomplete, or a read that fails, leaves objects
+//! **Invariant:** the result depends only on the base, and on the topics that were deleted or restored after it. A listing that is incomplete, or a read that fails, leaves objects
 //! for the next run.
 //!
 //! **Not here:** the decisions ([`chronik_tier::garbage`]).
 
 use std::time::Duration;
 
-use chronik_controller::TierChange;
+use chronik_controller::{TierChange, check_undo_level};
 use chronik_core::feature::Collection;
 use chronik_core::tasks::Backoff;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TierCatalog;
 use chronik_tier::catalog::{due_base, is_own};
-use chronik_tier::garbage::{Reachable, Sweep};
+use chronik_tier::garbage::{Reachable, Sharing, Sweep};
 use chronik_tier::{Cause, CauseKind, names};
 use chronik_types::{TopicPartition, Uuid};
 
@@ -80,11 +80,18 @@ async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
     tier.store.check_owner(&tier.core)?;
     let Ok(sweep) = Sweep::own(own, &base, &tier.core.image()) else { return Ok(()) };
 
+    // From here on, no restore of a topic can begin that needs objects which the base does not reach.
+    if check_undo_level(&tier.core.image()).is_ok() {
+        let begun = super::send(tier, TierChange::Collect(base.number)).await;
+        begun.map_err(|error| CauseKind::StoreFailed.because(error.to_string()))?;
+    }
+    let sharing = Sharing::new(&content.image, &tier.core.image());
+
     // The catalogs are deleted before the objects, so that each remaining catalog can be restored.
     let listed = tier.store.listing.lock().catalogs.clone();
     delete_catalogs(tier, sweep, &listed).await?;
-    delete_objects(tier, sweep, &content.image).await?;
-    let taken_over = collect_taken_over(tier, &content.image).await?;
+    delete_objects(tier, sweep, &content.image, &sharing).await?;
+    let taken_over = collect_taken_over(tier, &content.image, &sharing).await?;
 
     let collection =
         Collection { catalog: &content.image, number: base.number, taken_over: &taken_over };
@@ -103,7 +110,11 @@ async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
 
 /// Deletes the garbage under the IDs that this cluster has taken over. Returns the IDs that it
 /// still owns.
-async fn collect_taken_over(tier: &Tier, base: &MetadataImage) -> Result<Vec<Uuid>, Cause> {
+async fn collect_taken_over(
+    tier: &Tier,
+    base: &MetadataImage,
+    sharing: &Sharing,
+) -> Result<Vec<Uuid>, Cause> {
     let Some(restore) = &base.tier_state().restore else { return Ok(Vec::new()) };
 
     let mut owned = Vec::new();
@@ -113,7 +124,7 @@ async fn collect_taken_over(tier: &Tier, base: &MetadataImage) -> Result<Vec<Uui
         let Ok(sweep) = Sweep::taken_over(taken, &listed) else { continue };
 
         delete_catalogs(tier, sweep, &listed).await?;
-        delete_objects(tier, sweep, base).await?;
+        delete_objects(tier, sweep, base, sharing).await?;
         owned.push(cluster);
     }
     Ok(owned)
@@ -126,12 +137,18 @@ async fn delete_catalogs(tier: &Tier, sweep: Sweep, listed: &[TierCatalog]) -> R
 }
 
 /// Deletes the objects that `base` does not reach, and that no later pointer can add.
-async fn delete_objects(tier: &Tier, sweep: Sweep, base: &MetadataImage) -> Result<(), Cause> {
+async fn delete_objects(
+    tier: &Tier,
+    sweep: Sweep,
+    base: &MetadataImage,
+    sharing: &Sharing,
+) -> Result<(), Cause> {
     let store = &tier.store;
     let folder = names::data(sweep.cluster());
     let mut token = None;
     // The objects of a partition follow each other in the listing.
-    let mut current: Option<Reachable> = None;
+    let mut folder_tp = None;
+    let mut readers: Vec<Reachable> = Vec::new();
     loop {
         let page = store
             .list(&folder, token.as_deref())
@@ -141,12 +158,17 @@ async fn delete_objects(tier: &Tier, sweep: Sweep, base: &MetadataImage) -> Resu
         let mut garbage = Vec::new();
         for full_name in page.names {
             let Ok(name) = sweep.candidate(base, &full_name) else { continue };
-            let reachable = match &current {
-                Some(reachable) if reachable.tp() == name.tp => reachable,
-                _ => current.insert(read_lists(tier, base, name.tp).await),
-            };
+            if sharing.check(&name).is_err() {
+                continue;
+            }
 
-            if reachable.check(&name).is_ok() {
+            if folder_tp.replace(name.tp) != Some(name.tp) {
+                readers.clear();
+                for tp in sharing.readers(name.tp).collect::<Vec<_>>() {
+                    readers.push(read_lists(tier, base, tp).await);
+                }
+            }
+            if readers.iter().all(|reachable| reachable.check(&name).is_ok()) {
                 garbage.push(full_name);
             }
         }

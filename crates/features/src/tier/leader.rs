@@ -4,7 +4,7 @@
 //! failed round leaves no state.
 
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use chronik_controller::PointerChange;
@@ -37,6 +37,8 @@ pub struct LeaderTier {
     pub(super) round: tokio::sync::Mutex<()>,
     /// The number of requests for an upload that the broker had before the last complete one.
     pub(super) served_requests: AtomicU64,
+    /// A deletion or a trim waits for the upload of the records below this offset.
+    pub(super) awaited_end: AtomicI64,
 }
 
 #[derive(Default)]
@@ -103,6 +105,15 @@ impl PartitionTask for Tier {
         let mut selected: Vec<_> = open.iter().map(|partition| partition.tp).collect();
 
         let is_scan_due = scanned_at.is_none_or(|at| now.since(at) >= core.options.retention_check);
+        // The partitions of a restored topic can need a load, and no client opens them before it.
+        for restore in image.topic_restores().filter(|restore| restore.is_running()) {
+            let loading = image.pointers_of(restore.topic_id.into()).filter(|one| one.is_restoring);
+            let is_led = |tp: &TopicPartition| {
+                image.partition(*tp).is_some_and(|state| state.leader == core.options.node_id)
+            };
+            selected.extend(loading.map(|pointer| pointer.tp()).filter(is_led));
+        }
+
         if is_scan_due || image.running_restore().is_some() {
             *scanned_at = Some(now);
             let led = image.partitions().filter(|(.., state)| state.leader == core.options.node_id);
@@ -138,6 +149,7 @@ impl PartitionTask for Tier {
             state: Mutex::new(state),
             round: tokio::sync::Mutex::default(),
             served_requests: AtomicU64::new(0),
+            awaited_end: AtomicI64::new(0),
         })
     }
 
@@ -199,6 +211,9 @@ fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
         let pointer = pointer?;
         let must_load = pointer.is_restoring && restore.state() == RestoreState::Loading;
         return must_load.then_some(Round::Load(pointer));
+    }
+    if image.is_restoring(partition.tp.topic_id) {
+        return pointer.filter(|pointer| pointer.is_restoring).map(Round::Load);
     }
 
     let has_new_start = has_unapplied_start(partition);

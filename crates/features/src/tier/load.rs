@@ -9,10 +9,11 @@ use std::time::Duration;
 use chronik_core::partition::Partition;
 use chronik_core::reader::remote::wait_for;
 use chronik_log::ReadLimit;
+use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{TierKind, TierPointer};
 use chronik_mirror::{Appends, Limits};
 use chronik_protocol::batch::{BatchHeader, batches};
-use chronik_tier::{Cause, CauseKind, OpenTransaction};
+use chronik_tier::{Cause, CauseKind, OpenTransaction, undo};
 use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{LeaderEpoch, Offset, Timestamp};
 
@@ -35,6 +36,26 @@ struct MissingMarker {
     coordinator_epoch: i32,
 }
 
+/// The records of a topic that the restore of one topic has replaced.
+struct NewerRecords {
+    pointer: Arc<TierPointer>,
+    /// The new offset of their offset 0.
+    shift: Offset,
+    epoch: LeaderEpoch,
+}
+
+impl NewerRecords {
+    /// Those that follow the `restored` ones, if there are any.
+    fn of(image: &MetadataImage, restored: &TierPointer) -> Option<Self> {
+        let restore = image.topic_restore(restored.topic_id.into())?;
+        let replaced = image.deleted_topic(restore.newer_id?.into())?;
+        let pointer =
+            replaced.pointers.get(&restored.partition).filter(|one| one.newest.is_some())?;
+        let shift = Offset(undo::shift(restored));
+        Some(Self { pointer: Arc::clone(pointer), shift, epoch: LeaderEpoch(restore.newer_epoch) })
+    }
+}
+
 /// Restores a partition, and keeps the reason of a failure for reports.
 pub(super) async fn run(
     tier: &Tier,
@@ -53,10 +74,22 @@ async fn restore_partition(
     partition: &Arc<Partition>,
     pointer: &Arc<TierPointer>,
 ) -> Result<(), RoundError> {
+    let newer = NewerRecords::of(&tier.core.image(), pointer);
+    // The open transactions among the newer records are not those that a restore ends.
+    let has_newer_in_log = newer.as_ref().is_some_and(|newer| partition.log.end() > newer.shift);
     match pointer.kind() {
+        _ if has_newer_in_log => {}
         TierKind::Backup => load(tier, partition, pointer).await?,
         _ => end_tier(tier, partition, pointer).await?,
     }
+    if let Some(newer) = newer {
+        append_newer(tier, partition, &newer).await?;
+    }
+    if pointer.kind() == TierKind::Backup {
+        // These offsets were already deleted in the source.
+        partition.delete_before(Offset(pointer.log_start))?;
+    }
+
     if *partition.topic == *SCHEMAS {
         skip_lost_ids(&tier.registry).await.map_err(|error| RoundError::Registry(error.message))?;
     }
@@ -77,11 +110,7 @@ async fn load(
         let mut appends = Appends::after(log.end(), log.leader_epoch());
         let mut next = log.end().max(Offset(pointer.log_start));
         if next.0 < pointer.end {
-            let limit = ReadLimit {
-                max_bytes: BLOCKS_PER_READ * tier.sizes.block_bytes,
-                end: Offset(pointer.end),
-                at_least_one: true,
-            };
+            let limit = read_limit(tier, pointer);
             let read = match wait_for(|| cache.read(pointer, next, limit)).await {
                 Ok(read) => read,
                 Err(cause) => {
@@ -106,10 +135,45 @@ async fn load(
         append(tier, partition, appends).await?;
     }
 
-    end_transactions(tier, partition, pointer, None).await?;
-    // These offsets were already deleted in the old cluster.
-    partition.delete_before(Offset(pointer.log_start))?;
-    Ok(())
+    end_transactions(tier, partition, pointer, None).await
+}
+
+/// Copies the records of a replaced topic behind the restored ones, from the end of the log on.
+async fn append_newer(
+    tier: &Tier,
+    partition: &Partition,
+    newer: &NewerRecords,
+) -> Result<(), RoundError> {
+    let NewerRecords { pointer, shift, epoch } = newer;
+    let log = &partition.log;
+    while log.end().0 < shift.0 + pointer.end {
+        let mut appends = Appends::after(log.end(), log.leader_epoch());
+        appends.fill(*shift).map_err(invalid_backup)?;
+        appends.epoch = *epoch;
+
+        let from = Offset(appends.end.since(*shift).max(pointer.log_start));
+        let read = wait_for(|| tier.cache.read(pointer, from, read_limit(tier, pointer))).await?;
+        let all = read.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
+        for (header, batch) in all.filter(|(header, _)| !header.is_placeholder()) {
+            let base_offset = Offset(shift.0 + header.base_offset.0);
+            let moved = BatchHeader { base_offset, leader_epoch: *epoch, ..header };
+            appends.push(&moved, batch, read.bytes, &LIMITS).map_err(invalid_backup)?;
+        }
+
+        appends.fill(Offset(shift.0 + read.next_offset.0)).map_err(invalid_backup)?;
+        if appends.end <= log.end() {
+            return Err(RoundError::MissingBatch(log.end()));
+        }
+        append(tier, partition, appends).await?;
+    }
+
+    // An earlier leader can have appended the last batches without waiting for their replication.
+    append(tier, partition, Appends::after(log.end(), *epoch)).await
+}
+
+fn read_limit(tier: &Tier, pointer: &TierPointer) -> ReadLimit {
+    let max_bytes = BLOCKS_PER_READ * tier.sizes.block_bytes;
+    ReadLimit { max_bytes, end: Offset(pointer.end), at_least_one: true }
 }
 
 fn invalid_backup(cause: chronik_mirror::Cause) -> RoundError {
@@ -149,16 +213,11 @@ async fn skip_damage(
 
 /// Checks that the restore can continue without what a read has not returned.
 fn check_skips(tier: &Tier, cause: &Cause) -> Result<(), RoundError> {
-    let skips = tier
-        .core
-        .committed
-        .borrow()
-        .image
-        .running_restore()
-        .is_some_and(|restore| restore.skips_missing);
-    match cause.kind {
-        CauseKind::DamagedObject if skips => Ok(()),
-        CauseKind::DamagedObject => Err(RoundError::ObjectNeeded(cause.clone())),
+    // The restore of one topic cannot skip.
+    let skips = tier.core.image().running_restore().map(|restore| restore.skips_missing);
+    match (cause.kind, skips) {
+        (CauseKind::DamagedObject, Some(true)) => Ok(()),
+        (CauseKind::DamagedObject, Some(false)) => Err(RoundError::ObjectNeeded(cause.clone())),
         _ => Err(RoundError::Store(cause.clone())),
     }
 }

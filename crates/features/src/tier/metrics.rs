@@ -39,6 +39,11 @@ pub(super) fn encode(tier: &Tier, encoder: &mut DescriptorEncoder<'_>) -> fmt::R
             "Age of the newest catalog that this node has seen in the object store",
             age,
         ),
+        (
+            "tier_deleted_topics",
+            "Deleted topics that a restore can bring back",
+            Some(image.deleted_topics().count() as f64),
+        ),
         ("tier_cache_bytes", "Memory of downloaded records", Some(tier.cache.bytes() as f64)),
     ] {
         let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;

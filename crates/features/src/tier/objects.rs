@@ -236,19 +236,24 @@ impl RemoteObjects {
         Ok(())
     }
 
-    /// The objects that the store lists for a partition under these clusters, of which only the
-    /// names are known.
+    /// The objects that the store lists for a partition in the folders of the `known` ones. Only their names are known.
     pub async fn listed(
         &self,
         tp: TopicPartition,
-        clusters: BTreeSet<Uuid>,
+        known: &[TierObject],
     ) -> Result<Vec<TierObject>, Cause> {
+        let folders: BTreeSet<_> = known
+            .iter()
+            .map(|object| (Uuid::from(object.cluster_id), names::folder(tp, object)))
+            .collect();
+
         let mut listed = Vec::new();
-        for cluster in clusters {
-            for name in self.store.names(&names::partition(cluster, tp)).await? {
+        for (cluster, folder) in folders {
+            for name in self.store.names(&names::partition(cluster, folder)).await? {
                 let Some(name) = ObjectName::parse(cluster, &name) else { continue };
                 listed.push(TierObject {
                     cluster_id: cluster.into(),
+                    origin: (folder != tp).then(|| folder.topic_id.into()),
                     generation: name.generation,
                     catalog: name.catalog,
                     random: name.random,
@@ -283,7 +288,7 @@ impl RemoteObjects {
     ) -> Result<Arc<[TierObject]>, Cause> {
         let tp = pointer.tp();
         let generations = pointer.lowest_generation()..=lost.generation;
-        let mut listed = self.listed(tp, BTreeSet::from([Uuid::from(lost.cluster_id)])).await?;
+        let mut listed = self.listed(tp, &[lost]).await?;
         listed.retain(|object| {
             object.random != lost.random && generations.contains(&object.generation)
         });

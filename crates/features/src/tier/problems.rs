@@ -26,6 +26,9 @@ kinds! {
         "Wait: the restore continues by itself.", "chronik tier status";
 }
 
+/// The restore of a topic is a problem after this time. Most take a few seconds.
+const SLOW_RESTORE_MS: i64 = 60_000;
+
 /// One problem for each kind of cause, with the text of its first cause and the topics of all.
 pub(super) fn of(tier: &Tier) -> Vec<Problem> {
     let node = tier.core.options.node_id;
@@ -66,6 +69,20 @@ pub(super) fn of(tier: &Tier) -> Vec<Problem> {
     if image.running_restore().is_some() {
         let text = "A restore is running, so topics accept no writes.";
         problems.push(Problem::new(&RESTORE_INCOMPLETE, text.to_owned()));
+    }
+
+    let now_ms = tier.core.env.clock.wall().0;
+    let slow = image
+        .topic_restores()
+        .filter(|one| one.is_running() && now_ms - one.began_ms > SLOW_RESTORE_MS);
+    let topics: Vec<_> =
+        slow.filter_map(|one| image.topic(one.topic_id.into())).map(|topic| &*topic.name).collect();
+    if !topics.is_empty() {
+        let text =
+            "The restore of a topic is still running, so clients can neither read nor write it.";
+        problems.push(
+            Problem::new(&RESTORE_INCOMPLETE, text.to_owned()).subject("topic").topics(topics),
+        );
     }
     problems
 }

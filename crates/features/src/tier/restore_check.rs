@@ -109,10 +109,9 @@ async fn check(
     scope: Scope,
     checked_bytes: &AtomicU64,
 ) -> Result<Vec<Fault>, Cause> {
-    let pointers = image.pointers().filter(|pointer| scope == Scope::All || is_needed(pointer));
-    let checks: Vec<_> =
-        pointers.map(|pointer| check_partition(tier, pointer, checked_bytes)).collect();
-    let mut faults = stream::iter(checks).buffered(PARTITIONS_AT_ONCE).try_concat().await?;
+    let pointers: Vec<_> =
+        image.pointers().filter(|pointer| scope == Scope::All || is_needed(pointer)).collect();
+    let mut faults = check_partitions(tier, pointers.into_iter(), checked_bytes).await?;
 
     if scope == Scope::All {
         let checked = tier.core.features.check_stored_files(image).await;
@@ -121,6 +120,24 @@ async fn check(
         }
     }
     Ok(faults)
+}
+
+/// Checks the objects of single pointers, as [`Scope::All`] does.
+pub(super) async fn check_pointers(
+    tier: &Tier,
+    pointers: impl Iterator<Item = &Arc<TierPointer>>,
+) -> Result<Vec<Fault>, Cause> {
+    check_partitions(tier, pointers, &AtomicU64::new(0)).await
+}
+
+async fn check_partitions(
+    tier: &Tier,
+    pointers: impl Iterator<Item = &Arc<TierPointer>>,
+    checked_bytes: &AtomicU64,
+) -> Result<Vec<Fault>, Cause> {
+    let checks: Vec<_> =
+        pointers.map(|pointer| check_partition(tier, pointer, checked_bytes)).collect();
+    stream::iter(checks).buffered(PARTITIONS_AT_ONCE).try_concat().await
 }
 
 /// Whether a restore reads objects of this partition.

@@ -61,8 +61,10 @@ fn plan(tier: &Tier, partition: &Partition, stable: Offset) -> Option<Upload> {
     let has_level = tier.core.has_recovery_level();
     let is_damaged =
         (kind == TierKind::Backup || !has_level) && !tier.objects.damage_of(&old).is_empty();
-    let served = tier.led.get(partition.tp).map(|led| led.served_requests.load(Relaxed));
-    let is_awaited = served.is_some_and(|served| served < tier.upload_requests.load(Relaxed));
+    let is_awaited = tier.led.get(partition.tp).is_some_and(|led| {
+        led.served_requests.load(Relaxed) < tier.upload_requests.load(Relaxed)
+            || old.end < led.awaited_end.load(Relaxed)
+    });
     let pending =
         Pending { end, bytes: log.bytes_between(Offset(old.end), end), is_damaged, is_awaited };
 

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use chronik_env::store::{StoreError, StoreErrorKind};
 use chronik_metadata::record::{TierObject, TierPointer};
 use chronik_tier::{Cause, CauseKind, Objects, Trailer};
-use chronik_types::{TopicPartition, Uuid};
+use chronik_types::TopicPartition;
 use futures_util::future::join_all;
 
 use crate::store::Operation;
@@ -166,15 +166,10 @@ pub(super) async fn check(tier: &Tier, pointer: &TierPointer) -> Result<(), Caus
 /// the damage that it finds.
 async fn read_suspects(tier: &Tier, pointer: &TierPointer) -> Result<(), Cause> {
     let known_damage = tier.objects.damage_of(pointer);
-    // After a restore, the objects are under the IDs of several clusters.
-    let clusters: BTreeSet<_> = pointer
-        .oldest
-        .iter()
-        .chain(&pointer.newest)
-        .chain(&pointer.restored)
-        .map(|object| Uuid::from(object.cluster_id))
-        .collect();
-    let listed = tier.objects.listed(pointer.tp(), clusters).await?;
+    // After a restore, the objects are under the IDs of several clusters or topics.
+    let known: Vec<_> =
+        pointer.oldest.iter().chain(&pointer.newest).chain(&pointer.restored).copied().collect();
+    let listed = tier.objects.listed(pointer.tp(), &known).await?;
     let mut trusted: BTreeSet<_> = listed.iter().map(|object| object.random).collect();
     for part in &known_damage {
         trusted.remove(&part.object.random);

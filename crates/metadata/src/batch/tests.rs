@@ -186,6 +186,70 @@ fn level_12_matches_its_golden_file() {
 }
 
 #[test]
+fn deleted_and_restored_topics_match_the_golden_file_of_level_12() {
+    use crate::record::{
+        ClosedLog, DeletedTopic, Forget, SavedPosition, SavedState, TierObject, TierPointer,
+        TierState, TopicDefinition, TopicRestore,
+    };
+    let [topic_id, source_id, newer_id] =
+        [1, 2, 3].map(|byte| chronik_types::Uuid([byte; 16]).into());
+
+    let configs = [("retention.ms".to_owned(), "-1".to_owned())].into();
+    let deleted = DeletedTopic {
+        topic_id,
+        name: "orders".to_owned(),
+        principal: "User:ann".to_owned(),
+        time_ms: 4,
+        is_replaced: true,
+        refuses_commits: true,
+        next_catalog: 5,
+        definition: TopicDefinition {
+            partitions: 6,
+            replication_factor: 3,
+            leader_epoch: 7,
+            configs,
+        },
+    };
+    check_batch(12, "record 42", Change::DeletedTopic(Box::new(deleted)), vec![]);
+
+    let position = SavedPosition {
+        group: "billing".to_owned(),
+        partition: 1,
+        offset: 2,
+        metadata: "m".to_owned(),
+        is_share_group: true,
+    };
+    let newest = Some(TierObject { origin: Some(source_id), ..Default::default() });
+    let saved = SavedState {
+        topic_id,
+        logs: vec![ClosedLog { partition: 1, start: 2, end: 3 }],
+        positions: vec![position],
+        final_shards: vec![4],
+        pointers: vec![TierPointer { topic_id, newest, ..Default::default() }],
+    };
+    check_batch(12, "record 43", Change::SavedState(Box::new(saved)), vec![]);
+    check_batch(12, "record 44", Change::ForgetDeletedTopic(Forget { topic_id }), vec![]);
+
+    let restore = TopicRestore {
+        topic_id,
+        source_id,
+        source_name: "orders".to_owned(),
+        at_ms: Some(4),
+        newer_id: Some(newer_id),
+        newer_epoch: 5,
+        origins: vec![source_id],
+        unsettled_shards: vec![6],
+        began_ms: 7,
+        next_catalog: 8,
+    };
+    check_batch(12, "record 45", Change::TopicRestore(Box::new(restore)), vec![]);
+    check_batch(12, "record 46", Change::ForgetTopicRestore(Forget { topic_id }), vec![]);
+
+    let state = TierState { collected: 9, ..Default::default() };
+    check_batch(12, "begun collection", Change::TierState(Box::new(state)), vec![]);
+}
+
+#[test]
 fn level_11_matches_its_golden_file() {
     let cordoned = RegisterBroker { cordoned: true, ..broker() };
     check_batch(11, "cordoned broker", Change::RegisterBroker(cordoned), vec![]);
@@ -241,7 +305,7 @@ fn every_record_type_has_a_golden_sample() {
         let mut empty = Vec::new();
         prost::encoding::message::encode(tag, &NoOp {}, &mut empty);
         let is_known = MetadataRecord::decode(&*empty).map_or(true, |it| it.change.is_some());
-        assert_eq!(is_known, tag <= 41, "record {tag} needs a new level and its golden file");
+        assert_eq!(is_known, tag <= 46, "record {tag} needs a new level and its golden file");
     }
 }
 
@@ -395,6 +459,7 @@ fn level_8_matches_its_golden_file() {
         bytes: 10,
         max_timestamp: 11,
         is_list: true,
+        origin: None,
     };
     let pointer = TierPointer {
         topic_id: id(1),
@@ -422,7 +487,7 @@ fn level_8_matches_its_golden_file() {
         taken_over,
         skips_missing: false,
     };
-    let state = TierState { first_catalog: 1, claimed: 2, restore: Some(restore) };
+    let state = TierState { first_catalog: 1, claimed: 2, restore: Some(restore), collected: 0 };
     for (sample, change) in [
         ("record 30", Change::TierPointer(Box::new(pointer))),
         ("record 31", Change::ClearTier(ClearTier { topic_id: id(1) })),

@@ -9,6 +9,7 @@
 mod brokers;
 mod configs;
 mod console_sessions;
+mod deleted_topics;
 mod group_features;
 mod mirrors;
 mod partition;
@@ -33,6 +34,7 @@ pub use brokers::{
 pub(crate) use configs::empty_configs;
 pub use configs::{ConfigMap, ConfigResource};
 pub use console_sessions::ConsoleSessions;
+pub use deleted_topics::DeletedTopic;
 pub use group_features::GroupFeature;
 pub use mirrors::{Mirror, TopicMirror};
 pub use partition::{BrokerList, Partition, PartitionExtra};

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use chronik_types::{PartitionId, TopicId, TopicPartition};
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 
-use super::MetadataImage;
-use crate::record::TierObject;
+use super::{DeletedTopic, MetadataImage};
 use crate::record::{RestoreState, TierCatalog, TierKind, TierPointer, TierRestore, TierState};
+use crate::record::{TierObject, TopicRestore};
 
 /// What the image knows about the object store. Cloning is O(1).
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -15,6 +15,11 @@ pub(crate) struct Tiers {
     pub topics: OrdMap<TopicId, TopicTier>,
     pub catalogs: OrdMap<u64, TierCatalog>,
     pub state: Arc<TierState>,
+    pub deleted: OrdMap<TopicId, DeletedTopic>,
+    /// The entries of `deleted` that are closing.
+    pub closing: OrdSet<TopicId>,
+    /// By the ID of the new topic.
+    pub restores: OrdMap<TopicId, Arc<TopicRestore>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -52,6 +57,11 @@ impl TierPointer {
         })
     }
 
+    /// The other topics under whose IDs it can have objects, with repetitions.
+    pub fn origins(&self) -> impl Iterator<Item = TopicId> {
+        self.restored.iter().filter_map(|list| list.origin).map(TopicId::from)
+    }
+
     /// The pointer of a partition without objects.
     #[must_use]
     pub fn empty(tp: TopicPartition, kind: TierKind, generation: u64, start: i64) -> Self {
@@ -79,6 +89,11 @@ impl MetadataImage {
     /// All pointers, ordered by partition.
     pub fn pointers(&self) -> impl Iterator<Item = &Arc<TierPointer>> {
         self.tiers.topics.values().flat_map(|topic| topic.pointers.values())
+    }
+
+    /// The pointers of a topic, ordered by partition.
+    pub fn pointers_of(&self, topic: TopicId) -> impl Iterator<Item = &Arc<TierPointer>> {
+        self.tiers.topics.get(&topic).into_iter().flat_map(|topic| topic.pointers.values())
     }
 
     /// Whether a partition of this topic has a pointer of the kind [`TierKind::Tiered`].

@@ -53,6 +53,9 @@ pub struct TierObject {
     /// Whether offsets, size and timestamp include the single objects that its trailer lists.
     #[prost(bool, tag = "12")]
     pub is_list: bool,
+    /// The topic under whose ID it is stored, if the restore of a topic has taken it over from that one.
+    #[prost(message, optional, tag = "13")]
+    pub origin: Option<WireUuid>,
 }
 
 /// The objects of a partition.
@@ -148,6 +151,9 @@ pub struct TierState {
     /// The restore that has filled this cluster.
     #[prost(message, optional, tag = "3")]
     pub restore: Option<TierRestore>,
+    /// A collection with this base has begun, so earlier catalogs can lack objects. Set from level 12 on.
+    #[prost(uint64, tag = "4")]
+    pub collected: u64,
 }
 
 /// The steps of a restore.

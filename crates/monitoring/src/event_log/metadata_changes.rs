@@ -57,7 +57,14 @@ pub fn events(
         }
         events.extend(changes.into_iter().map(|TopicChange { topic, subject, detail }| {
             let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
-            let text = format!("Topic {} was {what}{detail}.", topic.name);
+            let mut text = format!("Topic {} was {what}{detail}.", topic.name);
+            // The batch that ends a closing is not that of the client.
+            if let Some(saved) = new
+                .deleted_topic(topic.id)
+                .filter(|saved| !saved.is_closing() && !saved.record.is_replaced)
+            {
+                text += &format!(" Requested by {}.", saved.record.principal);
+            }
             (event(&[format!("topic/{}", topic.name)], Severity::Info, text), vec![subject])
         }));
     }

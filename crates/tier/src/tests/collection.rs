@@ -1,7 +1,7 @@
 //! Tests of each reason for which the collector keeps an object or a catalog.
 
 use super::*;
-use crate::garbage::{Reachable, Sweep};
+use crate::garbage::{Reachable, Sharing, Sweep};
 
 const BASE_NUMBER: u64 = 8;
 const BASE_GENERATION: u64 = 5;
@@ -134,4 +134,17 @@ fn all_objects_stay_until_the_lists_are_read() {
 
     reachable.expand(&base.newest_trailer);
     assert_eq!(reachable.check(&GARBAGE), Ok(()));
+}
+
+#[test]
+pub(super) fn the_objects_of_a_restore_stay_until_a_base_has_it() {
+    let restore = record::TopicRestore {
+        topic_id: TopicId(Uuid([2; 16])).into(),
+        origins: vec![TP.topic_id.into()],
+        ..Default::default()
+    };
+    let restoring = image([Change::TopicRestore(Box::new(restore))]);
+    let old_base = MetadataImage::default();
+    assert_eq!(Sharing::new(&old_base, &restoring).check(&GARBAGE), Err(KeepReason::Restorable));
+    assert_eq!(Sharing::new(&old_base, &image([])).check(&GARBAGE), Ok(()));
 }

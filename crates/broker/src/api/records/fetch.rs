@@ -373,6 +373,7 @@ fn find(
     };
     let partition = found.map_err(|error| error.code)?;
     partition.check_epoch(requested.current_leader_epoch)?;
+    partition.check_readable()?;
     if params.leader_only {
         partition.check_leader()?;
     }

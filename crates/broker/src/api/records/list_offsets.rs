@@ -113,6 +113,7 @@ async fn find(
     let partition = found.map_err(|error| error.code)?;
     partition.check_epoch(client_epoch)?;
     partition.check_leader()?;
+    partition.check_readable()?;
     // A new leader must not report a lower end offset than its predecessor (KIP-207).
     let current = match partition.is_high_watermark_current() {
         true => Ok(()),

@@ -54,6 +54,7 @@ fn epoch_end(
     let partition = found.map_err(|error| error.code)?;
     partition.check_epoch(LeaderEpoch(part.current_leader_epoch))?;
     partition.check_leader()?;
+    partition.check_readable()?;
     let epoch = LeaderEpoch(part.leader_epoch);
     // A consumer that has come from the source of a mirror can be ahead of the copy, and must not be set back.
     match epoch.cmp(&partition.log.leader_epoch()) {

@@ -151,7 +151,7 @@ pub(crate) fn read(
             };
             let partition = match &acks {
                 Err(error) => Err(error.clone()),
-                Ok(_) => find(ctx, &topic.name, id, data.index),
+                Ok(_) => find(ctx, &topic.name, id, data.index, request.transactional_id.is_some()),
             };
             batches.push(PartitionBatch { topic: at, index: data.index, range, partition });
         }
@@ -165,6 +165,7 @@ fn find(
     name: &str,
     id: TopicId,
     index: i32,
+    is_transactional: bool,
 ) -> Result<Arc<Partition>, RequestError> {
     ctx.check_topic(Operation::Write, name, id)?;
     let partition = if ctx.version >= 13 {
@@ -181,6 +182,9 @@ fn find(
     if settings.config.schema_registry_managed {
         let message = format!("Only the schema registry writes this topic. {GIVE_BACK}");
         return Err(RequestError::with_message(ErrorCode::InvalidTopicException, message));
+    }
+    if is_transactional {
+        partition.check_open_to_transactions()?;
     }
     partition.check_writable()?;
     if settings.internal && !is_admin() {

@@ -1,10 +1,15 @@
 //! DeleteTopics: deletes topics by name, or by ID from version 6 on.
 
-use chronik_controller::{DeleteTopics, Request, Response, TopicReference};
+use chronik_controller::{
+    ApiError, DeleteTopicResult, DeleteTopics, Request, Response, TopicReference,
+    is_saved_at_deletion,
+};
 use chronik_core::controller::code_of;
+use chronik_metadata::MetadataImage;
 use chronik_protocol::messages::{DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse};
-use chronik_types::{ErrorCode, TopicId};
+use chronik_types::{ErrorCode, Monotonic, TopicId};
 
+use crate::Broker;
 use crate::request::context::RequestContext;
 
 /// The first version that identifies topics by name or ID.
@@ -37,7 +42,10 @@ pub(crate) async fn handle(
     let requested = topics.clone();
     let client = ctx.mutating_client(WITH_QUOTA_ERROR);
     let change = Request::DeleteTopics(DeleteTopics { topics, client });
-    let (response, throttle_time_ms) = ctx.send_limited(change, deadline).await;
+    let (mut response, throttle_time_ms) = ctx.send_limited(change, deadline).await;
+    if let Ok(Response::DeleteTopics(Ok(results))) = &mut response {
+        wait_for_closing(broker, results, deadline).await;
+    }
     let responses = match response {
         Ok(Response::DeleteTopics(Ok(results))) => results
             .into_iter()
@@ -61,6 +69,28 @@ pub(crate) async fn handle(
         other => all(requested, code_of(&other), None),
     };
     DeleteTopicsResponse { throttle_time_ms, responses }
+}
+
+/// Waits until the topics with a backup are gone, so that the client can create them again. The controller has only
+/// begun their deletion.
+async fn wait_for_closing(broker: &Broker, results: &mut [DeleteTopicResult], deadline: Monotonic) {
+    let options = broker.options.controller();
+    let mut committed = broker.committed.clone();
+    for deleted in results.iter_mut().filter(|deleted| deleted.result.is_ok()) {
+        // With `metadata.acks=leader`, the image need not show the closing yet.
+        let is_pending = |image: &MetadataImage| {
+            let topic = image.topic(deleted.topic_id);
+            topic.is_some_and(|topic| {
+                image.is_closing(topic.id) || is_saved_at_deletion(&options, image, topic)
+            })
+        };
+        let gone = committed.wait_for(|now| !is_pending(&now.image));
+        if tokio::time::timeout(deadline.since(broker.now()), gone).await.is_err() {
+            let message =
+                "The deletion continues when the last records of the topic are in the backup.";
+            deleted.result = Err(ApiError::new(ErrorCode::RequestTimedOut, message));
+        }
+    }
 }
 
 fn all(

@@ -26,7 +26,7 @@ use crate::new_partitions::place_partitions;
 use crate::options::Options;
 
 /// The old cluster can have had elections after its catalog, and clients can have seen their epochs.
-const LEADER_EPOCH_STEP: i32 = 1_000;
+pub(super) const LEADER_EPOCH_STEP: i32 = 1_000;
 
 /// Any request about a group creates these topics, so a cluster that has them still counts as empty.
 const GROUP_TOPICS: [&str; 2] = [CONSUMER_OFFSETS, SHARE_GROUP_STATE];

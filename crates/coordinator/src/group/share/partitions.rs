@@ -51,6 +51,8 @@ pub enum ShareChange<'r> {
     None,
     /// Lists partitions whose start offsets an operator sets. The group must be empty, and is created if necessary.
     Reset(&'r [TopicPartition]),
+    /// The same for a restored topic. No member can read it yet, so the group need not be empty.
+    Restore(&'r [TopicPartition]),
     /// Starts the deletion of these topics, or of all. The group must be empty.
     Delete(Option<&'r [TopicId]>),
     /// Reports work that is complete.
@@ -127,7 +129,9 @@ impl ChangeSharePartitions<'_> {
             ShareChange::Reset([]) if !groups.contains_key(id) => {
                 return Ok(Lists::default().describe(0, current_epoch));
             }
-            ShareChange::Reset(_) => modern::open::<Share>(call, groups, id, JOIN_EPOCH)?,
+            ShareChange::Reset(_) | ShareChange::Restore(_) => {
+                modern::open::<Share>(call, groups, id, JOIN_EPOCH)?
+            }
             _ => modern::find_mut::<Share>(groups, id)?,
         };
 
@@ -137,7 +141,10 @@ impl ChangeSharePartitions<'_> {
             ShareChange::Reset(_) | ShareChange::Delete(_) if group.member_count() > 0 => {
                 return Err(ErrorCode::NonEmptyGroup.into());
             }
-            ShareChange::Reset(partitions) => {
+            ShareChange::Restore(partitions) if group.member_count() > 0 => {
+                initialize(group, call, partitions.iter().copied());
+            }
+            ShareChange::Reset(partitions) | ShareChange::Restore(partitions) => {
                 // Stores a new group.
                 group.advance_epoch(call, None);
                 initialize(group, call, partitions.iter().copied());

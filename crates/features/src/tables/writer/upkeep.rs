@@ -18,7 +18,7 @@ use crate::tables::files::{self, RemoteFile};
 use crate::tables::{Tables, damage, rewrite};
 
 /// The interval of the maintenance that only time makes due.
-const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(600);
+pub const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(600);
 /// The interval of the search for missing files while it fails or finds one.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The time after which a step counts no further file, so that rounds go on.

@@ -113,6 +113,9 @@ macro_rules! if_theirs {
     (DescribeTables $checks:block) => {};
     (AlterRole $checks:block) => {};
     (DescribeRoles $checks:block) => {};
+    (DescribeDeletedTopics $checks:block) => {};
+    (RestoreTopic $checks:block) => {};
+    (EraseRows $checks:block) => {};
     (DescribeOwnRights $checks:block) => {};
     (DescribeDecision $checks:block) => {};
     (StreamsGroupHeartbeat $checks:block) => {};

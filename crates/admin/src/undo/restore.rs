@@ -1,0 +1,373 @@
+//! The restore of one topic: its plan in words, its start and its progress.
+
+use std::collections::BTreeMap;
+
+use chronik_client::{Client, Isolation, PartitionName, Rejection, Topics};
+use chronik_protocol::messages::{
+    NewerPosition, RestoreTopicRequest, RestoreTopicResponse, TopicRestorePlan,
+};
+use chronik_types::{ErrorCode, Timestamp, Uuid};
+use serde::Serialize;
+
+use super::{ABOUT, MissingOffsets, call, describe_missing};
+use crate::{
+    Result,
+    extent::{self, Extent},
+    groups,
+    lookup::{Lookup, Unchecked},
+    units::{bytes, count, plural},
+};
+
+type Extents = BTreeMap<PartitionName, Extent>;
+
+/// What to restore.
+#[derive(Clone, Debug, Default)]
+pub struct Restore {
+    /// The name that the topic had.
+    pub topic: String,
+    /// The name that it gets.
+    pub new_name: String,
+    /// Its ID; by default, that of the last deletion, or of the topic in the catalog.
+    pub id: Option<Uuid>,
+    /// By default, its state at the deletion.
+    pub at: Option<Timestamp>,
+    /// Whether an existing topic with the name is replaced, and its records follow the restored ones.
+    pub keeps_newer: bool,
+}
+
+/// The state of a restore.
+#[derive(Debug)]
+pub enum Progress {
+    /// It has not begun.
+    Planned(Box<Plan>),
+    /// This request has begun it.
+    Begun(Box<Plan>),
+    /// An earlier request has begun it.
+    Running {
+        /// The partitions that their leaders still load.
+        partitions_left: i32,
+    },
+    /// Clients can use the topic.
+    Done,
+}
+
+/// What a restore brings back.
+#[derive(Debug, Serialize)]
+pub struct Plan {
+    /// The name of the new topic.
+    pub topic: String,
+    /// The name of its source.
+    pub source: String,
+    /// The ID of its source.
+    pub source_id: String,
+    /// The time of the deletion or of the catalog, in milliseconds since the Unix epoch.
+    pub time_ms: i64,
+    /// The time of the newest record; null without one.
+    pub newest_record_ms: Option<i64>,
+    /// The number of partitions of the source.
+    pub partitions: i32,
+    /// The number of its offsets.
+    pub records: i64,
+    /// The size of its compacted logs, which the brokers download.
+    pub download_bytes: i64,
+    /// The offsets that cannot return.
+    pub missing: Vec<MissingOffsets>,
+    /// The topic that is replaced.
+    pub newer: Option<NewerTopic>,
+    /// Whether the table of the source continues.
+    pub has_table: bool,
+    /// Whether no group has committed more than the deletion has saved.
+    pub has_final_positions: bool,
+    /// The groups that get positions.
+    pub groups: Vec<ResumedGroup>,
+    /// The number of such groups that the user may not describe.
+    pub hidden_groups: i32,
+    /// Missing and damaged objects.
+    pub faults: Vec<String>,
+    /// What the plan could not check.
+    pub unchecked: Unchecked,
+}
+
+/// A topic whose records follow the restored ones.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct NewerTopic {
+    /// The number of its partitions.
+    pub partitions: usize,
+    /// The number of its offsets; null if it is unknown.
+    pub records: Option<i64>,
+}
+
+/// A group in the new topic.
+#[derive(Debug, Serialize)]
+pub struct ResumedGroup {
+    /// Its ID.
+    pub group: String,
+    /// The restored offsets after its position.
+    pub unread: i64,
+    /// The newer offsets that it has read, and will read again.
+    pub read_again: i64,
+}
+
+/// Plans a restore. If an earlier request has begun it, this is its state.
+///
+/// # Errors
+/// The cluster would refuse it, or see [`crate::Error`].
+pub async fn plan(client: &Client, restore: &Restore) -> Result<Progress> {
+    send(client, restore, true).await
+}
+
+/// Begins a restore. It then continues without this client.
+///
+/// # Errors
+/// As [`plan`].
+pub async fn begin(client: &Client, restore: &Restore) -> Result<Progress> {
+    send(client, restore, false).await
+}
+
+/// The number of partitions that are still loaded; `None` when the restore is done.
+///
+/// # Errors
+/// The topic was deleted meanwhile, or see [`crate::Error`].
+pub async fn remaining(client: &Client, restore: &Restore) -> Result<Option<i32>> {
+    let request = restore.to_request(true);
+    let read = |response: &RestoreTopicResponse<'_>| (response.state, response.partitions_left);
+    match call(&client.any().await?, &request, ABOUT, read).await?.ok_or_else(unsupported)? {
+        (RestoreTopicResponse::DONE, _) => Ok(None),
+        (RestoreTopicResponse::RUNNING, partitions) => Ok(Some(partitions)),
+        // This broker does not know the new topic yet, or it is gone.
+        _ => Err(Rejection::from(ErrorCode::UnknownTopicOrPartition)
+            .about(format!("topic {}", restore.new_name))),
+    }
+}
+
+fn unsupported() -> crate::Error {
+    let message = Some("it needs a cluster of Chronik 0.13.0 or later".to_owned());
+    Rejection { code: ErrorCode::UnsupportedVersion, message }.about(ABOUT)
+}
+
+impl Restore {
+    fn to_request(&self, validate_only: bool) -> RestoreTopicRequest<'_> {
+        RestoreTopicRequest {
+            action: RestoreTopicRequest::RESTORE,
+            name: self.topic.as_str().into(),
+            new_name: self.new_name.as_str().into(),
+            topic_id: self.id.unwrap_or(Uuid::ZERO),
+            at_ms: self.at.map_or(-1, |at| at.0.max(0)),
+            keeps_newer: self.keeps_newer,
+            validate_only,
+            newer_positions: Vec::new(),
+        }
+    }
+}
+
+async fn send(client: &Client, restore: &Restore, validate_only: bool) -> Result<Progress> {
+    let mut request = restore.to_request(validate_only);
+    let mut unchecked = Unchecked::default();
+    let newer = if restore.keeps_newer {
+        newer_topic(client, &restore.new_name, &mut unchecked).await?
+    } else {
+        None
+    };
+    if let Some((_, extents)) = newer.as_ref().filter(|_| validate_only) {
+        request.newer_positions =
+            newer_positions(client, &restore.new_name, extents, &mut unchecked).await;
+    }
+    let newer = newer.map(|(topic, _)| topic);
+
+    let read = |response: &RestoreTopicResponse<'_>| {
+        let plan =
+            response.plan.as_ref().map(|plan| Box::new(Plan::new(restore, plan, newer, unchecked)));
+        match (response.state, plan) {
+            (RestoreTopicResponse::PLANNED, Some(plan)) => Progress::Planned(plan),
+            (RestoreTopicResponse::DONE, _) => Progress::Done,
+            (_, Some(plan)) => Progress::Begun(plan),
+            (_, None) => Progress::Running { partitions_left: response.partitions_left },
+        }
+    };
+    call(&client.any().await?, &request, ABOUT, read).await?.ok_or_else(unsupported)
+}
+
+async fn newer_topic(
+    client: &Client,
+    name: &str,
+    unchecked: &mut Unchecked,
+) -> Result<Option<(NewerTopic, Extents)>> {
+    let metadata = client.metadata(Topics::Named(&[name])).await?;
+    let Some(topic) = metadata.topic(name).filter(|topic| !topic.error.is_error()) else {
+        return Ok(None);
+    };
+
+    // A topic that is being restored refuses this request until it is ready.
+    let partitions = extent::partitions(topic);
+    let extents =
+        async { Lookup::from(extent::read(client, &partitions, Isolation::ReadUncommitted).await) };
+    let extents =
+        Lookup::within(client.timeout(), extents).await.or_note("the newer records", unchecked);
+    let records = extents.as_ref().map(|extents| extent::records(extents.values()));
+    let records = records.filter(|records| records.unknown == 0).and_then(|records| records.value);
+    Ok(Some((NewerTopic { partitions: partitions.len(), records }, extents.unwrap_or_default())))
+}
+
+async fn newer_positions(
+    client: &Client,
+    name: &str,
+    extents: &Extents,
+    unchecked: &mut Unchecked,
+) -> Vec<NewerPosition<'static>> {
+    const WHAT: &str = "which newer records the groups have read";
+    let positions = Lookup::from(groups::positions_in_topic(client, name).await);
+    let Some(positions) = positions.or_note(WHAT, unchecked) else { return Vec::new() };
+    unchecked.include(&positions.unchecked);
+    if positions.lacks_groups {
+        Lookup::<()>::Unavailable("a coordinator does not respond".to_owned())
+            .or_note(WHAT, unchecked);
+    }
+
+    let mut all = Vec::new();
+    for (group, mut offsets) in positions.groups {
+        // The restore ignores a position beyond the end too. The broker knows the ends only when it has begun.
+        let end_of = |name: &PartitionName| extents.get(name).and_then(|extent| extent.end);
+        offsets.retain(|name, position| end_of(name).is_none_or(|end| position.offset <= end));
+        all.extend(offsets.into_iter().map(|(name, position)| NewerPosition {
+            group: group.clone().into(),
+            partition: name.partition,
+            offset: position.offset,
+        }));
+    }
+    all
+}
+
+impl Plan {
+    fn new(
+        restore: &Restore,
+        wire: &TopicRestorePlan<'_>,
+        newer: Option<NewerTopic>,
+        unchecked: Unchecked,
+    ) -> Self {
+        let groups = wire.groups.iter().map(|group| ResumedGroup {
+            group: group.name.to_string(),
+            unread: group.unread,
+            read_again: group.read_again,
+        });
+        Self {
+            topic: restore.new_name.clone(),
+            source: restore.topic.clone(),
+            source_id: wire.topic_id.to_string(),
+            time_ms: wire.time_ms,
+            newest_record_ms: (wire.newest_ms >= 0).then_some(wire.newest_ms),
+            partitions: wire.partitions,
+            records: wire.offsets,
+            download_bytes: wire.download_bytes,
+            missing: wire.missing.iter().map(MissingOffsets::from).collect(),
+            newer,
+            has_table: wire.has_table,
+            has_final_positions: wire.has_final_positions,
+            groups: groups.collect(),
+            hidden_groups: wire.hidden_groups,
+            faults: wire.faults.iter().map(ToString::to_string).collect(),
+            unchecked,
+        }
+    }
+
+    /// Lines about the records, the groups and the table.
+    #[must_use]
+    pub fn effects(&self) -> String {
+        let mut lines = self.record_lines();
+        lines.extend(self.group_lines());
+        if self.has_table {
+            lines.push(format!("The table {} continues where it stopped.", self.topic));
+        }
+        lines.extend(self.faults.iter().cloned());
+        lines.extend(self.unchecked.sentences());
+        lines.join("\n")
+    }
+
+    fn record_lines(&self) -> Vec<String> {
+        let Self { topic, .. } = self;
+        let partitions = usize::try_from(self.partitions).unwrap_or(0);
+        let mut lines = vec![format!(
+            "{topic} gets {} offsets in {}, with the settings of that time.",
+            count(self.records),
+            plural(partitions, "partition")
+        )];
+        if self.download_bytes > 0 {
+            lines.push(format!(
+                "The brokers download {}. Until then, clients wait.",
+                bytes(self.download_bytes)
+            ));
+        }
+        lines.extend(describe_missing(&self.source, &self.missing));
+
+        let Some(newer) = self.newer else { return lines };
+        let records = newer
+            .records
+            .map_or_else(|| "records".to_owned(), |records| format!("{} offsets", count(records)));
+        lines.push(format!("The newer {records} of {topic} follow them, and get higher offsets. Producers wait meanwhile."));
+        if newer.partitions != partitions {
+            lines.push(format!(
+                "The newer topic has {}, and its records stay in these. So a key can be in two partitions, without a \
+                 common order, and the topic has {} afterwards.",
+                plural(newer.partitions, "partition"),
+                plural(newer.partitions.max(partitions), "partition")
+            ));
+        }
+        lines
+    }
+
+    fn group_lines(&self) -> Vec<String> {
+        if self.topic != self.source {
+            return vec![
+                "Groups get no positions in a topic with another name, and it gets no table."
+                    .to_owned(),
+            ];
+        }
+
+        let mut lines: Vec<String> = self.groups.iter().map(ResumedGroup::sentence).collect();
+        if self.hidden_groups > 0 {
+            let groups = plural(usize::try_from(self.hidden_groups).unwrap_or(0), "other group");
+            lines.push(format!(
+                "The positions of {groups} return too, which this user may not describe."
+            ));
+        }
+        if !self.has_final_positions {
+            lines.push(
+                "The deletion could not save the last positions of all groups. A group can repeat its last records, \
+                 or start at its auto.offset.reset."
+                    .to_owned(),
+            );
+        }
+        lines
+    }
+
+    /// The clients that need a restart after the restore; `None` for a topic that no client has known.
+    #[must_use]
+    pub fn restarts(&self) -> Option<String> {
+        let own_positions = match self.newer {
+            Some(_) => {
+                " Also restart consumers that assign partitions themselves, and correct offsets that are stored \
+                 outside the cluster: their positions in the newer records are wrong now."
+            }
+            None => "",
+        };
+        (self.topic == self.source).then(|| {
+            format!(
+                "Members of groups rejoin by themselves. Restart the clients that have ended with an error since the \
+                 deletion, as Kafka Streams and idempotent producers can.{own_positions}"
+            )
+        })
+    }
+}
+
+impl ResumedGroup {
+    fn sentence(&self) -> String {
+        let Self { group, unread, read_again } = self;
+        let rest = match unread {
+            0 => format!("Group {group} has read all restored records"),
+            _ => format!("Group {group} continues with {} restored offsets", count(*unread)),
+        };
+        match read_again {
+            0 => format!("{rest}, and repeats nothing that it has committed."),
+            _ => format!("{rest}, and then READS AGAIN {} newer offsets.", count(*read_again)),
+        }
+    }
+}

@@ -1,0 +1,276 @@
+//! The restore of one topic in a running cluster: what a deletion has saved, the pointers of the new topic, and the
+//! positions of its groups.
+//!
+//! ```text
+//! new partition:  | restored records, at their offsets | markers | records of the replaced topic, shifted |
+//! ```
+//!
+//! **Invariant:** a group continues at or before the first record that it has not read.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use chronik_metadata::DeletedTopic;
+use chronik_metadata::record::{ClosedLog, SavedPosition, TierKind, TierPointer};
+use chronik_types::{PartitionId, TopicId};
+
+/// Whether a pointer names objects, or at least keeps the offset at which its partition continues.
+#[must_use]
+pub fn is_in_use(pointer: &TierPointer) -> bool {
+    pointer.kind() != TierKind::Off
+}
+
+/// The offsets of a closed log that its objects lack.
+#[must_use]
+pub fn not_uploaded(log: &ClosedLog, pointer: Option<&TierPointer>) -> Range<i64> {
+    let uploaded_end =
+        pointer.filter(|pointer| is_in_use(pointer)).map_or(0, |pointer| pointer.end);
+    uploaded_end.max(log.start)..log.end
+}
+
+/// Offsets that a deletion has not saved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MissingOffsets {
+    /// The index of the partition.
+    pub partition: PartitionId,
+    /// The first one.
+    pub first: i64,
+    /// The offset after the last one; `None` if no leader has reported it.
+    pub end: Option<i64>,
+}
+
+/// The offsets of a deleted topic that cannot return.
+#[must_use]
+pub fn missing_offsets(topic: &DeletedTopic) -> Vec<MissingOffsets> {
+    let mut missing = Vec::new();
+    for partition in 0..topic.record.definition.partitions {
+        let pointer = topic.pointers.get(&partition).map(|pointer| &**pointer);
+        match topic.logs.get(&partition).map(|log| not_uploaded(log, pointer)) {
+            Some(offsets) if offsets.is_empty() => {}
+            Some(offsets) => {
+                missing.push(MissingOffsets {
+                    partition,
+                    first: offsets.start,
+                    end: Some(offsets.end),
+                });
+            }
+            None => {
+                let first = pointer.map_or(0, |pointer| pointer.end);
+                missing.push(MissingOffsets { partition, first, end: None });
+            }
+        }
+    }
+    missing
+}
+
+/// The pointer with which the topic `new` takes over the objects of another one. Their names stay.
+#[must_use]
+pub fn adopt(pointer: &TierPointer, new: TopicId) -> TierPointer {
+    let mut adopted = TierPointer { topic_id: new.into(), ..pointer.clone() };
+    adopted.restored.extend(pointer.list());
+    adopted.restored.retain(|list| list.end > pointer.log_start);
+
+    let objects = adopted.oldest.iter_mut().chain(&mut adopted.newest).chain(&mut adopted.restored);
+    for object in objects {
+        object.origin = object.origin.or(Some(pointer.topic_id));
+    }
+    adopted
+}
+
+/// The number that is added to the offsets of a replaced topic. It leaves room for the markers that end the restored
+/// transactions.
+#[must_use]
+pub fn shift(restored: &TierPointer) -> i64 {
+    restored.end.saturating_add(restored.open_transactions.into())
+}
+
+/// The offsets of one new partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Layout {
+    restored: Range<i64>,
+    shift: i64,
+    /// The log start offset of the replaced partition.
+    newer_start: i64,
+    /// Its log end offset; `None` while it accepts writes.
+    newer_end: Option<i64>,
+}
+
+impl Layout {
+    /// The layout from the restored pointer, and that of the replaced topic.
+    #[must_use]
+    pub fn new(restored: Option<&TierPointer>, newer: Option<&TierPointer>) -> Self {
+        Self {
+            restored: restored.map_or(0..0, |pointer| pointer.log_start..pointer.end),
+            shift: restored.map_or(0, shift),
+            newer_start: newer.map_or(0, |pointer| pointer.log_start),
+            newer_end: None,
+        }
+    }
+
+    /// The same with the end of a replaced partition that is closed.
+    #[must_use]
+    pub fn ending_at(self, newer_log: Option<&ClosedLog>) -> Self {
+        Self { newer_end: newer_log.map(|log| log.end), ..self }
+    }
+
+    /// The position of a group that had `old` in the restored partition, and `newer` in the replaced one.
+    fn resume(
+        &self,
+        old: Option<&SavedPosition>,
+        newer: Option<&SavedPosition>,
+    ) -> Option<Resumed> {
+        let named = old.or(newer)?;
+
+        // New records get the offsets that were not restored, so a higher position would skip them.
+        let offset = old.map_or(self.restored.start, |old| old.offset.min(self.restored.end));
+        let unread = self.restored.end - offset.max(self.restored.start);
+
+        // A running consumer can keep its old position in the newer topic, and so pass records that it has not read.
+        let newer = newer.filter(|newer| self.newer_end.is_none_or(|end| newer.offset <= end));
+        let can_be_old = |newer: &SavedPosition| {
+            old.is_some_and(|old| self.newer_start < old.offset && old.offset <= newer.offset)
+        };
+
+        if let Some(newer) = newer.filter(|newer| unread == 0 && !can_be_old(newer)) {
+            let offset = newer.offset.saturating_add(self.shift);
+            let position = SavedPosition { offset, ..newer.clone() };
+            return Some(Resumed { position, unread, read_again: 0 });
+        }
+
+        // One position cannot be before the restored records, and also after the newer ones.
+        let read_again = newer.map_or(0, |newer| (newer.offset - self.newer_start).max(0));
+        let position = SavedPosition { offset, ..named.clone() };
+        Some(Resumed { position, unread, read_again })
+    }
+}
+
+/// The position of a group in a new partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Resumed {
+    /// The group, the partition and the offset.
+    pub position: SavedPosition,
+    /// The number of restored offsets after it.
+    pub unread: i64,
+    /// The number of offsets after it that the group has read in the replaced topic.
+    pub read_again: i64,
+}
+
+/// The positions in a new topic, by group and partition, from those in the restored and in the replaced one.
+pub fn resume_groups<'p>(
+    old: impl IntoIterator<Item = &'p SavedPosition>,
+    newer: impl IntoIterator<Item = &'p SavedPosition>,
+    layout: impl Fn(PartitionId) -> Layout,
+) -> Vec<Resumed> {
+    let key = |position: &'p SavedPosition| (position.group.as_str(), position.partition);
+    let old: BTreeMap<_, _> = old.into_iter().map(|position| (key(position), position)).collect();
+    let newer: BTreeMap<_, _> =
+        newer.into_iter().map(|position| (key(position), position)).collect();
+
+    let mut keys: Vec<_> = old.keys().chain(newer.keys()).collect();
+    keys.sort_unstable();
+    keys.dedup();
+
+    let resume = |key: &(&str, PartitionId)| {
+        layout(key.1).resume(old.get(key).copied(), newer.get(key).copied())
+    };
+    keys.into_iter().filter_map(resume).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use chronik_metadata::record::TierObject;
+    use chronik_types::{TopicPartition, Uuid};
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::names;
+
+    fn topic(number: u8) -> TopicId {
+        TopicId(Uuid([number; 16]))
+    }
+
+    fn pointer(offsets: Range<i64>) -> TierPointer {
+        let tp = TopicPartition { topic_id: topic(1), partition: 0 };
+        let object = TierObject { first: offsets.start, end: offsets.end, ..TierObject::default() };
+        let empty = TierPointer::empty(tp, TierKind::Tiered, 1, offsets.start);
+        TierPointer { end: offsets.end, oldest: Some(object), newest: Some(object), ..empty }
+    }
+
+    fn resumed(restored: &TierPointer, old: Option<i64>, newer: Option<i64>) -> Option<Resumed> {
+        let [old, newer] = [old, newer]
+            .map(|offset| offset.map(|offset| SavedPosition { offset, ..Default::default() }));
+        resume_groups(&old, &newer, |_| {
+            Layout::new(Some(restored), None)
+                .ending_at(Some(&ClosedLog { end: 150, ..Default::default() }))
+        })
+        .pop()
+    }
+
+    #[test]
+    fn objects_keep_their_names_through_two_restores() {
+        let first = pointer(0..10);
+        let third = adopt(&adopt(&first, topic(2)), topic(3));
+
+        let name = |pointer: &TierPointer| names::object(pointer.tp(), &pointer.newest.unwrap());
+        assert_eq!(name(&third), name(&first));
+        assert_eq!(third.tp().topic_id, topic(3));
+        assert!(third.origins().all(|origin| origin == topic(1)) && third.origins().count() > 0);
+    }
+
+    #[test]
+    fn a_group_keeps_its_progress_in_the_newer_records_only_if_it_had_read_all_restored_ones() {
+        let restored = TierPointer { open_transactions: 2, ..pointer(10..100) };
+        for (old, newer, expected) in [
+            (Some(40), None, (40, 60, 0)),
+            (Some(130), None, (100, 0, 0)),
+            (Some(100), Some(7), (109, 0, 0)),
+            (Some(99), Some(7), (99, 1, 7)),
+            (None, Some(7), (10, 90, 7)),
+            // Positions that can be from the restored topic.
+            (Some(100), Some(100), (100, 0, 100)),
+            (Some(100), Some(150), (100, 0, 150)),
+            (Some(100), Some(151), (100, 0, 0)),
+        ] {
+            let Resumed { position, unread, read_again } = resumed(&restored, old, newer).unwrap();
+            assert_eq!((position.offset, unread, read_again), expected, "{old:?} {newer:?}");
+        }
+    }
+
+    #[test]
+    fn a_partition_without_a_report_lacks_an_unknown_number_of_offsets() {
+        let mut deleted = DeletedTopic::default();
+        std::sync::Arc::make_mut(&mut deleted.record).definition.partitions = 4;
+        for partition in 0..3 {
+            deleted.pointers.insert(partition, pointer(0..10).into());
+        }
+        for (partition, start, end) in [(0, 0, 10), (1, 0, 15), (3, 5, 5)] {
+            deleted.logs.insert(partition, ClosedLog { partition, start, end });
+        }
+
+        let missing = |partition, end| MissingOffsets { partition, first: 10, end };
+        assert_eq!(missing_offsets(&deleted), [missing(1, Some(15)), missing(2, None)]);
+    }
+
+    proptest! {
+        #[test]
+        fn no_unread_record_is_skipped_and_each_repeated_one_is_announced(
+            start in 0..20_i64,
+            length in 0..20_i64,
+            old in proptest::option::of(0..50_i64),
+            newer in proptest::option::of(0..20_i64),
+        ) {
+            let restored = pointer(start..start + length);
+            let Some(resumed) = resumed(&restored, old, newer) else { return Ok(()) };
+
+            let restored_reads = (start..restored.end).map(|offset| (offset, Some(offset) < old));
+            let newer_reads = (0..20).map(|offset| (offset + restored.end, Some(offset) < newer));
+            let mut repeated = 0;
+            for (offset, was_read) in restored_reads.chain(newer_reads) {
+                let is_ahead = offset >= resumed.position.offset;
+                prop_assert!(was_read || is_ahead, "offset {offset} is skipped");
+                repeated += i64::from(was_read && is_ahead);
+            }
+            prop_assert_eq!(repeated, resumed.read_again);
+        }
+    }
+}
