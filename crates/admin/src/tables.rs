@@ -1,6 +1,7 @@
 //! Tables: their state, the wait for one, its removal, its damage, and the settings of readers.
 
 mod damage;
+mod erasure;
 mod readers;
 
 use std::time::Duration;
@@ -15,6 +16,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 pub use self::damage::{Fault, Verification, check_give_up, give_up, verify};
+pub use self::erasure::{Erasure, RowSelection, erase};
 pub use self::readers::{CatalogAccess, Reader, ReaderLogin};
 use crate::{Result, lookup::Unchecked, rights::Right, versions};
 

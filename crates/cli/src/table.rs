@@ -1,6 +1,7 @@
 //! `chronik table`: the Iceberg tables of topics.
 
 pub(crate) mod damage;
+mod erase;
 
 use std::time::Duration;
 
@@ -84,6 +85,8 @@ pub enum TableCommand {
         #[command(flatten)]
         options: ChangeArgs,
     },
+    /// Remove the rows with a key or a value from the files of a table, for good
+    Erase(erase::EraseArgs),
     /// Print the settings with which a reader finds the tables, as c.topics.TOPIC
     Connect {
         /// The reader
@@ -165,6 +168,7 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
         TableCommand::GiveUp { topic, deep, options } => {
             damage::give_up(context, &client, topic, *deep, options).await
         }
+        TableCommand::Erase(args) => erase::run(context, &client, args).await,
         TableCommand::Connect { reader, console, login } => {
             connect(context, &client, *reader, console.as_deref(), *login).await
         }
@@ -172,17 +176,19 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
 }
 
 async fn sync(context: &Context, client: &Client, topic: &str, wait: Duration) -> Result<()> {
+    wait_until_current(client, topic, wait).await?;
+    let rest = behind_transactions(client, topic).await;
+    context.output.message(&format!("The table {topic} is current.{rest}\n"))
+}
+
+async fn wait_until_current(client: &Client, topic: &str, wait: Duration) -> Result<()> {
     match tables::sync(client, topic, wait).await {
-        Ok(()) => {
-            let rest = behind_transactions(client, topic).await;
-            context.output.message(&format!("The table {topic} is current.{rest}\n"))
-        }
         Err(chronik_client::Error::Rejected { rejection, .. })
             if rejection.code == ErrorCode::RequestTimedOut =>
         {
             Err(Failure::new(Exit::ConditionNotMet, plain(&rejection.message.unwrap_or_default())))
         }
-        Err(error) => Err(error.into()),
+        result => Ok(result?),
     }
 }
 
