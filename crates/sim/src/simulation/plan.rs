@@ -385,7 +385,9 @@ impl Plan {
             has_damage: false,
             tier: None,
             tables: Vec::new(),
-            uses_topic: |name| !tier::is_losing(name) && !mirror::is_mirrored(name),
+            uses_topic: |name| {
+                !tier::is_losing(name) && !tier::is_undone(name) && !mirror::is_mirrored(name)
+            },
             settings: settings(rng, nodes, fast_path)
                 + &groups.settings(&rng.fork("group settings"), replication),
             groups,
@@ -559,6 +561,10 @@ fn settings(rng: &Rng, nodes: u64, fast_path: bool) -> String {
         format!(
             "journal.flush.interval.ms={}",
             between(&rng.fork("flush interval"), 2_000, 100_000)
+        ),
+        format!(
+            "journal.erase.interval.ms={}",
+            between(&rng.fork("erase interval"), 5_000, 200_000)
         ),
         format!("journal.recycle={}", rng.chance(0.9)),
         format!("journal.direct.io={}", rng.fork("direct io").chance(0.7)),

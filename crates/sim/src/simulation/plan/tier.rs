@@ -34,10 +34,17 @@ pub fn is_losing(topic: &str) -> bool {
     topic.starts_with("losing-")
 }
 
-/// Whether the records of a topic are compared with the store. Dead letters and schemas have no tokens, and a mirror has
-/// checks of its own.
+/// Whether a topic is deleted and restored. Only its own client sees it.
+pub fn is_undone(topic: &str) -> bool {
+    topic.starts_with("undone-")
+}
+
+/// Whether the records of a topic are compared with the store. Dead letters and schemas have no tokens, and a mirror and
+/// a restored topic have checks of their own.
 pub fn is_compared(topic: &str) -> bool {
-    ![DEAD_LETTER_TOPIC, SCHEMAS].contains(&topic) && !mirror::is_mirrored(topic)
+    ![DEAD_LETTER_TOPIC, SCHEMAS].contains(&topic)
+        && !mirror::is_mirrored(topic)
+        && !is_undone(topic)
 }
 
 /// Shorter times than the configuration allows.
@@ -114,6 +121,11 @@ impl TierPlan {
         plan.producers.truncate(1);
         plan.transactional[0].consumes = false;
         plan
+    }
+
+    /// The same cluster for the client that deletes and restores topics.
+    pub fn undone(rng: &Rng, usual: &Plan) -> Plan {
+        usual.beside(rng, is_undone, Vec::new())
     }
 
     /// The cluster into which the first one is restored.

@@ -10,6 +10,7 @@ mod reader;
 mod restore;
 mod settle;
 pub mod tables;
+mod undo;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,6 +108,7 @@ impl Tier {
         let watch_status = spawn_local(honesty::watch(Rc::clone(&self), rng.fork("honesty")));
         tables::spawn(&self, &rng.fork("tables"));
         let watch_tables = spawn_local(tables::watch::run(Rc::clone(&self)));
+        let undo = spawn_local(undo::run(Rc::clone(&self), rng.fork("undo")));
         let disaster = async {
             let Restore::Disaster(at) = self.plan.restore else { return None };
             sleep(at).await;
@@ -120,6 +122,7 @@ impl Tier {
             stage.until(Phase::Done).await;
         }
         let steps = async {
+            undo.await.expect("the client does not panic");
             tables::resume(&self, &rng).await;
             let logs = settle::run(&self, &rng).await;
             tables::settle::run(&self, &logs).await;
