@@ -61,6 +61,7 @@ fn changes(entry: Value) -> Vec<(&'static str, Value, u16)> {
         ("POST /topics/{topic}/partitions", json!({"partitions": 3}), 200),
         ("POST /topics/{topic}/trim", json!({"before": {"0": 1}}), 200),
         ("POST /topics/{topic}/records", json!({"value": "x"}), 200),
+        ("POST /topics/{topic}/restore", json!({}), 404),
         ("PATCH /topics/{topic}/settings", set("retention.ms"), 200),
         ("POST /subjects/{subject}/versions", schema, 200),
         ("DELETE /subjects/{subject}/versions", json!({}), 200),

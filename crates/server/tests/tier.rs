@@ -1,7 +1,9 @@
 //! Tiered storage and backup in a directory, with `chronik tier`. `tests/tier` has those with S3 and several nodes.
 
+mod erasure;
 mod planned;
 mod restored;
+mod undo;
 
 use std::{
     fs,

@@ -41,7 +41,7 @@ pub const SUITES: &[Stage] = &[
     ),
     suite(
         "in-use",
-        "tests/in_use/run --test standby --test restore",
+        "tests/in_use/run --test standby --test restore --test undo",
         &["clients", "schemas", "minio"],
     )
     .privileged(),

@@ -132,6 +132,7 @@ const WITH_STORE: &[Sample] = &[
     ("table sync events -P tiered", "message"),
     ("table status events -P tiered", "_kafka_offset"),
     ("table verify events -P tiered", "faults"),
+    ("table erase events --where value=1 --dry-run -P tiered", "snapshots_end_ms"),
     ("tier status -P tiered", "tier_end"),
     ("tier catalogs -P tiered", "number"),
     ("tier verify -P tiered", "faults"),
@@ -139,6 +140,9 @@ const WITH_STORE: &[Sample] = &[
     ("tier sync -P tiered", "catalog"),
     ("tier claim -P tiered --yes", "message"),
     ("topic describe orders -P tiered", "remote_bytes"),
+    ("topic delete events --yes -P tiered", "message"),
+    ("topic list --deleted -P tiered", "restorable_until_ms"),
+    ("topic restore events --dry-run -P tiered", "has_final_positions"),
 ];
 
 const AFTER_FAILURE: &[Sample] = &[
