@@ -23,7 +23,12 @@ export function RestoreTopic({ deleted: { topic, id } }) {
     await send("POST", address, body);
     return `The restore of ${name} has begun.`;
   };
-  const options = ["--id", id, ...(isRenamed ? ["--as", name || "NAME"] : []), ...(body.keep_newer ? ["--keep-newer"] : [])];
+  const options = [
+    "--id",
+    id,
+    ...(isRenamed ? ["--as", name || "NAME"] : []),
+    ...(body.keep_newer ? ["--keep-newer"] : []),
+  ];
   return use(Dialog, {
     title: `Restore ${topic}`,
     action: "Restore topic",
@@ -31,8 +36,18 @@ export function RestoreTopic({ deleted: { topic, id } }) {
     command: command("topic", "restore", topic, ...options),
     run,
     children: [
-      use(Field, { label: "Name", value: name, change: setName, hint: "Groups and the table return only under the original name" }),
-      !isRenamed && use(Check, { label: "If the topic exists again, keep its newer records", checked: keepsNewer, change: setKeepsNewer }),
+      use(Field, {
+        label: "Name",
+        value: name,
+        change: setName,
+        hint: "Groups and the table return only under the original name",
+      }),
+      !isRenamed &&
+        use(Check, {
+          label: "If the topic exists again, keep its newer records",
+          checked: keepsNewer,
+          change: setKeepsNewer,
+        }),
       use(Consequences, dryRun),
     ],
   });
