@@ -161,10 +161,10 @@ def odd_names(topic, _):
     ]
     together, *single = topic.rows_of(objects(values))
     for value, row in zip(values, [together, *single]):
-        if not row["_kafka_error"]:
-            expect(f"the values of {list(value)!r:.60}", sorted(fields(row).values()), sorted(value.values()))
-            expect("a column that differs between rows", fields(row).items() - fields(together).items(), set())
-    expect("the names of error rows", [name for name, row in zip(names[:-1], single) if row["_kafka_error"]], [])
+        found = [*fields(row).values(), *json.loads(row["_kafka_other"] or "{}").values()]
+        expect(f"the values of {list(value)!r:.60}", sorted(found), sorted(value.values()))
+        expect("a column that differs between rows", fields(row).items() - fields(together).items(), set())
+    expect("the names without a column", [name for name, row in zip(names, single) if row["_kafka_other"]], names[-1:])
     if odd := [name for name in together if not re.fullmatch(r"\w+", name) or name != name.lower()]:
         raise Failure(f"columns with other characters than lower case letters, digits and _: {odd}")
 

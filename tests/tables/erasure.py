@@ -3,6 +3,7 @@
 import gzip
 import io
 import json
+import time
 
 import pyarrow.parquet as pq
 from collector import SETTINGS as COLLECTOR
@@ -14,6 +15,7 @@ from tables import TableCluster
 from take_over import node_at
 
 ERASED, KEPT = "erased.person@example.com", "kept.person@example.com"
+FIRST_HOUR = -130
 SETTINGS = COLLECTOR | {
     "remote.log.backup.enable": "true",
     "journal.erase.interval.ms": 1000,
@@ -43,15 +45,17 @@ def places(cluster, store, value):
     return [name for name, content in files.items() if any(value.encode() in text for text in texts(name, content))]
 
 
-def person(mail, key):
-    return {"key": key, "value": json.dumps({"mail": mail})}
+def person(mail, key, hour=FIRST_HOUR):
+    """A record or a tombstone, with the time of the shifted clock."""
+    timestamp_ms = int((time.time() + 3600 * hour) * 1000)
+    return {"key": key, "value": mail and json.dumps({"mail": mail}), "timestamp": timestamp_ms}
 
 
 def run(environment):
     with (
         Store(environment.dir / "minio") as store,
         Proxy(store, signs=True) as proxy,
-        TableCluster(environment.dir / "main", 3, proxy, SETTINGS, node_at(-96)) as cluster,
+        TableCluster(environment.dir / "main", 3, proxy, SETTINGS, node_at(FIRST_HOUR)) as cluster,
     ):
         for topic, config in {"orders": {}, "people": COMPACTED, "scratch": {"table.enable": "false"}}.items():
             cluster.create(topic, 1, config)
@@ -62,14 +66,14 @@ def run(environment):
         for place in "journal", ".parquet", f"{cluster.id}/data/":
             expect(f"whether the search finds the value in {place}", place in before, True)
 
-        cluster.write("people", [{"key": "1", "value": None}])
+        cluster.write("people", [person(None, "1")])
         cluster.run("topic", "delete", "scratch", "--yes")
         cluster.run("topic", "alter", "orders", "-c", "segment.ms=1h", "-c", "retention.ms=2h", "--yes")
         for topic in "orders", "people":
             cluster.run("table", "erase", topic, "--where", f"mail={ERASED}", "--yes")
 
         # Each step is longer than the history of a table, and than the delete delay.
-        for hours in -70, -44, -18:
+        for hours in -104, -78, -52, -26:
             continue_at(cluster, hours)
         continue_at(cluster, 0)
         try:
@@ -86,6 +90,7 @@ def continue_at(cluster, hours):
     for node in cluster.nodes:
         node.env = clock(hours)
     cluster.restart()
+    cluster.write("people", [person(KEPT, "2", hours)])
     cluster.sync("orders", "people")
     cluster.run("tier", "sync")
     cluster.await_catalog()
