@@ -7,7 +7,7 @@ use chronik_schema::typed::Datum;
 use chronik_schema::typed::exact::Exact;
 
 use crate::columns::{Column, Kind, id};
-use crate::parquet_file::{Selection, Stored, Wanted};
+use crate::parquet_file::{SearchedValue, Selection, Stored};
 use crate::{Columns, Result};
 
 /// A condition that an erased row meets.
@@ -50,7 +50,7 @@ pub enum FilterError {
 #[derive(Clone, Debug)]
 struct Comparison {
     column_id: i32,
-    wanted: Wanted,
+    wanted: SearchedValue,
 }
 
 /// The rows that meet all of some conditions.
@@ -95,8 +95,10 @@ impl Filter {
                 }
                 Condition::Column { path, value } => {
                     filter.conditions.push(comparisons(columns, path, value)?);
-                    let contains =
-                        |column_id| Comparison { column_id, wanted: Wanted::Part(value.into()) };
+                    let contains = |column_id| Comparison {
+                        column_id,
+                        wanted: SearchedValue::Part(value.into()),
+                    };
                     filter.in_any_text.push(text_ids.iter().copied().map(contains).collect());
                 }
             }
@@ -162,22 +164,24 @@ fn comparisons(columns: &Columns, path: &str, value: &str) -> Result<Vec<Compari
 }
 
 /// The forms in which a column of this type stores a value.
-fn forms(kind: &Kind, text: &str) -> Vec<Wanted> {
+fn forms(kind: &Kind, text: &str) -> Vec<SearchedValue> {
     let number = Exact::parse(text);
     let form = match (kind, Datum::parse_time(text)) {
         (Kind::Json, _) => return json_forms(text).into(),
-        (Kind::String | Kind::Binary, _) => Some(Wanted::Bytes(text.into())),
-        (Kind::Boolean, _) => text.parse().ok().map(Wanted::Boolean),
+        (Kind::String | Kind::Binary, _) => Some(SearchedValue::Bytes(text.into())),
+        (Kind::Boolean, _) => text.parse().ok().map(SearchedValue::Boolean),
         (Kind::Int | Kind::Long, _) => {
-            number.and_then(|number| number.at_scale(0)).map(Wanted::Integer)
+            number.and_then(|number| number.at_scale(0)).map(SearchedValue::Integer)
         }
         (Kind::Decimal(_, scale), _) => {
-            number.and_then(|number| number.at_scale(*scale)).map(Wanted::Integer)
+            number.and_then(|number| number.at_scale(*scale)).map(SearchedValue::Integer)
         }
-        (Kind::Float | Kind::Double, _) => number.and_then(Exact::to_double).map(Wanted::Double),
-        (Kind::Date, Some(Datum::Date(days))) => Some(Wanted::Integer(days.into())),
+        (Kind::Float | Kind::Double, _) => {
+            number.and_then(Exact::to_double).map(SearchedValue::Double)
+        }
+        (Kind::Date, Some(Datum::Date(days))) => Some(SearchedValue::Integer(days.into())),
         (Kind::Timestamp | Kind::Timestamptz, Some(Datum::Timestamp { micros, .. })) => {
-            Some(Wanted::Integer(micros.into()))
+            Some(SearchedValue::Integer(micros.into()))
         }
         _ => None,
     };
@@ -185,7 +189,7 @@ fn forms(kind: &Kind, text: &str) -> Vec<Wanted> {
 }
 
 /// The bytes of a key: its text, and for a number what Kafka's serializers of Long and Integer write.
-fn key_forms(text: &str) -> Vec<Wanted> {
+fn key_forms(text: &str) -> Vec<SearchedValue> {
     let long = text.parse::<i64>().ok().map(|number| number.to_be_bytes().to_vec());
     let integer = text.parse::<i32>().ok().map(|number| number.to_be_bytes().to_vec());
 
@@ -193,11 +197,11 @@ fn key_forms(text: &str) -> Vec<Wanted> {
     let is_text =
         |bytes: &[u8]| str::from_utf8(bytes).is_ok_and(|text| !text.contains(char::is_control));
     let numbers = long.into_iter().chain(integer).filter(|bytes| !is_text(bytes));
-    [text.into()].into_iter().chain(numbers).map(Wanted::Bytes).collect()
+    [text.into()].into_iter().chain(numbers).map(SearchedValue::Bytes).collect()
 }
 
 /// The text as JSON itself, and as a string in JSON.
-fn json_forms(text: &str) -> [Wanted; 2] {
+fn json_forms(text: &str) -> [SearchedValue; 2] {
     let quoted = serde_json::Value::from(text).to_string();
-    [Wanted::Bytes(text.into()), Wanted::Bytes(quoted.into())]
+    [SearchedValue::Bytes(text.into()), SearchedValue::Bytes(quoted.into())]
 }

@@ -9,7 +9,7 @@ mod write;
 
 pub(crate) use copy::{KeptRows, copy};
 pub use downloaded::Downloaded;
-pub(crate) use find::Wanted;
+pub(crate) use find::SearchedValue;
 pub use read::{Stored, footer_bytes};
 pub use scan::Selection;
 pub(crate) use write::{Finished, delete_file, finish, open, write_rows};

@@ -37,7 +37,7 @@ pub struct Restore {
 
 /// The state of a restore.
 #[derive(Debug)]
-pub enum Progress {
+pub enum RestoreStage {
     /// It has not begun.
     Planned(Box<Plan>),
     /// This request has begun it.
@@ -112,7 +112,7 @@ pub struct ResumedGroup {
 ///
 /// # Errors
 /// The cluster would refuse it, or see [`crate::Error`].
-pub async fn plan(client: &Client, restore: &Restore) -> Result<Progress> {
+pub async fn plan(client: &Client, restore: &Restore) -> Result<RestoreStage> {
     send(client, restore, true).await
 }
 
@@ -120,7 +120,7 @@ pub async fn plan(client: &Client, restore: &Restore) -> Result<Progress> {
 ///
 /// # Errors
 /// As [`plan`].
-pub async fn begin(client: &Client, restore: &Restore) -> Result<Progress> {
+pub async fn begin(client: &Client, restore: &Restore) -> Result<RestoreStage> {
     send(client, restore, false).await
 }
 
@@ -160,7 +160,7 @@ impl Restore {
     }
 }
 
-async fn send(client: &Client, restore: &Restore, validate_only: bool) -> Result<Progress> {
+async fn send(client: &Client, restore: &Restore, validate_only: bool) -> Result<RestoreStage> {
     let mut request = restore.to_request(validate_only);
     let mut unchecked = Unchecked::default();
     let newer = if restore.keeps_newer {
@@ -178,10 +178,10 @@ async fn send(client: &Client, restore: &Restore, validate_only: bool) -> Result
         let plan =
             response.plan.as_ref().map(|plan| Box::new(Plan::new(restore, plan, newer, unchecked)));
         match (response.state, plan) {
-            (RestoreTopicResponse::PLANNED, Some(plan)) => Progress::Planned(plan),
-            (RestoreTopicResponse::DONE, _) => Progress::Done,
-            (_, Some(plan)) => Progress::Begun(plan),
-            (_, None) => Progress::Running { partitions_left: response.partitions_left },
+            (RestoreTopicResponse::PLANNED, Some(plan)) => RestoreStage::Planned(plan),
+            (RestoreTopicResponse::DONE, _) => RestoreStage::Done,
+            (_, Some(plan)) => RestoreStage::Begun(plan),
+            (_, None) => RestoreStage::Running { partitions_left: response.partitions_left },
         }
     };
     call(&client.any().await?, &request, ABOUT, read).await?.ok_or_else(unsupported)

@@ -6,7 +6,7 @@ use chronik_admin::{
     Error,
     undo::{
         self, DeletedTopic,
-        restore::{self, Plan, Progress, Restore},
+        restore::{self, Plan, Restore, RestoreStage},
     },
 };
 use chronik_client::Client;
@@ -72,12 +72,12 @@ pub(super) async fn run(context: &Context, args: &RestoreArgs) -> Result<()> {
     }
 
     let plan = match restore::plan(client, &wanted).await? {
-        Progress::Planned(plan) | Progress::Begun(plan) => plan,
-        Progress::Running { .. } if args.dry_run => {
+        RestoreStage::Planned(plan) | RestoreStage::Begun(plan) => plan,
+        RestoreStage::Running { .. } if args.dry_run => {
             return context
                 .show_dry_run(&format!("The restore of {} is running.", wanted.new_name));
         }
-        Progress::Running { .. } | Progress::Done => {
+        RestoreStage::Running { .. } | RestoreStage::Done => {
             wait(context, client, &wanted).await?;
             return context.output.message(&format!("{} is restored.\n", wanted.new_name));
         }
@@ -96,7 +96,7 @@ pub(super) async fn run(context: &Context, args: &RestoreArgs) -> Result<()> {
     wanted.id = plan.source_id.parse().ok();
     let plan = match restore::begin(client, &wanted).await? {
         // It has the last positions in the newer records.
-        Progress::Begun(begun) => begun,
+        RestoreStage::Begun(begun) => begun,
         _ => plan,
     };
     context.output.note(&describe(context, &wanted, &plan));

@@ -3,7 +3,7 @@
 use axum::{Extension, Json, extract::Path};
 use chronik_admin::undo::{
     self, DeletedTopic,
-    restore::{self, Progress, Restore},
+    restore::{self, Restore, RestoreStage},
 };
 use chronik_types::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -80,17 +80,19 @@ async fn restore(
     let client = view.client().await?;
     if intent.is_dry_run {
         let effect = match restore::plan(client, &wanted).await? {
-            Progress::Planned(plan) | Progress::Begun(plan) => {
+            RestoreStage::Planned(plan) | RestoreStage::Begun(plan) => {
                 intent.warnings.extend(plan.restarts());
                 plan.effects()
             }
-            Progress::Running { .. } => format!("The restore of {} is running.", wanted.new_name),
-            Progress::Done => format!("{} is restored already.", wanted.new_name),
+            RestoreStage::Running { .. } => {
+                format!("The restore of {} is running.", wanted.new_name)
+            }
+            RestoreStage::Done => format!("{} is restored already.", wanted.new_name),
         };
         return Ok(Json(intent.planned(effect)));
     }
 
-    if let Progress::Begun(plan) = restore::begin(client, &wanted).await? {
+    if let RestoreStage::Begun(plan) = restore::begin(client, &wanted).await? {
         intent.warnings.extend(plan.restarts());
     }
     view.changed().await;

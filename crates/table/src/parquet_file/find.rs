@@ -12,7 +12,7 @@ use crate::Result;
 
 /// A value as a column stores it.
 #[derive(Clone, Debug)]
-pub(crate) enum Wanted {
+pub(crate) enum SearchedValue {
     Boolean(bool),
     /// An integer, a time, or the unscaled value of a decimal.
     Integer(i128),
@@ -24,37 +24,39 @@ pub(crate) enum Wanted {
 
 impl Stored {
     /// The sorted positions of the rows with this value. A file from before the column has none.
-    pub(crate) fn rows_with(&self, id: i32, wanted: &Wanted) -> Result<Vec<u64>> {
+    pub(crate) fn rows_with(&self, id: i32, wanted: &SearchedValue) -> Result<Vec<u64>> {
         let Ok(leaf) = self.index_of(id) else { return Ok(Vec::new()) };
 
         // The file can be from before a promotion of the column, so its own type decides.
         match (self.schema().column(leaf).physical_type(), wanted) {
-            (Physical::BOOLEAN, Wanted::Boolean(flag)) => {
+            (Physical::BOOLEAN, SearchedValue::Boolean(flag)) => {
                 self.find::<BoolType>(leaf, |value| value == flag)
             }
-            (Physical::INT32, Wanted::Integer(number)) => {
+            (Physical::INT32, SearchedValue::Integer(number)) => {
                 self.find::<Int32Type>(leaf, |value| i128::from(*value) == *number)
             }
-            (Physical::INT64, Wanted::Integer(number)) => {
+            (Physical::INT64, SearchedValue::Integer(number)) => {
                 self.find::<Int64Type>(leaf, |value| i128::from(*value) == *number)
             }
-            (Physical::FIXED_LEN_BYTE_ARRAY, Wanted::Integer(number)) => self
-                .find::<FixedLenByteArrayType>(leaf, |value| {
+            (Physical::FIXED_LEN_BYTE_ARRAY, SearchedValue::Integer(number)) => {
+                self.find::<FixedLenByteArrayType>(leaf, |value| {
                     from_big_endian(value.data()) == *number
-                }),
-            (Physical::FLOAT, Wanted::Double(number)) => {
+                })
+            }
+            (Physical::FLOAT, SearchedValue::Double(number)) => {
                 self.find::<FloatType>(leaf, |value| *value == *number as f32)
             }
-            (Physical::DOUBLE, Wanted::Double(number)) => {
+            (Physical::DOUBLE, SearchedValue::Double(number)) => {
                 self.find::<DoubleType>(leaf, |value| value == number)
             }
-            (Physical::BYTE_ARRAY, Wanted::Bytes(bytes)) => {
+            (Physical::BYTE_ARRAY, SearchedValue::Bytes(bytes)) => {
                 self.find::<ByteArrayType>(leaf, |value| value.data() == bytes)
             }
-            (Physical::BYTE_ARRAY, Wanted::Part(part)) if !part.is_empty() => self
-                .find::<ByteArrayType>(leaf, |value| {
+            (Physical::BYTE_ARRAY, SearchedValue::Part(part)) if !part.is_empty() => {
+                self.find::<ByteArrayType>(leaf, |value| {
                     value.data().windows(part.len()).any(|window| window == part)
-                }),
+                })
+            }
             _ => Ok(Vec::new()),
         }
     }
