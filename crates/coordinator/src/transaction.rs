@@ -23,6 +23,7 @@
 mod add_partitions;
 mod admin;
 mod call;
+mod closed_topic;
 mod config;
 mod deadline;
 mod end_transaction;
@@ -44,6 +45,7 @@ use chronik_types::ErrorCode;
 
 pub use add_partitions::AddPartitions;
 pub use admin::unknown_states;
+pub use closed_topic::AbortTransactionsOf;
 pub use config::TransactionCoordinatorConfig;
 pub use end_transaction::EndTransaction;
 pub use init_producer_id::InitProducerId;

@@ -88,6 +88,8 @@ pub fn shift(restored: &TierPointer) -> i64 {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Layout {
     restored: Range<i64>,
+    /// The offset from which the restored partition has only transaction markers; `None` if that is unknown.
+    markers_start: Option<i64>,
     shift: i64,
     /// The log start offset of the replaced partition.
     newer_start: i64,
@@ -101,16 +103,18 @@ impl Layout {
     pub fn new(restored: Option<&TierPointer>, newer: Option<&TierPointer>) -> Self {
         Self {
             restored: restored.map_or(0..0, |pointer| pointer.log_start..pointer.end),
+            markers_start: None,
             shift: restored.map_or(0, shift),
             newer_start: newer.map_or(0, |pointer| pointer.log_start),
             newer_end: None,
         }
     }
 
-    /// The same with the end of a replaced partition that is closed.
+    /// The same with what the leaders have reported when the restored and the replaced partition were closed.
     #[must_use]
-    pub fn ending_at(self, newer_log: Option<&ClosedLog>) -> Self {
-        Self { newer_end: newer_log.map(|log| log.end), ..self }
+    pub fn with_logs(self, restored: Option<&ClosedLog>, newer: Option<&ClosedLog>) -> Self {
+        let markers_start = restored.map(|log| log.end - i64::from(log.markers));
+        Self { markers_start, newer_end: newer.map(|log| log.end), ..self }
     }
 
     /// The position of a group that had `old` in the restored partition, and `newer` in the replaced one.
@@ -123,7 +127,9 @@ impl Layout {
 
         // New records get the offsets that were not restored, so a higher position would skip them.
         let offset = old.map_or(self.restored.start, |old| old.offset.min(self.restored.end));
-        let unread = self.restored.end - offset.max(self.restored.start);
+        // An application that commits the offset after its last record stays before the last marker.
+        let records_end = self.markers_start.unwrap_or(i64::MAX).min(self.restored.end);
+        let unread = (records_end - offset.max(self.restored.start)).max(0);
 
         // A running consumer can keep its old position in the newer topic, and so pass records that it has not read.
         let newer = newer.filter(|newer| self.newer_end.is_none_or(|end| newer.offset <= end));
@@ -201,7 +207,7 @@ mod tests {
             .map(|offset| offset.map(|offset| SavedPosition { offset, ..Default::default() }));
         resume_groups(&old, &newer, |_| {
             Layout::new(Some(restored), None)
-                .ending_at(Some(&ClosedLog { end: 150, ..Default::default() }))
+                .with_logs(None, Some(&ClosedLog { end: 150, ..Default::default() }))
         })
         .pop()
     }
@@ -237,6 +243,18 @@ mod tests {
     }
 
     #[test]
+    fn markers_at_the_end_are_not_unread_records() {
+        let log = ClosedLog { end: 100, markers: 2, ..Default::default() };
+        let layout = Layout::new(Some(&pointer(0..100)), None).with_logs(Some(&log), None);
+        let at = |offset| SavedPosition { offset, ..Default::default() };
+
+        for (old, expected) in [(98, (107, 0, 0)), (97, (97, 1, 7))] {
+            let resumed = layout.resume(Some(&at(old)), Some(&at(7))).unwrap();
+            assert_eq!((resumed.position.offset, resumed.unread, resumed.read_again), expected);
+        }
+    }
+
+    #[test]
     fn a_partition_without_a_report_lacks_an_unknown_number_of_offsets() {
         let mut deleted = DeletedTopic::default();
         std::sync::Arc::make_mut(&mut deleted.record).definition.partitions = 4;
@@ -244,7 +262,7 @@ mod tests {
             deleted.pointers.insert(partition, pointer(0..10).into());
         }
         for (partition, start, end) in [(0, 0, 10), (1, 0, 15), (3, 5, 5)] {
-            deleted.logs.insert(partition, ClosedLog { partition, start, end });
+            deleted.logs.insert(partition, ClosedLog { partition, start, end, markers: 0 });
         }
 
         let missing = |partition, end| MissingOffsets { partition, first: 10, end };

@@ -60,7 +60,7 @@ impl Cluster {
     }
 
     fn report_end(&mut self, number: u8, end: i64) {
-        let logs = vec![ClosedLog { partition: 0, start: 0, end }];
+        let logs = vec![ClosedLog { end, ..Default::default() }];
         self.report(number, SavedState { logs, ..Default::default() });
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_coordinator::transaction::{
-    AddPartitions, ProducerIdentity, Rejection, TransactionMarkers, TransactionShard,
+    AbortTransactionsOf, AddPartitions, ProducerIdentity, Rejection, TransactionMarkers, TransactionShard,
 };
 use chronik_types::{ErrorCode, PartitionId, ProducerEpoch, TopicId, TransactionProtocol};
 
@@ -25,6 +25,17 @@ impl ExecuteActions for TransactionShard {
 }
 
 impl TransactionCoordinator {
+    /// Aborts the transactions of this broker's shards that have written to a topic. A shard that is not available is
+    /// left out, so the caller repeats this.
+    pub async fn abort_transactions_of(&self, runtime: &Arc<Coordinators>, topic: &str) {
+        let request = AbortTransactionsOf(topic.into());
+        for shard in self.loaded_shards() {
+            let partition = shard.partition.tp.partition;
+            // The markers follow by themselves, so the response is not needed.
+            let _ = self.submit_to(runtime, internal_client(), partition, &request).await;
+        }
+    }
+
     /// Adds partitions to a transaction, or verifies that they are part of it, for their leader.
     ///
     /// # Errors

@@ -24,6 +24,10 @@ impl PartitionSet {
         self.topics.get(topic).is_some_and(|partitions| partitions.contains(&partition))
     }
 
+    pub(super) fn has_topic(&self, topic: &str) -> bool {
+        self.topics.contains_key(topic)
+    }
+
     pub(super) fn insert(&mut self, topic: &Arc<str>, partition: PartitionId) {
         self.topics.entry(Arc::clone(topic)).or_default().insert(partition);
     }

@@ -1,4 +1,4 @@
-//! The work of the brokers while a topic is closing: its last uploads, and the positions of its groups.
+//! The work of the brokers while a topic is closing: its last uploads and transactions, and the positions of its groups.
 //!
 //! **Invariant:** each report follows from the image and can be repeated, so a new leader or coordinator continues.
 //!
@@ -13,11 +13,13 @@ use chronik_coordinator::group::TopicReaders;
 use chronik_coordinator_runtime::share_groups;
 use chronik_core::controller::client::{ITEMS_PER_REQUEST, split_by_weight};
 use chronik_core::tasks::Backoff;
+use chronik_log::{Log, LogRead, ReadLimit};
 use chronik_metadata::record::{ClosedLog, SavedPosition, SavedState};
 use chronik_metadata::{DeletedTopic, MetadataImage};
+use chronik_protocol::batch::BatchHeader;
 use chronik_tier::undo;
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
-use chronik_types::{Monotonic, PartitionId, TopicId, TopicPartition};
+use chronik_types::{Monotonic, Offset, PartitionId, TopicId, TopicPartition};
 use futures_util::future::join_all;
 
 use super::Tier;
@@ -25,6 +27,11 @@ use super::Tier;
 /// The longest closing. It outlasts a transaction of Kafka Streams that can no longer write, and ends before the 30 s
 /// for which Kafka's admin client waits.
 pub(super) const TIME_LIMIT: Duration = Duration::from_secs(20);
+/// The time in which a transaction that needs no more writes can still commit.
+const TRANSACTION_GRACE: Duration = Duration::from_secs(10);
+/// The most markers at the end of a log that are counted.
+const MARKERS_MAX: u32 = 256;
+const MARKER_BYTES_MAX: usize = 128;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A coordinator that does not respond must not delay the reports of the others.
 const SHARD_TIMEOUT: Duration = Duration::from_secs(2);
@@ -33,7 +40,33 @@ const ITEM_BYTES: usize = 256;
 
 pub(super) async fn run(tier: &Arc<Tier>) {
     // The time limit also holds while a disk or a coordinator of this broker hangs.
-    tokio::join!(report_regularly(tier), end_overdue(tier));
+    tokio::join!(report_regularly(tier), abort_idle_transactions(tier), end_overdue(tier));
+}
+
+/// The times at which this broker has first seen the closing topics.
+#[derive(Default)]
+struct ClosingTimes {
+    /// The time of the request tells two closings of one topic apart.
+    seen_at: BTreeMap<(TopicId, i64), Monotonic>,
+}
+
+impl ClosingTimes {
+    /// Each closing topic, and for how long it has been closing.
+    fn ages<'i>(
+        &mut self,
+        image: &'i MetadataImage,
+        now: Monotonic,
+    ) -> Vec<(&'i DeletedTopic, Duration)> {
+        let earlier = std::mem::take(&mut self.seen_at);
+        let mut ages = Vec::new();
+        for closing in image.closing_topics() {
+            let key = (closing.id(), closing.record.time_ms);
+            let since = earlier.get(&key).copied().unwrap_or(now);
+            self.seen_at.insert(key, since);
+            ages.push((closing, now.since(since)));
+        }
+        ages
+    }
 }
 
 /// The next image with a closing topic; `None` if the node stops.
@@ -45,24 +78,30 @@ async fn next_closing(tier: &Tier) -> Option<MetadataImage> {
     committed.wait_for(|now| is_due(&now.image)).await.ok().map(|now| now.image.clone())
 }
 
+async fn abort_idle_transactions(tier: &Tier) {
+    let coordinators = &tier.coordinators;
+    let mut times = ClosingTimes::default();
+    while let Some(image) = next_closing(tier).await {
+        for (closing, age) in times.ages(&image, tier.core.now()) {
+            if age >= TRANSACTION_GRACE {
+                let name = &closing.record.name;
+                coordinators.transactions.abort_transactions_of(coordinators, name).await;
+            }
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
 async fn end_overdue(tier: &Tier) {
     let mut retry =
         tier.core.retry("end the deletion of a topic", Backoff::new(POLL_INTERVAL, SHARD_TIMEOUT));
-    // The time of the request tells two closings of one topic apart.
-    let mut seen_at: BTreeMap<(TopicId, i64), Monotonic> = BTreeMap::new();
+    let mut times = ClosingTimes::default();
     while let Some(image) = next_closing(tier).await {
-        let now = tier.core.now();
-        let earlier = std::mem::take(&mut seen_at);
-
         let mut overdue = Vec::new();
-        for closing in image.closing_topics() {
-            let key = (closing.id(), closing.record.time_ms);
-            let since = earlier.get(&key).copied().unwrap_or(now);
-            seen_at.insert(key, since);
-
+        for (closing, age) in times.ages(&image, tier.core.now()) {
             // A restore waits for the usual limit itself. This one applies if its broker has failed.
             let limit = if closing.record.is_replaced { TIME_LIMIT * 2 } else { TIME_LIMIT };
-            if now.since(since) >= limit && overdue.len() < ITEMS_PER_REQUEST {
+            if age >= limit && overdue.len() < ITEMS_PER_REQUEST {
                 overdue.push(closing.id());
             }
         }
@@ -159,13 +198,34 @@ fn upload_rest(tier: &Tier, image: &MetadataImage, tp: TopicPartition) -> Option
         && !tier.core.storage.is_written(tp)
         && image.pointer(tp).is_none();
     if is_unused {
-        return Some(ClosedLog { partition: tp.partition, start: 0, end: 0 });
+        return Some(ClosedLog { partition: tp.partition, ..ClosedLog::default() });
     }
 
     let partition = tier.core.partitions.by_id(tp).ok()?;
     let end = partition.closed_end()?;
     tier.await_upload(tp, end);
-    Some(ClosedLog { partition: tp.partition, start: partition.log.start().0, end: end.0 })
+
+    let start = partition.log.start();
+    let markers = markers_before(&partition.log, end);
+    Some(ClosedLog { partition: tp.partition, start: start.0, end: end.0, markers })
+}
+
+/// The number of transaction markers directly before an offset. A lower number only makes a group repeat records.
+fn markers_before(log: &Arc<Log>, end: Offset) -> u32 {
+    let is_marker = |distance: &u32| {
+        let offset = Offset(end.0 - i64::from(*distance));
+        // A marker is a small batch of its own, so a batch that does not fit is none.
+        let limit = ReadLimit { max_bytes: MARKER_BYTES_MAX, end, at_least_one: false };
+        let fetched = match log.read(offset, limit) {
+            Ok(LogRead::Memory(fetched)) => Some(fetched),
+            Ok(LogRead::Segment(read)) => read.run().ok(),
+            Err(_) => None,
+        };
+
+        let first = fetched.and_then(|fetched| BatchHeader::parse(fetched.chunks.first()?).ok());
+        first.is_some_and(|header| header.base_offset == offset && header.attributes.is_control())
+    };
+    (1..=MARKERS_MAX).take_while(is_marker).last().unwrap_or(0)
 }
 
 async fn report_positions(tier: &Tier, image: &MetadataImage) -> Result<(), ApiError> {

@@ -101,10 +101,11 @@ fn positions_by_shard(
     // No upload changes the pointers of the new topic before the end of its restore.
     let layout = |partition| {
         let restored = image.pointer(TopicPartition { topic_id, partition });
+        let old_log = old.and_then(|old| old.logs.get(&partition));
         let newer_log = newer.and_then(|newer| newer.logs.get(&partition));
         let newer = newer.and_then(|newer| newer.pointers.get(&partition));
         Layout::new(restored.map(|pointer| &**pointer), newer.map(|pointer| &**pointer))
-            .ending_at(newer_log)
+            .with_logs(old_log, newer_log)
     };
 
     let mut by_shard: BTreeMap<_, Vec<_>> = BTreeMap::new();

@@ -381,18 +381,21 @@ fn resume_groups(
     newer_positions: &[SavedPosition],
 ) -> Vec<Resumed> {
     let closed = newer.and_then(|topic_id| image.deleted_topic(topic_id));
+    let old = saved_groups(image, request, source);
     let layout = |partition| {
+        let old_log = old.and_then(|old| old.logs.get(&partition));
+        let newer_log = closed.and_then(|closed| closed.logs.get(&partition));
         let newer =
             newer.and_then(|topic_id| image.pointer(TopicPartition { topic_id, partition }));
         Layout::new(
             source.pointers.get(&partition).map(|pointer| &**pointer),
             newer.map(|pointer| &**pointer),
         )
-        .ending_at(closed.and_then(|closed| closed.logs.get(&partition)))
+        .with_logs(old_log, newer_log)
     };
     let newer_positions = newer_positions.iter().filter(|_| newer.is_some());
     undo::resume_groups(
-        positions::saved(saved_groups(image, request, source)),
+        positions::saved(old),
         newer_positions,
         layout,
     )

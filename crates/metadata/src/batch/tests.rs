@@ -222,7 +222,7 @@ fn deleted_and_restored_topics_match_the_golden_file_of_level_12() {
     let newest = Some(TierObject { origin: Some(source_id), ..Default::default() });
     let saved = SavedState {
         topic_id,
-        logs: vec![ClosedLog { partition: 1, start: 2, end: 3 }],
+        logs: vec![ClosedLog { partition: 1, start: 2, end: 3, markers: 1 }],
         positions: vec![position],
         final_shards: vec![4],
         pointers: vec![TierPointer { topic_id, newest, ..Default::default() }],

@@ -83,6 +83,9 @@ pub struct ClosedLog {
     /// The log end offset.
     #[prost(int64, tag = "3")]
     pub end: i64,
+    /// The number of transaction markers directly before `end`.
+    #[prost(uint32, tag = "4")]
+    pub markers: u32,
 }
 
 /// The next offset that a group reads in a partition.

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use super::{BACKUP, Store, json};
-use crate::{console::Browser, mirror::Site};
+use crate::{console::Browser, mirror::Site, transactions::transact};
 
 /// With these, only a deletion or a trim uploads records within a test.
 const LATE_UPLOADS: [&str; 3] =
@@ -122,6 +122,34 @@ fn newer_records_stay_behind_the_restored_ones() {
         assert_eq!([committed(&site, "slow"), committed(&site, "fast")], [1, 4]);
         site.expect("config get topic/orders cleanup.policy", 0, policy);
     }
+}
+
+#[test]
+fn an_idle_transaction_is_aborted_and_the_records_behind_it_return() {
+    let store = Store::new("idle-transaction");
+    let site = with_orders(&store, "idle-transaction");
+    transact(&site.node, "idle", ("orders", "open"), 0, || None);
+    site.run("produce orders 7");
+
+    site.run("topic delete orders --yes");
+    assert_eq!(json(&site, "topic list --deleted")[0]["missing"], json!([]));
+    site.expect("transaction describe idle", 0, "CompleteAbort");
+
+    site.run("topic restore orders --yes");
+    let committed_values = format!("consume orders {VALUES} --committed");
+    assert_eq!(site.run(&committed_values), "0 1,1 2,2 3,3 4,4 5,6 7,");
+}
+
+#[test]
+fn a_group_before_the_last_marker_has_read_all_restored_records() {
+    let store = Store::new("last-marker");
+    let site = store.start("last-marker", &LATE_UPLOADS);
+    site.run("topic create orders");
+    transact(&site.node, "shop", ("orders", "old"), 0, || Some(true));
+    site.run("group seek billing --topic orders --to 1 --yes");
+    site.run("topic delete orders --yes && chronik topic create orders");
+
+    site.expect("topic restore orders --keep-newer --dry-run", 0, "has read all restored records");
 }
 
 #[test]
