@@ -40,6 +40,10 @@ impl State {
             touched.flat_map(|manifest| manifest.entries.clone()).partition(is_removed);
         for file in &mut removed {
             file.snapshot_id = snapshot_id;
+            // The bounds are values of deleted rows, and the newest snapshot of a quiet table never expires.
+            if file.content == Content::Data {
+                file.stats.clear();
+            }
         }
         kept.extend(self.take_small_manifests());
 

@@ -36,6 +36,25 @@ fn a_value_is_found_in_each_column_of_its_field() {
 }
 
 #[test]
+fn the_entry_of_a_removed_file_has_none_of_its_values() {
+    let mut table = Table::new(TableMode::Append);
+    table.add(&[r#"{"mail":"ann@example.com"}"#]);
+    let before = table.store.clone();
+
+    let state = table.state();
+    let name = state.data_files()[0].0.name.clone();
+    let mut changes = Changes::default();
+    changes.removed.extend([name]);
+    table.commit(state, changes, table.namer());
+
+    let new_files: Vec<_> = table.store.iter().filter(|(name, _)| !before.contains_key(*name)).collect();
+    assert!(!new_files.is_empty());
+    for (name, bytes) in new_files {
+        assert!(!String::from_utf8_lossy(bytes).contains("ann@"), "{name}");
+    }
+}
+
+#[test]
 fn a_number_finds_its_binary_keys_but_no_other_text() {
     let keys: [&[u8]; 4] = [&4711_i64.to_be_bytes(), &4711_i32.to_be_bytes(), b"4711", b"aaaa"];
     let mut table = Table::new(TableMode::Append);
