@@ -40,7 +40,8 @@ fn parse_user(text: &str) -> Result<Principal, String> {
 
 pub(super) async fn block(context: &Context, args: &BlockArgs) -> Result<()> {
     let client = context.client().await?;
-    let (user, name) = (&args.name, args.name.name());
+    let user = &args.name;
+    let name = user.name();
     let existing = acls::read(&client).await?;
 
     let mut unchecked = Unchecked::default();
@@ -75,7 +76,8 @@ pub(super) async fn block(context: &Context, args: &BlockArgs) -> Result<()> {
 
 pub(super) async fn unblock(context: &Context, args: &BlockArgs) -> Result<()> {
     let client = context.client().await?;
-    let (principal, name) = (args.name.as_str(), args.name.name());
+    let principal = args.name.as_str();
+    let name = args.name.name();
 
     // Only all denials together are a block. An operator can have added some of them for another reason.
     let mut remaining = acls::read(&client).await?;

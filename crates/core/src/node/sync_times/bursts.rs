@@ -86,7 +86,8 @@ impl Bursts {
 
     /// Whether the volume is fast between the bursts, with about as many bulk writes as in them.
     fn is_fast_at_same_rate(&self) -> bool {
-        let (mut bursts, mut pauses) = (Phase::default(), Phase::default());
+        let mut bursts = Phase::default();
+        let mut pauses = Phase::default();
         for (before, sample) in self.0.iter().zip(self.0.iter().skip(1)) {
             let Some(time) = sample.time else { continue };
             let phase = if time >= SLOW_SYNC_TIME { &mut bursts } else { &mut pauses };
