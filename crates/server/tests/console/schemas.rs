@@ -3,7 +3,7 @@
 use chronik_client::Record;
 use serde_json::{Value, json};
 
-use super::{Browser, IdentityProvider, start_with};
+use super::{Browser, IdentityProvider, providers::start_with};
 
 const NO_LISTENER: &str = "schema.registry.listener=";
 
