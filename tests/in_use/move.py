@@ -9,6 +9,7 @@ from sites import Site
 
 # The user reads and writes its topic, and reads its group.
 ACLS_OF_WEB = 3
+MOVE_WEB = ["mirror", "move", "old", "--user", "web", "--group", "analytics", "--topic", "clicks"]
 
 
 def run(plan: Plan) -> None:
@@ -81,13 +82,17 @@ class Move:
         self.fixture.stop(self.fixture.tracker)
         self.fixture.stop(self.fixture.analytics)
 
+        steps = self.chronik.json("mirror", "plan", "old")["steps"]
+        suggested = [step["command"] for step in steps if "User:web" in step["users"]]
+        expect("the suggested command", suggested, [" ".join(["chronik", *MOVE_WEB])])
+
         self.fixture.wait_for(
             "a refusal that names the detached group", lambda: "analytics" in self.refusal_of_promotion()
         )
         self.chronik.run("mirror", "follow", "old", "analytics", "--yes")
         self.fixture.wait_for("a status without detached groups", lambda: not self.detached_groups())
 
-        self.chronik.run("mirror", "promote", "old", "clicks", "--yes")
+        self.chronik.run(*MOVE_WEB, "--yes")
         self.fixture.start(self.chronik, self.fixture.tracker, self.fixture.analytics)
         self.fixture.await_progress()
 
@@ -109,12 +114,12 @@ class Move:
         self.fixture.stop(*shop)
 
         self.chronik.run("schema", "import", self.kafka.registry_as_admin)
-        self.chronik.run("mirror", "promote", "old", "--yes")
 
-        # A mirror does not copy the offsets of share groups.
-        offsets = self.chronik.dir / "workers.json"
-        offsets.write_text(self.kafka.run("group", "describe", "workers", "-f", "json"))
-        self.chronik.run("group", "seek", "workers", "--share", "--topic", "jobs", "--to", offsets, "--yes")
+        # No ACL tells which groups and topics belong to the user, but they are all that is left.
+        left = self.chronik.json("mirror", "plan", "old")
+        groups = [f"--group={group}" for group in [*left["groups"], "workers"]]
+        topics = [f"--topic={topic}" for topic in left["topics"]]
+        self.chronik.run("mirror", "move", "old", "--user", "shop", *groups, *topics, "--yes")
 
         self.fixture.start(self.chronik, *shop)
         self.fixture.await_progress()
@@ -125,7 +130,7 @@ class Move:
         expect("the number of ACLs of the moved application", self.count_acls("web"), ACLS_OF_WEB)
 
     def refusal_of_promotion(self) -> str:
-        done = self.chronik.attempt("mirror", "promote", "old", "clicks", "--yes", "--wait", "1s")
+        done = self.chronik.attempt(*MOVE_WEB, "--yes", "--wait", "1s")
         if done.returncode == 0:
             raise Failure("the topic was promoted although its group is detached")
         return done.stdout + done.stderr

@@ -23,6 +23,7 @@ from suite import SETTINGS
 
 FETCH, LIST_GROUPS, SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE, DESCRIBE_QUOTAS = 1, 16, 17, 18, 36, 48
 OFFSET_OUT_OF_RANGE, COORDINATOR_NOT_AVAILABLE, AUTHENTICATION_FAILED = 1, 15, 58
+UNKNOWN_SERVER_ERROR = -1
 REGION, KEY_ID, SECRET = "eu-west-1", "AKIATEST", "the/secret+key"
 GROUP = "billing"
 
@@ -79,6 +80,8 @@ class Gateway(socketserver.StreamRequestHandler):
                     struct.pack_into(">h", response, at, 9999)
         elif api == LIST_GROUPS and gateway.fails_groups:
             struct.pack_into(">h", response, 9, COORDINATOR_NOT_AVAILABLE)
+        elif api == FETCH and gateway.fails_fetches:
+            struct.pack_into(">h", response, 9, UNKNOWN_SERVER_ERROR)
         elif api == FETCH and gateway.refusals and len(response) > 40:
             # The error of the first partition.
             struct.pack_into(">h", response, 37, OFFSET_OUT_OF_RANGE)
@@ -108,6 +111,7 @@ def run(environment):
         sources.running(Broker(Node, 1, SETTINGS), environment) as source,
     ):
         gateway.target, gateway.fails_groups, gateway.refusals, gateway.daemon_threads = inner, False, 0, True
+        gateway.fails_fetches = False
         threading.Thread(target=gateway.serve_forever, args=(0.05,), daemon=True).start()
         try:
             check(source, target, gateway, commands)
@@ -137,6 +141,10 @@ def check(source, target, gateway, commands):
     records.await_copy(source, target, ["orders"])
     if gateway.refusals:
         raise Failure("the mirror has not received OFFSET_OUT_OF_RANGE")
+
+    gateway.fails_fetches = True
+    commands.await_cause("source_partition")
+    gateway.fails_fetches = False
 
     # The next transaction adds its offset directly after the commit of the last one.
     application, member = (

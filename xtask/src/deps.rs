@@ -31,8 +31,16 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "admin",
         &[
-            "types", "protocol", "security", "planner", "client", "env", "schema", "registry",
+            "types",
+            "protocol",
+            "security",
+            "planner",
+            "client",
+            "env",
+            "schema",
+            "registry",
             "mirror",
+            "config-keys",
         ],
     ),
     (

@@ -3,6 +3,8 @@
 mod batches;
 pub mod check;
 mod description;
+pub mod own_offsets;
+pub mod plan;
 pub mod verify;
 
 pub use chronik_mirror::Selection;
@@ -11,10 +13,14 @@ pub use description::{Cause, Mirror, MirroredPartition, MirroredTopic, State, To
 use std::time::Duration;
 
 use chronik_client::{Client, Connection, Options, Rejection};
-use chronik_protocol::messages::{AlterMirrorRequest, DescribeMirrorsRequest};
+use chronik_mirror::wire;
+use chronik_protocol::messages::{
+    AlterMirrorRequest, AlterMirrorResponse, DescribeMirrorsRequest, MirrorAcl,
+};
 use chronik_types::ErrorCode;
+use serde::Serialize;
 
-use crate::{Result, lookup::Lookup, rights::Right, versions};
+use crate::{Result, acls::Entry, lookup::Lookup, rights::Right, versions};
 
 /// The time that a broker can take for a change: it connects to the source, and watches it before a promotion.
 const WAIT: Duration = Duration::from_secs(60);
@@ -34,6 +40,17 @@ pub struct Definition<'d> {
     pub copies_acls: Option<bool>,
 }
 
+/// The names that move together.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Application<'a> {
+    /// Users, groups of users and roles, each with its type.
+    pub principals: &'a [String],
+    /// Consumer groups and share groups.
+    pub groups: &'a [String],
+    /// The topics to promote.
+    pub topics: &'a [String],
+}
+
 /// A change of a mirror. An empty list of topics means the whole mirror.
 #[derive(Clone, Copy, Debug)]
 pub enum Action<'a> {
@@ -51,6 +68,15 @@ pub enum Action<'a> {
     Promote(&'a [String]),
     /// The same, although groups have committed lower offsets here than in the source.
     PromoteKeepingOffsets(&'a [String]),
+    /// Declares an application as moved, and begins the cutover of its topics, unless there are obstacles.
+    Move {
+        /// Its names. An empty list means none.
+        application: Application<'a>,
+        /// Whether its groups keep the offsets that they have committed here.
+        keeps_offsets: bool,
+    },
+    /// Lets the rights of these moved principals follow the source again.
+    FollowRights(&'a [String]),
     /// Gives this group the offsets of the source again. The warnings of the outcome describe the changes.
     Follow(&'a str),
     /// Begins the cutover of these topics without the source.
@@ -71,6 +97,49 @@ pub struct Outcome {
     pub obstacles: Vec<Cause>,
     /// Sentences for the operator.
     pub warnings: Vec<String>,
+    /// The effect of a cutover on the rights.
+    pub rights: KeptRights,
+    /// For a resync, the groups that have committed offsets in the copies.
+    pub groups: Vec<String>,
+}
+
+/// The rights that a cutover of some topics makes local.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct KeptRights {
+    /// The entries that stay when the source removes them.
+    pub kept_acls: Vec<Entry>,
+    /// The members of roles that stay.
+    pub kept_members: Vec<KeptMember>,
+    /// The grants of the same users or topics that still follow the source.
+    pub following_acls: Vec<Entry>,
+}
+
+/// A member of a role.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct KeptMember {
+    /// The name of the role.
+    pub role: String,
+    /// The member, with its type.
+    pub member: String,
+}
+
+impl KeptRights {
+    fn of(response: &AlterMirrorResponse<'_>) -> Self {
+        let entries = |acls: &[MirrorAcl<'_>]| {
+            let mut acls: Vec<_> = acls.iter().filter_map(wire::decode_acl).collect();
+            acls.sort_by(|a, b| a.principal.cmp(&b.principal));
+            acls.iter().map(Entry::from).collect()
+        };
+        let members = response.kept_members.iter().map(|kept| KeptMember {
+            role: kept.role.to_string(),
+            member: kept.member.to_string(),
+        });
+        Self {
+            kept_acls: entries(&response.kept_acls),
+            kept_members: members.collect(),
+            following_acls: entries(&response.following_acls),
+        }
+    }
 }
 
 /// All mirrors, ordered by name.
@@ -167,6 +236,16 @@ fn request<'r>(name: &'r str, action: Action<'r>) -> AlterMirrorRequest<'r> {
         Action::PromoteKeepingOffsets(topics) => {
             AlterMirrorRequest { keeps_offsets: true, ..new(AlterMirrorRequest::PROMOTE, topics) }
         }
+        Action::Move { application, keeps_offsets } => AlterMirrorRequest {
+            principals: texts(application.principals),
+            groups: texts(application.groups),
+            keeps_offsets,
+            ..new(AlterMirrorRequest::MOVE, application.topics)
+        },
+        Action::FollowRights(principals) => AlterMirrorRequest {
+            principals: texts(principals),
+            ..new(AlterMirrorRequest::FOLLOW_RIGHTS, &[])
+        },
         Action::Follow(group) => {
             AlterMirrorRequest { group: group.into(), ..new(AlterMirrorRequest::FOLLOW, &[]) }
         }
@@ -179,6 +258,13 @@ fn request<'r>(name: &'r str, action: Action<'r>) -> AlterMirrorRequest<'r> {
 
 async fn send(broker: &Connection, request: AlterMirrorRequest<'_>) -> Result<Outcome> {
     require_support(broker).await?;
+    if request.action >= AlterMirrorRequest::MOVE && !versions::has_moves(broker).await? {
+        let message = "this node is older than Chronik 0.13.0; upgrade the cluster first";
+        let rejection =
+            Rejection { code: ErrorCode::UnsupportedVersion, message: Some(message.to_owned()) };
+        return Err(rejection.about(format!("mirror {}", request.name)));
+    }
+
     let reply = broker.call_up_to(i16::MAX, &request, WAIT).await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, response.error_message.as_deref())
@@ -187,6 +273,8 @@ async fn send(broker: &Connection, request: AlterMirrorRequest<'_>) -> Result<Ou
         topics: response.topics.iter().map(ToString::to_string).collect(),
         obstacles: response.obstacles.iter().map(Cause::new).collect(),
         warnings: response.warnings.iter().map(ToString::to_string).collect(),
+        rights: KeptRights::of(&response),
+        groups: response.groups.iter().map(ToString::to_string).collect(),
     })
 }
 

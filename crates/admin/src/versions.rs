@@ -187,6 +187,12 @@ pub(crate) async fn answers_about_rights(broker: &Connection) -> Result<bool> {
     Ok(matches!(chronik_levels(broker).await?, Some((_, RIGHTS_LEVEL..))))
 }
 
+/// Whether the broker knows the moves of applications in a mirror.
+pub(crate) async fn has_moves(broker: &Connection) -> Result<bool> {
+    const MOVES_LEVEL: i16 = 12;
+    Ok(matches!(chronik_levels(broker).await?, Some((_, MOVES_LEVEL..))))
+}
+
 /// Whether the cluster evaluates ranges of addresses in access control entries. Earlier ones store them without effect.
 pub(crate) async fn has_address_ranges(broker: &Connection) -> Result<bool> {
     /// The level of `metadata.version` that Kafka calls 4.4-IV1.

@@ -2,11 +2,15 @@
 //!
 //! **Invariant:** every text that can come from the source is printed without its control characters.
 
+mod application;
+mod attempts;
 mod change;
 mod check;
 mod create;
 mod cutover;
 mod follow;
+mod plan;
+mod scope;
 mod source;
 mod status;
 mod verify;
@@ -39,6 +43,10 @@ pub enum MirrorCommand {
     Status(status::StatusArgs),
     /// Compare records, settings, group offsets, ACLs and quotas of both clusters
     Verify(verify::VerifyArgs),
+    /// Show the users, groups and topics that have not moved, and suggest an order for them
+    Plan(plan::PlanArgs),
+    /// Move one application: take the last offsets of its groups, promote its topics, and make the rights of its users local
+    Move(application::MoveArgs),
     /// Make the topics writable when nothing can be lost; waits for the producers and consumers of the source to stop
     Promote(cutover::PromoteArgs),
     /// Make the topics writable without the source, and report what is lost
@@ -49,7 +57,7 @@ pub enum MirrorCommand {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Let a group follow the source again after a rehearsal; replaces the offsets that it has committed here
+    /// Let a group or a user follow the source again after a rehearsal or a wrong move; replaces its offsets or rights
     Follow(follow::FollowArgs),
     /// Change the source, the selected topics or the rate
     Alter(change::AlterArgs),
@@ -82,6 +90,8 @@ pub(crate) async fn run(context: &Context, command: &MirrorCommand) -> Result<()
         MirrorCommand::List => status::list(context).await,
         MirrorCommand::Status(args) => status::run(context, args).await,
         MirrorCommand::Verify(args) => verify::run(context, args).await,
+        MirrorCommand::Plan(args) => plan::run(context, args).await,
+        MirrorCommand::Move(args) => application::run(context, args).await,
         MirrorCommand::Promote(args) => cutover::promote(context, args).await,
         MirrorCommand::Failover { args, dry_run } => {
             cutover::failover(context, args, *dry_run).await

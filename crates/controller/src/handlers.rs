@@ -36,8 +36,8 @@ pub use alter_configs::{
 };
 pub use alter_console_session::{AlterConsoleSession, CONSOLE_SESSIONS_LEVEL, SessionVersion};
 pub use alter_mirror::{
-    AlterMirror, CopiedQuota, CopiedTopic, LEADER_EPOCH_STEP, MirrorChange, PartitionFact,
-    PartitionReport, Refusals,
+    AlterMirror, CopiedQuota, CopiedTopic, Declaration, ExemptionMarks, LEADER_EPOCH_STEP,
+    MirrorChange, PartitionFact, PartitionReport, Refusals,
 };
 pub use alter_offline_replicas::AlterOfflineReplicas;
 pub use alter_partition::{

@@ -11,7 +11,7 @@ use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::features::{MIRRORS_LEVEL, RECORD_VERSION};
+use crate::features::{MAINTENANCE_LEVEL, MIRRORS_LEVEL, RECORD_VERSION, check_level};
 use crate::metadata_update::MetadataUpdate;
 
 const NAME_BYTES_MAX: usize = 64;
@@ -29,6 +29,15 @@ pub fn check_mirrors_level(image: &MetadataImage) -> Result<(), ApiError> {
          `chronik cluster finish-upgrade`."
     );
     Err(ApiError::new(ErrorCode::UnsupportedVersion, message))
+}
+
+/// Checks that all nodes know the names that have moved.
+///
+/// # Errors
+/// The remedy.
+pub fn check_moves_level(image: &MetadataImage) -> Result<(), ApiError> {
+    check_level(image, MAINTENANCE_LEVEL, "The move of an application")
+        .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))
 }
 
 /// Checks the name of a new mirror, which appears in commands, metrics and URLs.

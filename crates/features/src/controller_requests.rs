@@ -8,9 +8,9 @@
 mod encoding;
 
 use chronik_controller::{
-    AlterConsoleSession, AlterMirror, AlterTable, AlterTier, CopiedQuota, CopiedTopic,
-    MirrorChange, PartitionFact, PartitionReport, PointerChange, PointerUpdate, Request, Response,
-    RestoreTopic, RestoredPartitions, SessionVersion, TableChange, TierChange,
+    AlterConsoleSession, AlterMirror, AlterTable, AlterTier, CopiedQuota, CopiedTopic, Declaration,
+    ExemptionMarks, MirrorChange, PartitionFact, PartitionReport, PointerChange, PointerUpdate,
+    Request, Response, RestoreTopic, RestoredPartitions, SessionVersion, TableChange, TierChange,
 };
 use chronik_core::control::feature_requests::{self, Variant};
 use chronik_core::control::protobuf::Protobuf;
@@ -72,7 +72,11 @@ chronik_core::messages! {
         8 = Stop { topics, is_failover },
         9 = Settle { topics, shards },
         10 = CopyRoles(entries),
+        11 = Declare(declaration),
+        12 = Exempt(marks),
     }
+    struct Declaration { 1 = principals, 2 = groups, 3 = has_moved }
+    struct ExemptionMarks { 1 = acls, 2 = members, 3 = is_last }
     struct CopiedTopic {
         1 = name, 2 = topic_id, 3 = source_id, 4 = partitions, 5 = replication_factor,
         6 = leader_epoch, 7 = configs, 8 = time_ms,

@@ -3,9 +3,9 @@
 //! | owner | task | module |
 //! |---|---|---|
 //! | each partition leader | records; the final offset | `records`, `fetcher`; `cutover` |
-//! | each group coordinator | committed offsets | `groups`, `detached` |
-//! | the active broker with the lowest ID | topics, settings, ACLs, quotas; the watch after the cutover | `topics`, `rights` |
-//! | the broker of the request | the conditions of a promotion | `promotion` |
+//! | each group coordinator | committed offsets | `groups`, `detached`, `remaining_groups`, `moving_groups` |
+//! | the active broker with the lowest ID | topics, settings, ACLs, quotas; the watch after the cutover | `topics`, `rights`, `exemptions` |
+//! | the broker of the request | the conditions of a promotion; the rights that it keeps | `promotion`; `local_rights` |
 //!
 //! **Invariants**
 //! - No request changes the source, and no task deletes a local topic.
@@ -17,15 +17,20 @@ pub mod api;
 mod cutover;
 pub(crate) mod definition;
 mod detached;
+mod exemptions;
 mod fetch_session;
 mod fetcher;
 mod groups;
 mod led_copy;
+mod local_rights;
 mod metrics;
 mod missing_apis;
+mod moving_groups;
 pub(crate) mod problems;
 pub(crate) mod promotion;
+mod quotas;
 mod records;
+mod remaining_groups;
 pub mod report;
 mod rights;
 mod roles;
@@ -172,6 +177,7 @@ fn start(mirrors: &Arc<Mirrors>, definition: &Arc<record::Mirror>) -> JoinSet<()
     tasks.spawn(on_manager(&ctx, Task::Secrets, definition::follow_secrets));
     if !definition.is_paused {
         tasks.spawn(groups::copy(Arc::clone(&ctx)));
+        tasks.spawn(remaining_groups::run(Arc::clone(&ctx)));
         tasks.spawn(on_manager(&ctx, Task::Topics, topics::run));
         tasks.spawn(on_manager(&ctx, Task::Watch, cutover::watch_source));
         if definition.copies_acls && !definition.has_ended {

@@ -294,15 +294,22 @@ fn mirror_changes(mirror: &crate::Mirror) -> impl Iterator<Item = Change> {
     let quota = |(entity, quota): &_| Marked::Quota(record::ClientQuota::new(entity, *quota, None));
     let topics = mirror.deleted_topics.iter().cloned().map(Marked::DeletedTopic);
     let roles = mirror.roles.iter().map(|entry| Marked::Role(entry.into()));
+    let declared = (mirror.moved_principals.iter().cloned().map(Marked::MovedPrincipal))
+        .chain(mirror.moved_groups.iter().cloned().map(Marked::MovedGroup))
+        .chain(mirror.exempt_acls.iter().map(|acl| Marked::ExemptAcl(acl.into())))
+        .chain(mirror.exempt_members.iter().map(|entry| Marked::ExemptMember(entry.into())))
+        .chain(mirror.has_all_exemptions.then_some(Marked::AllExemptions(true)));
     let marks =
-        acls.chain(roles).chain(mirror.quotas.iter().map(quota)).chain(topics).map(|marked| {
-            let mirror = mirror.definition.name.clone();
-            Change::MirrorMark(Box::new(record::MirrorMark {
-                mirror,
-                is_set: true,
-                marked: Some(marked),
-            }))
-        });
+        acls.chain(roles).chain(mirror.quotas.iter().map(quota)).chain(topics).chain(declared).map(
+            |marked| {
+                let mirror = mirror.definition.name.clone();
+                Change::MirrorMark(Box::new(record::MirrorMark {
+                    mirror,
+                    is_set: true,
+                    marked: Some(marked),
+                }))
+            },
+        );
     std::iter::once(Change::Mirror(Box::new((*mirror.definition).clone()))).chain(marks)
 }
 

@@ -77,18 +77,26 @@ kinds! {
         "If that was a rehearsal, stop its consumers here, and run `chronik mirror follow MIRROR GROUP`. To let the \
          group read these records again, promote with --keep-offsets.";
     GroupAhead: "group_ahead",
-        "This is right if its consumers have moved. If it was a rehearsal, the group would skip records: stop its \
-         consumers here, and run `chronik mirror follow MIRROR GROUP` before the cutover.";
+        "If its consumers have moved, run `chronik mirror move MIRROR --group GROUP --keep-offsets`. If it was a \
+         rehearsal, the group would skip records: stop its consumers here, and run `chronik mirror follow MIRROR GROUP`.";
+    GroupNotMoved: "group_not_moved",
+        "Start its consumers with the address of this cluster. `chronik mirror move MIRROR --group GROUP` first takes \
+         its last offsets.";
     RightsKept: "rights_kept",
-        "The rights of topics and users that have moved no longer follow the source. If the change applies here \
-         too, make it with `chronik acl revoke`, `chronik acl grant` or `chronik role`.";
+        "If the change of the source applies here too, make it with `chronik acl revoke`, `chronik acl grant` or \
+         `chronik role`.";
     Paused: "paused", "Run `chronik mirror resume`.";
-    NotCopied: "not_copied", "Wait; new topics and partitions follow within 10 s.";
+    NotCopied: "not_copied", "Wait; new topics, partitions and rights follow within 10 s.";
     Lag: "lag", "Wait until the copy has caught up.";
     Writes: "writes",
         "Stop the producers. To be certain, deny Write on the topic to User:* in the source.";
     OpenTransaction: "open_transaction", "Wait for its end or its timeout, or abort it in the source.";
     GroupMembers: "group_members", "Stop these consumers, or move them to this cluster.";
+    GroupCommits: "group_commits", "Stop the consumers of the group that assign partitions themselves, such as Flink jobs.";
+    GroupInUse: "group_in_use",
+        "If that was a rehearsal, stop its consumers here, and run `chronik mirror follow MIRROR GROUP`; delete a share \
+         group instead. If its consumers have moved already, add --keep-offsets.";
+    GroupUnknown: "group_unknown", "Correct its name, or leave it out. `chronik mirror plan` lists the groups.";
     DifferentRecords: "different_records", "Run `chronik mirror verify`; `chronik mirror resync` copies the topic again.";
 }
 
@@ -103,7 +111,14 @@ impl CauseKind {
     /// Whether the copy works as designed, and an operator should know what it leaves out.
     #[must_use]
     pub fn is_notice(self) -> bool {
-        matches!(self, Self::NotOffered | Self::GroupBehind | Self::GroupAhead | Self::RightsKept)
+        matches!(
+            self,
+            Self::NotOffered
+                | Self::GroupBehind
+                | Self::GroupAhead
+                | Self::GroupNotMoved
+                | Self::RightsKept
+        )
     }
 
     /// Whether such a cause is usual for a few seconds, for example during an election.
@@ -130,7 +145,7 @@ pub struct Cause {
     pub topic: String,
     /// The partition; -1 for the whole topic.
     pub partition: i32,
-    /// The group whose offsets do not follow the source; otherwise empty.
+    /// The group that it concerns; otherwise empty.
     pub group: String,
     /// A sentence with the details.
     pub text: String,
@@ -141,6 +156,12 @@ impl Cause {
     #[must_use]
     pub fn of_topic(self, topic: &str) -> Self {
         self.of_partition(topic, -1)
+    }
+
+    /// The same cause for a group.
+    #[must_use]
+    pub fn of_group(self, group: &str) -> Self {
+        Self { group: group.to_owned(), ..self }
     }
 
     /// The same cause for a partition.

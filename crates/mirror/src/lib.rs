@@ -9,11 +9,13 @@
 //! **Not here:** the definition and the states (`chronik-metadata`, `chronik-controller`); requests to the source and
 //! appends (`chronik-features`); committed offsets (`chronik-coordinator`).
 
+mod acl_patterns;
 mod batches;
 mod cause;
+mod declarations;
 mod gap;
+mod kept_rights;
 mod lag;
-mod moved;
 mod mutations;
 mod partition;
 mod promotion;
@@ -22,12 +24,15 @@ mod selection;
 mod settings;
 #[cfg(test)]
 mod tests;
+pub mod wire;
 
+pub use acl_patterns::{EVERY_USER, allows, matching_names, names_all};
 pub use batches::{Appends, Limits};
 pub use cause::{Cause, CauseKind};
+pub use declarations::{Declarations, Exemptions, MovedPrincipals};
 pub use gap::{OpenTransaction, is_gap_marker};
+pub use kept_rights::{Application, KeptRights, LocalRights};
 pub use lag::CatchUp;
-pub use moved::{Exceptions, Moved};
 pub use partition::{Action, EpochEnd, Fetched, LocalLog, PartitionCopy, Step};
 pub use promotion::{CopyEnds, PartitionEnds, prevents_promotion};
 pub use rate::rate_share;

@@ -37,15 +37,22 @@ pub struct SourceSetting {
 }
 
 /// The values to set on the local topic, so that its effective values in `local` are those of the source.
+///
+/// A value that the topic has in the source is set even if it equals the local default, because that can change.
 #[must_use]
 pub fn settings_to_copy(source: &[SourceSetting], local: &Layers<'_>) -> Vec<(String, String)> {
     let copied = source.iter().filter(|setting| COPIED_KEYS.contains(&setting.key.as_str()));
     let copied = copied.filter(|setting| setting.is_on_topic || !mutations::skip_broker_defaults());
 
-    let local: Vec<_> = TopicConfig::describe(*local).collect();
+    let effective: Vec<_> = TopicConfig::describe(*local).collect();
     let differs = |setting: &&SourceSetting| {
-        let Some(own) = local.iter().find(|own| own.key.name == setting.key) else { return false };
+        let Some(own) = effective.iter().find(|own| own.key.name == setting.key) else {
+            return false;
+        };
         let Ok(value) = own.key.parse(&setting.value) else { return false };
+        if setting.is_on_topic && !local.topic.contains_key(&setting.key) {
+            return true;
+        }
         own.value.as_ref().and_then(|text| own.key.parse(text).ok()) != Some(value)
     };
     copied.filter(differs).map(|setting| (setting.key.clone(), setting.value.clone())).collect()

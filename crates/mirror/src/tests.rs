@@ -228,6 +228,16 @@ fn effective_settings_are_copied_where_they_differ() {
 }
 
 #[test]
+fn a_setting_of_the_topic_is_copied_although_it_equals_the_default() {
+    let pair = ("cleanup.policy".to_owned(), "delete".to_owned());
+    let source = [SourceSetting { key: pair.0.clone(), value: pair.1.clone(), is_on_topic: true }];
+    assert_eq!(settings_to_copy(&source, &Layers::defaults()), std::slice::from_ref(&pair));
+
+    let topic = &ConfigMap::from_iter([pair]);
+    assert_eq!(settings_to_copy(&source, &Layers { topic, ..Layers::defaults() }), []);
+}
+
+#[test]
 fn every_mutation_is_detected_by_a_test() {
     let detected_by: [(&str, fn()); 5] = [
         ("skip_source_validation", a_changed_history_stops_the_copy_for_good),

@@ -1,5 +1,6 @@
 //! Mirrors from Chronik to Chronik, with the commands of `docs/migrating.md`. `tests/mirror` has those from Kafka.
 
+mod applications;
 mod bad_input;
 mod cutover;
 mod document;
@@ -64,6 +65,11 @@ impl Site {
     #[track_caller]
     pub fn wait_for(&self, command: &str, text: &str) -> String {
         wait_for_text(command, text, || self.shell(&format!("chronik {command}")).text)
+    }
+
+    /// The answer to a question such as `ann read topic:orders`.
+    pub fn allows(&self, question: &str) -> bool {
+        !self.run(&format!("acl explain {question}")).contains("may not")
     }
 
     /// Partition, offset, timestamp, key and value of each record.

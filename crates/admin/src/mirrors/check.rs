@@ -1,5 +1,6 @@
 //! Check of a source before a mirror is created: what would not work, with the remedy. It only reads.
 
+mod brokers;
 mod groups;
 mod producers;
 mod rights;
@@ -123,6 +124,7 @@ pub async fn run(plan: Plan<'_>) -> Result<Vec<Finding>> {
     step!("the ACLs", rights::acls(&mut check));
     step!("the quotas", rights::quotas(&mut check));
     step!("the logins", rights::logins(&mut check));
+    brokers::check(&mut check).await;
     topics::conflicts(&mut check);
     if let Some(local) = &local {
         let mut unchecked = Unchecked::default();

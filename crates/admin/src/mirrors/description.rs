@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use chronik_mirror::CauseKind;
+use chronik_mirror::{CauseKind, Declarations, Exemptions, MovedPrincipals, wire};
 use chronik_protocol::messages::{
     DescribedMirror, DescribedMirrorPartition, DescribedMirrorTopic, MirrorCause,
 };
@@ -123,6 +123,13 @@ pub struct Mirror {
     pub notices: Vec<Cause>,
     /// The groups that have committed other offsets here than in the source, and no longer follow it.
     pub detached_groups: BTreeSet<String>,
+    /// The users, groups of users and roles that have moved, each with its type. Their rights are local.
+    pub moved_users: BTreeSet<String>,
+    /// The groups that have moved.
+    pub moved_groups: BTreeSet<String>,
+    /// The rights that an earlier release has kept or left out. The notices describe them.
+    #[serde(skip)]
+    exemptions: Exemptions,
     /// The topics, ordered by name.
     pub topics: Vec<MirroredTopic>,
 }
@@ -286,10 +293,28 @@ impl Mirror {
             detached_groups: mirror
                 .notices
                 .iter()
+                .filter(|notice| notice.kind != CauseKind::GroupNotMoved.name())
                 .map(|notice| notice.group.to_string())
                 .filter(|group| !group.is_empty())
                 .collect(),
+            moved_users: mirror.moved_principals.iter().map(ToString::to_string).collect(),
+            moved_groups: mirror.moved_groups.iter().map(ToString::to_string).collect(),
+            exemptions: Exemptions {
+                acls: mirror.exempt_acls.iter().filter_map(wire::decode_acl).collect(),
+                members: mirror.exempt_members.iter().map(wire::decode_member).collect(),
+            },
             topics,
+        }
+    }
+
+    /// Everything that no longer follows the source.
+    pub(super) fn declarations(&self) -> Declarations {
+        let cut_over = self.topics.iter().filter(|topic| topic.state != State::Copying);
+        Declarations {
+            principals: MovedPrincipals(self.moved_users.clone()),
+            groups: self.moved_groups.clone(),
+            topics: cut_over.map(|topic| topic.topic.clone()).collect(),
+            exemptions: self.exemptions.clone(),
         }
     }
 

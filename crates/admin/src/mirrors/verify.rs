@@ -40,7 +40,7 @@ pub struct Verification {
     pub acls: usize,
     /// The compared quotas.
     pub quotas: usize,
-    /// The groups that are further in this cluster than in the source, as they are after their consumers have moved.
+    /// The groups that have moved, and whose offsets are not compared.
     pub moved_groups: Vec<String>,
     /// The offsets of groups, the ACLs and the quotas that the source does not have.
     pub only_here: Vec<String>,
@@ -216,6 +216,7 @@ pub async fn run(
         .map(|topic| topic.topic.as_str());
     let scope = state::Scope {
         mirror,
+        declared: mirror.declarations(),
         topics: copying.collect(),
         is_whole: named.is_empty() && !mirror.has_ended,
     };

@@ -6,8 +6,9 @@
 use std::net::IpAddr;
 
 use chronik_controller::{
-    AlterMirror, AlterRole, AlterTable, AlterTier, ApiError, ElectionType, MirrorChange, Request,
-    ResourceName, Response, RoleAction, ScramChange, TableChange, TierChange, TopicReference,
+    AlterMirror, AlterRole, AlterTable, AlterTier, ApiError, Declaration, ElectionType,
+    MirrorChange, Request, ResourceName, Response, RoleAction, ScramChange, TableChange,
+    TierChange, TopicReference,
 };
 use chronik_core::audit::{Change, Kind, Outcome};
 use chronik_core::controller::ControllerError;
@@ -286,6 +287,15 @@ fn describe_mirror(request: &AlterMirror, image: &MetadataImage) -> Change {
                 ids.iter().map(|id| format!("{} of mirror {name}", topic_name(image, *id)));
             let action = format!("delete topic {} of mirror {name}", list(ids));
             return Change::new("delete topic", topics).with_action(&action);
+        }
+        MirrorChange::Declare(Declaration { principals, groups, has_moved }) => {
+            let groups = groups.iter().map(|group| format!("group {group}"));
+            let names = list(principals.iter().cloned().chain(groups));
+            let verb = match has_moved {
+                true => format!("move {names} of mirror"),
+                false => format!("let {names} follow mirror"),
+            };
+            return Change::new(&verb, [name]);
         }
         MirrorChange::Stop { is_failover: true, .. } => "fail over mirror",
         MirrorChange::Stop { .. } => "promote mirror",

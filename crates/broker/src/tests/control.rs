@@ -199,7 +199,8 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
 
 fn mirror_samples(version: u32) -> Vec<Sample> {
     use chronik_controller::{
-        AlterMirror, CopiedQuota, CopiedTopic, MirrorChange, PartitionFact, PartitionReport,
+        AlterMirror, CopiedQuota, CopiedTopic, Declaration, ExemptionMarks, MirrorChange,
+        PartitionFact, PartitionReport,
     };
     use chronik_metadata::record::{FinalOffset, Halt, Mirror};
     use chronik_types::{LeaderEpoch, TopicId, TopicPartition, Uuid};
@@ -236,7 +237,20 @@ fn mirror_samples(version: u32) -> Vec<Sample> {
         MirrorChange::Stop { topics: vec![tp.topic_id], is_failover: true },
         MirrorChange::Settle { topics: vec![(tp.topic_id, 1)], shards: vec![(2, LeaderEpoch(3))] },
     ];
-    let requests = changes.into_iter().map(|change| {
+    let moves = [
+        MirrorChange::Declare(Declaration {
+            principals: vec![text("User:a")],
+            groups: vec![text("g")],
+            has_moved: true,
+        }),
+        MirrorChange::Exempt(ExemptionMarks {
+            acls: Vec::new(),
+            members: Vec::new(),
+            is_last: true,
+        }),
+    ];
+    let moves = moves.into_iter().filter(|_| version >= 13);
+    let requests = changes.into_iter().chain(moves).map(|change| {
         let name = format!("AlterMirror {}", variant(&change));
         let request = Request::AlterMirror(AlterMirror { name: text("m"), id, change });
         sample(
@@ -251,9 +265,9 @@ fn mirror_samples(version: u32) -> Vec<Sample> {
 }
 
 fn undo_samples(version: u32) -> [Sample; 6] {
-    use chronik_controller::{AlterTier, RestoreTopic, TierChange};
+    use chronik_controller::{RestoreTopic, TierChange};
     use chronik_metadata::record::{SavedState, TierPointer, TopicDefinition, TopicRestore};
-    use chronik_types::{BrokerEpoch, BrokerId, TopicId, Uuid};
+    use chronik_types::{TopicId, Uuid};
 
     let topic_id = TopicId(Uuid([1; 16]));
     let restore = RestoreTopic {
@@ -272,30 +286,29 @@ fn undo_samples(version: u32) -> [Sample; 6] {
         TierChange::RestoreTopic(Box::new(restore)),
         TierChange::SettleTopic { topic_id, shards: vec![1] },
     ];
-    changes.map(|change| {
-        let name = format!("AlterTier {}", variant(&change));
-        let request = Request::AlterTier(AlterTier {
-            broker_id: BrokerId(1),
-            broker_epoch: BrokerEpoch(2),
-            change,
-        });
-        sample(
-            kind::FORWARD,
-            &name,
-            &ForwardedRequest { timeout_ms: 1500, acls: None, request },
-            version,
-        )
-    })
+    changes.map(|change| tier_sample(change, version))
+}
+
+fn tier_sample(change: chronik_controller::TierChange, version: u32) -> Sample {
+    let name = format!("AlterTier {}", variant(&change));
+    let alter = chronik_controller::AlterTier {
+        broker_id: BrokerId(1),
+        broker_epoch: BrokerEpoch(2),
+        change,
+    };
+    let request = Request::AlterTier(alter);
+    sample(
+        kind::FORWARD,
+        &name,
+        &ForwardedRequest { timeout_ms: 1500, acls: None, request },
+        version,
+    )
 }
 
 fn tier_samples(version: u32) -> Vec<Sample> {
-    use chronik_controller::{
-        AlterTier, PointerChange, PointerUpdate, RestoredPartitions, TierChange,
-    };
+    use chronik_controller::{PointerChange, PointerUpdate, RestoredPartitions, TierChange};
     use chronik_metadata::record::{TierCatalog, TierKind, TierPointer};
-    use chronik_types::{
-        BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition, Uuid,
-    };
+    use chronik_types::{LeaderEpoch, Offset, TopicId, TopicPartition, Uuid};
     let tp = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 1 };
     let pointer = TierPointer::empty(tp, TierKind::Tiered, 2, 3);
     let updates =
@@ -322,20 +335,7 @@ fn tier_samples(version: u32) -> Vec<Sample> {
         TierChange::EndCreation,
         TierChange::Settle(vec![1]),
     ];
-    let requests = changes.into_iter().map(|change| {
-        let name = format!("AlterTier {}", variant(&change));
-        let request = Request::AlterTier(AlterTier {
-            broker_id: BrokerId(1),
-            broker_epoch: BrokerEpoch(2),
-            change,
-        });
-        sample(
-            kind::FORWARD,
-            &name,
-            &ForwardedRequest { timeout_ms: 1500, acls: None, request },
-            version,
-        )
-    });
+    let requests = changes.into_iter().map(|change| tier_sample(change, version));
     let response = completed(Response::AlterTier(Ok(())));
     requests.chain([sample(kind::FORWARDED, "AlterTier", &response, version)]).collect()
 }

@@ -1,10 +1,15 @@
 //! `chronik mirror alter`, `pause`, `resume`, `resync` and `delete`.
 
-use chronik_admin::mirrors::{self, Action, Definition, State, check::listed};
+use std::collections::BTreeMap;
+
+use chronik_admin::mirrors::{
+    self, Action, Definition, State, check::listed, own_offsets::OwnOffsets,
+};
+use chronik_client::GroupOffsets;
 use clap::{ArgGroup, Args};
 use clap_complete::ArgValueCandidates;
 
-use super::{Target, create::validate_everywhere, require_topics, source, warn};
+use super::{Target, create::validate_everywhere, line, require_topics, source, warn};
 use crate::{
     completion,
     context::Context,
@@ -122,23 +127,58 @@ pub(super) async fn resync(context: &Context, args: &ResyncArgs) -> Result<()> {
         let help = "Repeat the command when it is back. If it is lost, use `mirror failover`.";
         return Err(Failure::new(Exit::ConditionNotMet, message).help(help));
     }
-    mirrors::validate(&client.any().await?, name, action).await?;
+    let committing = mirrors::validate(&client.any().await?, name, action).await?.groups;
+    let offsets = OwnOffsets::read(&client, &mirror, &args.topics, &committing).await?;
 
     let topics = listed(&args.topics);
     let tables = table::ending_with(&client, &args.topics).await?;
-    let effect = format!(
-        "{tables}Delete the local records of {topics}. Those that the source no longer has are \
-         lost.\n\
-         So are the offsets that groups have committed for them here, and the copied ACLs that \
-         stay only for these groups."
+    let mut effect = format!(
+        "{tables}Delete the local records of {topics}. Those that the source no longer has are lost."
     );
+    if !offsets.kept.is_empty() {
+        effect +=
+            &format!("\nThese groups keep their offsets: {}.", line(&listed(offsets.kept.keys())));
+    }
+    let dropped = (!offsets.dropped.is_empty()).then(|| {
+        format!(
+            "These groups lose their offsets, because the source has other records now: {}. Set new ones with \
+             `chronik group seek`.",
+            line(&listed(&offsets.dropped))
+        )
+    });
+    effect.extend(dropped.iter().map(|dropped| format!("\n{dropped}")));
     if args.dry_run {
         return context.show_dry_run(&effect);
     }
 
+    // A running group has committed since the question.
     context.confirm_loss(&effect, name, *yes)?;
+    let offsets = OwnOffsets::read(&client, &mirror, &args.topics, &committing).await?;
     mirrors::alter(&client, name, action).await?;
+    warn(context, dropped.as_slice());
+
+    let uncommitted = tokio::select! {
+        uncommitted = offsets.commit(&client) => uncommitted,
+        () = crate::signals::interrupted() => offsets.kept.clone(),
+    };
+    if !uncommitted.is_empty() {
+        return Err(lost_offsets(&topics, &uncommitted));
+    }
     context.output.message(&format!("Deleted {topics}. The copy starts again.\n{tables}"))
+}
+
+/// The failure of a resync whose groups have not got their offsets back.
+fn lost_offsets(topics: &str, offsets: &BTreeMap<String, GroupOffsets>) -> Failure {
+    let mut help = "Running consumers keep their positions, and commit them again. Set those of the others with \
+                    `chronik group seek` when the topics exist:"
+        .to_owned();
+    for (group, offsets) in offsets {
+        let positions: Vec<_> =
+            offsets.iter().map(|(name, at)| format!("{name} {}", at.offset)).collect();
+        help += &format!("\n  {}: {}", line(group), positions.join(", "));
+    }
+    let message = format!("the copy of {topics} starts again, but groups have lost their offsets");
+    Failure::new(Exit::Partial, message).help(help)
 }
 
 pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {

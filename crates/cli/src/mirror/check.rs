@@ -84,7 +84,12 @@ pub(super) fn text(finding: &Finding) -> String {
         Level::Warning => ("warning", style::WARN),
         Level::Error => ("ERROR  ", style::BAD),
     };
-    let help: String = finding.help.iter().map(|help| format!("           {help}\n")).collect();
+    let help: String = finding
+        .help
+        .iter()
+        .flat_map(|help| help.lines())
+        .map(|help| format!("           {}\n", line(help)))
+        .collect();
     format!("{style}{word}{style:#}  {}\n{help}", line(&finding.finding))
 }
 

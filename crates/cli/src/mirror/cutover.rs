@@ -4,32 +4,24 @@ use std::time::Duration;
 
 use chronik_admin::{
     lookup::{Lookup, Unchecked},
-    mirrors::{self, Action, Cause, Mirror, MirroredTopic, State, Totals},
+    mirrors::{self, Action, Application, KeptRights, MirroredTopic, State, Totals},
 };
-use chronik_client::Client;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 
 use super::{
-    Target, line, require_topics,
-    status::{CAUSES_MAX, causes},
-    warn,
+    Target,
+    attempts::{STOPPING_TIME, complete},
+    line,
+    scope::{Cutover, Scope, rights_text, show_dry_run},
 };
 use crate::{
     columns::{Align, Cell, Column, table},
     completion,
     context::Context,
-    exit::Exit,
-    failure::{Failure, Result},
-    output::write_error,
+    failure::Result,
     units::{count, parse_duration, plural},
 };
-
-/// The pause before the next attempt, each of which reads the source.
-const RETRY: Duration = Duration::from_secs(1);
-const POLL: Duration = Duration::from_millis(200);
-/// The time for a cutover that has begun, even if `--wait` has passed.
-const STOPPING_TIME: Duration = Duration::from_secs(60);
 
 /// Arguments of `mirror promote`.
 #[derive(Args, Debug)]
@@ -77,97 +69,57 @@ const LOSSES: [Column<MirroredTopic>; 4] = [
 ];
 
 impl FailoverArgs {
-    fn topics<'m>(&self, mirror: &'m Mirror) -> impl Iterator<Item = &'m MirroredTopic> {
-        mirror
-            .topics
-            .iter()
-            .filter(|topic| self.topics.is_empty() || self.topics.contains(&topic.topic))
-    }
-
-    fn open<'m>(&self, mirror: &'m Mirror) -> impl Iterator<Item = &'m MirroredTopic> {
-        self.topics(mirror).filter(|topic| topic.state != State::Promoted)
-    }
-
-    /// The state of the topic that is least advanced. The whole mirror must also have ended.
-    fn state(&self, mirror: &Mirror) -> State {
-        match self.topics.is_empty() && !mirror.has_ended {
-            true => State::Copying,
-            false => self.topics(mirror).map(|topic| topic.state).min().unwrap_or(State::Promoted),
-        }
-    }
-
-    /// Shows what the copy of these topics leaves out, as far as it is not among the `obstacles`.
-    fn show_notices(&self, mirror: &Mirror, obstacles: &[Cause]) {
-        let is_selected = |topic: &String| self.topics.is_empty() || self.topics.contains(topic);
-        let mut notices = mirror.notices.clone();
-        notices.retain(|notice| {
-            notice.topic.as_ref().is_none_or(is_selected) && !obstacles.contains(notice)
-        });
-        if !notices.is_empty() {
-            // Also with --quiet, because a group can skip records.
-            write_error(&format!("Warning: {}", causes(&notices, usize::MAX)));
-        }
-    }
-
-    async fn describe(&self, client: &Client) -> Result<Mirror> {
-        let mirror = mirrors::describe(client, &self.target.name).await?;
-        require_topics(&mirror, &self.topics)?;
-        Ok(mirror)
+    fn scope(&self) -> Scope<'_> {
+        let named = Application { topics: &self.topics, ..Application::default() };
+        Scope { name: &self.target.name, named }
     }
 }
 
 pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()> {
-    let cutover = &args.cutover;
+    let scope = args.cutover.scope();
     let Target { name, yes } = &args.cutover.target;
     let client = context.client().await?;
-    let mut mirror = cutover.describe(&client).await?;
+    let mirror = scope.describe(&client).await?;
     let action = match args.keep_offsets {
-        true => Action::PromoteKeepingOffsets(&cutover.topics),
-        false => Action::Promote(&cutover.topics),
+        true => Action::PromoteKeepingOffsets(&args.cutover.topics),
+        false => Action::Promote(&args.cutover.topics),
     };
 
     if args.dry_run {
-        let obstacles = mirrors::validate(&client.any().await?, name, action).await?.obstacles;
-        cutover.show_notices(&cutover.describe(&client).await?, &obstacles);
-        return show_obstacles(context, &obstacles);
+        let outcome = mirrors::validate(&client.any().await?, name, action).await?;
+        scope.show_notices(&scope.describe(&client).await?, &outcome.obstacles);
+        let text =
+            "No obstacle now. The promotion also requires 10 s without writes to the source.\n";
+        return show_dry_run(context, &outcome, text);
     }
 
-    if cutover.state(&mirror) != State::Promoted {
+    let mut done = Cutover { mirror, rights: KeptRights::default() };
+    if scope.state(&done.mirror) != State::Promoted {
         // This check renews the notices. The attempts below show its obstacles and errors.
         let mut unchecked = Unchecked::default();
         let checked = Lookup::from(mirrors::validate(&client.any().await?, name, action).await);
         let checked =
             checked.or_note("whether the notices are current", &mut unchecked).unwrap_or_default();
-        cutover.show_notices(&cutover.describe(&client).await?, &checked.obstacles);
+        scope.show_notices(&scope.describe(&client).await?, &checked.obstacles);
         crate::output::warn(&unchecked.warnings());
 
-        let topics = plural(cutover.open(&mirror).count(), "topic");
-        let effect =
-            format!("End the copy of {topics}, and accept writes here. This cannot be undone.");
+        let topics = plural(scope.open(&done.mirror).count(), "topic");
+        let effect = format!(
+            "{}End the copy of {topics}, and accept writes here. This cannot be undone.",
+            rights_text(&checked.rights)
+        );
         context.confirm_loss(&effect, name, *yes)?;
         context.output.note(
             "Checking that the copy is complete, and that the source gets no record for 10 s.",
         );
-        mirror = complete(context, &client, cutover, action, args.wait).await?;
+        done = complete(context, &client, &scope, action, args.wait).await?;
     }
 
-    let topics = plural(cutover.topics(&mirror).count(), "topic");
-    context.output.object(&mirror, || {
-        format!("Promoted {topics}. Start the clients with the address of this cluster.\n")
+    let topics = plural(scope.topics(&done.mirror).count(), "topic");
+    context.output.object(&done, || {
+        let rights = rights_text(&done.rights);
+        format!("{rights}Promoted {topics}. Start the clients with the address of this cluster.\n")
     })
-}
-
-/// Ends the dry run of a promotion, with a failure if the promotion would wait.
-fn show_obstacles(context: &Context, obstacles: &[Cause]) -> Result<()> {
-    let object = serde_json::json!({ "obstacles": obstacles });
-    if obstacles.is_empty() {
-        let text =
-            "No obstacle now. The promotion also requires 10 s without writes to the source.\n";
-        return context.output.object(&object, || text.to_owned());
-    }
-
-    context.output.object(&object, || causes(obstacles, CAUSES_MAX))?;
-    Err(Failure::new(Exit::ConditionNotMet, "the promotion would wait"))
 }
 
 pub(super) async fn failover(
@@ -177,11 +129,14 @@ pub(super) async fn failover(
 ) -> Result<()> {
     let Target { name, yes } = &args.target;
     let client = context.client().await?;
-    let mut mirror = args.describe(&client).await?;
-    if args.state(&mirror) != State::Promoted {
-        args.show_notices(&mirror, &[]);
-        let topics = plural(args.open(&mirror).count(), "topic");
-        let lag = last_lag(Totals::of(args.open(&mirror).flat_map(|topic| &topic.partitions)));
+    let scope = args.scope();
+    let mut done =
+        Cutover { mirror: scope.describe(&client).await?, rights: KeptRights::default() };
+    let mirror = &done.mirror;
+    if scope.state(mirror) != State::Promoted {
+        scope.show_notices(mirror, &[]);
+        let topics = plural(scope.open(mirror).count(), "topic");
+        let lag = last_lag(Totals::of(scope.open(mirror).flat_map(|topic| &topic.partitions)));
         let mut effect = format!(
             "End the copy of {topics} without the source, and abort open transactions. This \
              cannot be undone.\n\
@@ -196,12 +151,14 @@ pub(super) async fn failover(
         }
 
         context.confirm_loss(&effect, name, *yes)?;
-        mirror =
-            complete(context, &client, args, Action::Failover(&args.topics), STOPPING_TIME).await?;
+        done = complete(context, &client, &scope, Action::Failover(&args.topics), STOPPING_TIME)
+            .await?;
     }
 
-    let topics: Vec<_> = args.topics(&mirror).filter(|topic| topic.is_failover).cloned().collect();
-    context.output.object(&mirror, || losses(topics, context.output.width()))
+    let topics = scope.topics(&done.mirror).filter(|topic| topic.is_failover).cloned().collect();
+    context
+        .output
+        .object(&done, || rights_text(&done.rights) + &losses(topics, context.output.width()))
 }
 
 fn last_lag(totals: Totals) -> String {
@@ -235,118 +192,4 @@ fn losses(mut topics: Vec<MirroredTopic>, width: Option<usize>) -> String {
             transaction can be committed\n\
             in only some of its partitions, and a compacted topic that was behind can lack \
             keys.\n"
-}
-
-/// Repeats a cutover until its topics are promoted, for at most `wait` or until Ctrl-C.
-async fn complete(
-    context: &Context,
-    client: &Client,
-    args: &FailoverArgs,
-    action: Action<'_>,
-    wait: Duration,
-) -> Result<Mirror> {
-    let name = &args.target.name;
-    let help = format!(
-        "The cutover can have begun. `chronik mirror status {name}` shows this; the same \
-         command continues."
-    );
-    tokio::select! {
-        result = attempts(context, client, args, action, wait) => result,
-        () = crate::signals::interrupted() => Err(Failure::new(Exit::Partial, "interrupted").help(help)),
-    }
-}
-
-async fn attempts(
-    context: &Context,
-    client: &Client,
-    args: &FailoverArgs,
-    action: Action<'_>,
-    wait: Duration,
-) -> Result<Mirror> {
-    let clock = &context.env.clock;
-    let begin = clock.monotonic();
-    // The time at which the cluster accepted the cutover.
-    let mut accepted_at = None;
-    let mut shown = Vec::new();
-    loop {
-        let attempt = attempt_once(client, args, action, accepted_at.is_some()).await;
-
-        let now = clock.monotonic();
-        let is_late = |accepted_at: Option<_>| {
-            now.since(begin) >= wait && accepted_at.is_none_or(|at| now.since(at) >= STOPPING_TIME)
-        };
-        let (mirror, outcome) = match attempt {
-            Ok((mirror, _)) if args.state(&mirror) == State::Promoted => return Ok(mirror),
-            Ok(attempt) => attempt,
-            // A cutover outlasts the failure of a node.
-            Err(error) if error.is_retriable() && !is_late(accepted_at) => {
-                tokio::time::sleep(RETRY).await;
-                continue;
-            }
-            Err(error) => return Err(Failure::from(error).after_changes(accepted_at.is_some())),
-        };
-
-        let obstacles = outcome.obstacles;
-        if obstacles.is_empty() {
-            warn(context, &outcome.warnings);
-            accepted_at = accepted_at.or(Some(now));
-        }
-        if is_late(accepted_at) {
-            return Err(unfinished(&mirror, &obstacles).after_changes(accepted_at.is_some()));
-        }
-
-        // The texts contain offsets that change with each attempt, so they are not compared.
-        let mut subjects: Vec<_> =
-            obstacles.iter().map(|cause| (cause.kind.clone(), cause.topic.clone())).collect();
-        subjects.dedup();
-        if !obstacles.is_empty() && subjects != shown {
-            context.output.note(&format!(
-                "Waiting:\n  {}",
-                causes(&obstacles, CAUSES_MAX).trim_end().replace('\n', "\n  ")
-            ));
-            shown = subjects;
-        }
-        tokio::time::sleep(if obstacles.is_empty() { POLL } else { RETRY }).await;
-    }
-}
-
-/// Reads the mirror, and requests the cutover if that is still necessary. Returns the mirror as it
-/// was before the request.
-async fn attempt_once(
-    client: &Client,
-    args: &FailoverArgs,
-    action: Action<'_>,
-    is_accepted: bool,
-) -> chronik_admin::Result<(Mirror, mirrors::Outcome)> {
-    let name = &args.target.name;
-    let mirror = mirrors::describe(client, name).await?;
-    let needs_request = match args.state(&mirror) {
-        State::Promoted => false,
-        // A failover also completes a promotion that waits for the source.
-        State::Stopping => !is_accepted,
-        State::Copying | State::Paused => true,
-    };
-    if !needs_request {
-        return Ok((mirror, mirrors::Outcome::default()));
-    }
-
-    let outcome = mirrors::alter(client, name, action).await?;
-    Ok((mirror, outcome))
-}
-
-fn unfinished(mirror: &Mirror, obstacles: &[Cause]) -> Failure {
-    let (message, reasons, next) = match obstacles {
-        [] => (
-            "the cutover has begun, but is not complete",
-            &*mirror.causes,
-            "It continues in the cluster. If the source is lost, `chronik mirror failover` \
-             completes it.",
-        ),
-        _ => (
-            "the conditions for the promotion are not met",
-            obstacles,
-            "The copy continues. `--wait DURATION` waits longer.",
-        ),
-    };
-    Failure::new(Exit::ConditionNotMet, message).help(causes(reasons, CAUSES_MAX) + next)
 }

@@ -1,6 +1,9 @@
 //! `chronik mirror follow`.
 
-use chronik_admin::mirrors::{self, Action};
+use chronik_admin::{
+    acls::parse_principal,
+    mirrors::{self, Action},
+};
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 
@@ -13,15 +16,44 @@ pub struct FollowArgs {
     #[command(flatten)]
     target: Target,
     /// The group; it must have no members in this cluster
-    #[arg(add = ArgValueCandidates::new(completion::groups))]
-    group: String,
-    /// Only show the offsets that would change
+    #[arg(required_unless_present = "users", add = ArgValueCandidates::new(completion::groups))]
+    group: Option<String>,
+    /// A moved user, Group:NAME or Role:NAME, which gets the rights that it has in the source; can be repeated
+    #[arg(long = "user", value_name = "USER", value_parser = parse_principal, conflicts_with = "group")]
+    users: Vec<String>,
+    /// Only show what would change
     #[arg(long)]
     dry_run: bool,
 }
 
 pub(super) async fn run(context: &Context, args: &FollowArgs) -> Result<()> {
-    let FollowArgs { target: Target { name, yes }, group, dry_run } = args;
+    match &args.group {
+        Some(group) => follow_offsets(context, args, group).await,
+        None => follow_rights(context, args).await,
+    }
+}
+
+async fn follow_rights(context: &Context, args: &FollowArgs) -> Result<()> {
+    let Target { name, yes } = &args.target;
+    let action = Action::FollowRights(&args.users);
+    let client = context.client().await?;
+    mirrors::validate(&client.any().await?, name, action).await?;
+
+    let users = line(&args.users.join(", "));
+    let effect = format!(
+        "Replace all ACLs, roles and quotas of {users} by those of the source. Rights that only this cluster has are removed."
+    );
+    if args.dry_run {
+        return context.show_dry_run(&effect);
+    }
+    context.confirm_loss(&effect, name, *yes)?;
+
+    mirrors::alter(&client, name, action).await?;
+    context.output.message(&format!("The rights of {users} follow the source again within 10 s.\n"))
+}
+
+async fn follow_offsets(context: &Context, args: &FollowArgs, group: &String) -> Result<()> {
+    let FollowArgs { target: Target { name, yes }, dry_run, .. } = args;
     let action = Action::Follow(group);
     let client = context.client().await?;
     let lines =

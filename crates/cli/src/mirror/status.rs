@@ -135,6 +135,7 @@ fn text(mirror: &Mirror, is_wide: bool, width: Option<usize>) -> String {
         let _ = writeln!(text, "{}", progress(mirror));
     }
     let _ = writeln!(text, "{}", line(&definition(mirror)));
+    text += &moved_names(mirror);
 
     let mut topics = mirror.topics.clone();
     if !is_wide && topics.len() > TOPICS_MAX {
@@ -153,6 +154,16 @@ fn text(mirror: &Mirror, is_wide: bool, width: Option<usize>) -> String {
         let _ = write!(text, "\n{}", causes(list, limit));
     }
     text
+}
+
+/// A line with the users and groups that have moved, if there are any.
+pub(super) fn moved_names(mirror: &Mirror) -> String {
+    let groups = mirror.moved_groups.iter().map(|group| format!("group {group}"));
+    let names: Vec<_> = mirror.moved_users.iter().cloned().chain(groups).collect();
+    match names.is_empty() {
+        true => String::new(),
+        false => format!("Moved: {}\n", line(&names.join(", "))),
+    }
 }
 
 /// Rounded down, so that 100 % means all records.

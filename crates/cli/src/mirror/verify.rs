@@ -72,7 +72,8 @@ pub(super) async fn run(context: &Context, args: &VerifyArgs) -> Result<()> {
         "`chronik mirror status {}` shows whether the copy has stopped. `mirror resync` copies \
          a topic again.\n\
          Offsets and quotas that were set in this cluster are not overwritten; `mirror follow` \
-         does that for a group.",
+         does that for a group.\n\
+         `mirror move` declares users and groups as moved, so that they are not compared.",
         args.name
     )))
 }
@@ -109,7 +110,7 @@ fn text(mirror: &Mirror, result: &Verification) -> String {
     }
     if !result.moved_groups.is_empty() {
         text += &format!(
-            "Groups that have read further here than in the source: {}.\n",
+            "Not compared: the groups that have moved, {}.\n",
             line(&listed(&result.moved_groups))
         );
     }

@@ -55,6 +55,10 @@ pub(crate) struct MirrorDetail {
     copies_acls: bool,
     copied_acls: i32,
     copied_quotas: i32,
+    /// The users, groups of users and roles whose rights no longer follow the source.
+    moved_users: Vec<String>,
+    /// The groups whose offsets no longer follow the source.
+    moved_groups: Vec<String>,
 }
 
 /// The losses of the topics that failed over. `lost_records` is the last known lag, which `unknown_partitions` lack.
@@ -109,6 +113,8 @@ async fn describe(Extension(view): Caller, Path(name): Path<String>) -> Result<J
         copies_acls: mirror.copies_acls,
         copied_acls: mirror.copied_acls,
         copied_quotas: mirror.copied_quotas,
+        moved_users: mirror.moved_users.iter().cloned().collect(),
+        moved_groups: mirror.moved_groups.iter().cloned().collect(),
     }))
 }
 

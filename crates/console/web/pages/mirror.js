@@ -121,6 +121,8 @@ function settings(detail) {
     "ACLs and quotas": detail.copies_acls
       ? `${plural(detail.copied_acls, "ACL")}, ${plural(detail.copied_quotas, "quota")}`
       : "Not copied",
+    "Moved users": detail.moved_users.join(", ") || "None",
+    "Moved groups": detail.moved_groups.join(", ") || "None",
   };
   const all = Object.entries(values).map(([name, value]) =>
     el("div", { key: name }, el("dt", null, name), el("dd", null, value)),

@@ -7,21 +7,25 @@
 //! **Not here:** requests to the source, and the conditions of a promotion (the broker).
 
 mod cutover;
+mod declarations;
 mod rights;
 #[cfg(test)]
 pub(crate) mod tests;
 mod topics;
 
-use chronik_metadata::record::{self, Change, FinalOffset, Halt, RemoveMirror, RemoveTopic};
+use chronik_metadata::record::{
+    self, Change, FinalOffset, Halt, Marked, RemoveMirror, RemoveTopic,
+};
 use chronik_security::acl::{Acl, RoleEntry};
 use chronik_security::quota::EntityPart;
 use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicPartition, Uuid};
 
+pub use self::declarations::{Declaration, ExemptionMarks};
 pub(super) use self::topics::TopicCreation;
 use crate::deletions::check_unprotected;
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
-use crate::mirrors::{check_mirror_name, check_mirrors_level};
+use crate::mirrors::{check_mirror_name, check_mirrors_level, check_moves_level, mark};
 
 /// The distance between the leader epoch of a mirrored partition and that of its source. Each election in the source
 /// uses up a part of it. Simulations have too few elections for the usual distance.
@@ -57,6 +61,10 @@ pub enum MirrorChange {
     CopyRoles(Vec<(RoleEntry, bool)>),
     /// Sets quotas that are absent or marked, or removes marked ones.
     CopyQuotas(Vec<CopiedQuota>),
+    /// Declares names as moved, or lets them follow the source again.
+    Declare(Declaration),
+    /// Marks what an earlier release has kept or left out.
+    Exempt(ExemptionMarks),
     /// Stores what partition leaders report.
     Report(Vec<PartitionReport>),
     /// Begins the cutover of topics.
@@ -182,6 +190,8 @@ pub(super) fn handle(
                 }
             }
         }
+        MirrorChange::Declare(declaration) => declarations::declare(update, &name, declaration)?,
+        MirrorChange::Exempt(marks) => declarations::exempt(update, &name, &marks)?,
         MirrorChange::Report(reports) => {
             for report in reports {
                 cutover::report(update, &name, report);
@@ -232,7 +242,11 @@ fn define(update: &mut MetadataUpdate, new: Box<record::Mirror>) -> Result<(), A
         None => check_mirror_name(name)?,
     }
 
+    // No earlier release has kept rights in a mirror that is created now.
+    let is_new = new.version == 0 && check_moves_level(image).is_ok();
+    let no_exemptions = is_new.then(|| mark(name, Marked::AllExemptions(true), true));
     update.push(Change::Mirror(new));
+    update.push_all(no_exemptions);
     Ok(())
 }
 

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_coordinator::transaction::{
-    AbortTransactionsOf, AddPartitions, ProducerIdentity, Rejection, TransactionMarkers, TransactionShard,
+    AbortTransactionsOf, AddPartitions, ProducerIdentity, Rejection, TransactionMarkers,
+    TransactionShard,
 };
 use chronik_types::{ErrorCode, PartitionId, ProducerEpoch, TopicId, TransactionProtocol};
 

@@ -3,7 +3,7 @@
 //! **Invariants**
 //! - Only an operator lets a copy replace an offset that was committed in this cluster.
 //! - A copy has no leader epoch: with an epoch above that of the partition, Java's consumer receives nothing.
-//! - A call uses the state of the topic in its own image, so a late copy has no effect after the promotion.
+//! - A call uses the state of the topic in its own image, so a late copy has no effect on a group that has moved.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -57,7 +57,7 @@ pub struct MirroredOffset {
     /// Whether it follows the source. Otherwise it was committed in this cluster.
     pub is_copied: bool,
     /// Whether the group is in use in this cluster.
-    pub has_moved: bool,
+    pub is_in_use: bool,
 }
 
 /// The response to [`ListCopies`].
@@ -125,9 +125,29 @@ impl Changes {
         let CopiedOffset { group: id, tp, offset, metadata } = copied;
         let image = call.image;
         let Some(topic) = image.topic(tp.topic_id) else { return };
-        let is_mirrored = topic.written_by().is_some();
-        if !is_mirrored || topic.partitions.get(tp.partition).is_none() {
+        let Some(mirrored) = &topic.mirror else { return };
+        let is_declared = image
+            .mirror(&mirrored.record.mirror)
+            .is_some_and(|mirror| mirror.moved_groups.contains(&**id));
+        if (is_declared && !self.replaces_own) || topic.partitions.get(tp.partition).is_none() {
             return;
+        }
+
+        let is_promoted = topic.written_by().is_none();
+        let limit = match is_promoted {
+            true => mirrored.final_offset(tp.partition).map(|end| end.offset),
+            false => final_offset(call, *tp),
+        };
+        if is_promoted {
+            let advances = |group: &Group| {
+                limit.is_some_and(|limit| {
+                    is_advance(group, &topic.name, tp.partition, limit.min(*offset))
+                })
+            };
+            // After a failover, the source can have other records at these offsets.
+            if mirrored.record.is_failover || !groups.get(id).is_some_and(advances) {
+                return;
+            }
         }
 
         if *offset < 0 {
@@ -137,7 +157,7 @@ impl Changes {
             return;
         }
 
-        let limit = final_offset(call, *tp).filter(|limit| offset > limit);
+        let limit = limit.filter(|limit| offset > limit);
         let new = CommittedOffset {
             record: call.next_offset(),
             topic_id: tp.topic_id,
@@ -177,7 +197,7 @@ impl Changes {
 
         // Without the request of an operator, only a copy is deleted, and only while no consumer in
         // this cluster can depend on it.
-        if self.replaces_own || (old.is_copied && !has_moved(call, group)) {
+        if self.replaces_own || (old.is_copied && !is_in_use(call, group)) {
             self.store(call, group, topic, partition, None);
         }
     }
@@ -242,9 +262,23 @@ impl Changes {
     }
 }
 
+/// Whether an offset of the source still applies to a group in a promoted topic, as that of a nightly job does.
+///
+/// The group must have only copies in the topic, and at least one: offsets that were deleted here must not return.
+fn is_advance(group: &Group, topic: &str, partition: PartitionId, offset: i64) -> bool {
+    let old = group.offsets.get(topic, partition).map_or(-1, |old| old.offset);
+    if offset <= old {
+        // An equal copy is renewed.
+        return offset == old && offset >= 0;
+    }
+
+    let mut offsets = group.offsets.of_topic(topic).peekable();
+    offsets.peek().is_some() && offsets.all(|(_, old)| old.is_copied)
+}
+
 /// Whether a group is in use in this cluster. It then keeps its copied offsets when the old cluster is cleaned up: its
 /// consumers commit only in partitions with new records, and would lose their position in the others.
-fn has_moved(call: &Call<'_>, group: &Group) -> bool {
+fn is_in_use(call: &Call<'_>, group: &Group) -> bool {
     let is_promoted = |id| call.image.topic(id).is_some_and(|topic| topic.written_by().is_none());
     !group.membership.is_empty()
         || group
@@ -326,7 +360,7 @@ impl Request<GroupShard> for ListCopies<'_> {
         shard.call(ctx, |call, groups| {
             let mut copies = Vec::new();
             for group in groups.values() {
-                let has_moved = has_moved(call, group);
+                let is_in_use = is_in_use(call, group);
                 let offsets = group
                     .offsets
                     .iter()
@@ -336,7 +370,7 @@ impl Request<GroupShard> for ListCopies<'_> {
                     tp: TopicPartition { topic_id: committed.topic_id, partition },
                     offset: committed.offset,
                     is_copied: committed.is_copied,
-                    has_moved,
+                    is_in_use,
                 }));
             }
             call.respond(id, Copies(Ok(copies)));

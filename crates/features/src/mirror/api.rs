@@ -1,9 +1,12 @@
 //! AlterMirror and DescribeMirrors: the commands for mirrors of other clusters.
 
+mod application;
+
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use chronik_controller::{
-    ApiError, MirrorChange, Response, check_mirror_name, check_mirrors_level,
+    ApiError, Declaration, MirrorChange, Response, check_mirror_name, check_mirrors_level,
 };
 use chronik_core::audit;
 use chronik_core::controller::client::split_by_weight;
@@ -11,6 +14,7 @@ use chronik_core::controller::code_of;
 use chronik_core::feature::{Caller, ClusterRight};
 use chronik_metadata::record::{self, MirrorState};
 use chronik_metadata::{MetadataImage, Mirror, Topic};
+use chronik_mirror::{Application, KeptRights, wire};
 use chronik_protocol::messages::{
     AlterMirrorRequest, AlterMirrorResponse, DescribeMirrorsRequest, DescribeMirrorsResponse,
 };
@@ -20,8 +24,9 @@ use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
 
 use crate::mirror::definition::{self, next_version};
-use crate::mirror::report::{self, wire_causes};
-use crate::mirror::{self, Mirrors, detached, promotion};
+use crate::mirror::promotion::{self, Findings};
+use crate::mirror::report::{self, Depth, Reports, wire_causes};
+use crate::mirror::{self, Mirrors, detached, local_rights};
 
 pub const ALTER: ClusterRight = ClusterRight {
     operation: acl::Operation::Alter,
@@ -36,6 +41,8 @@ pub const DESCRIBE: ClusterRight = ClusterRight {
 const TIMEOUT_MS: i32 = 15_000;
 /// Limit of the characters of a requested name that an error repeats.
 const NAME_CHARS_MAX: usize = 255;
+/// Limit of the entries that one cutover makes local.
+const KEPT_ACLS_MAX: usize = 100_000;
 
 type Outcome = Result<AlterMirrorResponse<'static>, ApiError>;
 
@@ -79,6 +86,8 @@ pub fn alter<'a>(
                 define(mirrors, caller, request, next_version(&mirror.definition)).await
             }
             AlterMirrorRequest::PROMOTE => command.promote().await,
+            AlterMirrorRequest::MOVE => command.move_application().await,
+            AlterMirrorRequest::FOLLOW_RIGHTS => command.follow_rights().await,
             AlterMirrorRequest::FAILOVER => command.fail_over().await,
             AlterMirrorRequest::RESYNC => command.resync().await,
             AlterMirrorRequest::FOLLOW => command.follow().await,
@@ -243,29 +252,59 @@ impl Command<'_> {
             return Ok(AlterMirrorResponse::default());
         }
 
-        let findings = promotion::prove(self.mirrors, self.mirror, &topics, self.request).await;
-        let response = match findings.obstacles.is_empty() {
-            true => self.stop(&topics, Cutover::Promotion).await?,
-            false => AlterMirrorResponse {
-                obstacles: wire_causes(findings.obstacles),
-                ..Default::default()
-            },
-        };
-        Ok(AlterMirrorResponse {
-            warnings: findings.warnings.into_iter().map(Into::into).collect(),
-            ..response
-        })
+        let no_users = Application::default();
+        let findings =
+            promotion::prove(self.mirrors, self.mirror, &topics, &no_users, self.request).await;
+        let kept = self.rights_of_topics(&topics);
+        let mut response = AlterMirrorResponse::default();
+        if findings.obstacles.is_empty() {
+            self.keep(&kept).await?;
+            response = self.stop(&topics, Cutover::Promotion).await?;
+        }
+        Ok(with_findings(with_rights(response, &kept), findings))
     }
 
     /// Includes the stopping topics, whose promotion can wait for a source that is lost.
     async fn fail_over(&self) -> Outcome {
         let topics = self.topics(MirrorState::Stopping)?;
-        self.stop(&topics, Cutover::Failover).await
+        let kept = self.rights_of_topics(&topics);
+        self.keep(&kept).await?;
+        Ok(with_rights(self.stop(&topics, Cutover::Failover).await?, &kept))
+    }
+
+    /// What the users of the topics need for them. After a cutover of the whole mirror, all rights stay anyway.
+    fn rights_of_topics(&self, topics: &[Arc<Topic>]) -> KeptRights {
+        let image = self.mirrors.core.image();
+        let mirror = image.mirror(&self.request.name).filter(|_| !self.request.topics.is_empty());
+        let Some(mirror) = mirror else { return KeptRights::default() };
+        local_rights::of_topics(&self.mirrors.core, &image, mirror, &names_of(topics))
+    }
+
+    /// Makes rights local, unless the request only validates.
+    async fn keep(&self, kept: &KeptRights) -> Result<(), ApiError> {
+        if kept.acls.len() > KEPT_ACLS_MAX {
+            let message = format!(
+                "The users of these topics would need more than {KEPT_ACLS_MAX} ACLs. Name the users with \
+                 `chronik mirror move`, or promote the whole mirror."
+            );
+            return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+        }
+        if self.request.validate_only {
+            return Ok(());
+        }
+
+        for request in local_rights::requests(kept) {
+            let deadline = self.mirrors.core.deadline(TIMEOUT_MS);
+            local_rights::result_of(self.caller.change(request, deadline).await)?;
+        }
+        Ok(())
     }
 
     /// Step 1 of the cutover, which cannot be undone: the topics no longer follow the source.
     async fn stop(&self, topics: &[Arc<Topic>], cutover: Cutover) -> Outcome {
-        if self.request.topics.is_empty() && !self.mirror.definition.has_ended {
+        let is_whole =
+            self.request.topics.is_empty() && self.request.action != AlterMirrorRequest::MOVE;
+        if is_whole && !self.mirror.definition.has_ended {
             self.end().await?;
         }
 
@@ -280,7 +319,18 @@ impl Command<'_> {
 
     async fn follow(&self) -> Outcome {
         let AlterMirrorRequest { name, group, validate_only, .. } = self.request;
-        let changes = detached::follow(self.mirrors, self.mirror, group, *validate_only).await?;
+        let mut changes =
+            detached::follow(self.mirrors, self.mirror, group, *validate_only).await?;
+        if self.mirror.moved_groups.contains(&**group) {
+            let groups = vec![group.to_string()];
+            self.send(MirrorChange::Declare(Declaration {
+                principals: Vec::new(),
+                groups,
+                has_moved: false,
+            }))
+            .await?;
+            changes.push(format!("{group}: moved -> not moved"));
+        }
         if !validate_only && !changes.is_empty() {
             let change = audit::Change::new(&format!("let group {group} follow mirror"), [name]);
             self.caller.audit_change(&change.about("group", group), audit::Outcome::Done);
@@ -322,7 +372,10 @@ impl Command<'_> {
             );
         }
 
-        self.delete_topics(&topics).await
+        let name = &self.mirror.definition.name;
+        let reports = Reports::collect(self.mirrors, self.image, name, Depth::GroupNames).await;
+        let groups = reports.groups_with_own_offsets.into_iter().map(Into::into).collect();
+        Ok(AlterMirrorResponse { groups, ..self.delete_topics(&topics).await? })
     }
 
     async fn delete(&self) -> Outcome {
@@ -339,6 +392,33 @@ impl Command<'_> {
 
         self.send(MirrorChange::Delete).await?;
         Ok(response)
+    }
+}
+
+fn names_of(topics: &[Arc<Topic>]) -> BTreeSet<String> {
+    topics.iter().map(|topic| topic.name.to_string()).collect()
+}
+
+fn with_rights(
+    response: AlterMirrorResponse<'static>,
+    kept: &KeptRights,
+) -> AlterMirrorResponse<'static> {
+    AlterMirrorResponse {
+        kept_acls: kept.acls.iter().map(wire::encode_acl).collect(),
+        kept_members: kept.members.iter().filter_map(wire::encode_member).collect(),
+        following_acls: kept.following.iter().map(wire::encode_acl).collect(),
+        ..response
+    }
+}
+
+fn with_findings(
+    response: AlterMirrorResponse<'static>,
+    findings: Findings,
+) -> AlterMirrorResponse<'static> {
+    AlterMirrorResponse {
+        obstacles: wire_causes(findings.obstacles),
+        warnings: findings.warnings.into_iter().map(Into::into).collect(),
+        ..response
     }
 }
 

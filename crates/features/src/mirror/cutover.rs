@@ -240,15 +240,17 @@ async fn later_writes(ctx: &Context, image: &MetadataImage) -> Result<Vec<Cause>
 
     let mut ends = BTreeMap::new();
     for (topic, mirror) in topics {
-        if original(&metadata, topic).is_err() {
+        let Some(listed) = metadata.topic(&topic.name).filter(|listed| !listed.error.is_error())
+        else {
             continue;
-        }
-        for (index, known) in &mirror.partitions {
-            let Some(end) = known.final_offset else { continue };
-            // The source lacks the abort markers of the cutover. At a failover, it can have been ahead.
-            let copied = end.offset.saturating_sub(end.aborted.into());
-            let end = if mirror.record.is_failover { copied.max(end.source_end) } else { copied };
-            ends.insert(PartitionName::new(Arc::clone(&topic.name), *index), end);
+        };
+
+        // A forgotten producer creates a deleted topic again. All its records are new, as are those of new partitions.
+        let is_original = original(&metadata, topic).is_ok();
+        for partition in &listed.partitions {
+            let end = mirror.final_offset(partition.index).filter(|_| is_original);
+            let end = end.map_or(0, |end| copied_end(end, mirror.record.is_failover));
+            ends.insert(PartitionName::new(Arc::clone(&topic.name), partition.index), end);
         }
     }
 
@@ -269,4 +271,11 @@ async fn later_writes(ctx: &Context, image: &MetadataImage) -> Result<Vec<Cause>
         }
     }
     Ok(causes)
+}
+
+/// The end of a partition in the source at the cutover.
+fn copied_end(end: FinalOffset, is_failover: bool) -> i64 {
+    // The source lacks the abort markers of the cutover. At a failover, it can have been ahead.
+    let copied = end.offset.saturating_sub(end.aborted.into());
+    if is_failover { copied.max(end.source_end) } else { copied }
 }

@@ -13,11 +13,10 @@ use chronik_coordinator::partition_of;
 use chronik_metadata::record::MirrorState;
 use chronik_metadata::{MetadataImage, Mirror};
 use chronik_mirror::{Cause, CauseKind};
-use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, PartitionId};
 
 use super::Mirrors;
-use super::groups::{DELETED_OFFSET, GROUPS_PER_REQUEST, not_stored, own_shards};
+use super::groups::{DELETED_OFFSET, GROUPS_PER_REQUEST, not_stored, own_shards, shard_count};
 use super::source::{Source, cause, rejected};
 
 /// An offset that was committed in this cluster, beside that of the source.
@@ -41,8 +40,7 @@ impl Compared {
             "The group {group} has committed offset {offset} here, and no longer follows the \
              source, where it has {source}."
         );
-        let cause = kind.because(text).of_partition(&self.name.topic, self.name.partition);
-        Some(Cause { group: group.to_string(), ..cause })
+        Some(kind.because(text).of_partition(&self.name.topic, self.name.partition).of_group(group))
     }
 
     /// The change that sets the offset to that of the source, or removes it if the source has none.
@@ -76,6 +74,10 @@ pub(super) async fn find(
         own.extend(own_offsets(mirrors, &image, mirror, shard).await.map_err(not_stored)?);
     }
 
+    if let Some(mirror) = image.mirror(mirror) {
+        own.retain(|offset| !mirror.moved_groups.contains(&*offset.group));
+    }
+
     let mut named = BTreeSet::new();
     let compared = compare(source, &image, own).await?;
     let notices = compared.iter().filter_map(Compared::notice);
@@ -84,24 +86,35 @@ pub(super) async fn find(
         .collect())
 }
 
-/// The groups that read the copies, for each shard of this broker that is loaded.
-pub(super) async fn by_shard(
-    mirrors: &Mirrors,
-    mirror: &str,
-) -> BTreeMap<PartitionId, BTreeSet<String>> {
+/// The groups of this broker that read the topics of a mirror in this cluster.
+#[derive(Default)]
+pub(super) struct LocalReaders {
+    /// The shards that are loaded.
+    pub shards: Vec<PartitionId>,
+    /// The groups with members, or with offsets that are no copies or in a promoted topic.
+    pub in_use: BTreeSet<String>,
+    /// The groups that have committed in the topics.
+    pub with_own_offsets: BTreeSet<String>,
+}
+
+pub(super) async fn local_readers(mirrors: &Mirrors, mirror: &str) -> LocalReaders {
     let image = mirrors.core.image();
     let ids = image.mirrored_topics(mirror).map(|(topic, _)| topic.id).collect();
     let coordinators = &mirrors.coordinators;
 
-    let mut groups = BTreeMap::new();
+    let mut readers = LocalReaders::default();
     for (shard, _) in own_shards(&mirrors.core, &image) {
-        if let Ok(offsets) = coordinators.groups.copies(coordinators, shard, ListCopies(&ids)).await
-        {
-            let moved = offsets.iter().filter(|offset| offset.has_moved);
-            groups.insert(shard, moved.map(|offset| offset.group.to_string()).collect());
+        let Ok(offsets) = coordinators.groups.copies(coordinators, shard, ListCopies(&ids)).await
+        else {
+            continue;
+        };
+        readers.shards.push(shard);
+        for offset in offsets {
+            readers.in_use.extend(offset.is_in_use.then(|| offset.group.to_string()));
+            readers.with_own_offsets.extend((!offset.is_copied).then(|| offset.group.to_string()));
         }
     }
-    groups
+    readers
 }
 
 /// Gives a group of this broker the offsets of the source again. Returns a line for each partition.
@@ -113,10 +126,8 @@ pub(super) async fn follow(
 ) -> Result<Vec<String>, ApiError> {
     let image = mirrors.core.image();
     let name = &mirror.definition.name;
-    let shards = image
-        .topic_named(CONSUMER_OFFSETS)
-        .and_then(|topic| i32::try_from(topic.partitions.len()).ok());
-    let Some(shard) = shards.map(|count| partition_of(group, count)) else { return Ok(Vec::new()) };
+    let Some(shards) = shard_count(&image) else { return Ok(Vec::new()) };
+    let shard = partition_of(group, shards);
     let mut own = own_offsets(mirrors, &image, name, shard).await.map_err(refusal)?;
     own.retain(|offset| *offset.group == *group);
 

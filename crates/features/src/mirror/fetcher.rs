@@ -399,7 +399,12 @@ impl Fetcher {
 
         let throttle = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0))
             .min(TIMEOUT);
-        if response.error_code != ErrorCode::None.code() {
+        if let Err(rejection) = Rejection::check(response.error_code, None) {
+            // A session can end at any time. An error that a full request gets is a fault.
+            if request.session_epoch == 0 {
+                let cause = rejected("fetch records", rejection);
+                fetched.iter().for_each(|(assigned, _)| self.fail(assigned, cause.clone()));
+            }
             self.session.reset();
             tokio::time::sleep(PAUSE.max(throttle)).await;
             return Ok(());

@@ -23,11 +23,11 @@ use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicPartition
 use futures_util::future::join_all;
 
 use super::rounds::Rounds;
-use super::source::{cause, original, rejected};
+use super::source::{Source, cause, original, rejected};
 use super::state::Task;
-use super::{Context, detached};
+use super::{Context, Mirrors, detached};
 
-const INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const INTERVAL: Duration = Duration::from_secs(5);
 /// The time for which the copy can fail before that is a fault.
 const STALE_TIME: Duration = Duration::from_secs(30);
 /// The interval of attempts during a cutover.
@@ -40,7 +40,7 @@ pub(super) const DELETED_OFFSET: i64 = -1;
 
 type Shards = Vec<(PartitionId, LeaderEpoch)>;
 /// The number of lowered offsets of each topic.
-type Lowered = BTreeMap<TopicId, u32>;
+pub(super) type Lowered = BTreeMap<TopicId, u32>;
 
 /// The partitions of `__consumer_offsets` that this broker leads.
 pub(super) fn own_shards(core: &Core, image: &MetadataImage) -> Shards {
@@ -48,6 +48,11 @@ pub(super) fn own_shards(core: &Core, image: &MetadataImage) -> Shards {
         image.topic_named(CONSUMER_OFFSETS).into_iter().flat_map(|topic| topic.partitions.iter());
     let own = shards.filter(|(_, state)| state.leader == core.options.node_id);
     own.map(|(index, state)| (index, state.leader_epoch)).collect()
+}
+
+/// The number of partitions of `__consumer_offsets`, if it exists.
+pub(super) fn shard_count(image: &MetadataImage) -> Option<i32> {
+    i32::try_from(image.topic_named(CONSUMER_OFFSETS)?.partitions.len()).ok()
 }
 
 /// Waits for an image with `__consumer_offsets` and with topics that fulfil a condition. Returns these.
@@ -91,8 +96,8 @@ pub(super) async fn copy(ctx: Arc<Context>) {
             |_: &MetadataImage, topic: &Topic| topic.mirror_state() == Some(MirrorState::Copying);
         let (image, topics) = image_with_topics(&ctx, &mut rounds, is_copying).await;
         let began = ctx.core.now();
-        let causes =
-            copy_offsets(&ctx, &image, &topics, None).await.unwrap_or_else(|cause| vec![cause]);
+        let copy = OffsetCopy::of(&ctx, &image, &topics);
+        let causes = copy.run(None).await.unwrap_or_else(|cause| vec![cause]);
 
         // Elections delay single groups all the time, so a transient cause is reported only if it lasts.
         let (transient, mut lasting): (Vec<_>, Vec<_>) =
@@ -135,89 +140,113 @@ async fn source_offsets(
     Ok(in_source.into_iter().map(|(group, offsets)| (group, offsets.map(known))).collect())
 }
 
-/// Copies the offsets in `topics` for the groups of this broker, and removes the copies of deleted ones. Returns the
-/// causes for those that it has left out. The last copy counts the `lowered` offsets.
-async fn copy_offsets(
-    ctx: &Context,
-    image: &MetadataImage,
-    topics: &[Arc<Topic>],
-    lowered: Option<&mut Lowered>,
-) -> Result<Vec<Cause>, Cause> {
-    let shards: BTreeSet<_> =
-        own_shards(&ctx.core, image).into_iter().map(|(index, _)| index).collect();
-    let shard_count = image
-        .topic_named(CONSUMER_OFFSETS)
-        .and_then(|topic| i32::try_from(topic.partitions.len()).ok());
-    let Some(shard_count) = shard_count else { return Ok(Vec::new()) };
-    if shards.is_empty() || topics.is_empty() {
-        return Ok(Vec::new());
+/// One copy of the offsets in some topics, for the groups of this broker that have not moved.
+pub(super) struct OffsetCopy<'c> {
+    pub mirrors: &'c Mirrors,
+    pub source: &'c Source,
+    pub image: &'c MetadataImage,
+    pub mirror: &'c str,
+    pub topics: &'c [Arc<Topic>],
+    /// Only these groups, instead of all that the source has.
+    pub groups: Option<&'c BTreeSet<String>>,
+}
+
+impl<'c> OffsetCopy<'c> {
+    pub fn of(ctx: &'c Context, image: &'c MetadataImage, topics: &'c [Arc<Topic>]) -> Self {
+        let mirrors = &ctx.mirrors;
+        Self { mirrors, source: &ctx.source, image, mirror: ctx.name(), topics, groups: None }
     }
 
-    let client = ctx.source.client().await?;
-    let groups =
-        client.list_groups().await.or_else(Error::empty_if_unsupported).map_err(cause)?.into_iter();
-    let groups = groups.filter(|group| {
-        group.kind != GroupType::Share && shards.contains(&partition_of(&group.id, shard_count))
-    });
-    let mut causes = Vec::new();
-    let mut copies = copied_partitions(ctx, &shards, topics, &mut causes).await;
+    /// Copies the offsets, and removes the copies of deleted ones. Returns the causes for those that it has left out. A
+    /// last copy counts the `lowered` offsets.
+    pub async fn run(&self, lowered: Option<&mut Lowered>) -> Result<Vec<Cause>, Cause> {
+        let Self { mirrors, image, topics, .. } = *self;
+        let shards: BTreeSet<_> =
+            own_shards(&mirrors.core, image).into_iter().map(|(index, _)| index).collect();
+        let Some(shard_count) = shard_count(image) else { return Ok(Vec::new()) };
+        let Some(mirror) = image.mirror(self.mirror) else { return Ok(Vec::new()) };
+        if shards.is_empty() || topics.is_empty() {
+            return Ok(Vec::new());
+        }
 
-    // A list can lack the groups of a failed broker, so only its coordinator can tell that a group is deleted.
-    let groups: BTreeSet<_> = groups.map(|group| group.id).chain(copies.keys().cloned()).collect();
-    let mut in_source = Vec::new();
-    for part in Vec::from_iter(groups).chunks(GROUPS_PER_REQUEST) {
-        in_source.extend(source_offsets(client, part, lowered.is_some()).await?);
-    }
-    if in_source.is_empty() {
-        return Ok(causes);
-    }
-
-    // The metadata is read after the offsets, so that none of them belongs to a later topic with the same name.
-    let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
-    let metadata = client.metadata(Topics::Named(&names)).await.map_err(cause)?;
-    let followed = FollowedTopics::new(image, topics, &metadata, &mut causes);
-
-    let mut by_shard = BTreeMap::<_, Vec<_>>::new();
-    for (group, offsets) in in_source {
-        let offsets = match offsets {
-            Ok(offsets) => offsets,
-            Err(rejection) if rejection.code == ErrorCode::GroupIdNotFound => {
-                StableOffsets::default()
-            }
-            Err(rejection) => {
-                causes.push(rejected(&format!("read the offsets of the group {group}"), rejection));
-                continue;
+        let client = self.source.client().await?;
+        let mut causes = Vec::new();
+        let mut copies = copied_partitions(mirrors, &shards, topics, &mut causes).await;
+        let mut groups: BTreeSet<String> = match self.groups {
+            Some(groups) => groups.clone(),
+            None => {
+                let listed = client.list_groups().await.or_else(Error::empty_if_unsupported);
+                let listed = listed.map_err(cause)?.into_iter();
+                let listed = listed.filter(|group| group.kind != GroupType::Share);
+                // A list can lack the groups of a failed broker, so only its coordinator can tell that a group is deleted.
+                listed.map(|group| group.id).chain(copies.keys().cloned()).collect()
             }
         };
-        let copied = copies.remove(&group).unwrap_or_default();
-        let shard = partition_of(&group, shard_count);
-        for change in followed.changes(&Arc::from(group), &copied, offsets, &mut causes) {
-            by_shard.entry(shard).or_default().push(change);
-        }
-    }
+        groups.retain(|group| {
+            shards.contains(&partition_of(group, shard_count))
+                && !mirror.moved_groups.contains(group)
+        });
 
-    let coordinators = &ctx.mirrors.coordinators;
-    let calls: Vec<_> = by_shard
-        .iter()
-        .map(|(shard, offsets)| {
-            coordinators.groups.change_offsets(coordinators, *shard, CopyOffsets(offsets))
-        })
-        .collect();
-    let mut uncounted = Lowered::new();
-    let lowered = lowered.unwrap_or(&mut uncounted);
-    causes.extend(join_all(calls).await.into_iter().filter_map(|changed| add_up(changed, lowered)));
-    Ok(causes)
+        let mut in_source = Vec::new();
+        for part in Vec::from_iter(groups).chunks(GROUPS_PER_REQUEST) {
+            in_source.extend(source_offsets(client, part, lowered.is_some()).await?);
+        }
+        if in_source.is_empty() {
+            return Ok(causes);
+        }
+
+        // The metadata is read after the offsets, so that none of them belongs to a later topic with the same name.
+        let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
+        let metadata = client.metadata(Topics::Named(&names)).await.map_err(cause)?;
+        let followed = FollowedTopics::new(image, topics, &metadata, &mut causes);
+
+        let mut by_shard = BTreeMap::<_, Vec<_>>::new();
+        for (group, offsets) in in_source {
+            let offsets = match offsets {
+                Ok(offsets) => offsets,
+                Err(rejection) if rejection.code == ErrorCode::GroupIdNotFound => {
+                    StableOffsets::default()
+                }
+                Err(rejection) => {
+                    causes.push(rejected(
+                        &format!("read the offsets of the group {group}"),
+                        rejection,
+                    ));
+                    continue;
+                }
+            };
+            let copied = copies.remove(&group).unwrap_or_default();
+            let shard = partition_of(&group, shard_count);
+            for change in followed.changes(&Arc::from(group), &copied, offsets, &mut causes) {
+                by_shard.entry(shard).or_default().push(change);
+            }
+        }
+
+        let coordinators = &mirrors.coordinators;
+        let calls: Vec<_> = by_shard
+            .iter()
+            .map(|(shard, offsets)| {
+                coordinators.groups.change_offsets(coordinators, *shard, CopyOffsets(offsets))
+            })
+            .collect();
+        let mut uncounted = Lowered::new();
+        let lowered = lowered.unwrap_or(&mut uncounted);
+        causes.extend(
+            join_all(calls).await.into_iter().filter_map(|changed| add_up(changed, lowered)),
+        );
+        Ok(causes)
+    }
 }
 
 /// For each group of `shards`, the partitions of `topics` in which its offset is a copy. Adds a cause for each
 /// shard that cannot be read.
 async fn copied_partitions(
-    ctx: &Context,
+    mirrors: &Mirrors,
     shards: &BTreeSet<PartitionId>,
     topics: &[Arc<Topic>],
     causes: &mut Vec<Cause>,
 ) -> BTreeMap<String, Vec<TopicPartition>> {
-    let coordinators = &ctx.mirrors.coordinators;
+    let coordinators = &mirrors.coordinators;
     let ids: BTreeSet<_> = topics.iter().map(|topic| topic.id).collect();
 
     let mut by_group = BTreeMap::<String, Vec<TopicPartition>>::new();
@@ -353,7 +382,7 @@ pub(super) async fn settle(ctx: Arc<Context>) {
             if topics.iter().any(is_failover) {
                 topics.retain(is_failover);
             } else if let Some(cause) =
-                copy_offsets(&ctx, &image, &topics, Some(&mut lowered)).await?.pop()
+                OffsetCopy::of(&ctx, &image, &topics).run(Some(&mut lowered)).await?.pop()
             {
                 return Err(cause);
             }

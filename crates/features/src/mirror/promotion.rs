@@ -12,15 +12,17 @@ use chronik_client::{
 };
 use chronik_metadata::{MetadataImage, Mirror, Topic};
 use chronik_mirror::{
-    Cause, CauseKind, CopyEnds, PartitionEnds, is_write_fence, prevents_promotion,
+    Application, Cause, CauseKind, CopyEnds, PartitionEnds, is_write_fence, prevents_promotion,
 };
 use chronik_protocol::batch::batches;
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{AlterMirrorRequest, FetchPartition, FetchRequest, FetchTopic};
 use chronik_types::{ErrorCode, Offset, TopicPartition};
 
-use super::report::{Depth, Reports};
-use super::rights::list_acls;
+use super::local_rights;
+use super::moving_groups::{self, MovingGroups, SourceGroup};
+use super::report::{self, Depth, Reports};
+use super::rights::{self, list_acls};
 use super::source::{FETCH_BY_NAME, Source, cause, original, rejected};
 use super::topics::{conflict, missing};
 use crate::mirror::Mirrors;
@@ -49,6 +51,8 @@ struct Proof<'p> {
     client: &'p Client,
     mirror: &'p Mirror,
     topics: &'p [Arc<Topic>],
+    /// The users and groups that move with the topics.
+    application: &'p Application,
     /// Whether the whole mirror is promoted, so that it must have all topics of the source.
     is_whole: bool,
     /// Whether groups may continue at own offsets that are below those of the source.
@@ -57,11 +61,14 @@ struct Proof<'p> {
 
 type Ends = BTreeMap<PartitionName, Offset>;
 
-/// Checks the conditions for `topics`, twice within [`QUIET_TIME`] unless the request only validates.
+/// Checks the conditions for `topics`, and for the users and groups of `application`. The groups get their last offsets.
+///
+/// It checks twice within [`QUIET_TIME`] unless the request only validates.
 pub(crate) async fn prove(
     mirrors: &Mirrors,
     mirror: &Mirror,
     topics: &[Arc<Topic>],
+    application: &Application,
     request: &AlterMirrorRequest<'_>,
 ) -> Findings {
     let mut findings = Findings::default();
@@ -75,7 +82,8 @@ pub(crate) async fn prove(
             client: source.client().await?,
             mirror,
             topics,
-            is_whole: request.topics.is_empty(),
+            application,
+            is_whole: request.action == AlterMirrorRequest::PROMOTE && request.topics.is_empty(),
             keeps_offsets: request.keeps_offsets,
         };
         proof.run(request.validate_only, &mut findings).await
@@ -92,11 +100,15 @@ impl Proof<'_> {
     /// Adds all findings. An error means that the proof is incomplete, which is an obstacle, too.
     async fn run(&self, validate_only: bool, findings: &mut Findings) -> Result<(), Cause> {
         let Findings { obstacles, warnings } = findings;
-        let before = self.check(Depth::Groups, obstacles).await?;
+        let groups = &self.application.groups;
+        let positions = moving_groups::read_source(self.client, groups).await?;
+        let before = self.check(Depth::Groups, &positions, obstacles).await?;
+        obstacles.extend(self.ask_coordinators(false).await);
 
-        if !validate_only && obstacles.is_empty() {
+        let can_change = self.is_whole || !self.topics.is_empty() || !groups.is_empty();
+        if !validate_only && obstacles.is_empty() && can_change {
             tokio::time::sleep(QUIET_TIME).await;
-            let after = self.check(Depth::LastBatches, obstacles).await?;
+            let after = self.check(Depth::LastBatches, &positions, obstacles).await?;
             for (name, end) in &after {
                 if before.get(name) != Some(end) {
                     let seconds = QUIET_TIME.as_secs();
@@ -104,6 +116,13 @@ impl Proof<'_> {
                     let obstacle = CauseKind::Writes.because(text);
                     obstacles.insert(obstacle.of_partition(&name.topic, name.partition));
                 }
+            }
+
+            let later = moving_groups::read_source(self.client, groups).await?;
+            let active = groups.iter().filter(|group| later.get(*group) != positions.get(*group));
+            obstacles.extend(active.map(|group| commits_obstacle(group)));
+            if obstacles.is_empty() {
+                obstacles.extend(self.ask_coordinators(true).await);
             }
         }
 
@@ -118,8 +137,38 @@ impl Proof<'_> {
         Ok(())
     }
 
+    /// The obstacles that the coordinators of the moving groups find. With `stores`, these take the offsets of the source.
+    async fn ask_coordinators(&self, stores: bool) -> Vec<Cause> {
+        let groups = self.application.groups.iter().cloned().collect();
+        let moving = MovingGroups { groups, keeps_offsets: self.keeps_offsets, stores };
+        report::ask_coordinators(self.mirrors, &self.mirror.definition.name, &moving).await
+    }
+
+    /// Adds an obstacle while the copy lacks a recent change of the rights that are to become local.
+    async fn check_rights(
+        &self,
+        image: &MetadataImage,
+        obstacles: &mut BTreeSet<Cause>,
+    ) -> Result<(), Cause> {
+        let principals = &self.application.principals;
+        let Some(mirror) = image.mirror(&self.mirror.definition.name) else { return Ok(()) };
+        if principals.0.is_empty() || !local_rights::follows_rights(mirror) {
+            return Ok(());
+        }
+        if rights::is_behind(self.client, image, mirror, principals).await? {
+            let text = "The last changes of the rights of these users are not copied yet.";
+            obstacles.insert(CauseKind::NotCopied.because(text));
+        }
+        Ok(())
+    }
+
     /// Adds the current obstacles. Returns the end offsets of the source, which are read last.
-    async fn check(&self, depth: Depth, obstacles: &mut BTreeSet<Cause>) -> Result<Ends, Cause> {
+    async fn check(
+        &self,
+        depth: Depth,
+        groups: &BTreeMap<String, SourceGroup>,
+        obstacles: &mut BTreeSet<Cause>,
+    ) -> Result<Ends, Cause> {
         let image = self.mirrors.core.image();
         let names: BTreeSet<&str> = self.topics.iter().map(|topic| &*topic.name).collect();
 
@@ -134,8 +183,12 @@ impl Proof<'_> {
             // A group that is ahead can have moved already, so it is no obstacle.
             let behind =
                 reports.notices.iter().filter(|notice| notice.kind == CauseKind::GroupBehind);
+            // The coordinators report the groups that move.
+            let behind = behind.filter(|notice| !groups.contains_key(&notice.group));
             obstacles.extend(behind.filter(concerns).cloned());
         }
+        obstacles.extend(share_groups_beyond_copy(&image, groups, &reports));
+        self.check_rights(&image, obstacles).await?;
 
         let partitions = self.partitions(&image, obstacles).await?;
         self.check_groups(&names, obstacles).await?;
@@ -226,7 +279,7 @@ impl Proof<'_> {
         Ok(ends)
     }
 
-    /// Adds an obstacle for each group that has members in the source and reads one of `topics`.
+    /// Adds an obstacle for each group that has members in the source, and moves or reads one of `topics`.
     async fn check_groups(
         &self,
         topics: &BTreeSet<&str>,
@@ -266,6 +319,8 @@ impl Proof<'_> {
             let mut read = assigned.chain(committed).map(|name| &*name.topic).chain(subscribed);
             if let Some(topic) = read.find(|topic| topics.contains(topic)) {
                 obstacles.insert(members_obstacle(&id, &members).of_topic(topic));
+            } else if self.application.groups.contains(&id) {
+                obstacles.insert(members_obstacle(&id, &members));
             }
         }
         Ok(())
@@ -315,6 +370,35 @@ impl Proof<'_> {
         }
         Ok(())
     }
+}
+
+/// An obstacle for each start offset of a share group that the copy has not reached. Unlike a consumer, a share group
+/// cannot wait beyond the end of a log.
+fn share_groups_beyond_copy(
+    image: &MetadataImage,
+    groups: &BTreeMap<String, SourceGroup>,
+    reports: &Reports,
+) -> Vec<Cause> {
+    let mut obstacles = Vec::new();
+    for (group, in_source) in groups.iter().filter(|(_, in_source)| in_source.is_share_group) {
+        for (name, start) in &in_source.positions {
+            let Some(topic) = image.topic_named(&name.topic) else { continue };
+            let tp = TopicPartition { topic_id: topic.id, partition: name.partition };
+            if reports.partitions.get(&tp).is_some_and(|copy| copy.high_watermark < *start) {
+                let text =
+                    format!("The copy has not reached the start of the share group {group}.");
+                obstacles
+                    .push(CauseKind::Lag.because(text).of_partition(&name.topic, name.partition));
+            }
+        }
+    }
+    obstacles
+}
+
+fn commits_obstacle(group: &str) -> Cause {
+    let seconds = QUIET_TIME.as_secs();
+    let text = format!("The group {group} has committed in the source within {seconds} s.");
+    CauseKind::GroupCommits.because(text).of_group(group)
 }
 
 /// The obstacle that names the members which a group still has in the source.

@@ -7,17 +7,19 @@ use std::time::Duration;
 use chronik_core::control::kind;
 use chronik_metadata::record::{MirrorState, WireUuid};
 use chronik_metadata::{MetadataImage, Mirror, Topic, TopicMirror};
-use chronik_mirror::{Cause, CauseKind};
+use chronik_mirror::{Cause, CauseKind, wire};
 use chronik_peer::Message;
 use chronik_protocol::messages::{
     DescribedMirror, DescribedMirrorPartition, DescribedMirrorTopic, MirrorCause,
 };
-use chronik_types::{BrokerId, Monotonic, TopicPartition};
+use chronik_types::{BrokerId, ErrorCode, Monotonic, TopicPartition};
 use futures_util::future::join_all;
 use prost::Message as _;
 
 use super::detached;
+use super::groups::not_stored;
 use super::led_copy::{LedCopy, last_batch};
+use super::moving_groups::{self, MovingGroups};
 use super::source::Source;
 use super::state::{RunningMirror, Task};
 use crate::mirror::Mirrors;
@@ -38,6 +40,9 @@ struct ReportRequest {
     compares_groups: bool,
     #[prost(bool, tag = "4")]
     lists_groups: bool,
+    /// With this, the report has only the obstacles to the move of these groups, as its causes.
+    #[prost(message, optional, tag = "5")]
+    moving: Option<MovingGroups>,
 }
 
 /// What the brokers do for a report.
@@ -72,6 +77,9 @@ struct MirrorReport {
     groups: Vec<String>,
     #[prost(int32, repeated, tag = "7")]
     listed_shards: Vec<i32>,
+    /// The groups that have committed offsets here.
+    #[prost(string, repeated, tag = "8")]
+    groups_with_own_offsets: Vec<String>,
 }
 
 /// A copying partition on its leader.
@@ -151,11 +159,17 @@ pub(super) fn millis(time: Duration) -> i64 {
 }
 
 async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport {
+    if let Some(moving) = &request.moving {
+        let obstacles = moving_groups::handle(mirrors, &request.mirror, moving).await;
+        let causes = ReportedCause::all(obstacles.into_iter().collect());
+        return MirrorReport { causes, ..MirrorReport::default() };
+    }
+
     let Some(state) = mirrors.get(&request.mirror) else { return MirrorReport::default() };
     let image = mirrors.core.image();
-    let groups = match request.lists_groups {
-        true => detached::by_shard(mirrors, &request.mirror).await,
-        false => BTreeMap::new(),
+    let readers = match request.lists_groups {
+        true => detached::local_readers(mirrors, &request.mirror).await,
+        false => detached::LocalReaders::default(),
     };
 
     let mut failure = None;
@@ -188,8 +202,9 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
         partitions,
         causes: ReportedCause::all(causes),
         notices: ReportedCause::all(notices),
-        listed_shards: groups.keys().copied().collect(),
-        groups: groups.into_values().flatten().collect(),
+        listed_shards: readers.shards,
+        groups: readers.in_use.into_iter().collect(),
+        groups_with_own_offsets: readers.with_own_offsets.into_iter().collect(),
         bytes_per_second: catch_up.bytes_per_second(),
         remaining_ms,
     }
@@ -241,13 +256,39 @@ async fn report_of(
         return Some(own_report(mirrors, request).await);
     }
 
-    let deadline = mirrors.core.after(if request.compares_groups { READ_TIMEOUT } else { TIMEOUT });
+    let reads_source = request.compares_groups || request.moving.is_some();
+    let deadline = mirrors.core.after(if reads_source { READ_TIMEOUT } else { TIMEOUT });
     let message = |_| Message::new(kind::DESCRIBE_MIRROR, request.encode_to_vec());
     let response = mirrors.core.call_with(node, message, deadline).await.ok()?;
     if response.kind != kind::MIRROR {
         return None;
     }
     MirrorReport::decode(response.body()).ok()
+}
+
+/// Sends a request to the coordinators of its groups. Returns the obstacles to their move.
+pub(super) async fn ask_coordinators(
+    mirrors: &Mirrors,
+    mirror: &str,
+    moving: &MovingGroups,
+) -> Vec<Cause> {
+    let groups = moving.groups.iter().cloned().collect();
+    let mut obstacles = Vec::new();
+    for (node, groups) in moving_groups::by_coordinator(&mirrors.core.image(), &groups) {
+        let moving = Some(MovingGroups { groups, ..moving.clone() });
+        let request = ReportRequest { mirror: mirror.to_owned(), moving, ..Default::default() };
+        let report = match node {
+            Some(node) => report_of(mirrors, node, &request).await,
+            None => None,
+        };
+        match report {
+            Some(report) => {
+                obstacles.extend(report.causes.into_iter().map(ReportedCause::into_cause))
+            }
+            None => obstacles.push(not_stored(ErrorCode::CoordinatorNotAvailable)),
+        }
+    }
+    obstacles
 }
 
 /// The reports of all active brokers.
@@ -257,6 +298,7 @@ pub(super) struct Reports {
     pub notices: BTreeSet<Cause>,
     /// With [`Depth::GroupNames`], the groups that are in use here, among those of `listed_shards`.
     pub groups: BTreeSet<String>,
+    pub groups_with_own_offsets: BTreeSet<String>,
     pub listed_shards: BTreeSet<i32>,
     /// The rate of each broker that has no lag; `None` for the others.
     pub loads: Vec<Option<u64>>,
@@ -276,6 +318,7 @@ impl Reports {
             with_last_batches: depth == Depth::LastBatches,
             compares_groups: matches!(depth, Depth::Groups | Depth::LastBatches),
             lists_groups: depth == Depth::GroupNames,
+            moving: None,
         };
         let nodes: Vec<_> =
             image.brokers().filter(|node| !node.fenced).map(|node| node.id).collect();
@@ -286,6 +329,7 @@ impl Reports {
             causes: BTreeSet::new(),
             notices: BTreeSet::new(),
             groups: BTreeSet::new(),
+            groups_with_own_offsets: BTreeSet::new(),
             listed_shards: BTreeSet::new(),
             loads: Vec::new(),
             bytes_per_second: 0,
@@ -323,6 +367,7 @@ impl Reports {
         self.causes.extend(report.causes.into_iter().map(ReportedCause::into_cause));
         self.notices.extend(report.notices.into_iter().map(ReportedCause::into_cause));
         self.groups.extend(report.groups);
+        self.groups_with_own_offsets.extend(report.groups_with_own_offsets);
         self.listed_shards.extend(report.listed_shards);
         self.bytes_per_second = self.bytes_per_second.saturating_add(report.bytes_per_second);
         // The slowest broker decides, so the time is unknown if that of any broker is.
@@ -403,6 +448,10 @@ pub(crate) async fn describe(
         copied_quotas: count(mirror.quotas.len()),
         causes: wire_causes(reports.causes),
         notices: wire_causes(reports.notices),
+        moved_principals: mirror.moved_principals.iter().map(|name| name.clone().into()).collect(),
+        moved_groups: mirror.moved_groups.iter().map(|name| name.clone().into()).collect(),
+        exempt_acls: mirror.exempt_acls.iter().map(wire::encode_acl).collect(),
+        exempt_members: mirror.exempt_members.iter().filter_map(wire::encode_member).collect(),
         topics,
     }
 }

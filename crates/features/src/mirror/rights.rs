@@ -1,28 +1,27 @@
-//! Copy of access control entries, roles and quotas. Only a complete listing without errors removes any.
+//! Copy of access control entries, and the task that also copies roles and quotas. Only a complete listing without errors removes any.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use chronik_client::{Client, Rejection};
-use chronik_controller::{CopiedQuota, MirrorChange, Refusals, check_roles_level};
+use chronik_controller::{MirrorChange, Refusals, check_roles_level};
 use chronik_core::controller::client::split_by_weight;
-use chronik_metadata::MetadataImage;
-use chronik_metadata::record::MirrorState;
-use chronik_mirror::{Cause, CauseKind, Moved, is_write_fence};
-use chronik_protocol::messages::{DescribeAclsRequest, DescribeClientQuotasRequest};
+use chronik_metadata::{MetadataImage, Mirror};
+use chronik_mirror::{
+    Cause, CauseKind, Declarations, MovedPrincipals, is_write_fence, matching_names,
+};
+use chronik_protocol::messages::DescribeAclsRequest;
 use chronik_security::acl::{
     Acl, Operation, PatternType, Permission, ResourceType, is_group_or_role,
 };
-use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::ErrorCode;
-use chronik_types::internal_topics::CONSUMER_OFFSETS;
 
-use super::report::{Depth, Reports};
+use super::exemptions::Takeover;
 use super::rounds::Rounds;
 use super::source::{cause, rejected};
 use super::state::Task;
 use super::topics::INTERVAL;
-use super::{Context, roles};
+use super::{Context, local_rights, quotas, roles};
 use crate::mutations;
 
 /// The code of each filter that matches everything.
@@ -32,11 +31,12 @@ pub(super) const BYTES_PER_WEIGHT: usize = 128;
 
 pub(super) async fn run(ctx: Arc<Context>) {
     let mut rounds = Rounds::new(&ctx, Task::Rights, "copy ACLs and quotas", INTERVAL);
+    let mut takeover = Takeover::default();
     loop {
         let causes = match ctx.source.client().await {
             Ok(client) => {
-                let acls = copy_acls(&ctx, client).await;
-                let quotas = copy_quotas(&ctx, client).await;
+                let acls = copy_acls(&ctx, client, &mut takeover).await;
+                let quotas = quotas::copy(&ctx, client).await;
                 [causes(acls), causes(quotas)].concat()
             }
             Err(cause) => vec![cause],
@@ -93,48 +93,35 @@ pub(super) async fn list_acls(client: &Client) -> Result<Option<BTreeSet<Acl>>, 
     Ok(Some(acls.collect()))
 }
 
-async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
-    let listed = match list_acls(client).await {
+/// The entries that the mirror copies.
+async fn list_copied_acls(client: &Client) -> Result<Option<BTreeSet<Acl>>, Cause> {
+    let mut listed = match list_acls(client).await {
         Err(_) if mutations::remove_acls_after_error() => Some(BTreeSet::new()),
         listed => listed?,
     };
-    let image = ctx.image();
-    let Some(mut listed) = listed else { return Ok(Refusals::new()) };
-    let Some(mirror) = image.mirror(ctx.name()) else { return Ok(Refusals::new()) };
-    listed.retain(|acl| !is_write_fence(acl));
+    if let Some(listed) = &mut listed {
+        listed.retain(|acl| !is_write_fence(acl));
+    }
+    Ok(listed)
+}
+
+async fn copy_acls(
+    ctx: &Context,
+    client: &Client,
+    takeover: &mut Takeover,
+) -> Result<Refusals, Cause> {
+    let Some(listed) = list_copied_acls(client).await? else { return Ok(Refusals::new()) };
     let listed_roles = roles::list(client).await;
+    let exemptions = takeover.exemptions(ctx, &listed, &listed_roles).await?;
 
-    let moved = moved(ctx, &image, &listed).await;
-    // An entry is removed only if the mirror has copied it and a complete listing lacks it. So neither a
-    // failed request nor the source can remove the entries of a local administrator.
-    let deleted = mirror.acls.iter().filter(|acl| !listed.contains(*acl));
-    let (deleted, deleted_in_both): (Vec<_>, Vec<_>) =
-        deleted.partition(|acl| image.acls().contains(acl));
-    let added: Vec<_> = listed.iter().filter(|acl| !image.acls().contains(acl)).collect();
-    let exceptions = moved.exceptions(&deleted, &added);
-
-    let mut changes = Vec::new();
-    let mut notices = Vec::new();
-    for acl in deleted.into_iter().chain(deleted_in_both) {
-        match exceptions.kept.contains(acl) {
-            true => notices.push(notice("An ACL that the source has deleted stays", acl)),
-            false => changes.push(AclChange { acl: acl.clone(), is_added: false }),
-        }
-    }
-    for acl in added {
-        match exceptions.withheld.contains(acl) {
-            true => notices.push(notice("An ACL of the source is not copied", acl)),
-            false => changes.push(AclChange { acl: acl.clone(), is_added: true }),
-        }
-    }
+    let image = ctx.image();
+    let Some(mirror) = image.mirror(ctx.name()) else { return Ok(Refusals::new()) };
+    let declared = Declarations { exemptions, ..local_rights::declarations(&image, mirror) };
+    let AclDifference { changes, mut notices } = difference(&listed, &image, mirror, &declared);
 
     let mut role_changes = Vec::new();
     if let Ok(Some(listed_roles)) = &listed_roles {
-        let local: Vec<Acl> = image.acls().iter().collect();
-        let kept = moved.kept_roles(&local, &exceptions);
-        let closed = moved.closed_roles(&local);
-        let difference =
-            roles::difference(listed_roles, image.acls().roles(), mirror, &kept, &closed);
+        let difference = roles::difference(listed_roles, image.acls().roles(), mirror, &declared);
         role_changes = difference.changes;
         notices.extend(difference.notices);
     }
@@ -155,7 +142,18 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
         return Ok(refusals);
     }
 
-    refusals.extend(roles::send(ctx, role_changes).await?);
+    // The roles were listed after the entries. The source can have added a denial in between, and then the member that
+    // it limits. The next round has both.
+    if !role_changes.is_empty() {
+        let later = list_copied_acls(client).await?.unwrap_or_default();
+        let is_restriction =
+            |acl: &Acl| (acl.permission == Permission::Deny) == later.contains(acl);
+        if later.symmetric_difference(&listed).any(is_restriction) {
+            return Ok(refusals);
+        }
+    }
+
+    refusals.extend(roles::send(ctx, role_changes, &listed).await?);
     refusals.extend(send_acls(ctx, widening).await?);
     Ok(refusals)
 }
@@ -175,8 +173,8 @@ impl AclChange {
 
 async fn send_acls(ctx: &Context, changes: Vec<AclChange>) -> Result<Refusals, Cause> {
     let weighted = changes.into_iter().map(|AclChange { acl, is_added }| {
-        let bytes = acl.resource.len() + acl.principal.len() + acl.host.len();
-        ((acl, is_added), 1 + bytes / BYTES_PER_WEIGHT)
+        let weight = weight_of(&acl);
+        ((acl, is_added), weight)
     });
 
     let mut refusals = Refusals::new();
@@ -186,27 +184,79 @@ async fn send_acls(ctx: &Context, changes: Vec<AclChange>) -> Result<Refusals, C
     Ok(refusals)
 }
 
-/// What has moved to this cluster. `listed` are the entries of the source.
-async fn moved(ctx: &Context, image: &MetadataImage, listed: &BTreeSet<Acl>) -> Moved {
-    let cut_over = image
-        .mirrored_topics(ctx.name())
-        .filter(|(_, mirror)| mirror.record.state() != MirrorState::Copying);
-    let topics = cut_over.map(|(topic, _)| topic.name.to_string()).collect();
-    let acls: Vec<_> = image.acls().iter().collect();
+/// The difference between the entries of the source and the local ones.
+struct AclDifference {
+    changes: Vec<AclChange>,
+    /// The changes that are not copied, as far as an operator should know them.
+    notices: Vec<Cause>,
+}
 
-    let reports = Reports::collect(&ctx.mirrors, image, ctx.name(), Depth::GroupNames).await;
-    let mut groups = reports.groups;
-    let shards = image.topic_named(CONSUMER_OFFSETS).map_or(0, |topic| topic.partitions.len());
-    if reports.listed_shards.len() < shards {
-        // While a coordinator does not answer, each group that an entry names can be in use.
-        let of_groups =
-            acls.iter().chain(listed).filter(|acl| acl.resource_type == ResourceType::Group);
-        groups.extend(of_groups.map(|acl| acl.resource.to_string()));
+fn difference(
+    listed: &BTreeSet<Acl>,
+    image: &MetadataImage,
+    mirror: &Mirror,
+    declared: &Declarations,
+) -> AclDifference {
+    let exempt = &declared.exemptions.acls;
+    let kept = exempt.iter().filter(|acl| image.acls().contains(acl));
+    let mut notices: Vec<_> =
+        kept.map(|acl| notice("An ACL that the source has deleted stays", acl)).collect();
+
+    // An entry is removed only if the mirror has copied it and a complete listing lacks it. So neither a
+    // failed request nor the source can remove the entries of a local administrator.
+    let deleted = mirror.acls.iter().filter(|acl| !listed.contains(*acl) && !exempt.contains(*acl));
+    let mut changes: Vec<_> =
+        deleted.map(|acl| AclChange { acl: acl.clone(), is_added: false }).collect();
+
+    let own: Vec<Acl> = image.acls().iter().filter(|acl| !mirror.acls.contains(acl)).collect();
+    for acl in listed.iter().filter(|acl| !image.acls().contains(acl)) {
+        let is_open = || {
+            let name = BTreeSet::from([acl.resource.to_string()]);
+            let applies = |entry: Acl| matching_names(&entry, acl.resource_type, &name).count() > 0;
+            !image.acls().iter().any(applies)
+        };
+        let has_moved = declared.principals.has_acl(acl);
+        if has_moved || exempt.contains(acl) || declared.is_fence(acl, &own, is_open) {
+            // The grants of a moved user are managed here. A denial can be meant for both clusters.
+            if !has_moved || acl.permission == Permission::Deny {
+                notices.push(notice("An ACL of the source is not copied", acl));
+            }
+        } else {
+            changes.push(AclChange { acl: acl.clone(), is_added: true });
+        }
     }
+    AclDifference { changes, notices }
+}
 
-    let open_access = ctx.core.options.static_configs.get("allow.everyone.if.no.acl.found");
-    let is_open = open_access.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
-    Moved::new(topics, &groups, &acls, is_open).with_members(&acls, image.acls().roles())
+/// Whether the source has a change of the rights of these principals that the mirror has not copied yet.
+pub(super) async fn is_behind(
+    client: &Client,
+    image: &MetadataImage,
+    mirror: &Mirror,
+    principals: &MovedPrincipals,
+) -> Result<bool, Cause> {
+    let declared = local_rights::declarations(image, mirror);
+    let mut is_behind = false;
+    if let Some(listed) = list_copied_acls(client).await? {
+        let changes = difference(&listed, image, mirror, &declared).changes;
+        is_behind |= changes.iter().any(|change| principals.has_acl(&change.acl));
+
+        if let Some(listed) = roles::list(client).await? {
+            let changes =
+                roles::difference(&listed, image.acls().roles(), mirror, &declared).changes;
+            is_behind |= changes.iter().any(|(entry, _)| principals.has_role_entry(entry));
+        }
+    }
+    if let Some(listed) = quotas::list(client).await? {
+        let changes = quotas::changes(&listed, image, mirror);
+        is_behind |= changes.iter().any(|change| principals.has_quota(&change.entity));
+    }
+    Ok(is_behind)
+}
+
+/// The weight of an entry in a request to the controller.
+pub(super) fn weight_of(acl: &Acl) -> usize {
+    1 + (acl.resource.len() + acl.principal.len() + acl.host.len()) / BYTES_PER_WEIGHT
 }
 
 fn notice(what: &str, acl: &Acl) -> Cause {
@@ -215,45 +265,4 @@ fn notice(what: &str, acl: &Acl) -> Cause {
     CauseKind::RightsKept.because(format!(
         "{what}: {permission:?} {principal} {operation:?} on {resource_type:?} {resource}{star}."
     ))
-}
-
-async fn copy_quotas(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
-    let reply = match client.call(&DescribeClientQuotasRequest::default()).await {
-        Err(chronik_client::Error::Unsupported { .. }) => return Ok(Refusals::new()),
-        reply => reply.map_err(cause)?,
-    };
-    let response = reply.decode().map_err(cause)?;
-    Rejection::check(response.error_code, response.error_message.as_deref())
-        .map_err(|rejection| rejected("list the quotas", rejection))?;
-
-    let mut listed = BTreeMap::new();
-    for entry in response.entries.iter().flatten() {
-        let parts =
-            entry.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref()));
-        let Ok(entity) = QuotaEntity::from_parts(parts) else { continue };
-        for limit in &entry.values {
-            if let Some(quota) = Quota::from_key(&limit.key) {
-                listed.insert((entity.clone(), quota), limit.value);
-            }
-        }
-    }
-
-    let image = ctx.image();
-    let Some(mirror) = image.mirror(ctx.name()) else { return Ok(Refusals::new()) };
-    // Only quotas that the mirror has copied are removed or changed. Those of a local administrator stay.
-    let removed =
-        mirror.quotas.iter().filter(|key| !listed.contains_key(*key)).map(|key| (key, None));
-    let changed = listed.iter().filter(|(key, value)| match image.quotas().get(&key.0, key.1) {
-        Some(local) => local != **value && mirror.quotas.contains(*key),
-        None => true,
-    });
-
-    let changes = removed.chain(changed.map(|(key, value)| (key, Some(*value))));
-    let changes = changes.map(|((entity, quota), value)| CopiedQuota {
-        entity: entity.to_parts(),
-        key: quota.key().to_owned(),
-        value,
-    });
-    let changes: Vec<_> = changes.collect();
-    ctx.send_all(&changes, MirrorChange::CopyQuotas).await
 }

@@ -8,9 +8,9 @@ use chronik_client::{Client, Rejection};
 use chronik_controller::{MirrorChange, RECORD_VERSION, ROLES_LEVEL, Refusals};
 use chronik_core::controller::client::split_by_weight;
 use chronik_metadata::Mirror;
-use chronik_mirror::{Cause, CauseKind};
+use chronik_mirror::{Cause, CauseKind, Declarations};
 use chronik_protocol::messages::{ApiVersionsRequest, DescribeRolesRequest};
-use chronik_security::acl::{RoleEntry, Roles};
+use chronik_security::acl::{Acl, Permission, ROLE_TYPE, RoleEntry, Roles};
 
 use super::Context;
 use super::rights::BYTES_PER_WEIGHT;
@@ -64,53 +64,61 @@ async fn has_roles_level(client: &Client) -> Result<bool, Cause> {
     Ok(feature.is_some_and(|feature| feature.max_version_level >= ROLES_LEVEL))
 }
 
-/// Only what the mirror has copied is removed. The roles in `kept` lose nothing, and those in `closed` gain nothing.
+/// Only what the mirror has copied is removed.
 pub(super) fn difference(
     listed: &Roles,
     local: &Roles,
     mirror: &Mirror,
-    kept: &BTreeSet<&str>,
-    closed: &BTreeSet<&str>,
+    declared: &Declarations,
 ) -> Difference {
-    let mut changes = Vec::new();
-    let mut notices = Vec::new();
-    for entry in mirror.roles.iter().filter(|entry| !listed.contains(entry)) {
-        if !kept.contains(&*entry.role) || !local.contains(entry) {
-            changes.push((entry.clone(), false));
-        } else if let Some(member) = &entry.member {
-            let role = &entry.role;
-            let text =
-                format!("A member that the source has removed stays: {member} of Role:{role}.");
-            notices.push(CauseKind::RightsKept.because(text));
-        }
-    }
+    let notice = |what: &str, entry: &RoleEntry| {
+        let text = format!("{what}: {} of Role:{}.", entry.member.as_ref()?, entry.role);
+        Some(CauseKind::RightsKept.because(text))
+    };
+    let kept = &declared.exemptions.members;
+    let mut notices: Vec<_> = kept
+        .iter()
+        .filter_map(|entry| notice("A member that the source has removed stays", entry))
+        .collect();
+
+    let removed = mirror.roles.iter().filter(|one| !listed.contains(one) && !kept.contains(*one));
+    let mut changes: Vec<_> = removed.map(|entry| (entry.clone(), false)).collect();
     // A role is deleted after its members.
     changes.reverse();
 
     for entry in listed.entries().filter(|entry| !local.contains(entry)) {
-        if !closed.contains(&*entry.role) {
-            changes.push((entry, true));
-        } else if let Some(member) = &entry.member {
-            let role = &entry.role;
-            let text = format!("A member of the source is not copied: {member} of Role:{role}.");
-            notices.push(CauseKind::RightsKept.because(text));
+        match declared.principals.has_role_entry(&entry) {
+            true => notices.extend(notice("A member of the source is not copied", &entry)),
+            false => changes.push((entry, true)),
         }
     }
     Difference { changes, notices }
 }
 
+/// Sends the changes that restrict rights first. `acls` are the entries of the source.
 pub(super) async fn send(
     ctx: &Context,
-    changes: Vec<(RoleEntry, bool)>,
+    mut changes: Vec<(RoleEntry, bool)>,
+    acls: &BTreeSet<Acl>,
 ) -> Result<Refusals, Cause> {
-    let weighted = changes.into_iter().map(|(entry, is_added)| {
-        let bytes = entry.role.len() + entry.member.as_deref().map_or(0, str::len);
-        ((entry, is_added), 1 + bytes / BYTES_PER_WEIGHT)
-    });
+    let denials = acls.iter().filter(|acl| acl.permission == Permission::Deny);
+    let denying: BTreeSet<_> =
+        denials.filter_map(|acl| acl.principal.strip_prefix(ROLE_TYPE)).collect();
+    // The sort is stable, so a role keeps its place among its members.
+    changes.sort_by_key(|(entry, is_added)| denying.contains(&*entry.role) != *is_added);
 
+    let weighted = changes.into_iter().map(|(entry, is_added)| {
+        let weight = weight_of(&entry);
+        ((entry, is_added), weight)
+    });
     let mut refusals = Refusals::new();
     for part in split_by_weight(weighted) {
         refusals.extend(ctx.send(MirrorChange::CopyRoles(part)).await?);
     }
     Ok(refusals)
+}
+
+/// The weight of a role or a member in a request to the controller.
+pub(super) fn weight_of(entry: &RoleEntry) -> usize {
+    1 + (entry.role.len() + entry.member.as_deref().map_or(0, str::len)) / BYTES_PER_WEIGHT
 }

@@ -24,6 +24,7 @@ pub(super) enum Task {
     KeptRights,
     Groups,
     Detached,
+    RemainingGroups,
     FinalOffsets,
     Settlement,
     Adoption,
@@ -143,7 +144,11 @@ impl RunningMirror {
         let needs_source =
             image.mirror(&self.name).is_some_and(|mirror| !mirror.definition.has_ended)
                 || image.mirrored_topics(&self.name).any(|(topic, _)| topic.written_by().is_some());
+        let has_moved = |group: &str| {
+            image.mirror(&self.name).is_some_and(|mirror| mirror.moved_groups.contains(group))
+        };
         causes.retain(|cause| match cause.kind {
+            _ if cause.kind.is_notice() && has_moved(&cause.group) => false,
             CauseKind::SourceUnreachable | CauseKind::GroupOffsets => needs_source,
             CauseKind::GroupAhead | CauseKind::GroupBehind => {
                 image.topic_named(&cause.topic).is_some_and(|topic| topic.written_by().is_some())

@@ -364,7 +364,7 @@ fn topic_configs(tier: &Tier, own: &MetadataImage, catalog: &Catalog, topic: &To
         .map(|(key, value)| SourceSetting {
             key: key.clone(),
             value: value.clone(),
-            is_on_topic: true,
+            is_on_topic: false,
         })
         .collect();
     let (copied, is_enabled) =

@@ -394,11 +394,7 @@ fn resume_groups(
         .with_logs(old_log, newer_log)
     };
     let newer_positions = newer_positions.iter().filter(|_| newer.is_some());
-    undo::resume_groups(
-        positions::saved(old),
-        newer_positions,
-        layout,
-    )
+    undo::resume_groups(positions::saved(old), newer_positions, layout)
 }
 
 fn plan(

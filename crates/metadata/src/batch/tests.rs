@@ -186,6 +186,21 @@ fn level_12_matches_its_golden_file() {
 }
 
 #[test]
+fn the_declarations_of_a_mirror_match_the_golden_file_of_level_12() {
+    use crate::record::{Marked, MirrorMark};
+    for (sample, marked) in [
+        ("moved principal", Marked::MovedPrincipal("User:ann".to_owned())),
+        ("moved group", Marked::MovedGroup("billing".to_owned())),
+        ("exempt entry", Marked::ExemptAcl(Default::default())),
+        ("exempt member", Marked::ExemptMember(Default::default())),
+        ("all exemptions", Marked::AllExemptions(true)),
+    ] {
+        let mark = MirrorMark { mirror: "m".to_owned(), is_set: true, marked: Some(marked) };
+        check_batch(12, sample, Change::MirrorMark(Box::new(mark)), vec![]);
+    }
+}
+
+#[test]
 fn deleted_and_restored_topics_match_the_golden_file_of_level_12() {
     use crate::record::{
         ClosedLog, DeletedTopic, Forget, SavedPosition, SavedState, TierObject, TierPointer,

@@ -25,6 +25,16 @@ pub struct Mirror {
     pub quotas: OrdSet<(QuotaEntity, Quota)>,
     /// The topics that were deleted after their cutover.
     pub deleted_topics: OrdSet<String>,
+    /// The users, groups of users and roles that have moved, each with its type. None of their rights is a copy.
+    pub moved_principals: OrdSet<String>,
+    /// The groups that have moved.
+    pub moved_groups: OrdSet<String>,
+    /// The entries that an earlier release has kept or left out.
+    pub exempt_acls: OrdSet<Acl>,
+    /// The members that an earlier release has kept.
+    pub exempt_members: OrdSet<RoleEntry>,
+    /// Whether those two are complete.
+    pub has_all_exemptions: bool,
 }
 
 impl Mirror {

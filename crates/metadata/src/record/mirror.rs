@@ -169,7 +169,7 @@ pub struct MirrorMark {
     #[prost(bool, tag = "2")]
     pub is_set: bool,
     /// Its object.
-    #[prost(oneof = "Marked", tags = "3, 4, 5, 6")]
+    #[prost(oneof = "Marked", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub marked: Option<Marked>,
 }
 
@@ -188,4 +188,19 @@ pub enum Marked {
     /// A role or a member that the mirror has created, and may delete.
     #[prost(message, tag = "6")]
     Role(super::RoleEntry),
+    /// A user, a group of users or a role, with its type, whose rights no longer follow the source. Level 12, as the next ones.
+    #[prost(string, tag = "7")]
+    MovedPrincipal(String),
+    /// A group whose offsets no longer follow the source.
+    #[prost(string, tag = "8")]
+    MovedGroup(String),
+    /// An entry that only one cluster has, because an earlier release has kept it or left it out.
+    #[prost(message, tag = "9")]
+    ExemptAcl(AccessControlEntry),
+    /// A member that an earlier release has kept.
+    #[prost(message, tag = "10")]
+    ExemptMember(super::RoleEntry),
+    /// The mirror itself: all that an earlier release has kept has its mark. The value is `true`.
+    #[prost(bool, tag = "11")]
+    AllExemptions(bool),
 }

@@ -75,6 +75,15 @@ impl MetadataImage {
             Marked::Acl(entry) => set(&mut mirror.acls, acl(entry)?, record.is_set),
             Marked::Role(entry) => set(&mut mirror.roles, entry.into(), record.is_set),
             Marked::Quota(entry) => set(&mut mirror.quotas, quota(entry)?, record.is_set),
+            Marked::MovedPrincipal(name) => {
+                set(&mut mirror.moved_principals, name.clone(), record.is_set)
+            }
+            Marked::MovedGroup(name) => set(&mut mirror.moved_groups, name.clone(), record.is_set),
+            Marked::ExemptAcl(entry) => set(&mut mirror.exempt_acls, acl(entry)?, record.is_set),
+            Marked::ExemptMember(entry) => {
+                set(&mut mirror.exempt_members, entry.into(), record.is_set)
+            }
+            Marked::AllExemptions(_) => mirror.has_all_exemptions = record.is_set,
             Marked::DeletedTopic(name) => {
                 set(&mut mirror.deleted_topics, name.clone(), record.is_set)
             }

@@ -21,6 +21,8 @@ messages! {
         deletes_topics: bool;
         group: Cow<'a, str>, tag 0;
         keeps_offsets: bool, tag 1;
+        principals: Vec<Cow<'a, str>>, tag 2;
+        groups: Vec<Cow<'a, str>>, tag 3;
     }
 
     /// Addresses, TLS and login of the source. Certificates and keys are DER; without trusted certificates, those of the
@@ -49,7 +51,8 @@ messages! {
         chain: Vec<Cow<'a, [u8]>>;
     }
 
-    /// The affected topics. A promotion with obstacles has no error, and has changed nothing.
+    /// The affected topics. A promotion with obstacles has no error, and has changed nothing. A cutover of some topics
+    /// names the rights that it makes local, and those of the same users that still follow the source.
     struct AlterMirrorResponse<'a> {
         throttle_time_ms: i32;
         error_code: i16;
@@ -57,10 +60,31 @@ messages! {
         topics: Vec<Cow<'a, str>>;
         obstacles: Vec<MirrorCause<'a>>;
         warnings: Vec<Cow<'a, str>>;
+        kept_acls: Vec<MirrorAcl<'a>>, tag 0;
+        kept_members: Vec<MirrorMember<'a>>, tag 1;
+        following_acls: Vec<MirrorAcl<'a>>, tag 2;
+        groups: Vec<Cow<'a, str>>, tag 3;
+    }
+
+    /// An access control entry, with the codes of CreateAcls.
+    struct MirrorAcl<'a> {
+        resource_type: i8;
+        pattern_type: i8;
+        resource: Cow<'a, str>;
+        principal: Cow<'a, str>;
+        host: Cow<'a, str>;
+        operation: i8;
+        permission: i8;
+    }
+
+    /// A member of a role.
+    struct MirrorMember<'a> {
+        role: Cow<'a, str>;
+        member: Cow<'a, str>;
     }
 
     /// The reason why a copy has stopped or a promotion waits. The topic is empty if it concerns the whole mirror, and
-    /// the partition -1 if it concerns the whole topic. The group is one whose offsets do not follow the source.
+    /// the partition -1 if it concerns the whole topic. The group is empty unless it concerns one.
     struct MirrorCause<'a> {
         kind: Cow<'a, str>;
         topic: Cow<'a, str>;
@@ -81,7 +105,8 @@ impl AlterMirrorRequest<'_> {
     pub const PAUSE: i8 = 3;
     /// Ends a pause.
     pub const RESUME: i8 = 4;
-    /// Deletes the local `topics`, so that they are copied again.
+    /// Deletes the local `topics`, so that they are copied again. The response has the groups that have committed
+    /// offsets in the copies.
     pub const RESYNC: i8 = 5;
     /// Cuts over `topics`, or the whole mirror, if nothing can be lost. Takes 10 s unless there are obstacles. With
     /// `validate_only`, returns the current obstacles at once. With `keeps_offsets`, groups can be behind those of the source.
@@ -93,4 +118,9 @@ impl AlterMirrorRequest<'_> {
     /// Replaces the offsets that `group` has committed in the copies by those of the source. Needs the coordinator of the
     /// group. The warnings describe the changes.
     pub const FOLLOW: i8 = 9;
+    /// Declares `principals` and `groups` as moved, and promotes `topics`. As `PROMOTE`, but no topics mean none, and the
+    /// groups must be idle in the source.
+    pub const MOVE: i8 = 10;
+    /// Lets the rights of `principals` follow the source again.
+    pub const FOLLOW_RIGHTS: i8 = 11;
 }

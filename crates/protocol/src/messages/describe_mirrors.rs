@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use crate::codec::messages;
-use crate::messages::MirrorCause;
+use crate::messages::{MirrorAcl, MirrorCause, MirrorMember};
 
 messages! {
     api DescribeMirrors: DescribeMirrorsRequest<'a> => DescribeMirrorsResponse<'r>;
@@ -23,7 +23,7 @@ messages! {
 
     /// A mirror without its credentials. It has ended when all topics were cut over at once; it then copies no new
     /// topics, ACLs or quotas. `remaining_ms` is -1 while the lag does not decrease. `notices` name what the
-    /// copy leaves out without a fault.
+    /// copy leaves out without a fault. The exempt rights are those that an earlier release has kept or left out.
     struct DescribedMirror<'a> {
         name: Cow<'a, str>;
         bootstrap: Vec<Cow<'a, str>>;
@@ -44,6 +44,10 @@ messages! {
         causes: Vec<MirrorCause<'a>>;
         topics: Vec<DescribedMirrorTopic<'a>>;
         notices: Vec<MirrorCause<'a>>, tag 0;
+        moved_principals: Vec<Cow<'a, str>>, tag 1;
+        moved_groups: Vec<Cow<'a, str>>, tag 2;
+        exempt_acls: Vec<MirrorAcl<'a>>, tag 3;
+        exempt_members: Vec<MirrorMember<'a>>, tag 4;
     }
 
     /// A topic, whose state is `copying`, `stopping` or `promoted`. `lowered_offsets` counts the committed offsets that

@@ -122,6 +122,8 @@ const WITH_MIRROR: &[Sample] = &[
     ("mirror list", "conflict"),
     ("mirror alter old --exclude orders", "message"),
     ("mirror promote old copied --dry-run", "obstacles"),
+    ("mirror plan old", "command"),
+    ("mirror move old --user ann --yes", "moved_users"),
     ("mirror verify old copied", "difference"),
     ("mirror failover old lost --yes", "final_offset"),
     ("mirror pause old", "message"),

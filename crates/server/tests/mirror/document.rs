@@ -17,6 +17,7 @@ fn the_procedures_show_the_current_output() {
     kafka.run(
         "acl grant ann read topic:orders && chronik quota set user/ann producer_byte_rate=1MB",
     );
+    kafka.run("acl grant ann read group:billing");
     kafka.run("user create ann --password-file <(echo secret)");
     primary.run("topic create payments && chronik produce payments a");
     let addresses = [("kafka", &kafka), ("primary", &primary)]

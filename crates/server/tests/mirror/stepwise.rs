@@ -35,39 +35,13 @@ fn a_group_that_was_tried_on_the_copy_is_named_and_can_follow_again() {
 }
 
 #[test]
-fn the_rights_of_a_moved_application_outlast_the_cleanup_of_the_source() {
-    let (source, local) = start_pair("cleanup");
-    source.run("topic create orders prices");
-    for grant in ["ann read,write topic:orders", "ann read group:billing", "bob read topic:prices"]
-    {
-        source.run(&format!("acl grant {grant}"));
-    }
-    local.run("mirror create old --from source");
-    local.wait_for("mirror status old", "4 ACLs");
-    local.wait_for("mirror status old", "2 topics");
-    local.run("mirror promote old orders --yes");
-
-    source.run("acl revoke ann && chronik acl grant ann all topic:orders --deny");
-    source.run("acl revoke bob && chronik topic delete orders --yes");
-    local.wait_for("acl explain bob read topic:prices", "no entry allows it");
-    local.run("acl explain ann write topic:orders && chronik acl explain ann read group:billing");
-    local.expect("mirror status old", 0, "stays: Allow User:ann Write on Topic orders");
-    local.expect("mirror status old", 0, "not copied: Deny User:ann All on Topic orders");
-    local.expect("mirror verify old", 0, "No difference in 1 topic");
-
-    // Without her rights here, the user follows the source again, which has only the denial.
-    local.run("acl revoke ann");
-    local.wait_for("mirror status old", "1 ACL and");
-}
-
-#[test]
-fn a_consumer_that_has_moved_keeps_its_offsets_and_rights_without_a_promotion() {
+fn a_group_in_use_keeps_its_offsets_but_only_a_declared_user_keeps_its_rights() {
     let (source, local) = start_pair("consumer-first");
     source.run("produce orders < <(seq 5) && chronik produce quiet a");
     for (topic, group) in [("orders", "billing"), ("quiet", "billing"), ("quiet", "unused")] {
         source.run(&format!("consume {topic} -g {group} --from start -n 1"));
     }
-    for grant in ["ann read topic:orders", "ann read group:billing", "bob read group:unused"] {
+    for grant in ["ann read topic:orders", "ann read group:billing", "bob read group:billing"] {
         source.run(&format!("acl grant {grant}"));
     }
     local.run("mirror create old --from source");
@@ -75,13 +49,14 @@ fn a_consumer_that_has_moved_keeps_its_offsets_and_rights_without_a_promotion() 
     local.wait_for("group describe unused", "quiet");
     local.wait_for("group describe billing", "quiet");
     local.run(REHEARSAL);
+    local.run("mirror move old --user ann --yes");
 
     source.run("group delete billing --yes && chronik group delete unused --yes");
     source.run("acl revoke ann && chronik acl revoke bob");
     local.wait_for("group describe unused | grep -c quiet", "0");
-    local.wait_for("acl explain bob read group:unused", "no entry allows it");
+    local.wait_for("acl explain bob read group:billing", "no entry allows it");
     local.expect("group describe billing", 0, "quiet");
-    local.run("acl explain ann read topic:orders && chronik acl explain ann read group:billing");
+    assert!(local.allows("ann read topic:orders") && local.allows("ann read group:billing"));
     local.run("mirror verify old");
 }
 

@@ -47,7 +47,8 @@ fn the_entry_of_a_removed_file_has_none_of_its_values() {
     changes.removed.extend([name]);
     table.commit(state, changes, table.namer());
 
-    let new_files: Vec<_> = table.store.iter().filter(|(name, _)| !before.contains_key(*name)).collect();
+    let new_files: Vec<_> =
+        table.store.iter().filter(|(name, _)| !before.contains_key(*name)).collect();
     assert!(!new_files.is_empty());
     for (name, bytes) in new_files {
         assert!(!String::from_utf8_lossy(bytes).contains("ann@"), "{name}");

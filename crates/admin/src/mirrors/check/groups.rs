@@ -54,8 +54,8 @@ async fn offsets(check: &mut Check<'_>, groups: &[GroupListing]) -> Result<()> {
         check.ok(format!("the offsets of {} can be read", plural(copied, "group")));
     }
 
-    let help = "Let them finish their records in the source, and set their start with \
-                `chronik group seek --share`.";
+    let help = "Let them finish their records in the source, and name them in \
+                `chronik mirror move`, which takes their start offsets.";
     check.each(
         Level::Warning,
         "the offsets of share groups are not copied",

@@ -4,6 +4,7 @@ use chronik_mirror::is_write_fence;
 use chronik_security::{
     Principal,
     acl::{Acl, CLUSTER, Operation, PatternType, ResourceType, Roles, is_group_or_role},
+    sasl::ScramMechanism,
 };
 use chronik_types::ErrorCode;
 
@@ -11,6 +12,7 @@ use super::{Check, Connected, Level};
 use crate::{
     Result,
     acls::{self, Entry, Question, Resource},
+    command_line::command,
     lookup::{Lookup, Unchecked},
     quotas, roles,
     settings::{self, Setting, value},
@@ -18,6 +20,7 @@ use crate::{
     users,
 };
 
+const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const SUPPORTED_MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 /// Keys of brokers that grant rights or name users outside ACLs, each with the values that do not.
 const OUTSIDE_ACLS: [(&str, &[&str]); 7] = [
@@ -208,9 +211,7 @@ pub(super) async fn logins(check: &mut Check<'_>) -> Result<()> {
     let users =
         Lookup::from(users).or_note("the users of the source", &mut unchecked).unwrap_or_default();
     check.warn_of(&unchecked);
-    let missing = users.keys().filter(|user| !own_users.contains_key(*user));
-    let help = "Create them with `chronik user create` before their clients move.";
-    check.each(Level::Warning, "the passwords of SCRAM users cannot be copied", missing, help);
+    missing_passwords(check, &users, &own_users);
 
     let settings = match settings::of_any_broker(check.source, None).await {
         Lookup::Known(settings) => settings,
@@ -232,6 +233,14 @@ pub(super) async fn logins(check: &mut Check<'_>) -> Result<()> {
         unsupported_logins(&settings),
         help,
     );
+    if !own_settings.is_empty() {
+        let own = mechanisms(&own_settings);
+        let mut missing = mechanisms(&settings);
+        missing.retain(|name| SUPPORTED_MECHANISMS.contains(name) && !own.contains(name));
+        let help = "Add them to sasl.enabled.mechanisms in the configuration of each node.";
+        check.each(Level::Warning, "only the source accepts logins with", missing, help);
+    }
+
     let help = "They are not copied. Configure the same on the nodes, or replace them by ACLs.";
     check.each(
         Level::Warning,
@@ -242,17 +251,51 @@ pub(super) async fn logins(check: &mut Check<'_>) -> Result<()> {
     Ok(())
 }
 
+/// Warns of the SCRAM users of the source that this cluster lacks, or has with other mechanisms.
+fn missing_passwords(check: &mut Check<'_>, theirs: &users::Users, own: &users::Users) {
+    let mut names = Vec::new();
+    let mut commands = Vec::new();
+    for (user, mechanisms) in theirs {
+        let known = own.get(user);
+        let is_missing =
+            |mechanism: &&ScramMechanism| known.is_none_or(|all| !all.contains(mechanism));
+        let missing: Vec<_> = mechanisms.iter().filter(is_missing).map(|one| one.name()).collect();
+        if missing.is_empty() {
+            continue;
+        }
+
+        let mut words = vec!["user", if known.is_some() { "password" } else { "create" }];
+        words.extend(missing.iter().flat_map(|mechanism| ["--mechanism", *mechanism]));
+        // A name can begin with a hyphen.
+        words.extend(user.starts_with('-').then_some("--"));
+        words.push(user);
+        commands.push(command(&words));
+        names.push(user);
+    }
+
+    let help = format!("Set them before their clients move:\n{}", commands.join("\n"));
+    check.each(Level::Warning, "the passwords of SCRAM users cannot be copied", names, &help);
+}
+
 /// The settings with this key that an operator has set, also those of single listeners. Secrets have no value.
 fn configured<'s>(settings: &'s [Setting], key: &'s str) -> impl Iterator<Item = &'s Setting> {
     settings.iter().filter(move |setting| setting.source != "default" && setting.key.ends_with(key))
 }
 
+/// The SASL mechanisms of all listeners, without Kafka's default, which shows no use of Kerberos.
+fn mechanisms(settings: &[Setting]) -> Vec<&str> {
+    let lists = settings.iter().filter(|setting| setting.key.ends_with(MECHANISMS));
+    let lists = lists.filter(|setting| {
+        setting.source != "default" || setting.value.as_deref() != Some("GSSAPI")
+    });
+    let names =
+        lists.filter_map(|setting| setting.value.as_deref()).flat_map(|list| list.split(','));
+    names.map(str::trim).filter(|name| !name.is_empty()).collect()
+}
+
 fn unsupported_logins(settings: &[Setting]) -> Vec<&str> {
-    let lists = configured(settings, "sasl.enabled.mechanisms")
-        .filter_map(|setting| setting.value.as_deref());
-    let mechanisms = lists.flat_map(|list| list.split(',')).map(str::trim);
     let unsupported =
-        mechanisms.filter(|name| !name.is_empty() && !SUPPORTED_MECHANISMS.contains(name));
+        mechanisms(settings).into_iter().filter(|name| !SUPPORTED_MECHANISMS.contains(name));
     let keys = ["delegation.token.secret.key", "delegation.token.master.key"];
     let tokens = keys.iter().flat_map(|key| configured(settings, key)).map(|_| "delegation tokens");
     unsupported.chain(tokens).collect()

@@ -7,9 +7,9 @@ use std::{
 };
 
 use chronik_client::{Client, GroupType, PartitionName, Topics};
-use chronik_mirror::{COPIED_KEYS, Moved, is_valid_setting, is_write_fence};
+use chronik_mirror::{COPIED_KEYS, Declarations, is_valid_setting, is_write_fence};
 use chronik_security::acl::{Acl, RoleEntry, Roles};
-use chronik_security::quota::Quota;
+use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::ErrorCode;
 
 use super::{Side, Verification};
@@ -29,6 +29,8 @@ const NAMES_PER_REQUEST: usize = 200;
 /// What is compared.
 pub(super) struct Scope<'s> {
     pub mirror: &'s Mirror,
+    /// What has moved, and is not compared.
+    pub declared: Declarations,
     /// The topics that still follow the source.
     pub topics: BTreeSet<&'s str>,
     /// Whether also new topics, ACLs and quotas follow.
@@ -38,12 +40,28 @@ pub(super) struct Scope<'s> {
 /// Something that has a value in a cluster, in the order of the comparison.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Item {
-    Partitions { topic: String },
-    Setting { topic: String, key: String },
-    Offset { group: String, partition: PartitionName },
+    Partitions {
+        topic: String,
+    },
+    Setting {
+        topic: String,
+        key: String,
+    },
+    /// The key is set on the topic, so its value does not change with a default.
+    Explicit {
+        topic: String,
+        key: String,
+    },
+    Offset {
+        group: String,
+        partition: PartitionName,
+    },
     Acl(String),
     Role(RoleEntry),
-    Quota { entity: String, key: String },
+    Quota {
+        entity: String,
+        key: String,
+    },
 }
 
 impl fmt::Display for Item {
@@ -51,6 +69,7 @@ impl fmt::Display for Item {
         match self {
             Self::Partitions { topic } => write!(f, "the number of partitions of topic {topic}"),
             Self::Setting { topic, key } => write!(f, "{key} of topic {topic}"),
+            Self::Explicit { topic, key } => write!(f, "an own value for {key} of topic {topic}"),
             Self::Offset { group, partition } => {
                 write!(f, "the offset of group {group} in {partition}")
             }
@@ -85,14 +104,14 @@ pub(super) async fn compare(
     result.acls = count(|item| matches!(item, Item::Acl(_)));
     result.quotas = count(|item| matches!(item, Item::Quota { .. }));
 
-    let own_rights = own_rights(source, local, scope).await?;
+    let exempt = exempt_rights(source, scope).await?;
     let mut extra = only_here(&different, &first_own);
-    let kept = extra.iter().filter(|item| own_rights.contains(item));
+    let kept = extra.iter().filter(|item| exempt.contains(item));
     let expected = RightCounts::of(different.keys().chain(kept));
-    different.retain(|item, _| !own_rights.contains(item));
+    different.retain(|item, _| !exempt.contains(item));
     different.retain(|item, theirs| first_own.get(item) != Some(theirs));
 
-    result.moved_groups = remove_moved_offsets(&mut different, &first_own);
+    result.moved_groups = scope.declared.groups.iter().cloned().collect();
     let copied_roles = match extra.iter().any(|item| matches!(item, Item::Role(_))) {
         true => read_roles(local.client, Some(&scope.mirror.mirror)).await?,
         false => Roles::default(),
@@ -102,7 +121,7 @@ pub(super) async fn compare(
     let clock = &local.client.env().clock;
     let begin = clock.monotonic();
     let is_paused = scope.mirror.state == State::Paused;
-    let unexplained = extra.iter().filter(|item| !own_rights.contains(item));
+    let unexplained = extra.iter().filter(|item| !exempt.contains(item));
     let mut stale = stale_right(unexplained, scope.mirror, &expected, &copied_roles);
     while (!different.is_empty() || stale.is_some())
         && !is_paused
@@ -135,21 +154,6 @@ pub(super) async fn compare(
     Ok(())
 }
 
-/// Removes the offsets that are higher here than in the source, and returns their groups.
-fn remove_moved_offsets(different: &mut Values, own: &Values) -> Vec<String> {
-    let number = |text: &String| text.parse::<i64>().ok();
-    let mut moved = BTreeSet::new();
-    different.retain(|item, theirs| {
-        let Item::Offset { group, .. } = item else { return true };
-        let is_ahead = own.get(item).and_then(number) > number(theirs);
-        if is_ahead {
-            moved.insert(group.clone());
-        }
-        !is_ahead
-    });
-    moved.into_iter().collect()
-}
-
 /// The number of rights of each kind.
 #[derive(Default)]
 struct RightCounts {
@@ -167,6 +171,7 @@ impl RightCounts {
                 Item::Role(_)
                 | Item::Partitions { .. }
                 | Item::Setting { .. }
+                | Item::Explicit { .. }
                 | Item::Offset { .. } => {}
             }
         }
@@ -189,43 +194,27 @@ fn stale_right<'i>(
         Item::Quota { .. } => exceeds(mirror.copied_quotas, expected.quotas),
         // A role without members gives no rights, and each member is an item of its own.
         Item::Role(entry) => entry.member.is_some() && copied_roles.contains(entry),
-        Item::Partitions { .. } | Item::Setting { .. } | Item::Offset { .. } => false,
+        Item::Partitions { .. }
+        | Item::Setting { .. }
+        | Item::Explicit { .. }
+        | Item::Offset { .. } => false,
     });
     stale.cloned()
 }
 
-/// The ACLs and members in which the clusters may differ, because their applications have moved.
-async fn own_rights(
-    source: Side<'_>,
-    local: Side<'_>,
-    scope: &Scope<'_>,
-) -> Result<BTreeSet<Item>> {
-    let cut_over = scope.mirror.topics.iter().filter(|topic| topic.state != State::Copying);
-    let cut_over: BTreeSet<_> = cut_over.map(|topic| topic.topic.clone()).collect();
+/// The single rights in which the clusters may differ: those that an earlier release has kept or left out, and the denials
+/// that keep clients away from a moved topic or group in the source.
+async fn exempt_rights(source: Side<'_>, scope: &Scope<'_>) -> Result<BTreeSet<Item>> {
     if !scope.is_whole || !scope.mirror.copies_acls {
         return Ok(BTreeSet::new());
     }
 
-    let own = read_acls(local.client).await?;
+    let declared = &scope.declared;
     let theirs = read_acls(source.client).await?;
-    // Only the brokers know which groups have moved, so any can have.
-    let groups = local.client.list_groups().await?.into_iter().map(|group| group.id).collect();
-    // A wrong guess would excuse entries that differ, or report those that must differ.
-    let is_open = acls::authorizer::is_open(local.client).await.or_fail("open resources")?;
-    let roles = read_roles(local.client, None).await?;
-    let moved = Moved::new(cut_over, &groups, &own, is_open).with_members(&own, &roles);
-    let exceptions = moved.exceptions(&Vec::from_iter(&own), &Vec::from_iter(&theirs));
-    let kept_roles = moved.kept_roles(&own, &exceptions);
-    let their_roles = read_roles(source.client, None).await?;
-    let kept_members = roles
-        .entries()
-        .filter(|entry| kept_roles.contains(&*entry.role) && !their_roles.contains(entry));
-    let closed_roles = moved.closed_roles(&own);
-    let new_members = their_roles.entries().filter(|entry| closed_roles.contains(&*entry.role));
-
-    let differing = exceptions.kept.into_iter().chain(exceptions.withheld);
-    let differing = differing.map(|acl| Item::Acl(Entry::from(acl).text()));
-    Ok(differing.chain(kept_members.chain(new_members).map(Item::Role)).collect())
+    let fences = theirs.iter().filter(|acl| declared.denies_moved_resource(acl));
+    let acls = fences.chain(&declared.exemptions.acls);
+    let acls = acls.map(|acl| Item::Acl(Entry::from(acl).text()));
+    Ok(acls.chain(declared.exemptions.members.iter().cloned().map(Item::Role)).collect())
 }
 
 fn only_here(theirs: &Values, own: &Values) -> Vec<Item> {
@@ -269,12 +258,10 @@ async fn values(client: &Client, scope: &Scope<'_>) -> Result<Values> {
 
     add_settings(client, &existing, &mut values).await.or_else(Error::empty_if_unsupported)?;
     if !existing.is_empty() {
-        add_offsets(client, &scope.topics, &mut values)
-            .await
-            .or_else(Error::empty_if_unsupported)?;
+        add_offsets(client, scope, &mut values).await.or_else(Error::empty_if_unsupported)?;
     }
     if scope.is_whole && mirror.copies_acls {
-        add_rights(client, &mut values).await?;
+        add_rights(client, &scope.declared, &mut values).await?;
     }
     Ok(values)
 }
@@ -287,9 +274,15 @@ async fn add_settings(client: &Client, topics: &[String], values: &mut Values) -
             let settings = settings
                 .map_err(|rejection| rejection.about(format!("settings of topic {topic}")))?;
             for setting in settings {
+                let is_own = setting.is_own();
                 if let Some(value) =
                     setting.value.filter(|value| is_valid_setting(&setting.key, value))
                 {
+                    if is_own {
+                        let item =
+                            Item::Explicit { topic: topic.clone(), key: setting.key.clone() };
+                        values.insert(item, "present".to_owned());
+                    }
                     values.insert(
                         Item::Setting { topic: topic.clone(), key: setting.key },
                         normalized(&value),
@@ -311,9 +304,11 @@ fn normalized(value: &str) -> String {
     Vec::from_iter(value.split(',').map(str::trim).collect::<BTreeSet<_>>()).join(",")
 }
 
-async fn add_offsets(client: &Client, topics: &BTreeSet<&str>, values: &mut Values) -> Result<()> {
-    let groups =
-        client.list_groups().await?.into_iter().filter(|group| group.kind != GroupType::Share);
+async fn add_offsets(client: &Client, scope: &Scope<'_>, values: &mut Values) -> Result<()> {
+    let groups = client.list_groups().await?.into_iter();
+    let groups = groups.filter(|group| {
+        group.kind != GroupType::Share && !scope.declared.groups.contains(&group.id)
+    });
     for part in groups.map(|group| group.id).collect::<Vec<_>>().chunks(NAMES_PER_REQUEST) {
         for (group, offsets) in client.committed_offsets(part).await? {
             let offsets = match offsets {
@@ -321,7 +316,7 @@ async fn add_offsets(client: &Client, topics: &BTreeSet<&str>, values: &mut Valu
                 other => other.map_err(|rejection| rejection.about(format!("group {group}")))?,
             };
             for (partition, committed) in offsets {
-                if topics.contains(&*partition.topic) {
+                if scope.topics.contains(&*partition.topic) {
                     values.insert(
                         Item::Offset { group: group.clone(), partition },
                         committed.offset.to_string(),
@@ -347,16 +342,25 @@ async fn read_roles(client: &Client, copied_by: Option<&str>) -> Result<Roles> {
     }
 }
 
-async fn add_rights(client: &Client, values: &mut Values) -> Result<()> {
+async fn add_rights(client: &Client, declared: &Declarations, values: &mut Values) -> Result<()> {
+    let moved = &declared.principals;
     let acls = read_acls(client).await?;
-    let copied = acls.iter().filter(|acl| !is_write_fence(acl));
+    let copied = acls.iter().filter(|acl| !is_write_fence(acl) && !moved.has_acl(acl));
     values.extend(copied.map(|acl| (Item::Acl(Entry::from(acl).text()), "present".to_owned())));
 
     let roles = read_roles(client, None).await?;
-    values.extend(roles.entries().map(|entry| (Item::Role(entry), "present".to_owned())));
+    let following = roles.entries().filter(|entry| !moved.has_role_entry(entry));
+    values.extend(following.map(|entry| (Item::Role(entry), "present".to_owned())));
 
     let quotas = quotas::read(client).await.or_else(Error::empty_if_unsupported)?;
-    let known = quotas.into_iter().filter(|quota| Quota::from_key(&quota.key).is_some());
+    let has_moved = |entity: &str| {
+        let Ok(quotas::Entity(parts)) = entity.parse() else { return false };
+        let parts = parts.iter().map(|(kind, name)| (*kind, name.as_deref()));
+        QuotaEntity::from_parts(parts).is_ok_and(|entity| moved.has_quota(&entity))
+    };
+    let known = quotas
+        .into_iter()
+        .filter(|quota| Quota::from_key(&quota.key).is_some() && !has_moved(&quota.entity));
     values.extend(known.map(|quota| {
         (Item::Quota { entity: quota.entity, key: quota.key }, quota.value.to_string())
     }));

@@ -1,6 +1,8 @@
 //! Access control entries, roles and quotas that follow the source. A mirror changes only those with its mark.
 
+use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{Change, ClientQuota, Marked};
+use chronik_mirror::MovedPrincipals;
 use chronik_security::acl::{Acl, RoleEntry};
 
 use super::{CopiedQuota, Refusals};
@@ -11,13 +13,20 @@ use crate::handlers::{
 use crate::metadata_update::MetadataUpdate;
 use crate::mirrors::mark;
 
+/// The principals whose rights are local. A change that was computed before their move must not reach them.
+pub(super) fn moved_principals(image: &MetadataImage, mirror: &str) -> MovedPrincipals {
+    let names = image.mirror(mirror).into_iter().flat_map(|mirror| &mirror.moved_principals);
+    MovedPrincipals(names.cloned().collect())
+}
+
 pub(super) fn copy_acls(
     update: &mut MetadataUpdate,
     mirror: &str,
     acls: &[(Acl, bool)],
 ) -> Refusals {
     let mut refusals = Refusals::new();
-    for (acl, exists_in_source) in acls {
+    let moved = moved_principals(update.image(), mirror);
+    for (acl, exists_in_source) in acls.iter().filter(|(acl, _)| !moved.has_acl(acl)) {
         let image = update.image();
         let is_marked = image.mirror(mirror).is_some_and(|mirror| mirror.acls.contains(acl));
         let change = match exists_in_source {
@@ -45,7 +54,8 @@ pub(super) fn copy_roles(
     check_roles_level(update.image(), "A role")?;
 
     let mut refusals = Refusals::new();
-    for (entry, exists_in_source) in entries {
+    let moved = moved_principals(update.image(), mirror);
+    for (entry, exists_in_source) in entries.iter().filter(|(one, _)| !moved.has_role_entry(one)) {
         let image = update.image();
         let roles = image.acls().roles();
         let is_marked = image.mirror(mirror).is_some_and(|mirror| mirror.roles.contains(entry));
@@ -76,9 +86,11 @@ pub(super) fn copy_quotas(
     quotas: Vec<CopiedQuota>,
 ) -> Refusals {
     let mut refusals = Refusals::new();
+    let moved = moved_principals(update.image(), mirror);
     for CopiedQuota { entity, key, value } in quotas {
         let changes = QuotaChanges { entity, quotas: vec![(key.clone(), value)] };
         let (entity, values) = match alter_client_quotas::check(&changes) {
+            Ok((entity, _)) if moved.has_quota(&entity) => continue,
             Ok(valid) => valid,
             Err(error) => {
                 refusals.push((format!("the quota {key}"), error));

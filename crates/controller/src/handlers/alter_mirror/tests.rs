@@ -76,3 +76,45 @@ pub(crate) fn a_topic_is_promoted_after_its_final_offsets_and_all_group_shards()
     send(&mut cluster, MirrorChange::Delete).unwrap();
     assert_eq!(cluster.controller.committed().topic(id(1)).unwrap().mirror, None);
 }
+
+#[test]
+fn the_rights_of_a_moved_user_are_local_until_it_follows_again() {
+    use chronik_security::acl::{Operation, PatternType, Permission, ResourceType};
+
+    let mut cluster = Cluster::new_cluster_of(1);
+    let definition =
+        record::Mirror { name: "old".to_owned(), copies_acls: true, ..Default::default() };
+    send(&mut cluster, MirrorChange::Define(Box::new(definition))).unwrap();
+    let grant = |topic: &str| Acl {
+        resource_type: ResourceType::Topic,
+        pattern_type: PatternType::Literal,
+        resource: topic.into(),
+        principal: "User:ann".into(),
+        host: "*".into(),
+        operation: Operation::Read,
+        permission: Permission::Allow,
+    };
+    let declare = |has_moved| {
+        MirrorChange::Declare(Declaration {
+            principals: vec!["User:ann".to_owned()],
+            groups: vec!["billing".to_owned()],
+            has_moved,
+        })
+    };
+    let exchange = || MirrorChange::CopyAcls(vec![(grant("old"), false), (grant("new"), true)]);
+    let stored = |cluster: &Cluster| Vec::from_iter(cluster.controller.committed().acls().iter());
+
+    send(&mut cluster, MirrorChange::CopyAcls(vec![(grant("old"), true)])).unwrap();
+    send(&mut cluster, declare(true)).unwrap();
+    send(&mut cluster, exchange()).unwrap();
+    assert_eq!(stored(&cluster), [grant("old")]);
+
+    let image = cluster.controller.committed();
+    assert!(image.mirror("old").is_some_and(|one| one.acls.is_empty() && one.has_all_exemptions));
+    let snapshot = chronik_metadata::snapshot::write(image);
+    assert_eq!(chronik_metadata::snapshot::read(snapshot).as_ref(), Ok(image));
+
+    send(&mut cluster, declare(false)).unwrap();
+    send(&mut cluster, exchange()).unwrap();
+    assert_eq!(stored(&cluster), [grant("new")]);
+}

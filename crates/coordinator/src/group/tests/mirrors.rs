@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use chronik_metadata::record::{
-    Change, FinalOffset, Mirror, MirrorState, MirroredPartition, MirroredTopic,
+    Change, FinalOffset, Marked, Mirror, MirrorMark, MirrorState, MirroredPartition, MirroredTopic,
 };
 use chronik_protocol::messages::{OffsetCommitRequestPartition, OffsetCommitResponse};
 use chronik_types::{ErrorCode, TopicPartition};
@@ -50,6 +50,35 @@ pub(crate) fn a_copy_replaces_only_copies() {
     assert_eq!(copy(&mut harness, "late", 1), 1);
     set_state(&mut harness, MirrorState::Promoted);
     assert_eq!(copy(&mut harness, "late", 2), 1);
+}
+
+#[test]
+fn a_group_follows_the_source_in_a_promoted_topic_until_it_has_moved() {
+    let mut harness = Harness::new();
+    set_state(&mut harness, MirrorState::Copying);
+    for group in ["nightly", "running", "declared"] {
+        copy(&mut harness, group, 3);
+    }
+    set_state(&mut harness, MirrorState::Promoted);
+    let topic_id = harness.topic_id("t").into();
+    let final_offset = Some(FinalOffset { offset: 10, ..Default::default() });
+    let partition = MirroredPartition { topic_id, final_offset, ..Default::default() };
+    let marked = Some(Marked::MovedGroup("declared".to_owned()));
+    let mark = MirrorMark { mirror: "old".to_owned(), is_set: true, marked };
+    for change in
+        [Change::MirroredPartition(Box::new(partition)), Change::MirrorMark(Box::new(mark))]
+    {
+        harness.image.replay(&change.into()).unwrap();
+    }
+
+    assert_eq!([7, 5, -1, 50].map(|offset| copy(&mut harness, "nightly", offset)), [7, 7, 7, 10]);
+    commit(&mut harness, "running", 4);
+    assert_eq!([copy(&mut harness, "running", 9), copy(&mut harness, "declared", 9)], [4, 3]);
+
+    let tp = TopicPartition { topic_id: topic_id.into(), partition: 0 };
+    let offsets = [CopiedOffset { group: "deleted".into(), tp, offset: 1, metadata: "".into() }];
+    harness.send("mirror", 0, &CopyOffsets(&offsets));
+    assert!(harness.shard.groups.get("deleted").is_none());
 }
 
 #[test]

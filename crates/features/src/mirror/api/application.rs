@@ -1,0 +1,208 @@
+//! The move of an application: its users, groups and topics, as an operator names them.
+//!
+//! The steps are ordered so that an interrupted move locks no client out, and each can be repeated: the last offsets, the
+//! entries that the users share with others, the names, and then the cutover of the topics.
+
+use std::collections::BTreeSet;
+
+use chronik_controller::{ApiError, Declaration, MirrorChange, check_moves_level};
+use chronik_metadata::record::MirrorState;
+use chronik_metadata::{MetadataImage, Mirror};
+use chronik_mirror::{
+    Application, CauseKind, EVERY_USER, KeptRights, LocalRights, MovedPrincipals,
+};
+use chronik_protocol::messages::AlterMirrorResponse;
+use chronik_security::acl::{Permission, ROLE_TYPE, USER_TYPE, check_member, check_role_name};
+use chronik_types::ErrorCode;
+
+use super::{Command, Cutover, Outcome, names_of, with_findings, with_rights};
+use crate::mirror::{local_rights, promotion};
+
+/// Limits of the names of one move, which are stored at once.
+const NAMES_MAX: usize = 1_000;
+const NAME_BYTES_MAX: usize = 100_000;
+
+impl Command<'_> {
+    pub(super) async fn move_application(&self) -> Outcome {
+        check_moves_level(self.image)?;
+        let named = self.named_principals()?;
+        let mut topics = match self.request.topics.is_empty() {
+            true => Vec::new(),
+            false => self.topics(MirrorState::Promoted)?,
+        };
+        let groups: BTreeSet<_> = self.request.groups.iter().map(ToString::to_string).collect();
+        let application = Application { principals: named, groups, topics: names_of(&topics) };
+
+        // A group that has moved earlier must not take the offsets of the source again.
+        let mut pending = self.with_own_roles(self.image, self.mirror, &application);
+        pending.groups.retain(|group| !self.mirror.moved_groups.contains(group));
+        topics.retain(|topic| topic.mirror_state() == Some(MirrorState::Copying));
+        let findings =
+            promotion::prove(self.mirrors, self.mirror, &topics, &pending, self.request).await;
+        if let Some(unknown) =
+            findings.obstacles.iter().find(|it| it.kind == CauseKind::GroupUnknown)
+        {
+            let message = format!("{} {}", unknown.text, unknown.kind.remedy());
+            return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+        }
+
+        // The rights can have changed during the proof.
+        let image = self.mirrors.core.image();
+        let mirror = image.mirror(&self.request.name).unwrap_or(self.mirror);
+        let application = self.with_own_roles(&image, mirror, &application);
+        let kept = self.rights_of(&image, mirror, &application);
+
+        let mut response = AlterMirrorResponse::default();
+        if findings.obstacles.is_empty() {
+            self.check_known(&image, mirror, &application.principals)?;
+            self.declare(&image, application, &kept).await?;
+            response = self.stop(&topics, Cutover::Promotion).await?;
+        }
+        Ok(with_findings(with_rights(response, &kept), findings))
+    }
+
+    /// Withdraws the declaration of principals.
+    pub(super) async fn follow_rights(&self) -> Outcome {
+        let principals = Vec::from_iter(self.named_principals()?.0);
+        if let Some(other) =
+            principals.iter().find(|one| !self.mirror.moved_principals.contains(*one))
+        {
+            let message =
+                format!("{other} has not moved; `chronik mirror status` names those that have.");
+            return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+        }
+        if !local_rights::follows_rights(self.mirror) {
+            let message = "The mirror no longer copies rights.";
+            return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+        }
+
+        self.send(MirrorChange::Declare(Declaration {
+            principals,
+            groups: Vec::new(),
+            has_moved: false,
+        }))
+        .await?;
+        Ok(AlterMirrorResponse::default())
+    }
+
+    /// The principals of the request, after a check of all its names.
+    fn named_principals(&self) -> Result<MovedPrincipals, ApiError> {
+        let invalid = |message: String| ApiError::new(ErrorCode::InvalidRequest, message);
+        let names: Vec<_> = self.request.principals.iter().chain(&self.request.groups).collect();
+        let bytes: usize = names.iter().map(|name| name.len()).sum();
+        if names.len() > NAMES_MAX || bytes > NAME_BYTES_MAX {
+            return Err(invalid(format!(
+                "One command takes at most {NAMES_MAX} users and groups, with {NAME_BYTES_MAX} bytes together."
+            )));
+        }
+        if self.request.groups.iter().any(|group| group.is_empty()) {
+            return Err(invalid("The name of a group is empty.".to_owned()));
+        }
+
+        for principal in &self.request.principals {
+            let checked = match principal.strip_prefix(ROLE_TYPE) {
+                Some(role) => check_role_name(role),
+                None => check_member(principal),
+            };
+            checked.map_err(|error| invalid(format!("{error}.")))?;
+        }
+        Ok(MovedPrincipals(self.request.principals.iter().map(ToString::to_string).collect()))
+    }
+
+    fn decide<T>(
+        &self,
+        image: &MetadataImage,
+        mirror: &Mirror,
+        decide: impl FnOnce(&LocalRights<'_>) -> T,
+    ) -> T {
+        local_rights::with_rights(&self.mirrors.core, image, mirror, decide)
+    }
+
+    /// The application with the roles whose last members move with it.
+    fn with_own_roles(
+        &self,
+        image: &MetadataImage,
+        mirror: &Mirror,
+        application: &Application,
+    ) -> Application {
+        let moved = local_rights::moved_principals(mirror);
+        let roles =
+            self.decide(image, mirror, |rights| rights.own_roles(&application.principals, &moved));
+        let mut application = application.clone();
+        application.principals.0.extend(roles);
+        application
+    }
+
+    fn rights_of(
+        &self,
+        image: &MetadataImage,
+        mirror: &Mirror,
+        application: &Application,
+    ) -> KeptRights {
+        match local_rights::follows_rights(mirror) {
+            true => self.decide(image, mirror, |rights| rights.of_application(application)),
+            false => KeptRights::default(),
+        }
+    }
+
+    /// Refuses a misspelled name, because the real user would lose its rights with the cleanup of the source.
+    fn check_known(
+        &self,
+        image: &MetadataImage,
+        mirror: &Mirror,
+        principals: &MovedPrincipals,
+    ) -> Result<(), ApiError> {
+        if mirror.acls.is_empty() || !local_rights::follows_rights(mirror) {
+            return Ok(());
+        }
+
+        let mut known: BTreeSet<String> = mirror.moved_principals.iter().cloned().collect();
+        known.extend(image.acls().iter().map(|acl| acl.principal.to_string()));
+        known
+            .extend(image.scram_credentials().map(|(user, _)| format!("{USER_TYPE}{}", user.name)));
+        for entry in image.acls().roles().entries() {
+            known.insert(
+                entry.member.map_or(format!("{ROLE_TYPE}{}", entry.role), |one| one.to_string()),
+            );
+        }
+
+        // A user with a certificate or a token can have only the rights of all users.
+        let grants_to_all = image
+            .acls()
+            .iter()
+            .any(|acl| &*acl.principal == EVERY_USER && acl.permission == Permission::Allow);
+        let has_quota = |principal: &String| {
+            let one = MovedPrincipals([principal.clone()].into());
+            image.quotas().iter().any(|(entity, ..)| one.has_quota(&entity))
+        };
+        let is_unknown = |principal: &&String| !known.contains(*principal) && !has_quota(principal);
+        match principals.0.iter().find(is_unknown).filter(|_| !grants_to_all) {
+            Some(unknown) => Err(ApiError::new(
+                ErrorCode::PolicyViolation,
+                format!(
+                    "{unknown} has no ACL, role, quota or password here. Correct its name, or leave it out; \
+                     `chronik mirror plan` lists the users."
+                ),
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Creates the new entries, and stores the names. The controller makes the existing rights local.
+    async fn declare(
+        &self,
+        image: &MetadataImage,
+        application: Application,
+        kept: &KeptRights,
+    ) -> Result<(), ApiError> {
+        let acls = kept.acls.iter().filter(|acl| !image.acls().contains(acl)).cloned().collect();
+        self.keep(&KeptRights { acls, ..KeptRights::default() }).await?;
+
+        let principals = Vec::from_iter(application.principals.0);
+        let groups = Vec::from_iter(application.groups);
+        if principals.is_empty() && groups.is_empty() {
+            return Ok(());
+        }
+        self.send(MirrorChange::Declare(Declaration { principals, groups, has_moved: true })).await
+    }
+}
