@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from chronik_stream import Broker, StartError
+from chronik_stream import Broker, StartError, find_program
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource
 
@@ -103,6 +103,19 @@ def test_a_failed_start_has_its_reason(folder, options, reason):
     with pytest.raises(StartError, match=reason):
         Broker(**options)
     assert list(folder.iterdir()) == []
+
+
+def test_a_package_without_the_program_finds_it_in_path(tmp_path, monkeypatch):
+    program = find_program()
+    monkeypatch.delenv("CHRONIK_BIN", raising=False)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr("importlib.metadata.distributions", lambda name: [])
+    with pytest.raises(StartError, match="not in PATH; install it, or set CHRONIK_BIN"):
+        Broker()
+
+    (tmp_path / "chronik").symlink_to(program)
+    with Broker(topics=["t"]) as broker:
+        assert topics_of(broker) == {"t": 1}
 
 
 def test_nothing_remains_when_python_is_killed(folder):

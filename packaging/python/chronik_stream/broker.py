@@ -3,6 +3,7 @@
 import json
 import os
 import selectors
+import shutil
 import subprocess
 import tempfile
 import time
@@ -124,7 +125,7 @@ class Broker:
 
 
 def find_program() -> Path:
-    """The program in the variable CHRONIK_BIN, or else the one of this package, which need not be in PATH."""
+    """The program in the variable CHRONIK_BIN, or else the one of this package, or else the one in PATH."""
     if chosen := os.environ.get("CHRONIK_BIN"):
         if not Path(chosen).is_file():
             raise StartError(f"CHRONIK_BIN={chosen} is not a file; correct or unset the variable")
@@ -140,7 +141,9 @@ def find_program() -> Path:
     for path in candidates:
         if path.is_file():
             return path.resolve()
-    raise StartError("the program chronik is missing; install the package again, or set CHRONIK_BIN to its path")
+    if found := shutil.which("chronik"):
+        return Path(found).absolute()
+    raise StartError("the program chronik is not in PATH; install it, or set CHRONIK_BIN to its path")
 
 
 def _topic_arguments(topics: Mapping[str, int] | Iterable[str]) -> Iterable[str]:
