@@ -108,4 +108,4 @@ jobs:
         run: |
           python3 -m venv "$RUNNER_TEMP/python"
           "$RUNNER_TEMP/python/bin/pip" install --constraint tests/clients/python/requirements.txt . confluent-kafka pytest
-          "$RUNNER_TEMP/python/bin/pytest" tests/packages
+          "$RUNNER_TEMP/python/bin/pytest" tests/packages/test_fixture.py

@@ -61,6 +61,7 @@ pub const SUITES: &[Stage] = &[
         "tests/upgrade/run --fixtures --quick",
         &["programs", "clients", "readers", "faketime"],
     ),
+    suite("languages", "tests/packages/run languages", &["languages"]),
     suite("differential", "tests/differential/run", &["kafka"]),
     suite("histories", "tests/histories/run", &["clients"]),
     suite("schemas", "tests/schemas/run", &["programs", "schemas"]),

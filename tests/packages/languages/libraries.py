@@ -1,0 +1,55 @@
+"""The downloads of the tests in this folder. As a script, it installs them."""
+
+import shutil
+import sys
+import tempfile
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "clients"))
+
+from runner.common import CACHE, KAFKA_SH, REPOSITORY, command, once
+from runner.suites import install_node, install_python
+
+HERE = Path(__file__).resolve().parent
+PACKAGING = REPOSITORY / "packaging"
+MAVEN_REPOSITORY = CACHE / "packages-maven"
+NODE_MODULES = CACHE / "packages-node/node_modules"
+KAFKA_JARS = CACHE / "kafka/lib"
+
+
+def copy(source: Path, target: Path) -> Path:
+    return shutil.copytree(source, target, ignore=shutil.ignore_patterns("target", "node_modules"))
+
+
+def maven(repository: Path) -> list[str]:
+    return ["mvn", "--batch-mode", f"-Dmaven.repo.local={repository}"]
+
+
+def download_java() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        package = copy(PACKAGING / "java", Path(folder, "package"))
+        command([*maven(MAVEN_REPOSITORY), "install"], cwd=package)
+
+        # Surefire downloads its JUnit runner only if there are tests. This one needs no broker.
+        application = copy(HERE / "java", Path(folder, "application"))
+        shutil.rmtree(application / "src/test/java")
+        (application / "src/test/java").mkdir()
+        empty_test = "class EmptyTest { @org.junit.jupiter.api.Test void passes() {} }"
+        (application / "src/test/java/EmptyTest.java").write_text(empty_test)
+        command([*maven(MAVEN_REPOSITORY), "test"], cwd=application)
+
+    # Each run of the tests installs the artifact from the current sources.
+    shutil.rmtree(MAVEN_REPOSITORY / "chronik")
+
+
+def install() -> None:
+    install_python()
+    command([KAFKA_SH, "install"])
+    once(MAVEN_REPOSITORY.name, [PACKAGING / "java/pom.xml", HERE / "java/pom.xml"], download_java)
+    install_node(HERE / "node", NODE_MODULES.parent.name)
+    # This downloads the client, and compiles it into Go's cache.
+    command(["go", "build", "github.com/twmb/franz-go/pkg/kgo"], cwd=HERE / "go")
+
+
+if __name__ == "__main__":
+    install()
