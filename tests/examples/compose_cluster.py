@@ -3,7 +3,6 @@
 import os
 import re
 import shlex
-import shutil
 import signal
 import subprocess
 import sys
@@ -17,14 +16,11 @@ EXIT_INCOMPLETE = 9
 
 
 def run(folder: Path) -> None:
-    # The copy has secrets of its own.
-    copy = folder / "examples/compose-cluster"
-    shutil.copytree(REPOSITORY / "examples/compose-cluster", copy, ignore=shutil.ignore_patterns(".env"))
-    shutil.copy(REPOSITORY / "examples/common.sh", copy.parent)
+    example = Example("compose-cluster", folder, programs=folder)
+    copy = example.continue_in_copy()
 
     with engine.storage(folder / "store") as store:
         write_docker(folder / "docker", store)
-        example = Example("compose-cluster", folder, root=folder, programs=folder)
         expect_text(normalized(example.run()), normalized(example.documented))
         expect_text(normalized(example.run()), normalized(example.documented.replace("offset 0", "offset 1")))
 
@@ -37,7 +33,11 @@ def run(folder: Path) -> None:
 
 
 def write_docker(path: Path, store: Path) -> None:
-    variables = [f"ENGINE_STORE={store}", f"PYTHONPATH={REPOSITORY}/tests/clients"]
+    variables = [
+        f"CHRONIK_BIN={os.environ['CHRONIK_BIN']}",
+        f"ENGINE_STORE={store}",
+        f"PYTHONPATH={REPOSITORY}/tests/clients",
+    ]
     program = shlex.join([*variables, sys.executable, "-B", str(Path(__file__).with_name("docker.py"))])
     path.write_text(f'#!/bin/sh\nexec env {program} "$@"\n')
     path.chmod(0o755)

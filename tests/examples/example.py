@@ -3,6 +3,7 @@
 import difflib
 import os
 import re
+import shutil
 import signal
 import subprocess
 from contextlib import suppress
@@ -30,13 +31,15 @@ class DefaultBroker(Process):
 class Example:
     """The first `console` block of the README has the command and its output. `programs` is added to PATH."""
 
-    def __init__(self, name: str, folder: Path, root: Path = REPOSITORY, programs: Path | None = None) -> None:
-        readme = (root / "examples" / name / "README.md").read_text()
+    def __init__(self, name: str, folder: Path, programs: Path | None = None) -> None:
+        self.source = REPOSITORY / "examples" / name
+        readme = (self.source / "README.md").read_text()
         block = re.search(r"```console\n\$ (.*?)\n(.*?)```", readme, re.DOTALL)
         self.command = block[1]
         self.documented = block[2]
 
-        self.root = root
+        self.root = REPOSITORY
+        self.folder = folder
         self.output = folder / "output"
         self.errors = folder / "errors"
         self.temporary = folder / "tmp"
@@ -44,10 +47,27 @@ class Example:
 
         # This variable of a user must not lead an example to another cluster.
         self.environment = os.environ | {"CHRONIK_BOOTSTRAP": "127.0.0.1:1", "TMPDIR": str(self.temporary)}
+        self.environment.pop("CHRONIK_CLONE", None)
         # The examples install their libraries without bytecode. With this variable, each process would compile them.
         self.environment.pop("PYTHONDONTWRITEBYTECODE", None)
         if programs:
             self.environment["PATH"] = f"{programs}:{os.environ['PATH']}"
+
+    def continue_in_copy(self) -> Path:
+        """Later runs use a copy of the folder outside the clone, and find the program in PATH."""
+        common = {path.read_text() for path in self.source.parent.glob("*/common.sh")}
+        if len(common) != 1:
+            raise Failure("the files examples/*/common.sh differ; copy the changed one over the others")
+
+        # The copy has secrets of its own.
+        copy = self.folder / "copy"
+        shutil.copytree(self.source, copy, symlinks=True, ignore=shutil.ignore_patterns(".env"))
+        self.root = self.folder
+        self.command = "copy/run"
+
+        program = Path(self.environment.pop("CHRONIK_BIN"))
+        self.environment["PATH"] = f"{program.parent}:{self.environment['PATH']}"
+        return copy
 
     def run(self) -> str:
         code = self._execute()

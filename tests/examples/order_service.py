@@ -1,10 +1,11 @@
-"""The order service: without a broker, a first run, and a second run that bills only its own orders."""
+"""The order service: without a broker, a first run, and a run of a copy that bills only its own orders."""
 
 import re
 from decimal import Decimal
 from pathlib import Path
 
 from example import DefaultBroker, Example, expect_text
+from runner.common import REPOSITORY, command
 
 
 def run(folder: Path) -> None:
@@ -13,6 +14,12 @@ def run(folder: Path) -> None:
 
     with DefaultBroker(folder / "broker"):
         expect_text(normalized(example.run()), normalized(example.documented))
+
+        # The state of a copy that was made before the first run, after the downloads.
+        copy = example.continue_in_copy()
+        command([copy / ".venv/bin/python", "-m", "pip", "uninstall", "--yes", "chronik-stream"])
+        example.expect_error("set CHRONIK_CLONE")
+        command(["env", f"CHRONIK_CLONE={REPOSITORY}", copy / "run", "--install"])
 
         doubled = re.sub(r"[\d.]+(?= │)", lambda number: str(2 * Decimal(number[0])), example.documented)
         expect_text(normalized(example.run()), normalized(doubled))

@@ -1,4 +1,4 @@
-"""Debezium: without a broker, Ctrl-C while both servers run, and two runs with the same rows."""
+"""Debezium: without a broker, Ctrl-C while both servers run, and the same rows in the clone and in a copy."""
 
 from pathlib import Path
 
@@ -12,5 +12,7 @@ def run(folder: Path) -> None:
 
     with DefaultBroker(folder / "broker"):
         example.interrupt_at("Debezium's snapshot")
-        for _ in range(2):
-            expect_text(example.run(), example.documented)
+        expect_text(example.run(), example.documented)
+
+        example.continue_in_copy()
+        expect_text(example.run(), example.documented)

@@ -1,4 +1,4 @@
-"""The work queue: without a broker, and two runs with the same outcomes."""
+"""The work queue: without a broker, and the same outcomes in the clone and in a copy."""
 
 import re
 from pathlib import Path
@@ -11,8 +11,10 @@ def run(folder: Path) -> None:
     example.expect_error("no broker listens")
 
     with DefaultBroker(folder / "broker"):
-        for _ in range(2):
-            expect_text(by_job(example.run()), by_job(example.documented))
+        expect_text(by_job(example.run()), by_job(example.documented))
+
+        example.continue_in_copy()
+        expect_text(by_job(example.run()), by_job(example.documented))
 
 
 def by_job(output: str) -> str:

@@ -1,5 +1,9 @@
 # shellcheck shell=bash
-# Functions of the `run` scripts. The working directory is that of the example.
+# Functions of the `run` script. The working directory is that of the example.
+# All examples have this same file, so that a copy of one folder is complete.
+
+# A copy of an example can name the clone of Chronik by its absolute path.
+clone=${CHRONIK_CLONE:-../..}
 
 fail() {
   echo "error: $*" >&2
@@ -17,13 +21,13 @@ need() { # PROGRAM DESCRIPTION
 # Sets CHRONIK_BIN, which the pytest fixture also reads.
 find_program() {
   local path
-  for path in ../../target/{debug,release}/chronik "$(type -P chronik)"; do
+  for path in "$clone"/target/{debug,release}/chronik "$(type -P chronik)"; do
     if [[ -z ${CHRONIK_BIN-} && -x $path ]]; then
       export CHRONIK_BIN=$path
     fi
   done
 
-  [[ -x ${CHRONIK_BIN-} ]] || fail "the program chronik is missing; use 'cargo run' in the root of the clone, or set CHRONIK_BIN to its absolute path"
+  [[ -x ${CHRONIK_BIN-} ]] || fail "the program chronik is missing; build it in the clone, add it to PATH, or set CHRONIK_BIN to its absolute path"
 }
 
 # The empty environment keeps the profiles and variables of the user from selecting another cluster.
@@ -33,7 +37,7 @@ chronik() {
 
 need_broker() {
   find_program
-  (: </dev/tcp/127.0.0.1/9092) 2>/dev/null || fail "no broker listens on 127.0.0.1:9092; start one with 'cargo run' in the root of the clone"
+  (: </dev/tcp/127.0.0.1/9092) 2>/dev/null || fail "no broker listens on 127.0.0.1:9092; start one by running $CHRONIK_BIN in another terminal"
 }
 
 # Installs requirements.txt into .venv, unless that is done.
