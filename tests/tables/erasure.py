@@ -57,10 +57,11 @@ def run(environment):
         Proxy(store, signs=True) as proxy,
         TableCluster(environment.dir / "main", 3, proxy, SETTINGS, node_at(FIRST_HOUR)) as cluster,
     ):
-        for topic, config in {"orders": {}, "people": COMPACTED, "scratch": {"table.enable": "false"}}.items():
+        topics = {"orders": {}, "people": COMPACTED, "deleted": {}, "scratch": {"table.enable": "false"}}
+        for topic, config in topics.items():
             cluster.create(topic, 1, config)
             cluster.write(topic, [person(ERASED, "1"), person(KEPT, "2")])
-        cluster.sync("orders", "people")
+        cluster.sync("orders", "people", "deleted")
         cluster.run("tier", "sync")
         before = " ".join(places(cluster, store, ERASED))
         for place in "journal", ".parquet", f"{cluster.id}/data/":
@@ -69,8 +70,9 @@ def run(environment):
         cluster.write("people", [person(None, "1")])
         cluster.run("topic", "delete", "scratch", "--yes")
         cluster.run("topic", "alter", "orders", "-c", "segment.ms=1h", "-c", "retention.ms=2h", "--yes")
-        for topic in "orders", "people":
+        for topic in "orders", "people", "deleted":
             cluster.run("table", "erase", topic, "--where", f"mail={ERASED}", "--yes")
+        cluster.run("topic", "delete", "deleted", "--yes")
 
         # Each step is longer than the history of a table, and than the delete delay.
         for hours in -104, -78, -52, -26:

@@ -35,6 +35,7 @@ mod replace;
 mod report;
 mod rewrite;
 mod round;
+mod stopped;
 mod upgrade;
 mod writer;
 
@@ -265,6 +266,7 @@ async fn run(tables: Arc<Tables>) {
     }
 
     tables.core.spawn(upgrade::run(Arc::clone(&tables)));
+    tables.core.spawn(stopped::run(Arc::clone(&tables)));
     loop {
         tables.assign();
         tables.changed.notified().await;

@@ -88,6 +88,12 @@ impl State {
         });
     }
 
+    /// Whether a commit with this history would expire a snapshot.
+    #[must_use]
+    pub fn has_expired_snapshots(&self, now_ms: i64, history_ms: i64) -> bool {
+        self.metadata.expired(now_ms, history_ms) > 0
+    }
+
     /// Applies `changes` to this state in memory. Returns the new pointer, and the files to store before committing it.
     /// If this call or the commit fails, the caller must discard the state.
     ///

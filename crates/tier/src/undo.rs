@@ -63,6 +63,16 @@ pub fn missing_offsets(topic: &DeletedTopic) -> Vec<MissingOffsets> {
     missing
 }
 
+/// The pointer of a deleted partition, without the records that a trim has removed. The backup of a compacted topic learns
+/// of a trim only with its next whole copy.
+#[must_use]
+pub fn trimmed(topic: &DeletedTopic, pointer: &TierPointer) -> TierPointer {
+    match topic.logs.get(&pointer.partition) {
+        Some(log) if pointer.kind() == TierKind::Backup => crate::with_start(pointer, log.start),
+        _ => pointer.clone(),
+    }
+}
+
 /// The pointer with which the topic `new` takes over the objects of another one. Their names stay.
 #[must_use]
 pub fn adopt(pointer: &TierPointer, new: TopicId) -> TierPointer {

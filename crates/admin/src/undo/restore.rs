@@ -322,12 +322,19 @@ impl Plan {
             ];
         }
 
-        let mut lines: Vec<String> = self.groups.iter().map(ResumedGroup::sentence).collect();
+        let mut lines: Vec<String> = self.groups.iter().map(|group| group.sentence(self.has_final_positions)).collect();
         if self.hidden_groups > 0 {
             let groups = plural(usize::try_from(self.hidden_groups).unwrap_or(0), "other group");
             lines.push(format!(
                 "The positions of {groups} return too, which this user may not describe."
             ));
+        }
+        if self.newer.is_some() && self.groups.iter().any(|group| group.unread == 0 && group.read_again == 0) {
+            lines.push(
+                "A group keeps its progress in the newer records. With auto.offset.reset=latest, a consumer can have \
+                 skipped the first of them; `chronik group seek --to TIME` with the time of the deletion reads them."
+                    .to_owned(),
+            );
         }
         if !self.has_final_positions {
             lines.push(
@@ -359,14 +366,15 @@ impl Plan {
 }
 
 impl ResumedGroup {
-    fn sentence(&self) -> String {
+    fn sentence(&self, is_final: bool) -> String {
         let Self { group, unread, read_again } = self;
         let rest = match unread {
             0 => format!("Group {group} has read all restored records"),
             _ => format!("Group {group} continues with {} restored offsets", count(*unread)),
         };
         match read_again {
-            0 => format!("{rest}, and repeats nothing that it has committed."),
+            0 if is_final => format!("{rest}, and repeats nothing that it has committed."),
+            0 => format!("{rest}, and CAN REPEAT the records of its last commit or transaction."),
             _ => format!("{rest}, and then READS AGAIN {} newer offsets.", count(*read_again)),
         }
     }

@@ -12,8 +12,10 @@ use chronik_table::{Changes, RewriteOptions, State, TableFormat};
 use super::error::WriteError;
 use super::{Tables, files};
 
-/// The history for a commit that is not the writer's. Only a running table expires snapshots.
+/// The history for a commit that expires no snapshot.
 pub(super) const WHOLE_HISTORY_MS: i64 = i64::MAX;
+/// The history for a commit that expires all earlier snapshots.
+pub(super) const NO_HISTORY_MS: i64 = i64::MIN;
 
 /// A state that need not be read from the store again.
 pub(super) struct KnownState {

@@ -18,7 +18,7 @@ use chronik_types::ErrorCode;
 use futures_util::future::BoxFuture;
 
 use super::api::{not_found, require, storage_error};
-use super::commit::{Draft, WHOLE_HISTORY_MS};
+use super::commit::{Draft, NO_HISTORY_MS, WHOLE_HISTORY_MS};
 use super::error::WriteError;
 use super::files::{self, RemoteFile};
 use super::writer::MAINTENANCE_INTERVAL;
@@ -28,8 +28,6 @@ use super::{COMMIT_ATTEMPTS, Tables, rewrite};
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(5);
 /// The size from which a request rewrites no further file. The writer's next commit would make it begin again.
 const REWRITE_BYTES_ENOUGH: u64 = 32 << 20;
-/// The history for a commit that expires all earlier snapshots.
-const NO_HISTORY_MS: i64 = i64::MIN;
 
 /// The result of the search in some files.
 #[derive(Default)]
@@ -98,7 +96,7 @@ fn filter_of(state: &State, conditions: &[RowCondition<'_>]) -> Result<Filter, A
     Filter::new(&state.columns, &parsed).map_err(|error| invalid(error.to_string()))
 }
 
-/// `table.history.ms`; `None` if no writer expires the snapshots of the table.
+/// `table.history.ms`; `None` if the table has no writer.
 fn running_history_ms(tables: &Tables, name: &str) -> Option<i64> {
     let image = tables.core.image();
     let topic = image

@@ -49,10 +49,18 @@ impl NewerRecords {
     fn of(image: &MetadataImage, restored: &TierPointer) -> Option<Self> {
         let restore = image.topic_restore(restored.topic_id.into())?;
         let replaced = image.deleted_topic(restore.newer_id?.into())?;
-        let pointer =
-            replaced.pointers.get(&restored.partition).filter(|one| one.newest.is_some())?;
+        let log = replaced.logs.get(&restored.partition)?;
+        let pointer = match replaced.pointers.get(&restored.partition) {
+            Some(pointer) if log.start < log.end => undo::trimmed(replaced, pointer),
+            // The offsets of trimmed records stay used, because groups have their positions behind them.
+            _ => TierPointer::empty(restored.tp(), TierKind::Backup, 0, log.end),
+        };
+        if pointer.end == 0 {
+            return None;
+        }
+
         let shift = Offset(undo::shift(restored));
-        Some(Self { pointer: Arc::clone(pointer), shift, epoch: LeaderEpoch(restore.newer_epoch) })
+        Some(Self { pointer: Arc::new(pointer), shift, epoch: LeaderEpoch(restore.newer_epoch) })
     }
 }
 
@@ -152,15 +160,19 @@ async fn append_newer(
         appends.epoch = *epoch;
 
         let from = Offset(appends.end.since(*shift).max(pointer.log_start));
-        let read = wait_for(|| tier.cache.read(pointer, from, read_limit(tier, pointer))).await?;
-        let all = read.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
-        for (header, batch) in all.filter(|(header, _)| !header.is_placeholder()) {
-            let base_offset = Offset(shift.0 + header.base_offset.0);
-            let moved = BatchHeader { base_offset, leader_epoch: *epoch, ..header };
-            appends.push(&moved, batch, read.bytes, &LIMITS).map_err(invalid_backup)?;
+        let mut next = from;
+        if from.0 < pointer.end {
+            let read = wait_for(|| tier.cache.read(pointer, from, read_limit(tier, pointer))).await?;
+            let all = read.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
+            for (header, batch) in all.filter(|(header, _)| !header.is_placeholder()) {
+                let base_offset = Offset(shift.0 + header.base_offset.0);
+                let moved = BatchHeader { base_offset, leader_epoch: *epoch, ..header };
+                appends.push(&moved, batch, read.bytes, &LIMITS).map_err(invalid_backup)?;
+            }
+            next = read.next_offset;
         }
 
-        appends.fill(Offset(shift.0 + read.next_offset.0)).map_err(invalid_backup)?;
+        appends.fill(Offset(shift.0 + next.0)).map_err(invalid_backup)?;
         if appends.end <= log.end() {
             return Err(RoundError::MissingBatch(log.end()));
         }

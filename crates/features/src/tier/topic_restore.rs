@@ -171,14 +171,9 @@ fn deleted_source(
         )));
     };
 
-    // The backup of a compacted topic learns of DeleteRecords only with its next whole copy.
     let mut pointers = pointers_in_use(deleted.pointers.values());
-    for (partition, pointer) in &mut pointers {
-        if let Some(log) =
-            deleted.logs.get(partition).filter(|_| pointer.kind() == TierKind::Backup)
-        {
-            *pointer = Arc::new(chronik_tier::with_start(pointer, log.start));
-        }
+    for pointer in pointers.values_mut() {
+        *pointer = Arc::new(undo::trimmed(deleted, pointer));
     }
 
     Ok(Source {
