@@ -20,5 +20,9 @@ def run(environment):
         commands.await_cause("old_format", "format1")
         records.await_copy(source, environment.broker, ["format2"])
         commands.mirror("delete", "--delete-topics", "--yes")
+
+        # Kafka closes the connection at the requests with which Chronik saves records before they are deleted.
+        commands.run("-b", source.bootstrap, "topic", "trim", "format1", "--before", "1", "--yes")
         commands.run("-b", source.bootstrap, "topic", "delete", "format1", "--yes")
+        commands.run("-b", source.bootstrap, "topic", "list", "--deleted")
         move(environment, source)

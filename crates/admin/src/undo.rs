@@ -16,7 +16,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{Result, command_line::command, lookup::Lookup, units::plural};
+use crate::{Result, command_line::command, lookup::Lookup, units::plural, versions};
 
 /// The subject of errors, whose messages name the topic and the remedy themselves.
 pub const ABOUT: &str = "restore";
@@ -124,7 +124,7 @@ pub struct Deletions {
 /// See [`crate::Error`].
 pub async fn deletions(client: &Client, names: Option<&[&str]>) -> Result<Deletions> {
     let broker = client.any().await?;
-    if broker.version::<DescribeDeletedTopicsRequest<'_>>(i16::MAX).is_none() {
+    if !versions::has_undo(&broker).await? {
         return Ok(Deletions::default());
     }
 
@@ -167,7 +167,7 @@ async fn call<T>(
     about: &str,
     read: impl FnOnce(&RestoreTopicResponse<'_>) -> T,
 ) -> Result<Option<T>> {
-    if broker.version::<RestoreTopicRequest<'_>>(i16::MAX).is_none() {
+    if !versions::has_undo(broker).await? {
         return Ok(None);
     }
 

@@ -193,6 +193,12 @@ pub(crate) async fn has_moves(broker: &Connection) -> Result<bool> {
     Ok(matches!(chronik_levels(broker).await?, Some((_, MOVES_LEVEL..))))
 }
 
+/// Whether the broker restores topics and erases rows. Others close the connection at these requests.
+pub(crate) async fn has_undo(broker: &Connection) -> Result<bool> {
+    const UNDO_LEVEL: i16 = 12;
+    Ok(matches!(chronik_levels(broker).await?, Some((_, UNDO_LEVEL..))))
+}
+
 /// Whether the cluster evaluates ranges of addresses in access control entries. Earlier ones store them without effect.
 pub(crate) async fn has_address_ranges(broker: &Connection) -> Result<bool> {
     /// The level of `metadata.version` that Kafka calls 4.4-IV1.

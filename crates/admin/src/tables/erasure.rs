@@ -8,7 +8,7 @@ use chronik_types::ErrorCode;
 use serde::Serialize;
 
 use super::{ABOUT, connection};
-use crate::Result;
+use crate::{Result, versions};
 
 /// The time for one request, which can wait for a round, and rewrite a file several times.
 const WAIT: Duration = Duration::from_secs(600);
@@ -63,7 +63,7 @@ pub async fn erase(
     let mut searched_files = 0;
     loop {
         let broker = connection(client).await?;
-        if !broker.supports::<EraseRowsRequest<'_>>() {
+        if !versions::has_undo(&broker).await? {
             let message =
                 Some("The erasure of rows needs Chronik Stream 0.13.0 or later.".to_owned());
             return Err(Rejection { code: ErrorCode::UnsupportedVersion, message }.about(ABOUT));
