@@ -322,14 +322,17 @@ impl Plan {
             ];
         }
 
-        let mut lines: Vec<String> = self.groups.iter().map(|group| group.sentence(self.has_final_positions)).collect();
+        let mut lines: Vec<String> =
+            self.groups.iter().map(|group| group.sentence(self.has_final_positions)).collect();
         if self.hidden_groups > 0 {
             let groups = plural(usize::try_from(self.hidden_groups).unwrap_or(0), "other group");
             lines.push(format!(
                 "The positions of {groups} return too, which this user may not describe."
             ));
         }
-        if self.newer.is_some() && self.groups.iter().any(|group| group.unread == 0 && group.read_again == 0) {
+        if self.newer.is_some()
+            && self.groups.iter().any(|group| group.unread == 0 && group.read_again == 0)
+        {
             lines.push(
                 "A group keeps its progress in the newer records. With auto.offset.reset=latest, a consumer can have \
                  skipped the first of them; `chronik group seek --to TIME` with the time of the deletion reads them."

@@ -59,7 +59,8 @@ fn stopped_tables(tables: &Tables, image: &MetadataImage) -> Vec<(Arc<TablePoint
     let options = tables.core.options.controller();
     let mut stopped = Vec::new();
     for pointer in image.tables().map(|table| &table.pointer) {
-        let topic = image.topic_named(&pointer.name).filter(|topic| image.table_of(topic).is_some());
+        let topic =
+            image.topic_named(&pointer.name).filter(|topic| image.table_of(topic).is_some());
         if pointer.metadata_file.is_empty() || topic.is_some_and(|topic| has_running_table(topic)) {
             continue;
         }

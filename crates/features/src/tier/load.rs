@@ -162,7 +162,8 @@ async fn append_newer(
         let from = Offset(appends.end.since(*shift).max(pointer.log_start));
         let mut next = from;
         if from.0 < pointer.end {
-            let read = wait_for(|| tier.cache.read(pointer, from, read_limit(tier, pointer))).await?;
+            let read =
+                wait_for(|| tier.cache.read(pointer, from, read_limit(tier, pointer))).await?;
             let all = read.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
             for (header, batch) in all.filter(|(header, _)| !header.is_placeholder()) {
                 let base_offset = Offset(shift.0 + header.base_offset.0);

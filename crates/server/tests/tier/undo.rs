@@ -193,7 +193,9 @@ fn trimmed_records_of_a_compacted_topic_stay_deleted() {
 fn trimmed_records_of_a_compacted_newer_topic_stay_deleted() {
     let store = Store::new("trimmed-newer");
     let site = with_orders(&store, "trimmed-newer");
-    site.run("topic delete orders --yes && chronik topic create orders -c cleanup.policy=compact,delete");
+    site.run(
+        "topic delete orders --yes && chronik topic create orders -c cleanup.policy=compact,delete",
+    );
     site.run("produce orders -k a bad && chronik produce orders -k b new");
     site.run("topic trim orders --before 1 --yes");
 
@@ -208,7 +210,9 @@ fn a_group_gets_new_records_after_a_newer_topic_without_records() {
     let site = with_orders(&store, "emptied-newer");
     site.run("consume orders -g billing -n 2 && chronik topic delete orders --yes");
     site.run("produce orders < <(seq 3) && chronik consume orders -g billing -n 3 --from start");
-    site.run("topic trim orders --before end --yes && chronik topic restore orders --keep-newer --yes");
+    site.run(
+        "topic trim orders --before end --yes && chronik topic restore orders --keep-newer --yes",
+    );
 
     site.expect("produce orders after", 0, "offset 8");
     assert_eq!(committed(&site, "billing"), 8);
