@@ -1293,7 +1293,15 @@ export type MirrorDetail = { summary: MirrorRow, causes: Array<MirrorCause>,
 /**
  * What the copy leaves out without a fault.
  */
-notices: Array<MirrorCause>, failover: MirrorFailover | null, source_cluster_id: string, uses_tls: boolean, mechanism: string | null, include: Array<string>, exclude: Array<string>, max_bytes_per_second: number | null, copies_acls: boolean, copied_acls: number, copied_quotas: number, };
+notices: Array<MirrorCause>, failover: MirrorFailover | null, source_cluster_id: string, uses_tls: boolean, mechanism: string | null, include: Array<string>, exclude: Array<string>, max_bytes_per_second: number | null, copies_acls: boolean, copied_acls: number, copied_quotas: number, 
+/**
+ * The users, groups of users and roles whose rights no longer follow the source.
+ */
+moved_users: Array<string>, 
+/**
+ * The groups whose offsets no longer follow the source.
+ */
+moved_groups: Array<string>, };
 
 /**
  * The losses of the topics that failed over. `lost_records` is the last known lag, which `unknown_partitions` lack.

@@ -53,8 +53,8 @@ pub use consumer::{
 pub use error::GroupError;
 pub use group_type::GroupType;
 pub use mirrored_offsets::{
-    CopiedOffset, Copies, CopyOffsets, ListCopies, LowerOffsets, MirroredOffset, OffsetsChanged,
-    ReplaceOffsets,
+    CopiedOffset, Copies, CopyLastOffsets, CopyOffsets, ListCopies, LowerOffsets, MirroredOffset,
+    OffsetsChanged, ReplaceOffsets,
 };
 pub use offset_commit::TransactionalOffsetCommit;
 pub use offset_fetch::OffsetFetch;

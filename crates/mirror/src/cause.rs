@@ -94,8 +94,8 @@ kinds! {
     GroupMembers: "group_members", "Stop these consumers, or move them to this cluster.";
     GroupCommits: "group_commits", "Stop the consumers of the group that assign partitions themselves, such as Flink jobs.";
     GroupInUse: "group_in_use",
-        "If that was a rehearsal, stop its consumers here, and run `chronik mirror follow MIRROR GROUP`; delete a share \
-         group instead. If its consumers have moved already, add --keep-offsets.";
+        "If its consumers have moved already, add --keep-offsets. To continue at the offsets of the source, stop its \
+         consumers here, run `chronik group delete GROUP` in this cluster, and repeat the move.";
     GroupUnknown: "group_unknown", "Correct its name, or leave it out. `chronik mirror plan` lists the groups.";
     DifferentRecords: "different_records", "Run `chronik mirror verify`; `chronik mirror resync` copies the topic again.";
 }

@@ -70,20 +70,20 @@ pub struct Declarations {
 }
 
 impl Declarations {
-    /// Whether an entry denies exactly one topic or group that has moved.
+    /// Whether an entry is for exactly one topic or group that has moved.
     #[must_use]
-    pub fn denies_moved_resource(&self, acl: &Acl) -> bool {
+    pub fn names_moved_resource(&self, acl: &Acl) -> bool {
         let names = match acl.resource_type {
             ResourceType::Topic => &self.topics,
             ResourceType::Group => &self.groups,
             _ => return false,
         };
-        acl.permission == Permission::Deny && names_one(acl) && names.contains(&*acl.resource)
+        names_one(acl) && names.contains(&*acl.resource)
     }
 
     /// Whether a new entry of the source is a fence: it keeps clients away from the old topic or group, and would lock
-    /// them out here. `own` are the entries that this cluster has made local, and `is_open` tells whether the resource has
-    /// no entry here at all.
+    /// them out here. `own` are the entries that this cluster has made local, and `is_open` tells whether all users
+    /// may use the resource because it has no entry. Then even a grant locks out all other users.
     ///
     /// Any other denial is copied, because it can limit a grant that follows the source.
     #[must_use]
@@ -94,7 +94,10 @@ impl Declarations {
                 && grant.resource_type == acl.resource_type
                 && grant.resource == acl.resource
         };
-        self.denies_moved_resource(acl)
-            && (&*acl.principal == EVERY_USER || own.iter().any(is_own_grant) || is_open())
+        let denies_local_users = || {
+            acl.permission == Permission::Deny
+                && (&*acl.principal == EVERY_USER || own.iter().any(is_own_grant))
+        };
+        self.names_moved_resource(acl) && (denies_local_users() || is_open())
     }
 }

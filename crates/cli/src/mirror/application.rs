@@ -62,6 +62,7 @@ pub(super) async fn run(context: &Context, args: &MoveArgs) -> Result<()> {
 
     let checked = mirrors::validate(&client.any().await?, name, action).await?;
     scope.show_notices(&scope.describe(&client).await?, &checked.obstacles);
+    warn(&checked.warnings);
     warn(&remaining_readers(&client, &mirror, application).await);
     if args.dry_run {
         let text = "No obstacle now. The move also requires 10 s without writes and commits in the source.\n";

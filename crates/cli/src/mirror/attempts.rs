@@ -132,7 +132,7 @@ fn unfinished(mirror: &Mirror, obstacles: &[Cause]) -> Failure {
              completes it.",
         ),
         _ => (
-            "the conditions for the promotion are not met",
+            "the conditions for the cutover are not met",
             obstacles,
             "The copy continues. `--wait DURATION` waits longer.",
         ),

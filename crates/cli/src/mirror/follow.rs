@@ -37,27 +37,31 @@ async fn follow_rights(context: &Context, args: &FollowArgs) -> Result<()> {
     let Target { name, yes } = &args.target;
     let action = Action::FollowRights(&args.users);
     let client = context.client().await?;
-    mirrors::validate(&client.any().await?, name, action).await?;
+    let planned = mirrors::validate(&client.any().await?, name, action).await?.warnings;
 
     let users = line(&args.users.join(", "));
     let effect = format!(
-        "Replace all ACLs, roles and quotas of {users} by those of the source. Rights that only this cluster has are removed."
+        "{}Replace all ACLs, roles and quotas of {users} by those of the source. Rights that only this cluster has are removed.",
+        lines(&planned)
     );
     if args.dry_run {
         return context.show_dry_run(&effect);
     }
     context.confirm_loss(&effect, name, *yes)?;
 
-    mirrors::alter(&client, name, action).await?;
-    context.output.message(&format!("The rights of {users} follow the source again within 10 s.\n"))
+    let changes = lines(&mirrors::alter(&client, name, action).await?.warnings);
+    let text = format!("{changes}The rights of {users} follow the source again within 10 s.\n");
+    context.output.message(&text)
+}
+
+fn lines(changes: &[String]) -> String {
+    changes.iter().map(|change| line(change) + "\n").collect()
 }
 
 async fn follow_offsets(context: &Context, args: &FollowArgs, group: &String) -> Result<()> {
     let FollowArgs { target: Target { name, yes }, dry_run, .. } = args;
     let action = Action::Follow(group);
     let client = context.client().await?;
-    let lines =
-        |changes: &[String]| changes.iter().map(|change| line(change) + "\n").collect::<String>();
 
     // A misspelled name must not pass for a group that follows already.
     for (_, described) in client.describe_groups(std::slice::from_ref(group)).await? {

@@ -97,7 +97,7 @@ pub(super) fn rights_text(rights: &KeptRights) -> String {
     }
 
     if !rights.following_acls.is_empty() {
-        text += "These rights still follow the source, until `mirror move` names their users:\n";
+        text += "These rights still follow the source:\n";
     }
     for entry in &rights.following_acls {
         let _ = writeln!(text, "  {}", line(&entry.text()));
@@ -125,5 +125,5 @@ pub(super) fn show_dry_run(
     }
 
     context.output.object(&object, || rights_text(rights) + &causes(obstacles, CAUSES_MAX))?;
-    Err(Failure::new(Exit::ConditionNotMet, "the promotion would wait"))
+    Err(Failure::new(Exit::ConditionNotMet, "the cutover would wait"))
 }

@@ -36,6 +36,10 @@ pub struct CopiedOffset {
 #[derive(Clone, Copy, Debug)]
 pub struct CopyOffsets<'r>(pub &'r [CopiedOffset]);
 
+/// Stores the offsets with which groups move. Unlike [`CopyOffsets`], it also adds and lowers copies in promoted topics.
+#[derive(Clone, Copy, Debug)]
+pub struct CopyLastOffsets<'r>(pub &'r [CopiedOffset]);
+
 /// Stores offsets of the source, also in place of offsets that were committed in this cluster. The
 /// groups must have no members.
 #[derive(Clone, Copy, Debug)]
@@ -94,6 +98,8 @@ struct Changes {
     bytes: usize,
     /// Whether copies replace the offsets that were committed in this cluster.
     replaces_own: bool,
+    /// Whether an operator has asked for the offsets in promoted topics.
+    is_move: bool,
 }
 
 impl Changes {
@@ -139,13 +145,12 @@ impl Changes {
             false => final_offset(call, *tp),
         };
         if is_promoted {
-            let advances = |group: &Group| {
-                limit.is_some_and(|limit| {
-                    is_advance(group, &topic.name, tp.partition, limit.min(*offset))
-                })
-            };
+            let Some(offset) = limit.map(|limit| limit.min(*offset)) else { return };
+            let follows = |group: &Group| still_follows(group, &topic.name, tp.partition, offset);
+            let applies =
+                if self.is_move { offset >= 0 } else { groups.get(id).is_some_and(follows) };
             // After a failover, the source can have other records at these offsets.
-            if mirrored.record.is_failover || !groups.get(id).is_some_and(advances) {
+            if mirrored.record.is_failover || !applies {
                 return;
             }
         }
@@ -265,7 +270,7 @@ impl Changes {
 /// Whether an offset of the source still applies to a group in a promoted topic, as that of a nightly job does.
 ///
 /// The group must have only copies in the topic, and at least one: offsets that were deleted here must not return.
-fn is_advance(group: &Group, topic: &str, partition: PartitionId, offset: i64) -> bool {
+fn still_follows(group: &Group, topic: &str, partition: PartitionId, offset: i64) -> bool {
     let old = group.offsets.get(topic, partition).map_or(-1, |old| old.offset);
     if offset <= old {
         // An equal copy is renewed.
@@ -310,6 +315,28 @@ impl Request<GroupShard> for CopyOffsets<'_> {
     ) -> Effects {
         shard.call(ctx, |call, groups| {
             let mut changes = Changes::default();
+            changes.copy_all(call, groups, self.0);
+            call.respond(id, changes.response);
+        })
+    }
+
+    fn error_response(&self, code: ErrorCode, _: i16) -> OffsetsChanged {
+        OffsetsChanged { error: Some(code), ..OffsetsChanged::default() }
+    }
+}
+
+impl Request<GroupShard> for CopyLastOffsets<'_> {
+    type Response = OffsetsChanged;
+
+    fn handle(
+        &self,
+        shard: &mut GroupShard,
+        ctx: CallContext<'_>,
+        id: RequestId<OffsetsChanged>,
+        _: &ClientInfo<'_>,
+    ) -> Effects {
+        shard.call(ctx, |call, groups| {
+            let mut changes = Changes { is_move: true, ..Changes::default() };
             changes.copy_all(call, groups, self.0);
             call.respond(id, changes.response);
         })

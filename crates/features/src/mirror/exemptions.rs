@@ -11,7 +11,7 @@ use chronik_controller::{ExemptionMarks, MirrorChange, check_moves_level};
 use chronik_core::controller::client::split_by_weight;
 use chronik_metadata::{MetadataImage, Mirror};
 use chronik_mirror::{Cause, CauseKind, Exemptions};
-use chronik_security::acl::{Acl, Permission, Roles};
+use chronik_security::acl::{Acl, PatternType, Permission, ResourceType, Roles};
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
 
 use super::report::{Depth, Reports};
@@ -50,7 +50,7 @@ impl Takeover {
                 let differences = differences(&image, mirror, acls, listed_roles);
                 match has_moved_clients(ctx, &image, mirror, &differences).await {
                     Some(true) => {
-                        keep_rights_of_topics(ctx, &image, mirror).await?;
+                        keep_rights_of_topics(ctx, &image, mirror, &differences).await?;
                         differences
                     }
                     Some(false) => Exemptions::default(),
@@ -127,9 +127,29 @@ async fn keep_rights_of_topics(
     ctx: &Context,
     image: &MetadataImage,
     mirror: &Mirror,
+    exemptions: &Exemptions,
 ) -> Result<(), Cause> {
-    let topics = local_rights::declarations(image, mirror).topics;
-    let kept = local_rights::of_topics(&ctx.core, image, mirror, &topics);
+    // Until the upgrade is finished, each restart repeats the takeover, and would keep the grants that are new since the
+    // last one. No record can mark it as done yet, but its result does: a local entry for the topic.
+    let mut topics = local_rights::declarations(image, mirror).topics;
+    for acl in image.acls().iter().filter(|acl| !mirror.acls.contains(acl)) {
+        if acl.resource_type == ResourceType::Topic && acl.pattern_type == PatternType::Literal {
+            topics.remove(&*acl.resource);
+        }
+    }
+
+    // An exempt right stays anyway, and `status` lists it only while it is a copy.
+    let mut kept = local_rights::of_topics(&ctx.core, image, mirror, &topics);
+    kept.acls.retain(|acl| !exemptions.acls.contains(acl));
+    kept.members.retain(|member| !exemptions.members.contains(member));
+    for acl in &kept.acls {
+        tracing::info!(
+            "Mirror {} keeps an ACL for a promoted topic: {}.",
+            ctx.name(),
+            rights::text_of(acl)
+        );
+    }
+
     for request in local_rights::requests(&kept) {
         let response = ctx.core.controller.send(request, ctx.core.after(CONTROLLER_TIMEOUT)).await;
         local_rights::result_of(response).map_err(|error| {

@@ -9,7 +9,7 @@ use chronik_client::{
 };
 use chronik_controller::MirrorChange;
 use chronik_coordinator::group::{
-    CopiedOffset, CopyOffsets, ListCopies, LowerOffsets, OffsetsChanged,
+    CopiedOffset, CopyLastOffsets, CopyOffsets, ListCopies, LowerOffsets, OffsetsChanged,
 };
 use chronik_coordinator::partition_of;
 use chronik_core::Core;
@@ -149,12 +149,15 @@ pub(super) struct OffsetCopy<'c> {
     pub topics: &'c [Arc<Topic>],
     /// Only these groups, instead of all that the source has.
     pub groups: Option<&'c BTreeSet<String>>,
+    /// Whether these groups move now.
+    pub is_move: bool,
 }
 
 impl<'c> OffsetCopy<'c> {
     pub fn of(ctx: &'c Context, image: &'c MetadataImage, topics: &'c [Arc<Topic>]) -> Self {
         let mirrors = &ctx.mirrors;
-        Self { mirrors, source: &ctx.source, image, mirror: ctx.name(), topics, groups: None }
+        let mirror = ctx.name();
+        Self { mirrors, source: &ctx.source, image, mirror, topics, groups: None, is_move: false }
     }
 
     /// Copies the offsets, and removes the copies of deleted ones. Returns the causes for those that it has left out. A
@@ -225,8 +228,16 @@ impl<'c> OffsetCopy<'c> {
         let coordinators = &mirrors.coordinators;
         let calls: Vec<_> = by_shard
             .iter()
-            .map(|(shard, offsets)| {
-                coordinators.groups.change_offsets(coordinators, *shard, CopyOffsets(offsets))
+            .map(|(shard, offsets)| async move {
+                let groups = &coordinators.groups;
+                match self.is_move {
+                    true => {
+                        groups.change_offsets(coordinators, *shard, CopyLastOffsets(offsets)).await
+                    }
+                    false => {
+                        groups.change_offsets(coordinators, *shard, CopyOffsets(offsets)).await
+                    }
+                }
             })
             .collect();
         let mut uncounted = Lowered::new();

@@ -51,14 +51,19 @@ pub(super) fn with_rights<T>(
     mirror: &Mirror,
     decide: impl FnOnce(&LocalRights<'_>) -> T,
 ) -> T {
-    let open_access = core.options.static_configs.get("allow.everyone.if.no.acl.found");
     decide(&LocalRights {
         acls: &Vec::from_iter(image.acls().iter()),
         roles: image.acls().roles(),
         copied_acls: &mirror.acls.iter().cloned().collect(),
         copied_roles: &mirror.roles.iter().cloned().collect(),
-        is_open: open_access.is_some_and(|value| value.trim().eq_ignore_ascii_case("true")),
+        is_open: is_open(core),
     })
+}
+
+/// Whether all users may use a resource without entries.
+pub(super) fn is_open(core: &Core) -> bool {
+    let setting = core.options.static_configs.get("allow.everyone.if.no.acl.found");
+    setting.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
 /// What the users of these topics need for them. Nothing, if no right follows the source.

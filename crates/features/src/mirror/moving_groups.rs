@@ -13,7 +13,7 @@ use chronik_metadata::record::MirrorState;
 use chronik_metadata::{MetadataImage, Mirror, Topic};
 use chronik_mirror::{Cause, CauseKind};
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
-use chronik_types::{BrokerId, ErrorCode, Offset, TopicPartition};
+use chronik_types::{BrokerId, ErrorCode, Offset, TopicId, TopicPartition};
 
 use super::groups::{Lowered, OffsetCopy, not_stored, shard_count};
 use super::source::{Source, cause, original, rejected};
@@ -22,6 +22,7 @@ use super::{Mirrors, remaining_groups};
 /// A group in the source.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct SourceGroup {
+    pub exists: bool,
     pub is_share_group: bool,
     /// The committed offsets, or the start offsets of a share group.
     pub positions: BTreeMap<PartitionName, i64>,
@@ -63,7 +64,8 @@ pub(super) async fn read_source(
             }
         };
         let is_share_group = kind_of(&group) == GroupType::Share;
-        read.insert(group, SourceGroup { is_share_group, positions });
+        let exists = kinds.contains_key(&group);
+        read.insert(group, SourceGroup { exists, is_share_group, positions });
     }
     Ok(read)
 }
@@ -112,17 +114,27 @@ struct Handover<'h> {
 /// The positions of a group in local partitions.
 type Positions = BTreeMap<TopicPartition, i64>;
 
+/// The topics in which the source does not show positions, each with the cause.
+type HiddenTopics = BTreeMap<TopicId, Cause>;
+
 impl Handover<'_> {
     async fn run(&self) -> Result<Vec<Cause>, Cause> {
         let client = self.source.client().await?;
         let in_source = read_source(client, &self.request.groups.iter().cloned().collect()).await?;
-        let topics = self.topics();
+        let candidates = self.topics();
 
-        // The positions in a topic that the source has created again belong to other records.
-        let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
+        let names: Vec<&str> = candidates.iter().map(|topic| &*topic.name).collect();
         let metadata = client.metadata(Topics::Named(&names)).await.map_err(cause)?;
-        let topics: Vec<_> =
-            topics.iter().filter(|topic| original(&metadata, topic).is_ok()).cloned().collect();
+        let mut topics = Vec::new();
+        let mut hidden = HiddenTopics::new();
+        for topic in &candidates {
+            match original(&metadata, topic) {
+                Ok(_) => topics.push(Arc::clone(topic)),
+                // The positions in a topic that the source has created again belong to other records.
+                Err(cause) if cause.kind == CauseKind::SourceTopicDeleted => {}
+                Err(cause) => drop(hidden.insert(topic.id, cause)),
+            }
+        }
 
         let mut obstacles = Vec::new();
         let mut consumer_groups = BTreeSet::new();
@@ -132,7 +144,7 @@ impl Handover<'_> {
                 true => self.hand_over_share_group(group, positions).await?,
                 false => {
                     consumer_groups.insert(group.clone());
-                    self.compare_offsets(group, theirs, &positions).await?
+                    self.compare_offsets(group, theirs, &positions, &hidden).await?
                 }
             };
             obstacles.extend(obstacle.map(|obstacle| obstacle.of_group(group)));
@@ -146,6 +158,7 @@ impl Handover<'_> {
                 mirror: &self.mirror.definition.name,
                 topics: &topics,
                 groups: Some(&consumer_groups),
+                is_move: true,
             };
             obstacles = copy.run(Some(&mut Lowered::new())).await?;
         }
@@ -164,12 +177,13 @@ impl Handover<'_> {
         topics
     }
 
-    /// The obstacle if a group has committed other offsets in the copies, or does not exist.
+    /// The obstacle if a group has committed other offsets here, has unknown ones in the source, or does not exist.
     async fn compare_offsets(
         &self,
         group: &str,
         theirs: &SourceGroup,
         positions: &Positions,
+        hidden: &HiddenTopics,
     ) -> Result<Option<Cause>, Cause> {
         let coordinators = &self.mirrors.coordinators;
         let shard = partition_of(group, shard_count(self.image).unwrap_or(1));
@@ -179,21 +193,26 @@ impl Handover<'_> {
         let mut offsets = offsets.map_err(not_stored)?;
         offsets.retain(|offset| *offset.group == *group);
 
-        if offsets.is_empty() && theirs.positions.is_empty() {
+        if offsets.is_empty() && theirs.positions.is_empty() && !theirs.exists {
             let is_share_group = share_groups::initialized(coordinators, group).await.is_ok();
             let text = format!("The group {group} has no offsets in either cluster.");
             return Ok((!is_share_group).then(|| CauseKind::GroupUnknown.because(text)));
         }
 
-        // In a promoted topic, an own offset is no rehearsal.
-        let is_copy = |tp: TopicPartition| {
-            self.image.topic(tp.topic_id).is_some_and(|topic| topic.written_by().is_some())
-        };
-        let own = offsets.iter().filter(|offset| !offset.is_copied && is_copy(offset.tp));
-        let mut different =
-            own.filter(|own| positions.get(&own.tp).is_some_and(|at| *at != own.offset));
-        let first = different.next().filter(|_| !self.request.keeps_offsets);
-        Ok(first.map(|own| self.in_use(group, own.tp, own.offset, positions)))
+        if self.request.keeps_offsets {
+            return Ok(None);
+        }
+        if let Some(cause) = offsets.iter().find_map(|offset| hidden.get(&offset.tp.topic_id)) {
+            let text = format!(
+                "{} So the last offsets of the group {group} are unknown; --keep-offsets accepts those of this cluster.",
+                cause.text
+            );
+            return Ok(Some(Cause { text, ..cause.clone() }));
+        }
+
+        let mut own = offsets.iter().filter(|offset| !offset.is_copied);
+        let different = own.find(|own| positions.get(&own.tp).is_some_and(|at| *at != own.offset));
+        Ok(different.map(|own| self.in_use(group, own.tp, own.offset, positions)))
     }
 
     /// Gives a share group the start offsets of the source, unless it is further here.

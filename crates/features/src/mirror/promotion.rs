@@ -155,7 +155,7 @@ impl Proof<'_> {
         if principals.0.is_empty() || !local_rights::follows_rights(mirror) {
             return Ok(());
         }
-        if rights::is_behind(self.client, image, mirror, principals).await? {
+        if rights::is_behind(&self.mirrors.core, self.client, image, mirror, principals).await? {
             let text = "The last changes of the rights of these users are not copied yet.";
             obstacles.insert(CauseKind::NotCopied.because(text));
         }

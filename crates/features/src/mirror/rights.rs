@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use chronik_client::{Client, Rejection};
 use chronik_controller::{MirrorChange, Refusals, check_roles_level};
+use chronik_core::Core;
 use chronik_core::controller::client::split_by_weight;
 use chronik_metadata::{MetadataImage, Mirror};
 use chronik_mirror::{
@@ -117,7 +118,8 @@ async fn copy_acls(
     let image = ctx.image();
     let Some(mirror) = image.mirror(ctx.name()) else { return Ok(Refusals::new()) };
     let declared = Declarations { exemptions, ..local_rights::declarations(&image, mirror) };
-    let AclDifference { changes, mut notices } = difference(&listed, &image, mirror, &declared);
+    let AclDifference { changes, mut notices } =
+        difference(&ctx.core, &listed, &image, mirror, &declared);
 
     let mut role_changes = Vec::new();
     if let Ok(Some(listed_roles)) = &listed_roles {
@@ -192,6 +194,7 @@ struct AclDifference {
 }
 
 fn difference(
+    core: &Core,
     listed: &BTreeSet<Acl>,
     image: &MetadataImage,
     mirror: &Mirror,
@@ -213,7 +216,7 @@ fn difference(
         let is_open = || {
             let name = BTreeSet::from([acl.resource.to_string()]);
             let applies = |entry: Acl| matching_names(&entry, acl.resource_type, &name).count() > 0;
-            !image.acls().iter().any(applies)
+            local_rights::is_open(core) && !image.acls().iter().any(applies)
         };
         let has_moved = declared.principals.has_acl(acl);
         if has_moved || exempt.contains(acl) || declared.is_fence(acl, &own, is_open) {
@@ -230,6 +233,7 @@ fn difference(
 
 /// Whether the source has a change of the rights of these principals that the mirror has not copied yet.
 pub(super) async fn is_behind(
+    core: &Core,
     client: &Client,
     image: &MetadataImage,
     mirror: &Mirror,
@@ -238,7 +242,7 @@ pub(super) async fn is_behind(
     let declared = local_rights::declarations(image, mirror);
     let mut is_behind = false;
     if let Some(listed) = list_copied_acls(client).await? {
-        let changes = difference(&listed, image, mirror, &declared).changes;
+        let changes = difference(core, &listed, image, mirror, &declared).changes;
         is_behind |= changes.iter().any(|change| principals.has_acl(&change.acl));
 
         if let Some(listed) = roles::list(client).await? {
@@ -260,9 +264,11 @@ pub(super) fn weight_of(acl: &Acl) -> usize {
 }
 
 fn notice(what: &str, acl: &Acl) -> Cause {
+    CauseKind::RightsKept.because(format!("{what}: {}.", text_of(acl)))
+}
+
+pub(super) fn text_of(acl: &Acl) -> String {
     let Acl { permission, principal, operation, resource_type, resource, .. } = acl;
     let star = if acl.pattern_type == PatternType::Prefixed { "*" } else { "" };
-    CauseKind::RightsKept.because(format!(
-        "{what}: {permission:?} {principal} {operation:?} on {resource_type:?} {resource}{star}."
-    ))
+    format!("{permission:?} {principal} {operation:?} on {resource_type:?} {resource}{star}")
 }

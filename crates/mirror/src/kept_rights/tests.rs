@@ -135,7 +135,7 @@ fn a_moved_user_gets_its_own_entries_for_those_that_it_shares() {
 }
 
 #[test]
-fn only_a_denial_that_would_lock_out_moved_clients_is_a_fence() {
+fn only_an_entry_that_would_lock_out_moved_clients_is_a_fence() {
     let declared = Declarations { topics: names(&["orders"]), ..Declarations::default() };
     let own = [acl("allow User:ann Write Topic orders")];
     for (text, is_open, is_fence) in [
@@ -146,6 +146,8 @@ fn only_a_denial_that_would_lock_out_moved_clients_is_a_fence() {
         ("deny User:ann All Topic *", false, false),
         ("deny User:* Read Topic prices", false, false),
         ("allow User:ann Read Topic orders", false, false),
+        ("allow User:bob Read Topic orders", true, true),
+        ("allow User:bob Read Topic prices", true, false),
     ] {
         assert_eq!(declared.is_fence(&acl(text), &own, || is_open), is_fence, "{text}");
     }

@@ -86,8 +86,14 @@ fn an_application_moves_with_one_command_and_outlasts_the_cleanup_of_the_source(
     local.expect("mirror plan old", 0, "1 group and 1 topic.");
 
     local.expect("mirror follow old --user shop --yes", 1, "User:shop has not moved");
-    local.run("mirror follow old --user billing --yes");
+    local.expect(
+        "mirror follow old --user billing --dry-run",
+        0,
+        "User:billing Read on Topic orders",
+    );
+    local.expect("mirror follow old --user billing --yes", 0, "Role:accounting follows the source");
     local.wait_for("acl explain billing read topic:orders", "may not");
+    assert!(!local.run("mirror status old").contains("Moved: Role:accounting"));
 }
 
 #[test]
@@ -110,6 +116,21 @@ fn a_nightly_job_follows_the_source_until_it_has_moved() {
     source.run("topic delete invoices --yes && chronik produce invoices stranded");
     local.wait_for("cluster health -f json", "mirror_source_written");
     assert_eq!(committed(&local, "nightly"), 6);
+}
+
+#[test]
+fn a_group_takes_its_last_offsets_in_a_topic_that_was_promoted_earlier() {
+    let (source, local) = start_applications("later");
+    local.run("mirror promote old --yes");
+    source.run("consume orders -g late --from start -n 7");
+    source.run("group seek billing --to 1 --yes");
+    local.run("consume invoices -g nightly -n 5");
+
+    local.expect("mirror move old --group nightly --yes --wait 0s", 10, "offset 6 here, and to 1");
+    local.run("group delete nightly --yes");
+    local.run("mirror move old --group late --group billing --group nightly --yes");
+
+    assert_eq!(["late", "billing", "nightly"].map(|group| committed(&local, group)), [7, 1, 1]);
 }
 
 #[test]

@@ -22,6 +22,7 @@ enum Rule {
 }
 
 const RETENTION: &str = "log.retention.ms";
+const TWO_PHASE_COMMIT: &str = "transaction.two.phase.commit.enable";
 const MINUTE_MS: i64 = 60_000;
 
 /// Each key, with what goes wrong if it breaks its rule.
@@ -30,11 +31,6 @@ const NOTICED: &[(&str, Rule, &str)] = &[
         "transaction.max.timeout.ms",
         AtLeast,
         "producers with a longer transaction.timeout.ms, as in Flink, do not start",
-    ),
-    (
-        "transaction.two.phase.commit.enable",
-        Equal,
-        "it decides whether producers can use two-phase commit",
     ),
     ("transactional.id.expiration.ms", AtLeast, "idle transactional producers fail earlier"),
     ("producer.id.expiration.ms", AtLeast, "idle producers are forgotten earlier"),
@@ -94,6 +90,15 @@ pub(super) async fn check(check: &mut Check<'_>) {
         },
         None => Vec::new(),
     };
+
+    if value(&theirs, TWO_PHASE_COMMIT) == Some("true") {
+        check.warning(
+            format!(
+                "{TWO_PHASE_COMMIT} is true in the source, and Chronik has no two-phase commit"
+            ),
+            "Producers with transaction.two.phase.commit.enable=true cannot move.",
+        );
+    }
 
     let place = if check.local.is_some() { "here" } else { "by default in Chronik" };
     for difference in differences(&theirs, &own) {

@@ -202,8 +202,8 @@ fn stale_right<'i>(
     stale.cloned()
 }
 
-/// The single rights in which the clusters may differ: those that an earlier release has kept or left out, and the denials
-/// that keep clients away from a moved topic or group in the source.
+/// The single rights in which the clusters may differ: those that an earlier release has kept or left out, and the entries
+/// for exactly one moved topic or group, which can keep clients away from it in the source.
 async fn exempt_rights(source: Side<'_>, scope: &Scope<'_>) -> Result<BTreeSet<Item>> {
     if !scope.is_whole || !scope.mirror.copies_acls {
         return Ok(BTreeSet::new());
@@ -211,7 +211,7 @@ async fn exempt_rights(source: Side<'_>, scope: &Scope<'_>) -> Result<BTreeSet<I
 
     let declared = &scope.declared;
     let theirs = read_acls(source.client).await?;
-    let fences = theirs.iter().filter(|acl| declared.denies_moved_resource(acl));
+    let fences = theirs.iter().filter(|acl| declared.names_moved_resource(acl));
     let acls = fences.chain(&declared.exemptions.acls);
     let acls = acls.map(|acl| Item::Acl(Entry::from(acl).text()));
     Ok(acls.chain(declared.exemptions.members.iter().cloned().map(Item::Role)).collect())

@@ -16,7 +16,8 @@ use chronik_security::acl::{Permission, ROLE_TYPE, USER_TYPE, check_member, chec
 use chronik_types::ErrorCode;
 
 use super::{Command, Cutover, Outcome, names_of, with_findings, with_rights};
-use crate::mirror::{local_rights, promotion};
+use crate::mirror::source::Source;
+use crate::mirror::{local_rights, promotion, rights};
 
 /// Limits of the names of one move, which are stored at once.
 const NAMES_MAX: usize = 1_000;
@@ -37,7 +38,7 @@ impl Command<'_> {
         let mut pending = self.with_own_roles(self.image, self.mirror, &application);
         pending.groups.retain(|group| !self.mirror.moved_groups.contains(group));
         topics.retain(|topic| topic.mirror_state() == Some(MirrorState::Copying));
-        let findings =
+        let mut findings =
             promotion::prove(self.mirrors, self.mirror, &topics, &pending, self.request).await;
         if let Some(unknown) =
             findings.obstacles.iter().find(|it| it.kind == CauseKind::GroupUnknown)
@@ -52,20 +53,25 @@ impl Command<'_> {
         let application = self.with_own_roles(&image, mirror, &application);
         let kept = self.rights_of(&image, mirror, &application);
 
+        // A user that is new in the source becomes known with the next copy.
+        if findings.obstacles.iter().all(|obstacle| obstacle.kind != CauseKind::NotCopied) {
+            let doubts = self.check_known(&image, mirror, &application.principals)?;
+            findings.warnings.extend(doubts.filter(|_| self.request.validate_only));
+        }
+
         let mut response = AlterMirrorResponse::default();
         if findings.obstacles.is_empty() {
-            self.check_known(&image, mirror, &application.principals)?;
             self.declare(&image, application, &kept).await?;
             response = self.stop(&topics, Cutover::Promotion).await?;
         }
         Ok(with_findings(with_rights(response, &kept), findings))
     }
 
-    /// Withdraws the declaration of principals.
+    /// Withdraws the declaration of principals, and of the roles that have moved with them. The warnings describe the changes.
     pub(super) async fn follow_rights(&self) -> Outcome {
-        let principals = Vec::from_iter(self.named_principals()?.0);
+        let mut principals = self.named_principals()?;
         if let Some(other) =
-            principals.iter().find(|one| !self.mirror.moved_principals.contains(*one))
+            principals.0.iter().find(|one| !self.mirror.moved_principals.contains(*one))
         {
             let message =
                 format!("{other} has not moved; `chronik mirror status` names those that have.");
@@ -76,13 +82,59 @@ impl Command<'_> {
             return Err(ApiError::new(ErrorCode::PolicyViolation, message));
         }
 
+        let mut changes = self.add_moved_roles(&mut principals);
+        changes.extend(self.removed_entries(&principals).await);
+
         self.send(MirrorChange::Declare(Declaration {
-            principals,
+            principals: Vec::from_iter(principals.0),
             groups: Vec::new(),
             has_moved: false,
         }))
         .await?;
-        Ok(AlterMirrorResponse::default())
+        let warnings = changes.into_iter().map(Into::into).collect();
+        Ok(AlterMirrorResponse { warnings, ..Default::default() })
+    }
+
+    /// Adds the moved roles of these principals, unless another moved member needs them. Returns a sentence for each role.
+    fn add_moved_roles(&self, principals: &mut MovedPrincipals) -> Vec<String> {
+        let moved = &self.mirror.moved_principals;
+        let mut sentences = Vec::new();
+        for role in moved.iter() {
+            let Some(name) = role.strip_prefix(ROLE_TYPE) else { continue };
+            let (named, others): (Vec<_>, Vec<_>) = (self.image.acls().roles().members(name))
+                .into_iter()
+                .partition(|member| principals.0.contains(*member));
+            if named.is_empty() || principals.0.contains(role) {
+                continue;
+            }
+
+            match others.iter().find(|member| moved.contains(**member)) {
+                Some(other) => sentences.push(format!(
+                    "{role} stays local with all its members, because {other} has moved. `--user {role}` lets it follow, too."
+                )),
+                None => {
+                    principals.0.insert(role.clone());
+                    sentences.push(format!("{role} follows the source again, too."));
+                }
+            }
+        }
+        sentences
+    }
+
+    /// A sentence for each entry of these principals that the source lacks.
+    async fn removed_entries(&self, principals: &MovedPrincipals) -> Vec<String> {
+        let source = Source::new(&self.mirrors.core, &self.mirror.definition);
+        let listing = async { rights::list_acls(source.client().await?).await };
+        let listed = match listing.await {
+            Ok(listed) => listed.unwrap_or_default(),
+            Err(cause) => return vec![format!("The removed ACLs are unknown. {}", cause.text)],
+        };
+
+        let removed =
+            self.image.acls().iter().filter(|acl| principals.has_acl(acl) && !listed.contains(acl));
+        let sentence =
+            |acl| format!("Removed, because the source lacks it: {}.", rights::text_of(&acl));
+        removed.map(sentence).collect()
     }
 
     /// The principals of the request, after a check of all its names.
@@ -145,15 +197,16 @@ impl Command<'_> {
         }
     }
 
-    /// Refuses a misspelled name, because the real user would lose its rights with the cleanup of the source.
+    /// Refuses a misspelled name, because the real user would lose its rights with the cleanup of the source. Returns a
+    /// warning for a name that can be right.
     fn check_known(
         &self,
         image: &MetadataImage,
         mirror: &Mirror,
         principals: &MovedPrincipals,
-    ) -> Result<(), ApiError> {
+    ) -> Result<Option<String>, ApiError> {
         if mirror.acls.is_empty() || !local_rights::follows_rights(mirror) {
-            return Ok(());
+            return Ok(None);
         }
 
         let mut known: BTreeSet<String> = mirror.moved_principals.iter().cloned().collect();
@@ -176,16 +229,16 @@ impl Command<'_> {
             image.quotas().iter().any(|(entity, ..)| one.has_quota(&entity))
         };
         let is_unknown = |principal: &&String| !known.contains(*principal) && !has_quota(principal);
-        match principals.0.iter().find(is_unknown).filter(|_| !grants_to_all) {
-            Some(unknown) => Err(ApiError::new(
-                ErrorCode::PolicyViolation,
-                format!(
-                    "{unknown} has no ACL, role, quota or password here. Correct its name, or leave it out; \
-                     `chronik mirror plan` lists the users."
-                ),
-            )),
-            None => Ok(()),
+        let Some(unknown) = principals.0.iter().find(is_unknown) else { return Ok(None) };
+
+        let fact = format!("{unknown} has no ACL, role, quota or password here.");
+        if grants_to_all {
+            return Ok(Some(format!(
+                "{fact} It has only the rights of all users, or is misspelled."
+            )));
         }
+        let remedy = "Correct its name, or leave it out; `chronik mirror plan` lists the users.";
+        Err(ApiError::new(ErrorCode::PolicyViolation, format!("{fact} {remedy}")))
     }
 
     /// Creates the new entries, and stores the names. The controller makes the existing rights local.
