@@ -237,12 +237,15 @@ fn deleted_and_restored_topics_match_the_golden_file_of_level_12() {
     let newest = Some(TierObject { origin: Some(source_id), ..Default::default() });
     let saved = SavedState {
         topic_id,
-        logs: vec![ClosedLog { partition: 1, start: 2, end: 3, markers: 1 }],
+        logs: vec![ClosedLog { partition: 1, start: 2, end: 3, markers: 0 }],
         positions: vec![position],
         final_shards: vec![4],
         pointers: vec![TierPointer { topic_id, newest, ..Default::default() }],
     };
     check_batch(12, "record 43", Change::SavedState(Box::new(saved)), vec![]);
+    let logs = vec![ClosedLog { partition: 1, start: 2, end: 3, markers: 4 }];
+    let marked = SavedState { topic_id, logs, ..Default::default() };
+    check_batch(12, "trailing markers", Change::SavedState(Box::new(marked)), vec![]);
     check_batch(12, "record 44", Change::ForgetDeletedTopic(Forget { topic_id }), vec![]);
 
     let restore = TopicRestore {
