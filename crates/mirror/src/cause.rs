@@ -95,7 +95,7 @@ kinds! {
     GroupCommits: "group_commits", "Stop the consumers of the group that assign partitions themselves, such as Flink jobs.";
     GroupInUse: "group_in_use",
         "If its consumers have moved already, add --keep-offsets. To continue at the offsets of the source, stop its \
-         consumers here, run `chronik group delete GROUP` in this cluster, and repeat the move.";
+         consumers here, run `chronik group forget GROUP --topic TOPIC` in this cluster, and repeat the move.";
     GroupUnknown: "group_unknown", "Correct its name, or leave it out. `chronik mirror plan` lists the groups.";
     DifferentRecords: "different_records", "Run `chronik mirror verify`; `chronik mirror resync` copies the topic again.";
 }

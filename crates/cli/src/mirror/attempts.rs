@@ -32,8 +32,8 @@ pub(super) async fn complete(
 ) -> Result<Cutover> {
     let name = scope.name;
     let help = format!(
-        "The cutover can have begun. `chronik mirror status {name}` shows this; the same \
-         command continues."
+        "The cluster completes a check that has begun, and then makes the cutover if its conditions hold. Keep the \
+         applications stopped for a minute, and then run `chronik mirror status {name}`. The same command continues."
     );
     tokio::select! {
         result = attempts(context, client, scope, action, wait) => result,

@@ -70,6 +70,52 @@ pub(super) async fn read_source(
     Ok(read)
 }
 
+/// Warnings of the topics in which these groups cannot get their offsets. A move is the last chance for that.
+pub(super) async fn omissions(
+    client: &Client,
+    image: &MetadataImage,
+    mirror: &str,
+    groups: &BTreeMap<String, SourceGroup>,
+) -> Result<Vec<String>, Cause> {
+    if groups.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let mut warnings = Vec::new();
+    let mirrored: BTreeSet<&str> =
+        image.mirrored_topics(mirror).map(|(topic, _)| &*topic.name).collect();
+    for (group, theirs) in groups {
+        let read: BTreeSet<&str> = theirs.positions.keys().map(|name| &*name.topic).collect();
+        if let Some(topics) = first_names(read.difference(&mirrored).copied()) {
+            warnings.push(format!(
+                "The group {group} also has offsets in {topics}, which the mirror does not copy. After the move, it \
+                 gets none of them."
+            ));
+        }
+    }
+
+    // The cleanup of the source can have hidden a promoted topic, so this is no obstacle.
+    let promoted = remaining_groups::promoted_topics(image, mirror);
+    let names: Vec<&str> = promoted.iter().map(|topic| &*topic.name).collect();
+    let metadata = client.metadata(Topics::Named(&names)).await.map_err(cause)?;
+    let hidden =
+        metadata.topics.iter().filter(|topic| topic.error == ErrorCode::TopicAuthorizationFailed);
+    if let Some(topics) = first_names(hidden.map(|topic| &*topic.name)) {
+        warnings.push(format!(
+            "The mirror may not describe {topics} in the source. If the groups have offsets there, they do not get them."
+        ));
+    }
+    Ok(warnings)
+}
+
+/// `None` without any name.
+fn first_names<'n>(mut names: impl Iterator<Item = &'n str>) -> Option<String> {
+    const NAMED_MAX: usize = 5;
+    let first = Vec::from_iter(names.by_ref().take(NAMED_MAX)).join(", ");
+    let more = if names.next().is_some() { " and others" } else { "" };
+    (!first.is_empty()).then(|| format!("{first}{more}"))
+}
+
 /// The groups of each coordinator; `None` stands for the groups without one.
 pub(super) fn by_coordinator(
     image: &MetadataImage,
@@ -144,7 +190,7 @@ impl Handover<'_> {
                 true => self.hand_over_share_group(group, positions).await?,
                 false => {
                     consumer_groups.insert(group.clone());
-                    self.compare_offsets(group, theirs, &positions, &hidden).await?
+                    self.compare_offsets(group, theirs, &positions, &topics, &hidden).await?
                 }
             };
             obstacles.extend(obstacle.map(|obstacle| obstacle.of_group(group)));
@@ -183,6 +229,7 @@ impl Handover<'_> {
         group: &str,
         theirs: &SourceGroup,
         positions: &Positions,
+        shown: &[Arc<Topic>],
         hidden: &HiddenTopics,
     ) -> Result<Option<Cause>, Cause> {
         let coordinators = &self.mirrors.coordinators;
@@ -210,8 +257,10 @@ impl Handover<'_> {
             return Ok(Some(Cause { text, ..cause.clone() }));
         }
 
-        let mut own = offsets.iter().filter(|offset| !offset.is_copied);
-        let different = own.find(|own| positions.get(&own.tp).is_some_and(|at| *at != own.offset));
+        // Where the source has no offset, its consumers would begin by `auto.offset.reset`, and not after a rehearsal.
+        let is_shown = |tp: TopicPartition| shown.iter().any(|topic| topic.id == tp.topic_id);
+        let mut own = offsets.iter().filter(|offset| !offset.is_copied && is_shown(offset.tp));
+        let different = own.find(|own| positions.get(&own.tp) != Some(&own.offset));
         Ok(different.map(|own| self.in_use(group, own.tp, own.offset, positions)))
     }
 
@@ -250,7 +299,9 @@ impl Handover<'_> {
             Ok(()) => Ok(None),
             Err(ErrorCode::NonEmptyGroup) if self.request.keeps_offsets => Ok(None),
             Err(ErrorCode::NonEmptyGroup | ErrorCode::GroupIdNotFound) => {
-                let text = format!("The ID of the share group {group} is in use in this cluster.");
+                let text = format!(
+                    "The ID of the share group {group} is in use in this cluster, until `chronik group delete` frees it."
+                );
                 Ok(Some(CauseKind::GroupInUse.because(text)))
             }
             Err(code) => Err(not_stored(code)),
@@ -258,10 +309,10 @@ impl Handover<'_> {
     }
 
     fn in_use(&self, group: &str, tp: TopicPartition, own: i64, positions: &Positions) -> Cause {
-        let theirs = positions.get(&tp).copied().unwrap_or_default();
-        let text = format!(
-            "The group {group} has got to offset {own} here, and to {theirs} in the source."
-        );
+        let theirs =
+            positions.get(&tp).map_or_else(|| "has none".to_owned(), |at| format!("to {at}"));
+        let text =
+            format!("The group {group} has got to offset {own} here, and {theirs} in the source.");
         let topic = self.image.topic(tp.topic_id).map_or("", |topic| &topic.name);
         CauseKind::GroupInUse.because(text).of_partition(topic, tp.partition)
     }

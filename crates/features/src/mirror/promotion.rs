@@ -104,6 +104,11 @@ impl Proof<'_> {
         let positions = moving_groups::read_source(self.client, groups).await?;
         let before = self.check(Depth::Groups, &positions, obstacles).await?;
         obstacles.extend(self.ask_coordinators(false).await);
+        if validate_only {
+            let image = self.mirrors.core.image();
+            let name = &self.mirror.definition.name;
+            warnings.extend(moving_groups::omissions(self.client, &image, name, &positions).await?);
+        }
 
         let can_change = self.is_whole || !self.topics.is_empty() || !groups.is_empty();
         if !validate_only && obstacles.is_empty() && can_change {

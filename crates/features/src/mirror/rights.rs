@@ -220,8 +220,9 @@ fn difference(
         };
         let has_moved = declared.principals.has_acl(acl);
         if has_moved || exempt.contains(acl) || declared.is_fence(acl, &own, is_open) {
-            // The grants of a moved user are managed here. A denial can be meant for both clusters.
-            if !has_moved || acl.permission == Permission::Deny {
+            // The grants of a moved user are managed here. A denial can be meant for both clusters. Where a resource
+            // without entries is open to all users, a grant also closes it, or is the only way past other new entries.
+            if !has_moved || acl.permission == Permission::Deny || local_rights::is_open(core) {
                 notices.push(notice("An ACL of the source is not copied", acl));
             }
         } else {

@@ -127,10 +127,35 @@ fn a_group_takes_its_last_offsets_in_a_topic_that_was_promoted_earlier() {
     local.run("consume invoices -g nightly -n 5");
 
     local.expect("mirror move old --group nightly --yes --wait 0s", 10, "offset 6 here, and to 1");
-    local.run("group delete nightly --yes");
+    local.run("group forget nightly --topic invoices --yes");
     local.run("mirror move old --group late --group billing --group nightly --yes");
 
     assert_eq!(["late", "billing", "nightly"].map(|group| committed(&local, group)), [7, 1, 1]);
+}
+
+#[test]
+fn a_move_names_rehearsals_and_offsets_that_it_cannot_take() {
+    let (source, local) = start_applications("omissions");
+    local.run("mirror alter old --exclude audit");
+    source.run("produce audit x && chronik consume audit -g billing --from start -n 1");
+
+    // The source has no offset of this group in that topic.
+    local.run("consume invoices -g billing --from start -n 4");
+    let refused = local.expect(
+        "mirror move old --group billing --yes --wait 0s",
+        10,
+        "offset 4 here, and has none",
+    );
+    assert!(refused.contains("also has offsets in audit"), "{refused}");
+
+    local.run("group forget billing --topic invoices --yes && chronik mirror move old --user billing --group billing --yes");
+    assert_eq!(committed(&local, "billing"), 2);
+    local.run("role create local-only && chronik role add local-only User:billing --yes");
+    local.expect(
+        "mirror follow old --user billing --dry-run",
+        0,
+        "User:billing in Role:local-only",
+    );
 }
 
 #[test]

@@ -9,7 +9,7 @@ use chronik_controller::{ApiError, Declaration, MirrorChange, check_moves_level}
 use chronik_metadata::record::MirrorState;
 use chronik_metadata::{MetadataImage, Mirror};
 use chronik_mirror::{
-    Application, CauseKind, EVERY_USER, KeptRights, LocalRights, MovedPrincipals,
+    Application, Cause, CauseKind, EVERY_USER, KeptRights, LocalRights, MovedPrincipals,
 };
 use chronik_protocol::messages::AlterMirrorResponse;
 use chronik_security::acl::{Permission, ROLE_TYPE, USER_TYPE, check_member, check_role_name};
@@ -17,7 +17,7 @@ use chronik_types::ErrorCode;
 
 use super::{Command, Cutover, Outcome, names_of, with_findings, with_rights};
 use crate::mirror::source::Source;
-use crate::mirror::{local_rights, promotion, rights};
+use crate::mirror::{local_rights, promotion, rights, roles};
 
 /// Limits of the names of one move, which are stored at once.
 const NAMES_MAX: usize = 1_000;
@@ -83,7 +83,10 @@ impl Command<'_> {
         }
 
         let mut changes = self.add_moved_roles(&mut principals);
-        changes.extend(self.removed_entries(&principals).await);
+        let removed = self.removed_rights(&principals).await;
+        changes.extend(removed.unwrap_or_else(|cause| {
+            vec![format!("The removed rights are unknown. {}", cause.text)]
+        }));
 
         self.send(MirrorChange::Declare(Declaration {
             principals: Vec::from_iter(principals.0),
@@ -121,20 +124,24 @@ impl Command<'_> {
         sentences
     }
 
-    /// A sentence for each entry of these principals that the source lacks.
-    async fn removed_entries(&self, principals: &MovedPrincipals) -> Vec<String> {
+    /// A sentence for each entry and membership of these principals that the source lacks.
+    async fn removed_rights(&self, principals: &MovedPrincipals) -> Result<Vec<String>, Cause> {
         let source = Source::new(&self.mirrors.core, &self.mirror.definition);
-        let listing = async { rights::list_acls(source.client().await?).await };
-        let listed = match listing.await {
-            Ok(listed) => listed.unwrap_or_default(),
-            Err(cause) => return vec![format!("The removed ACLs are unknown. {}", cause.text)],
-        };
+        let client = source.client().await?;
+        let their_acls = rights::list_acls(client).await?.unwrap_or_default();
+        let their_roles = roles::list(client).await?.unwrap_or_default();
 
-        let removed =
-            self.image.acls().iter().filter(|acl| principals.has_acl(acl) && !listed.contains(acl));
-        let sentence =
-            |acl| format!("Removed, because the source lacks it: {}.", rights::text_of(&acl));
-        removed.map(sentence).collect()
+        let own = self.image.acls();
+        let acls = own.iter().filter(|acl| principals.has_acl(acl) && !their_acls.contains(acl));
+        let entries = own
+            .roles()
+            .entries()
+            .filter(|entry| principals.has_role_entry(entry) && !their_roles.contains(entry));
+        let members = entries
+            .filter_map(|entry| Some(format!("{} in {ROLE_TYPE}{}", entry.member?, entry.role)));
+
+        let removed = acls.map(|acl| rights::text_of(&acl)).chain(members);
+        Ok(removed.map(|right| format!("Removed, because the source lacks it: {right}.")).collect())
     }
 
     /// The principals of the request, after a check of all its names.
