@@ -9,7 +9,7 @@ mod queue;
 mod topics;
 
 pub use consumers::{CONSUMER_CHECKS, findings_of_consumers};
-pub use group::{Trend, checks_of_group, findings_of_group, is_behind};
+pub use group::{Trend, can_read_without_members, checks_of_group, findings_of_group, is_behind};
 pub(crate) use latency::findings_of_minute;
 pub use latency::{LATENCY_CHECKS, findings_of_latency, state_of_latency};
 pub use partitions::{PARTITION_CHECKS, findings_of_partitions};

@@ -25,8 +25,8 @@ const REBALANCING: [&str; 2] = ["PreparingRebalance", "CompletingRebalance"];
 pub struct Trend {
     /// The change of the lag per second.
     pub growth: f64,
-    /// Whether no committed offset has changed.
-    pub is_stalled: bool,
+    /// Whether a committed offset has changed; `None` if the observer does not know.
+    pub has_commits: Option<bool>,
 }
 
 /// What [`findings_of_group`] and [`super::findings_of_topics`] check.
@@ -54,6 +54,16 @@ pub fn is_behind(group: &Description) -> bool {
     lag > 0 && group.behind_ms.map_or(lag >= BEHIND_MIN.1, |behind| behind >= BEHIND_MIN.0)
 }
 
+/// Whether only its commits can show that a group is read. Flink and Spark assign the partitions without joining it.
+#[must_use]
+pub fn can_read_without_members(group: &Description) -> bool {
+    lacks_members(group) && group.group_type() != GroupType::Share && group.lag > Some(0)
+}
+
+fn lacks_members(group: &Description) -> bool {
+    group.members.is_empty() && !group.hides_members()
+}
+
 /// The reasons why a group is behind, the most urgent ones first.
 ///
 /// `retention` returns the retention of a topic, if it is known.
@@ -69,10 +79,10 @@ pub fn findings_of_group<'r>(
         return findings;
     };
     findings.extend(deletions(group, retention));
-    findings.extend(without_readers(group));
+    findings.extend(without_readers(group, trend.and_then(|trend| trend.has_commits)));
     let is_slow = is_behind(group);
     let trend = trend.filter(|_| is_slow);
-    if trend.is_some_and(|trend| trend.is_stalled) && !group.members.is_empty() {
+    if trend.is_some_and(|trend| trend.has_commits == Some(false)) && !group.members.is_empty() {
         findings.push(stalled(group));
     }
     findings.extend(trend.and_then(|trend| change(lag, trend.growth)));
@@ -94,8 +104,11 @@ fn unreadable(group: &Description) -> Option<Finding> {
 }
 
 /// No member, or a rebalance.
-fn without_readers(group: &Description) -> Option<Finding> {
-    if group.members.is_empty() && !group.hides_members() {
+fn without_readers(group: &Description, has_commits: Option<bool>) -> Option<Finding> {
+    if can_read_without_members(group) {
+        return Some(without_members(group, has_commits));
+    }
+    if lacks_members(group) {
         let text = "The group has no members, so its records are not read.".to_owned();
         return Some(Finding::new(text));
     }
@@ -104,6 +117,24 @@ fn without_readers(group: &Description) -> Option<Finding> {
         let reason = "Members that join, leave or miss heartbeats cause rebalances.";
         Finding::new(text.to_owned()).evidence(reason.to_owned())
     })
+}
+
+fn without_members(group: &Description, has_commits: Option<bool>) -> Finding {
+    if has_commits == Some(true) {
+        let text = "The group has no members, but commits offsets, so its records are read.";
+        let evidence = "Flink and similar programs assign the partitions themselves. They commit at checkpoints, so the \
+                        lag includes records that they have read since the last one.";
+        return Finding::new(text.to_owned()).evidence(evidence.to_owned());
+    }
+
+    let text = match has_commits {
+        Some(_) => "The group has no members, and has committed no offset while it was observed.",
+        None => "The group has no members.",
+    };
+    let evidence = "Its consumers are stopped, unless a program such as Flink reads without members. That commits at \
+                    each checkpoint, which a longer observation shows.";
+    let command = ["why", "group", &group.group, "--for", "5m"];
+    Finding::new(text.to_owned()).evidence(evidence.to_owned()).command(&command)
 }
 
 fn stalled(group: &Description) -> Finding {
@@ -225,7 +256,7 @@ mod tests {
     fn texts(group: &Description, growth: Option<f64>) -> Vec<String> {
         let retention =
             Retention { cleanup_policy: Some("delete".to_owned()), retention_ms: Some(10 * HOUR) };
-        let trend = growth.map(|growth| Trend { growth, is_stalled: false });
+        let trend = growth.map(|growth| Trend { growth, has_commits: None });
         let found = findings_of_group(group, |_| Some(&retention), trend);
         found.into_iter().map(|finding| finding.text).collect()
     }
@@ -240,12 +271,25 @@ mod tests {
     fn records_that_will_be_deleted_are_first() {
         let expected = [
             "The oldest unread records of topic orders will be deleted in 2 h.",
-            "The group has no members, so its records are not read.",
+            "The group has no members.",
             "The lag is growing by 1,200 records/s.",
         ];
         assert_eq!(texts(&description(&[7], &[], 8 * HOUR), Some(1200.0)), expected);
         let late = texts(&description(&[7], &[1], 11 * HOUR), None);
         assert_eq!(late, ["The oldest unread records of topic orders can be deleted at any time."]);
+    }
+
+    #[test]
+    fn commits_show_a_reader_without_members() {
+        let first = |group: &Description, has_commits| {
+            let trend = Trend { growth: 0.0, has_commits: Some(has_commits) };
+            findings_of_group(group, |_| None, Some(trend)).remove(0).text
+        };
+        let job = description(&[7], &[], 50);
+        assert!(first(&job, true).ends_with("so its records are read."));
+        assert!(first(&job, false).contains("has committed no offset"));
+        let queue = Description { kind: "share", state: "Empty".to_owned(), ..job };
+        assert!(first(&queue, false).ends_with("are not read."));
     }
 
     #[test]
@@ -267,15 +311,18 @@ mod tests {
     fn members_of_a_share_group_are_neither_idle_nor_limited_by_partitions() {
         let queue = Description { kind: "share", ..description(&[1, 97, 1, 1], &[2, 2, 0], HOUR) };
         assert!(texts(&queue, None).is_empty());
-        let found =
-            findings_of_group(&queue, |_| None, Some(Trend { growth: 0.0, is_stalled: true }));
+        let found = findings_of_group(
+            &queue,
+            |_| None,
+            Some(Trend { growth: 0.0, has_commits: Some(false) }),
+        );
         assert_eq!(found[0].text, "The group has 3 members, but its start offsets do not advance.");
     }
 
     #[test]
     fn groups_that_read_nothing_are_found() {
         let slow = || description(&[50, 50], &[1, 1], HOUR);
-        let trend = Trend { growth: 0.0, is_stalled: true };
+        let trend = Trend { growth: 0.0, has_commits: Some(false) };
         let first = |group: &Description| {
             findings_of_group(group, |_| None, Some(trend)).into_iter().next().unwrap()
         };

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use chronik_admin::{
     findings::{
-        CONSUMER_CHECKS, QUEUE_CHECKS, Trend, checks_of_group, findings_of_group,
-        findings_of_topics, is_behind,
+        CONSUMER_CHECKS, QUEUE_CHECKS, Trend, can_read_without_members, checks_of_group,
+        findings_of_group, findings_of_topics, is_behind,
     },
     groups::{self, Description},
     history::Scope,
@@ -25,7 +25,7 @@ pub struct GroupArgs {
     /// The group
     #[arg(value_name = "GROUP", add = clap_complete::ArgValueCandidates::new(crate::completion::groups))]
     group: String,
-    /// How long the progress of a late group is measured. Most consumers commit every 5 s
+    /// How long the progress of a late group, or one without members, is measured. Most consumers commit every 5 s
     #[arg(long = "for", value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
     time: Duration,
     /// The console of a Chronik Stream node, which also knows how fast the consumers fetch, and the locks and
@@ -40,7 +40,7 @@ pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diag
     let client = context.client().await?;
     let mut group = describe(context, &client, &args.group).await?;
     let mut trend = None;
-    if is_behind(&group) && !args.time.is_zero() {
+    if (is_behind(&group) || can_read_without_members(&group)) && !args.time.is_zero() {
         let (begin, before) = (context.env.clock.monotonic(), group);
         observe(context, args.time).await;
         group = describe(context, &client, &args.group).await?;
@@ -94,6 +94,6 @@ fn compare(before: &Description, now: &Description, time: Duration) -> Trend {
     let change = now.lag.unwrap_or(0).saturating_sub(before.lag.unwrap_or(0));
     Trend {
         growth: change as f64 / time.as_secs_f64(),
-        is_stalled: committed(before) == committed(now),
+        has_commits: Some(committed(before) != committed(now)),
     }
 }

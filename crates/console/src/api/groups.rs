@@ -168,7 +168,7 @@ async fn describe(
     findings.extend(findings_of_group(
         &description,
         |topic| snapshot.topic(topic).map(|topic| &topic.retention),
-        growth.map(|growth| Trend { growth, is_stalled: false }),
+        growth.map(|growth| Trend { growth, has_commits: None }),
     ));
     let queue = read_queue(&view, &description).await?;
     findings.extend(diagnose_consumers(&view, &description, queue.as_ref()).await?);
