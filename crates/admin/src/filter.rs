@@ -15,6 +15,16 @@ use jaq_json::{Map, Val, ValR, read};
 
 type Data = data::JustLut<Val>;
 
+/// As in jq, values of different types are an error. jaq answers `false`, so a search for text in objects would find nothing,
+/// and not say why. The later definition of a name applies.
+const STRICT_CONTAINMENT: &str = r#"
+    def contains_any_type($part): contains($part);
+    def contains($part):
+        if type == ($part | type) then contains_any_type($part)
+        else error("\(type) and \($part | type) cannot have their containment checked") end;
+    def inside($whole): . as $part | $whole | contains($part);
+"#;
+
 /// A compiled jq program.
 pub struct Filter(jaq_core::Filter<Data>);
 
@@ -30,7 +40,8 @@ impl Filter {
     /// # Errors
     /// The program is invalid.
     pub fn compile(code: &str) -> Result<Self, String> {
-        let defs = jaq_core::defs().chain(jaq_std::defs()).chain(jaq_json::defs());
+        let own_defs = parse(STRICT_CONTAINMENT, |parser| parser.defs()).unwrap_or_default();
+        let defs = jaq_core::defs().chain(jaq_std::defs()).chain(jaq_json::defs()).chain(own_defs);
         let funs = jaq_core::funs().chain(jaq_std::funs()).chain(jaq_json::funs());
         // The first function with a name applies. jaq's own `fromjson` has no depth limit.
         let run: jaq_core::RunPtr<Data> = |input| native::bome(from_json(&input.1));
@@ -175,6 +186,16 @@ mod tests {
         assert_eq!(matches(".value | test(\"^te\")", "text"), Ok(true));
         assert_eq!(matches(".value.missing", json), Ok(false));
         assert!(matches(".value.amount", "text").is_err());
+    }
+
+    #[test]
+    fn text_is_not_silently_absent_from_an_object() {
+        let matches =
+            |filter: &str| Filter::compile(filter).unwrap().matches(&record(r#"{"name": "anna"}"#));
+        assert!(matches(r#".value | contains("ann")"#).unwrap_err().contains("object and string"));
+        assert!(matches(r#".value as $all | "ann" | inside($all)"#).is_err());
+        assert_eq!(matches(r#".value | tostring | contains("ann")"#), Ok(true));
+        assert_eq!(matches(r#".value | contains({name: "bob"})"#), Ok(false));
     }
 
     #[test]
