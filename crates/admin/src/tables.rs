@@ -2,6 +2,7 @@
 
 mod damage;
 mod erasure;
+mod first_rows;
 mod readers;
 
 use std::time::Duration;
@@ -17,6 +18,7 @@ use utoipa::ToSchema;
 
 pub use self::damage::{Fault, Verification, check_give_up, give_up, verify};
 pub use self::erasure::{Erasure, RowSelection, erase};
+pub use self::first_rows::{FirstRows, first_rows};
 pub use self::readers::{CatalogAccess, Reader, ReaderLogin};
 use crate::{Result, lookup::Unchecked, rights::Right, versions};
 
@@ -146,7 +148,7 @@ async fn connection(client: &Client) -> Result<Connection> {
 /// # Errors
 /// [`ErrorCode::UnsupportedVersion`] if the cluster has no tables, [`ErrorCode::ResourceNotFound`] if it lacks this one.
 pub async fn status(client: &Client, name: Option<&str>) -> Result<TableCatalog> {
-    let request = DescribeTablesRequest { name: name.map(Into::into) };
+    let request = DescribeTablesRequest { name: name.map(Into::into), first_rows: 0 };
     let reply = connection(client).await?.call_up_to(i16::MAX, &request, WAIT).await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, response.error_message.as_deref())

@@ -27,6 +27,7 @@ pub mod erasure;
 mod error;
 mod fallbacks;
 mod files;
+mod first_rows;
 mod given_up;
 mod leader;
 pub mod messages;

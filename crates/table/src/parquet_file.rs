@@ -4,6 +4,7 @@ mod copy;
 mod downloaded;
 mod find;
 mod read;
+mod rows;
 mod scan;
 mod write;
 
@@ -11,6 +12,7 @@ pub(crate) use copy::{KeptRows, copy};
 pub use downloaded::Downloaded;
 pub(crate) use find::SearchedValue;
 pub use read::{Stored, footer_bytes};
+pub use rows::{Cells, LiveRows};
 pub use scan::Selection;
 pub(crate) use write::{Finished, delete_file, finish, open, write_rows};
 

@@ -4,6 +4,7 @@ mod change_events;
 mod columns;
 mod commits;
 mod erasure;
+mod first_rows;
 mod formats;
 mod numbers;
 mod partitions;

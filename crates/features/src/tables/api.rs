@@ -19,7 +19,7 @@ use futures_util::{StreamExt as _, stream};
 use super::damage::{self, Fault};
 use super::messages::{self, AskWriter};
 use super::progress::{self, CatchUp, ReadPositions};
-use super::{CONTROLLER_TIMEOUT, Tables, commit, files};
+use super::{CONTROLLER_TIMEOUT, Tables, commit, files, first_rows};
 
 /// The tables whose leaders are asked at the same time.
 const DESCRIBED_AT_ONCE: usize = 32;
@@ -245,6 +245,16 @@ pub async fn describe(
     }
     names.retain(|name| caller.may(Operation::Describe, name));
 
+    let mut first_rows = Vec::new();
+    if let (Some(name), Ok(wanted @ 1..)) =
+        (request.name.as_deref(), usize::try_from(request.first_rows))
+    {
+        require(caller, Operation::Read, name)?;
+        if let Some(table) = image.table(name) {
+            first_rows = first_rows::describe(tables, &table.pointer, wanted).await?;
+        }
+    }
+
     let has_columns = |name: &str| request.name.is_some() && caller.may(Operation::Read, name);
     let described: Vec<_> =
         names.iter().map(|name| describe_one(tables, &image, name, has_columns(name))).collect();
@@ -254,6 +264,7 @@ pub async fn describe(
         needs_login: options.needs_login,
         is_direct: options.is_direct,
         tables: stream::iter(described).buffered(DESCRIBED_AT_ONCE).collect().await,
+        first_rows,
         ..Default::default()
     })
 }

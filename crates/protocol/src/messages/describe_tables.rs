@@ -7,9 +7,11 @@ use crate::codec::messages;
 messages! {
     api DescribeTables: DescribeTablesRequest<'a> => DescribeTablesResponse<'r>;
 
-    /// One table with its columns, or all without them if the name is null.
+    /// One table with its columns, or all without them if the name is null. `first_rows` asks for that many rows
+    /// of the one table, and needs the right to read its topic.
     struct DescribeTablesRequest<'a> {
         name: Option<Cow<'a, str>>;
+        first_rows: i32, tag 0;
     }
 
     /// The catalog of this broker; its URL is empty without an admin listener.
@@ -21,6 +23,18 @@ messages! {
         needs_login: bool;
         is_direct: bool;
         tables: Vec<DescribedTable<'a>>;
+        first_rows: Vec<DescribedRow<'a>>, tag 0;
+    }
+
+    /// The cells of a row that are not null.
+    struct DescribedRow<'a> {
+        cells: Vec<DescribedCell<'a>>;
+    }
+
+    /// A value as text, which can be shortened.
+    struct DescribedCell<'a> {
+        column: Cow<'a, str>;
+        text: Cow<'a, str>;
     }
 
     /// The state is `running`, `paused` or `no-topic`. Unknown numbers are -1. `lag` counts offsets, and `lost_offsets` those

@@ -115,7 +115,11 @@ impl Stored {
         Ok(())
     }
 
-    fn checked_chunk(&self, group: usize, column: usize) -> Result<(&ColumnChunkMetaData, Placed)> {
+    pub(super) fn checked_chunk(
+        &self,
+        group: usize,
+        column: usize,
+    ) -> Result<(&ColumnChunkMetaData, Placed)> {
         let of_group = self.metadata.row_groups().get(group).ok_or(Error::Malformed)?;
         let chunk = of_group.columns().get(column).ok_or(Error::Malformed)?;
         let range = range_of(chunk);
