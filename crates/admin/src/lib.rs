@@ -29,6 +29,7 @@ pub mod problems;
 pub mod quorum;
 pub mod quotas;
 pub mod reassignments;
+pub mod records;
 pub mod replicas;
 pub mod retention;
 pub mod rights;

@@ -19,6 +19,12 @@ impl Encoder {
         Ok(Self { schema, message: message.unwrap_or_default() })
     }
 
+    /// The fields of its values, for the columns of CSV.
+    #[must_use]
+    pub fn fields(&self) -> crate::records::load::SchemaFields {
+        crate::records::load::SchemaFields::of(&self.schema, &self.message)
+    }
+
     /// The ID and the payload. A string, as keys often are, needs no quotation marks.
     ///
     /// # Errors

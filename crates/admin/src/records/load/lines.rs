@@ -1,0 +1,139 @@
+//! Lines of text, as any operating system ends and encodes them.
+
+use std::io::{self, BufRead, BufReader, Read};
+
+use super::{Entry, Recipient};
+
+/// Limit of the start of an input that is examined for its layout.
+const FIRST_LINE_BYTES_MAX: usize = 4 << 10;
+const BUFFER_BYTES: usize = 256 << 10;
+/// Limit of the memory for input without line ends.
+const LINE_BYTES_MAX: u64 = 1 << 30;
+const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
+
+#[derive(Clone, Copy)]
+enum Encoding {
+    /// Every byte except LF belongs to a line.
+    Raw,
+    /// Lines also end with CR LF, and can begin with the byte order mark of UTF-8.
+    Text,
+    /// Text that is converted to UTF-8; with the byte order of its code units.
+    Utf16(fn([u8; 2]) -> u16),
+}
+
+/// Hands over each line without its end, until the input ends or the recipient has enough.
+pub(super) fn read(
+    mut source: impl Read,
+    is_raw: bool,
+    recipient: &mut dyn Recipient,
+) -> io::Result<()> {
+    // The second byte is awaited only after the first one of a byte order mark.
+    let mut start = Vec::new();
+    source.by_ref().take(1).read_to_end(&mut start)?;
+    match start.as_slice() {
+        [] => return Ok(()),
+        [0xfe | 0xff] => drop(source.by_ref().take(1).read_to_end(&mut start)?),
+        _ => {}
+    }
+    let (encoding, start) = match start.as_slice() {
+        start if is_raw => (Encoding::Raw, start),
+        [0xff, 0xfe] => (Encoding::Utf16(u16::from_le_bytes), &[][..]),
+        [0xfe, 0xff] => (Encoding::Utf16(u16::from_be_bytes), &[][..]),
+        start => (Encoding::Text, start),
+    };
+    let mut source = BufReader::with_capacity(BUFFER_BYTES, start.chain(source));
+    for line in 1.. {
+        let Some(bytes) = read_line(&mut source, encoding)? else { break };
+        if !recipient.take(Entry { line, bytes }, !source.buffer().contains(&b'\n')) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// The bytes up to the first line end. No later byte is awaited, because a person can be typing.
+pub(super) fn read_first_line(source: &mut impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    while bytes.len() < FIRST_LINE_BYTES_MAX && bytes.last() != Some(&b'\n') {
+        if source.take(1).read_to_end(&mut bytes)? == 0 {
+            break;
+        }
+    }
+    Ok(bytes)
+}
+
+/// The ASCII characters of that line, in each encoding; nothing if it is incomplete. They show its layout.
+pub(super) fn text_of_first(bytes: &[u8]) -> Vec<u8> {
+    let line = bytes.strip_suffix(b"\n").unwrap_or_default();
+    line.iter().copied().filter(|byte| byte.is_ascii() && *byte != 0).collect()
+}
+
+/// The next line; `None` at the end.
+fn read_line(source: &mut impl BufRead, encoding: Encoding) -> io::Result<Option<Vec<u8>>> {
+    let mut source = source.take(LINE_BYTES_MAX);
+    let mut line = Vec::new();
+    match encoding {
+        Encoding::Raw | Encoding::Text => drop(source.read_until(b'\n', &mut line)?),
+        Encoding::Utf16(unit) => line = read_utf16_line(&mut source, unit)?,
+    }
+    if source.limit() == 0 {
+        return Err(io::Error::other("a line is longer than 1 GiB"));
+    }
+    let is_text = !matches!(encoding, Encoding::Raw);
+    // Concatenated files have a mark at the start of each part.
+    if is_text && line.starts_with(UTF_8_MARK) {
+        line.drain(..UTF_8_MARK.len());
+    }
+    if line.is_empty() {
+        return Ok(None);
+    }
+    if line.pop_if(|last| *last == b'\n').is_some() && is_text {
+        line.pop_if(|last| *last == b'\r');
+    }
+    Ok(Some(line))
+}
+
+/// The next line with its end, in UTF-8.
+fn read_utf16_line(source: &mut impl BufRead, unit: fn([u8; 2]) -> u16) -> io::Result<Vec<u8>> {
+    let invalid =
+        || io::Error::other("it begins like UTF-16, but is not; `--raw` sends bytes unchanged");
+    let mut units = Vec::new();
+    while units.last() != Some(&u16::from(b'\n')) && !source.fill_buf()?.is_empty() {
+        let mut pair = [0; 2];
+        source.read_exact(&mut pair).map_err(|_| invalid())?;
+        units.push(unit(pair));
+    }
+    String::from_utf16(&units).map(String::into_bytes).map_err(|_| invalid())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(bytes: &[u8], is_raw: bool) -> io::Result<Vec<Vec<u8>>> {
+        let mut collected = super::super::tests::Collected::default();
+        super::read(bytes, is_raw, &mut collected)?;
+        Ok(collected.entries.into_iter().map(|entry| entry.bytes).collect())
+    }
+
+    #[test]
+    fn text_of_windows_has_the_same_lines() {
+        // U+010A contains the byte of LF in UTF-16.
+        let expected = ["a\u{10a}😀", "", "b\rc"].map(str::as_bytes);
+        let text = "\u{feff}a\u{10a}😀\r\n\r\n\u{feff}b\rc";
+        let utf16 = |order: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(order).collect();
+        let unix = "a\u{10a}😀\n\nb\rc\n".into();
+        for bytes in [unix, Vec::from(text), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
+            assert_eq!(read(&bytes, false).unwrap(), expected, "{bytes:?}");
+        }
+        assert!(read(UTF_8_MARK, false).unwrap().is_empty());
+        assert!(read(b"\xff\xfea", false).unwrap_err().to_string().contains("--raw"));
+    }
+
+    #[test]
+    fn raw_lines_keep_their_bytes() {
+        let lines = read(b"\xff\xfea\r\n\xef\xbb\xbf", true).unwrap();
+        assert_eq!(lines, [&b"\xff\xfea\r"[..], UTF_8_MARK]);
+        assert_eq!(read(b"\xff\n\xfe", false).unwrap(), [[0xff], [0xfe]]);
+    }
+}
