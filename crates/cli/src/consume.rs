@@ -3,48 +3,43 @@
 //! A read has two phases: existing records, whose partitions are merged by time, and then new records in the
 //! order of their arrival.
 
-mod decode;
+mod csv;
 mod member;
-mod merge;
 mod newest;
 mod parquet;
-mod select;
 mod share;
 mod sink;
+mod transactions;
 
 use std::{
-    collections::BTreeMap,
     io::{self, IsTerminal},
-    path::PathBuf,
     time::Duration,
 };
 
-use chronik_admin::filter::Filter;
+use chronik_admin::records::merge::Merge;
 use chronik_client::{
-    Client, Error, Fetched, Isolation, PartitionName, Position, Range, ReadOptions, Reader,
+    Client, ConsumedRecord, Error, Fetched, Isolation, PartitionName, Range, ReadOptions, Reader,
 };
-use chronik_types::{Monotonic, Uuid};
+use chronik_types::Monotonic;
 use clap::Args;
 use futures_util::FutureExt as _;
 
-use self::{
-    decode::{Decoding, Encoding},
-    merge::Merge,
-    select::Selector,
-    sink::Sink,
-};
+use self::{sink::Sink, transactions::Transactions};
 use crate::{
     context::Context,
     exit::Exit,
-    extent::{self, Extent, OutOfRange},
+    extent,
     failure::{Failure, Result},
     format::Format,
     output::closed_pipe,
     position::{Moment, Place},
-    records::print::RecordPrinter,
-    schema::file::FileOptions,
+    records::{
+        decode::{DecodeArgs, Decoding},
+        print::RecordPrinter,
+        range::{Located, Locator, Offsets, bounds, check_complete},
+        select::{ConditionArgs, Selection},
+    },
     style,
-    topic::{existing, require},
 };
 
 /// Number of records without flags.
@@ -63,6 +58,7 @@ Examples:
   chronik consume orders --filter '.value.amount > 900'
   chronik consume orders -f '%k %s\\n'                key and value
   chronik consume orders --json --all > orders.jsonl
+  chronik consume orders -f csv --all > orders.csv
   chronik consume orders -f parquet --all > orders.parquet
   chronik consume jobs --share workers -n 1          take one record from a queue";
 
@@ -88,26 +84,10 @@ pub struct ConsumeArgs {
     /// Only these partitions
     #[arg(short, long = "partition", value_name = "N", value_delimiter = ',')]
     partitions: Vec<i32>,
-    /// Only records with this key
-    #[arg(short, long)]
-    key: Option<String>,
-    /// Only records whose value matches this regular expression
-    #[arg(long, value_name = "REGEX")]
-    grep: Option<regex::bytes::Regex>,
-    /// Only records for which this jq program returns a true value
-    #[arg(long, value_name = "JQ")]
-    filter: Option<String>,
-    /// Convert each value from this format to one line of JSON
-    #[arg(long, value_name = "FORMAT")]
-    decode: Option<Encoding>,
-    /// Decode each value with the schema in this file, and not with that of the registry
-    #[arg(long, value_name = "FILE", conflicts_with = "decode")]
-    schema: Option<PathBuf>,
-    /// With `--schema`, the Protobuf message [default: the first of the file]
-    #[arg(long, value_name = "NAME", requires = "schema")]
-    message: Option<String>,
     #[command(flatten)]
-    files: FileOptions,
+    conditions: ConditionArgs,
+    #[command(flatten)]
+    decoding: DecodeArgs,
     /// Read as a member of this consumer group, and commit the offsets
     #[arg(short, long, conflicts_with_all = ["all", "to", "partitions"])]
     group: Option<String>,
@@ -139,6 +119,13 @@ impl ConsumeArgs {
         self.all || self.to.is_some()
     }
 
+    /// Whether the command can wait for new records.
+    fn can_wait(&self) -> bool {
+        let is_member = self.group.is_some() || self.share.is_some();
+        let ends_with_newest = self.number.is_some() && self.from.is_none() && !is_member;
+        !self.is_bounded() && !ends_with_newest
+    }
+
     fn read_options(&self) -> ReadOptions {
         ReadOptions { isolation: self.isolation(), ..ReadOptions::default() }
     }
@@ -146,43 +133,34 @@ impl ConsumeArgs {
 
 pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
     let output = context.output.clone();
-    let is_parquet = output.format == Format::Parquet;
-    if is_parquet {
-        parquet::check(context, args)?;
+    match output.format {
+        Format::Parquet => parquet::check(context, args)?,
+        Format::Csv => csv::check(args)?,
+        _ => {}
     }
-    let filter = args.filter.as_deref().map(Filter::compile).transpose();
-    let filter = filter.map_err(|reason| Failure::usage(format!("--filter: {reason}")))?;
+
+    let selector = args.conditions.selector()?;
     let printer = RecordPrinter::new(&output, args.topics.len() > 1, context.now())?;
+    let decoding = Decoding::new(context, &args.decoding, &selector, Some(&printer)).await?;
+    let client = context.client().await?;
     let sink = Sink {
-        decoding: Decoding::new(context, args, &printer).await?,
         printer,
-        selector: Selector { key: args.key.clone(), grep: args.grep.clone(), filter },
+        selection: Selection { decoding, selector },
+        transactions: Transactions::new(&client, args, &output),
         left: args.number.unwrap_or(usize::MAX),
+        can_wait: args.can_wait(),
         output,
     };
-    let client = context.client().await?;
+
     let mut consumption = Consumption { context, args, client, sink };
-    if let Some(group) = &args.group {
-        return member::run(context, &consumption.client, group, args, &mut consumption.sink).await;
-    }
-    if let Some(group) = &args.share {
-        return share::run(&mut consumption, group).await;
-    }
-    let result = tokio::select! {
-        result = consumption.run() => result,
-        () = crate::signals::interrupted() => {
-            if is_parquet {
-                return Err(Failure::other("interrupted; the Parquet file is incomplete"));
-            }
-            if args.is_bounded() {
-                return Err(Failure::new(Exit::Partial, "interrupted; the result is incomplete"));
-            }
-            return Ok(());
+    let result = match (&args.group, &args.share) {
+        (Some(group), _) => {
+            member::run(context, &consumption.client, group, args, &mut consumption.sink).await
         }
-        () = closed_pipe() => return Ok(()),
+        (_, Some(group)) => share::run(&mut consumption, group).await,
+        _ => consumption.run_until_interrupted().await,
     };
-    // The records before a failure are valid.
-    result.inspect_err(|_| drop(consumption.sink.printer.flush()))
+    consumption.sink.conclude(result)
 }
 
 struct Consumption<'a> {
@@ -195,72 +173,61 @@ struct Consumption<'a> {
 /// The time between two checks whether a partition has a leader again.
 const OFFLINE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// An offset of each partition.
-type Offsets = BTreeMap<PartitionName, i64>;
-
 impl Consumption<'_> {
+    fn locator(&self) -> Locator<'_> {
+        let Self { context, args, client, .. } = self;
+        Locator { context, client, topics: &args.topics, isolation: args.isolation() }
+    }
+
+    async fn run_until_interrupted(&mut self) -> Result<()> {
+        let Self { context, args, .. } = *self;
+        let result = tokio::select! {
+            result = self.run() => result,
+            () = crate::signals::interrupted() => {
+                if context.output.format == Format::Parquet {
+                    return Err(Failure::other("interrupted; the Parquet file is incomplete"));
+                }
+                if args.is_bounded() {
+                    return Err(Failure::new(Exit::Partial, "interrupted; the result is incomplete"));
+                }
+                return Ok(());
+            }
+            () = closed_pipe() => return Ok(()),
+        };
+        // The records before a failure are valid.
+        result.inspect_err(|_| drop(self.sink.printer.flush()))
+    }
+
     async fn run(&mut self) -> Result<()> {
         if !self.args.is_bounded() {
             return self.read().await;
         }
 
-        // Fetches name their topic, so they continue in a new topic of the same name.
-        let before = self.topic_ids().await?;
+        let before = self.locator().topic_ids().await?;
         self.read().await?;
-        match self.topic_ids().await {
-            Ok(after) if after == before => Ok(()),
-            Ok(_) => {
-                let text = "the result is incomplete, because a topic was deleted and created again during the read";
-                let help = "The output can contain records of both topics. Read it again.";
-                Err(Failure::new(Exit::Partial, text).help(help))
-            }
-            // After a failure, a script would repeat a complete copy, and so duplicate it.
-            Err(Failure { message, .. }) => {
-                self.context.output.note(&format!(
-                    "The whole range was read, but it is unknown whether a topic was created again meanwhile: {message}"
-                ));
-                Ok(())
-            }
-        }
-    }
-
-    async fn topic_ids(&self) -> Result<Vec<Uuid>> {
-        let names: Vec<&str> = self.args.topics.iter().map(String::as_str).collect();
-        let metadata = require(&self.client, &names).await?;
-        names.iter().map(|name| Ok(existing(&metadata, name)?.id)).collect()
+        self.locator().check_topic_ids(&before).await
     }
 
     async fn read(&mut self) -> Result<()> {
-        let partitions = self.partitions().await?;
-        let extents = extent::read(&self.client, &partitions, self.args.isolation()).await?;
-        let (starts, ends) = bounds(&extents);
-        let mut offline = partitions;
-        offline.retain(|partition| !ends.contains_key(partition));
-        for partition in &offline {
-            self.context.output.note(&format!("{partition} has no leader."));
-        }
-        let began = self.context.env.clock.monotonic();
-        let number = self.args.number;
+        let ConsumeArgs { from, to, number, partitions, .. } = self.args;
         let is_bounded = self.args.is_bounded();
-        for place in self.args.from.iter().chain(&self.args.to) {
-            self.check_offset(place, &extents)?;
-        }
-        let from = match &self.args.from {
-            Some(place) => self.resolve(place, &starts, &ends).await?,
-            None => starts.clone(),
-        };
-        let to = match &self.args.to {
-            Some(place) => self.resolve(place, &starts, &ends).await?,
-            None => ends.clone(),
-        };
-        let ranges = ranges(&from, &to);
-        if self.context.output.format == Format::Parquet {
-            self.write_parquet(ranges).await?;
+        let partitions = self.locator().partitions(partitions).await?;
+        let Located { ranges, ends, offline } =
+            self.locator().locate(partitions, from.as_ref(), to.as_ref()).await?;
+        let began = self.context.env.clock.monotonic();
+
+        if self.context.output.format.name_of_file().is_some() {
+            match self.context.output.format {
+                Format::Parquet => self.write_parquet(ranges).await?,
+                _ => self.write_csv(ranges).await?,
+            }
             return Failure::if_incomplete(offline.len(), false);
         }
-        if self.args.from.is_none() && (!is_bounded || number.is_some()) {
+
+        if from.is_none() && (!is_bounded || number.is_some()) {
             self.introduce(number.is_none());
-            self.print_newest(ranges, number.unwrap_or(NEWEST)).await?;
+            let newest = self.find_newest(ranges, number.unwrap_or(NEWEST)).await?;
+            self.sink.print_selected(&newest).await?;
             if number.is_some() {
                 return Failure::if_incomplete(offline.len(), false);
             }
@@ -281,33 +248,9 @@ impl Consumption<'_> {
         let since = Place::Time(Moment::Ago(self.context.env.clock.monotonic().since(began)));
         let place = self.args.from.as_ref().unwrap_or(&Place::End);
         let is_from_end = matches!(place, Place::End | Place::Back(_));
-        let ends = if is_from_end { self.resolve(&since, &starts, &ends).await? } else { ends };
-        self.resolve(place, &starts, &ends).await
-    }
-
-    /// Reports an offset that no partition has. One that looks like a time is an error.
-    fn check_offset(&self, place: &Place, extents: &BTreeMap<PartitionName, Extent>) -> Result<()> {
-        /// The years 2001 to 2096 in milliseconds.
-        const TIMES: std::ops::Range<i64> = 1_000_000_000_000..4_000_000_000_000;
-        let Place::Offset(offset) = *place else { return Ok(()) };
-        if let Some(start) = extents.values().filter_map(|extent| extent.start).min()
-            && start > offset
-        {
-            self.context
-                .output
-                .note(&format!("Offset {offset} has been deleted; the first one is {start}."));
-        }
-        let longest = extents.iter().max_by_key(|(_, extent)| extent.end);
-        let Some((partition, extent)) = longest.filter(|(_, extent)| extent.end < Some(offset))
-        else {
-            return Ok(());
-        };
-        let refusal = OutOfRange::offset(partition, offset, *extent);
-        if TIMES.contains(&offset) {
-            return Err(refusal.into());
-        }
-        self.context.output.note(&format!("{}. The end is used instead.", refusal.message));
-        Ok(())
+        let locator = self.locator();
+        let ends = if is_from_end { locator.resolve(&since, &starts, &ends).await? } else { ends };
+        locator.resolve(place, &starts, &ends).await
     }
 
     /// Explains at a terminal how the command ends.
@@ -318,67 +261,13 @@ impl Consumption<'_> {
         }
     }
 
-    /// The selected partitions of all topics.
-    async fn partitions(&self) -> Result<Vec<PartitionName>> {
-        let names: Vec<&str> = self.args.topics.iter().map(String::as_str).collect();
-        let metadata = require(&self.client, &names).await?;
-        let mut partitions = Vec::new();
-        for name in names {
-            partitions.extend(extent::partitions(existing(&metadata, name)?));
-        }
-        let selected = &self.args.partitions;
-        partitions.retain(|one| selected.is_empty() || selected.contains(&one.partition));
-        let is_missing = |index: &&i32| !partitions.iter().any(|one| one.partition == **index);
-        if let Some(index) = selected.iter().find(is_missing) {
-            return Err(Failure::new(Exit::NotFound, format!("partition {index} does not exist")));
-        }
-        Ok(partitions)
-    }
-
-    /// The offset of a position in each partition.
-    async fn resolve(&self, place: &Place, starts: &Offsets, ends: &Offsets) -> Result<Offsets> {
-        let start = |partition: &PartitionName| starts.get(partition).copied().unwrap_or(0);
-        let each = |of: &dyn Fn(&PartitionName, i64) -> i64| -> Offsets {
-            ends.iter()
-                .map(|(partition, end)| {
-                    let offset = of(partition, *end).clamp(start(partition), *end);
-                    (partition.clone(), offset)
-                })
-                .collect()
-        };
-        Ok(match place {
-            Place::Start => each(&|partition, _| start(partition)),
-            Place::End => ends.clone(),
-            Place::Offset(offset) => each(&|_, _| *offset),
-            Place::Back(records) => each(&|_, end| end.saturating_sub(*records)),
-            Place::Forward(records) => {
-                each(&|partition, _| start(partition).saturating_add(*records))
-            }
-            Place::Time(moment) => {
-                let position = Position::Time(moment.resolve(self.context.now()));
-                let request = ends.keys().map(|partition| (partition.clone(), position)).collect();
-                let mut offsets = ends.clone();
-                for (partition, found) in
-                    self.client.list_offsets(request, self.args.isolation()).await?
-                {
-                    let found =
-                        found.map_err(|rejection| rejection.about(partition.to_string()))?;
-                    if let Some(found) = found {
-                        offsets.insert(partition, found.offset);
-                    }
-                }
-                offsets
-            }
-        })
-    }
-
-    /// Prints the newest selected records.
-    async fn print_newest(&mut self, ranges: Vec<Range>, wanted: usize) -> Result<()> {
-        let options = self.args.read_options();
-        for record in newest::find(&self.client, ranges, wanted, options, &mut self.sink).await? {
-            self.sink.print(&record).await?;
-        }
-        self.sink.printer.flush()
+    /// The newest selected records.
+    async fn find_newest(
+        &mut self,
+        ranges: Vec<Range>,
+        wanted: usize,
+    ) -> Result<Vec<ConsumedRecord>> {
+        newest::find(&self.client, ranges, wanted, self.args.read_options(), &mut self.sink).await
     }
 
     /// Prints existing records, ordered by time. Returns false when the limit is reached.
@@ -392,7 +281,7 @@ impl Consumption<'_> {
 
         // A read without an end continues after deleted records, as it does among new ones.
         let follows = wants_more && !self.args.is_bounded();
-        match merge.check_complete() {
+        match check_complete(&merge) {
             Err(failure) if follows => self.context.output.note(&failure.message),
             result => result?,
         }
@@ -453,23 +342,6 @@ impl Consumption<'_> {
     }
 }
 
-/// The starts and the ends of the partitions that have a leader.
-fn bounds(extents: &BTreeMap<PartitionName, Extent>) -> (Offsets, Offsets) {
-    let offsets = |of: fn(&Extent) -> Option<i64>| -> Offsets {
-        extents.iter().filter_map(|(name, extent)| Some((name.clone(), of(extent)?))).collect()
-    };
-    (offsets(|extent| extent.start), offsets(|extent| extent.end))
-}
-
 fn endless((partition, from): (PartitionName, i64)) -> Range {
     Range { partition, from, end: None }
-}
-
-/// The ranges between two offsets of each partition.
-fn ranges(from: &Offsets, to: &Offsets) -> Vec<Range> {
-    let range = |(partition, from): (&PartitionName, &i64)| {
-        let end = Some(*to.get(partition)?);
-        Some(Range { partition: partition.clone(), from: *from, end })
-    };
-    from.iter().filter_map(range).collect()
 }

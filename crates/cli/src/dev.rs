@@ -31,8 +31,8 @@ use crate::{
     apply::Setup,
     cluster,
     columns::{Align, Cell, Column},
+    entries::lines,
     failure::{Failure, Result},
-    lines::lines,
     options::Global,
     output::{Output, warn},
     properties::Properties,
@@ -206,10 +206,10 @@ async fn serve(
         false => tokio::task::JoinSet::new(),
     };
     let mut cluster = DevCluster { env, output, cleanup, options, nodes };
-    let mut input = lines(None, false);
+    let mut input = lines();
     while let Some(chunk) = input.recv().await {
-        for line in chunk? {
-            match parse(&String::from_utf8_lossy(&line)) {
+        for line in chunk?.entries {
+            match parse(&String::from_utf8_lossy(&line.bytes)) {
                 Ok(Some(Request::Quit)) => return Ok(()),
                 Ok(Some(request)) => cluster.execute(&request).await?,
                 Ok(None) => {}

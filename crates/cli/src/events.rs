@@ -108,7 +108,9 @@ fn print(context: &Context, times: &TimeFormat, event: &Event) -> Result<()> {
             let line = line.map_err(|error| Failure::other(format!("output: {error}")))?;
             context.output.bytes(format!("{line}\n").as_bytes())
         }
-        Format::Yaml | Format::Parquet | Format::Template(_) => context.output.rows(&[], &[event]),
+        Format::Yaml | Format::Parquet | Format::Csv | Format::Template(_) => {
+            context.output.rows(&[], &[event])
+        }
     }
 }
 

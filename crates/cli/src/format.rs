@@ -18,6 +18,8 @@ pub enum Format {
     Yaml,
     /// One Parquet file of records.
     Parquet,
+    /// A header, and a row for each record.
+    Csv,
     /// A line for each row, by a template.
     Template(TemplateFormat),
 }
@@ -25,6 +27,17 @@ pub enum Format {
 /// A template as output format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TemplateFormat(pub(crate) Template);
+
+impl Format {
+    /// The name of a format that is a whole file of records.
+    pub(crate) fn name_of_file(&self) -> Option<&'static str> {
+        match self {
+            Self::Parquet => Some("parquet"),
+            Self::Csv => Some("csv"),
+            _ => None,
+        }
+    }
+}
 
 impl FromStr for Format {
     type Err = String;
@@ -36,6 +49,7 @@ impl FromStr for Format {
             "json" => Ok(Self::Json),
             "yaml" => Ok(Self::Yaml),
             "parquet" => Ok(Self::Parquet),
+            "csv" => Ok(Self::Csv),
             template if template.contains(['%', '\\']) => {
                 Ok(Self::Template(TemplateFormat(template.parse()?)))
             }

@@ -29,6 +29,7 @@ mod consume;
 mod context;
 mod dev;
 mod doctor;
+mod entries;
 mod events;
 mod exit;
 mod failure;
@@ -37,7 +38,6 @@ mod format;
 mod group;
 mod habits;
 mod import;
-mod lines;
 mod login;
 mod manual;
 mod mirror;
@@ -83,14 +83,14 @@ pub use columns::{Align, Cell, Column};
 pub use context::Cluster;
 pub use dev::DevNode;
 pub use dev::initial_topics::initial_dev_topics;
+pub use entries::lines;
 pub use exit::Exit;
 pub use failure::Failure;
 pub use format::Format;
 pub use import::client_options;
-pub use lines::lines;
 pub use options::{Global, NodeArgs};
 pub use output::Output;
-pub use produce::producer;
+pub use records::write::producer;
 pub use signals::{end_on_signals, interrupted};
 
 use self::{context::Context, options::Color};
@@ -208,8 +208,10 @@ impl Cli {
 /// Runs a command that works with a cluster.
 #[must_use]
 pub fn run(global: &Global, command: &Command) -> Exit {
-    if global.format == Format::Parquet && !matches!(command, Command::Consume(_)) {
-        print_error(&"only `chronik consume` has the format parquet");
+    if let Some(name) = global.format.name_of_file()
+        && !matches!(command, Command::Consume(_))
+    {
+        print_error(&format!("only `chronik consume` has the format {name}"));
         return Exit::Usage;
     }
     if global.verbose {

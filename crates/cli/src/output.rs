@@ -64,7 +64,7 @@ impl Output {
     pub(crate) fn needs(&self, fields: &[&str]) -> bool {
         match &self.format {
             Format::Table => false,
-            Format::Wide | Format::Json | Format::Yaml | Format::Parquet => true,
+            Format::Wide | Format::Json | Format::Yaml | Format::Parquet | Format::Csv => true,
             Format::Template(template) => template.0.parts.iter().any(|part| match part {
                 Part::Field(name) => fields.contains(&name.as_str()),
                 Part::Text(_) => false,

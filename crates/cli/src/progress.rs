@@ -32,16 +32,27 @@ impl<'a> ProgressLine<'a> {
         Self::new(context, what, &format!("{{human_pos}} of {{human_len}} {items}"))
     }
 
+    /// The same if the number of all items is unknown.
+    pub fn without_total(context: &'a Context, what: &'static str, items: &str) -> Self {
+        Self::with_template(context, what, &format!("{{msg}}  {{human_pos}} {items}"))
+    }
+
     fn new(context: &'a Context, what: impl Into<Cow<'static, str>>, amounts: &str) -> Self {
+        Self::with_template(context, what, &format!("{{msg}}  {{bar:24}}  {amounts}"))
+    }
+
+    fn with_template(
+        context: &'a Context,
+        what: impl Into<Cow<'static, str>>,
+        template: &str,
+    ) -> Self {
         let is_shown = std::io::stderr().is_terminal() && !context.output.is_quiet;
         let target =
             if is_shown { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(Some(0), target).with_message(what);
-        let template = format!("{{msg}}  {{bar:24}}  {amounts}");
         // The template is constant, and a wrong one is only displayed differently.
         bar.set_style(
-            ProgressStyle::with_template(&template)
-                .unwrap_or_else(|_| ProgressStyle::default_bar()),
+            ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()),
         );
         Self { context, bar, begin: context.env.clock.monotonic() }
     }

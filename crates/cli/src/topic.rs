@@ -1,6 +1,7 @@
 //! `chronik topic`: topics of the cluster.
 
 mod alter;
+mod copy;
 mod create;
 mod delete;
 mod deleted;
@@ -38,6 +39,8 @@ pub enum TopicCommand {
     /// Delete topics with all their records
     #[command(visible_alias = "rm")]
     Delete(delete::DeleteArgs),
+    /// Copy the committed records of a topic, or some of them, to another topic
+    Copy(Box<copy::CopyArgs>),
     /// Delete the oldest records of a topic
     Trim(trim::TrimArgs),
     /// Bring back a deleted topic, or an earlier state of a topic, from the backup
@@ -53,6 +56,7 @@ pub(crate) async fn run(context: &Context, command: &TopicCommand) -> Result<()>
         TopicCommand::Apply(args) => apply::run_for_topics(context, args).await,
         TopicCommand::Delete(args) => delete::run(context, args).await,
         TopicCommand::Restore(args) => restore::run(context, args).await,
+        TopicCommand::Copy(args) => copy::run(context, args).await,
         TopicCommand::Trim(args) => trim::run(context, args).await,
     }
 }

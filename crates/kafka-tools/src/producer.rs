@@ -147,7 +147,7 @@ impl Writer<'_> {
     async fn write_input(&mut self) -> Result {
         let clock = &self.client.env().clock;
         let mut refresh_at = clock.monotonic().after(self.metadata_age_max);
-        let mut input = chronik_cli::lines(None, false);
+        let mut input = chronik_cli::lines();
         loop {
             let chunk = tokio::select! {
                 biased;
@@ -167,8 +167,8 @@ impl Writer<'_> {
                 refresh_at = clock.monotonic().after(self.metadata_age_max);
             }
 
-            for line in chunk? {
-                self.write(&line).await?;
+            for line in chunk?.entries {
+                self.write(&line.bytes).await?;
             }
         }
     }

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use chronik_admin::records::merge::Merge;
 use chronik_client::{Client, ConsumedRecord, PartitionName, Range, ReadOptions};
 use chronik_types::Timestamp;
 
-use super::{merge::Merge, sink::Sink};
+use super::sink::Sink;
 use crate::failure::Result;
 
 /// Growth of the searched part of a partition from step to step.

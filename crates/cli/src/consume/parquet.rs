@@ -4,16 +4,18 @@ use std::{collections::BTreeMap, io, sync::Arc};
 
 use chronik_admin::{
     explanation::Cause,
+    records::merge::Merge,
     schemas::{self, Version},
 };
 use chronik_client::{ConsumedRecord, Range};
 use chronik_schema::{Schema, framing::Framed};
 use chronik_table::{Columns, Decoder, Export, Part, Record, RowSettings, Schemas};
 
-use super::{ConsumeArgs, Consumption, merge::Merge};
+use super::{ConsumeArgs, Consumption};
 use crate::{
     context::Context,
     failure::{Failure, Result},
+    records::range::check_complete,
     registry::OptionalRegistry,
     units::plural,
 };
@@ -24,7 +26,7 @@ pub(super) fn check(context: &Context, args: &ConsumeArgs) -> Result<()> {
         "needs an end: --all or --to"
     } else if args.topics.len() > 1 {
         "takes one topic"
-    } else if args.decode.is_some() || args.schema.is_some() || args.number.is_some() {
+    } else if args.decoding.is_requested() || args.number.is_some() {
         "cannot be combined with --decode, --schema or --number"
     } else if context.output.is_terminal() {
         "writes a binary file; add `> FILE.parquet`"
@@ -121,6 +123,7 @@ impl Consumption<'_> {
         let row_decoder = Decoder::new(Columns::default(), RowSettings::default(), latest);
         let mut export = Export::new(row_decoder.map_err(failed)?);
         self.export_rows(ranges.clone(), &lookup, &mut export).await?;
+        self.sink.reset_counts();
 
         // The file is finished even if records are missing, so that its rows are readable.
         export.write_to(io::stdout()).map_err(failed)?;
@@ -151,6 +154,7 @@ impl Consumption<'_> {
             if !self.sink.selects(&consumed).await? {
                 continue;
             }
+            self.sink.transactions.mark_of(&consumed).await?;
 
             let ConsumedRecord { partition, offset, record, .. } = &consumed;
             let headers: Vec<_> = record
@@ -172,6 +176,6 @@ impl Consumption<'_> {
             error_rows += usize::from(has_error);
             rows += 1;
         }
-        Ok(Pass { rows, error_rows, completeness: merge.check_complete() })
+        Ok(Pass { rows, error_rows, completeness: check_complete(&merge) })
     }
 }

@@ -19,6 +19,7 @@ use crate::{
     failure::{Failure, Result},
     output::closed_pipe,
     position::Place,
+    records::print::Remarks,
     units::plural,
 };
 
@@ -41,7 +42,7 @@ pub(super) enum Ack {
 
 /// Prints the records that the group delivers to this member, and acknowledges them.
 pub(super) async fn run(consumption: &mut Consumption<'_>, group: &str) -> Result<()> {
-    let partitions = consumption.partitions().await?;
+    let partitions = consumption.locator().partitions(&[]).await?;
     let Consumption { context, args, client, sink } = consumption;
     let start = match &args.from {
         None => None,
@@ -171,8 +172,11 @@ impl Member<'_> {
             let mut count = 0;
             for delivery in rest.iter().take(self.sink.left) {
                 // A share consumer has no conditions.
-                if let Some(shown) = self.sink.prepare(&delivery.consumed, |_| Ok(())).await? {
-                    self.sink.printer.add(&shown, Some(delivery.delivery_count))?;
+                if let Some((shown, remarks)) =
+                    self.sink.prepare(&delivery.consumed, |_| Ok(())).await?
+                {
+                    let delivery_count = Some(delivery.delivery_count);
+                    self.sink.printer.add(&shown, Remarks { delivery_count, ..remarks })?;
                 }
                 count += 1;
                 if self.sink.printer.buffered_bytes() >= WRITE_BYTES {

@@ -2,13 +2,18 @@
 
 use std::borrow::Cow;
 
+use chronik_admin::records::{export::CsvColumns, select::FilterTally};
 use chronik_client::{ConsumedRecord, PartitionName};
 
-use super::{
-    decode::{Converted, Decoding},
-    select::Selector,
+use super::transactions::Transactions;
+use crate::{
+    failure::Result,
+    output::Output,
+    records::{
+        print::{RecordPrinter, Remarks},
+        select::{Selected, Selection},
+    },
 };
-use crate::{failure::Result, output::Output, records::print::RecordPrinter};
 
 /// Runs before a message about a record, so that earlier records can be written first.
 type BeforeNote = fn(&mut RecordPrinter) -> Result<()>;
@@ -16,9 +21,11 @@ type BeforeNote = fn(&mut RecordPrinter) -> Result<()>;
 /// Selects and prints records, up to a limit. A call that is cancelled has printed nothing.
 pub(super) struct Sink {
     pub printer: RecordPrinter,
-    pub decoding: Decoding,
-    pub selector: Selector,
+    pub selection: Selection,
+    pub transactions: Transactions,
     pub left: usize,
+    /// Whether the command can wait for new records, so that a report at its end comes too late.
+    pub can_wait: bool,
     pub output: Output,
 }
 
@@ -26,12 +33,22 @@ impl Sink {
     /// Prints a record if it is selected. Returns false when the limit is reached.
     pub async fn print(&mut self, record: &ConsumedRecord) -> Result<bool> {
         if self.left > 0
-            && let Some(shown) = self.prepare(record, RecordPrinter::flush).await?
+            && let Some((shown, remarks)) = self.prepare(record, RecordPrinter::flush).await?
         {
-            self.printer.print(&shown)?;
+            self.printer.print(&shown, remarks)?;
             self.left -= 1;
         }
         Ok(self.left > 0)
+    }
+
+    /// Prints records that [`Self::selects`] has accepted. The filter has counted them already.
+    pub async fn print_selected(&mut self, records: &[ConsumedRecord]) -> Result<()> {
+        let tally = std::mem::take(&mut self.selection.selector.tally);
+        for record in records {
+            self.print(record).await?;
+        }
+        self.selection.selector.tally = tally;
+        self.printer.flush()
     }
 
     /// The record as it is printed, if it is selected.
@@ -39,17 +56,36 @@ impl Sink {
         &mut self,
         record: &'r ConsumedRecord,
         before_note: BeforeNote,
-    ) -> Result<Option<Cow<'r, ConsumedRecord>>> {
-        let Some((decoded, fault)) = self.select(record, before_note).await? else {
+    ) -> Result<Option<(Cow<'r, ConsumedRecord>, Remarks)>> {
+        let Some(Selected { decoded, fault }) = self.select(record, before_note).await? else {
             return Ok(None);
         };
         self.note(fault, before_note)?;
-        Ok(Some(if self.decoding.is_shown { decoded } else { Cow::Borrowed(record) }))
+
+        let transaction = self.transactions.mark_of(record).await?;
+        let shown = if self.selection.decoding.is_shown { decoded } else { Cow::Borrowed(record) };
+        Ok(Some((shown, Remarks { transaction, ..Remarks::default() })))
     }
 
     /// Whether the conditions select a record.
     pub async fn selects(&mut self, record: &ConsumedRecord) -> Result<bool> {
         Ok(self.select(record, RecordPrinter::flush).await?.is_some())
+    }
+
+    /// The same, and adds the columns that a selected record needs.
+    pub async fn survey(
+        &mut self,
+        record: &ConsumedRecord,
+        columns: &mut CsvColumns,
+    ) -> Result<bool> {
+        let selected = self.select(record, RecordPrinter::flush).await?;
+        Ok(selected.inspect(|selected| columns.survey(&selected.decoded)).is_some())
+    }
+
+    /// Begins a second pass over the same records.
+    pub fn reset_counts(&mut self) {
+        self.selection.selector.tally = FilterTally::default();
+        self.transactions.reset_counts();
     }
 
     /// Reports that a read without an end continues at another offset.
@@ -59,21 +95,35 @@ impl Sink {
         self.output.note(&text);
     }
 
-    /// The decoded record with the message about it, if it is selected.
+    /// Ends the command, with the reports about all its records.
+    pub fn conclude(&self, result: Result<()>) -> Result<()> {
+        self.transactions.report();
+        match self.selection.check_filter(&self.output) {
+            // Ctrl-C is the normal end of a command that waits.
+            Err(failure) if self.can_wait || result.is_err() => {
+                self.output.note(&format!("Warning: {failure}"));
+                result
+            }
+            checked => result.and(checked),
+        }
+    }
+
     async fn select<'r>(
         &mut self,
         record: &'r ConsumedRecord,
         before_note: BeforeNote,
-    ) -> Result<Option<(Cow<'r, ConsumedRecord>, Option<String>)>> {
-        let key = self.decoding.key(record).await;
-        if !self.selector.selects_key(record.record.key.as_deref(), key.as_deref()) {
-            return Ok(None);
-        }
-        let converted = Converted { key, ..self.decoding.value(record).await? };
-        let note = self.decoding.note.take();
+    ) -> Result<Option<Selected<'r>>> {
+        let had_failures = self.selection.selector.tally.failed() > 0;
+        let selected = self.selection.select(record).await?;
+
+        let note = self.selection.decoding.note.take();
         self.note(note, before_note)?;
-        let decoded = converted.apply(record);
-        Ok(self.selector.selects(&decoded).then_some((decoded, converted.fault)))
+        if self.can_wait && !had_failures {
+            let warning =
+                self.selection.filter_failure().map(|failure| format!("Warning: {failure}"));
+            self.note(warning, before_note)?;
+        }
+        Ok(selected)
     }
 
     fn note(&mut self, text: Option<String>, before_note: BeforeNote) -> Result<()> {

@@ -4,7 +4,10 @@
 
 use std::path::PathBuf;
 
-use chronik_admin::schemas::{Encoder, Part, Registry, Version};
+use chronik_admin::{
+    records::load::SchemaFields,
+    schemas::{Encoder, Part, Registry, Version},
+};
 use chronik_client::Record;
 use chronik_schema::framing::SchemaId;
 use clap::Args;
@@ -177,6 +180,12 @@ impl<'a> Encoding<'a> {
         let encoder = Encoder::new(schema, message);
         let encoder = encoder.map_err(|error| Failure::usage(plain(&error.to_string())))?;
         Ok(PartEncoding { part, encoder, id: id.unwrap_or_default(), unregistered })
+    }
+
+    /// The fields of the values; none without their schema.
+    pub fn value_fields(&self) -> SchemaFields {
+        let of_values = self.parts.iter().find(|encoding| encoding.part == Part::Value);
+        of_values.map(|encoding| encoding.encoder.fields()).unwrap_or_default()
     }
 
     /// Encodes a record from this line of the input. Null remains null.

@@ -1,7 +1,7 @@
-//! Conversion of lines to records.
+//! Conversion of lines, rows and JSON values to records.
 
 use bytes::Bytes;
-use chronik_admin::filter::Filter;
+use chronik_admin::{filter::Filter, records::copy::header};
 use chronik_client::{Record, RecordHeader};
 use chronik_types::Timestamp;
 
@@ -69,24 +69,8 @@ impl Form {
         }
         let value = (!self.is_tombstone).then(|| Bytes::copy_from_slice(value));
         let record = Record { timestamp: now, key, value, headers: Vec::new() };
-        Ok(Item { topic: None, partition: None, is_copy: false, record })
+        Ok(Item { topic: None, partition: None, is_copy: false, transaction: None, record })
     }
-}
-
-/// The value of the last header with this name.
-fn header(record: &Record, name: &str) -> Option<String> {
-    let header = record.headers.iter().rfind(|header| header.key == name.as_bytes())?;
-    Some(String::from_utf8_lossy(header.value.as_deref()?).into_owned())
-}
-
-/// The position of a record of `topic`, if this is its dead letter and has neither its key nor its value.
-pub(super) fn original_of_empty_letter(record: &Record, topic: &str) -> Option<String> {
-    let field = |name: &str| header(record, &format!("__dlq.errors.{name}"));
-    if record.key.is_some() || record.value.is_some() || field("topic")? != topic {
-        return None;
-    }
-    let (partition, offset) = (field("partition")?, field("offset")?);
-    Some(format!("{topic}-{} offset {}", partition.escape_debug(), offset.escape_debug()))
 }
 
 #[cfg(test)]

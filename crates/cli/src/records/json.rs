@@ -4,8 +4,11 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
+use chronik_admin::transactions::outcomes::TransactionOutcome;
 use chronik_client::ConsumedRecord;
 use serde::{Serialize, Serializer, ser::SerializeMap};
+
+use super::print::Remarks;
 
 /// A consumed record, as in the output.
 #[derive(Serialize)]
@@ -21,6 +24,9 @@ struct Output<'a> {
     /// The attempt, in a share group.
     #[serde(skip_serializing_if = "Option::is_none")]
     delivery_count: Option<i16>,
+    /// The outcome of its transaction, unless that is committed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    transaction: Option<TransactionOutcome>,
 }
 
 #[derive(Serialize)]
@@ -50,7 +56,7 @@ fn content(bytes: Option<&Bytes>) -> Option<Content<'_>> {
 }
 
 /// Appends the record as one line.
-pub(crate) fn write(out: &mut Vec<u8>, consumed: &ConsumedRecord, delivery_count: Option<i16>) {
+pub(crate) fn write(out: &mut Vec<u8>, consumed: &ConsumedRecord, remarks: Remarks) {
     let record = &consumed.record;
     let output = Output {
         topic: &consumed.partition.topic,
@@ -67,7 +73,8 @@ pub(crate) fn write(out: &mut Vec<u8>, consumed: &ConsumedRecord, delivery_count
                 value: content(header.value.as_ref()),
             })
             .collect(),
-        delivery_count,
+        delivery_count: remarks.delivery_count,
+        transaction: remarks.transaction,
     };
     // Writing to memory does not fail.
     let _ = serde_json::to_writer(&mut *out, &output);
@@ -92,7 +99,7 @@ mod tests {
             is_transactional: false,
         };
         let mut line = Vec::new();
-        write(&mut line, &consumed, None);
+        write(&mut line, &consumed, Remarks::default());
         String::from_utf8(line).unwrap()
     }
 

@@ -7,6 +7,7 @@ use std::fmt;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
+use chronik_admin::transactions::outcomes::TransactionOutcome;
 use chronik_client::{Record, RecordHeader};
 use chronik_types::Timestamp;
 use serde::{
@@ -21,6 +22,8 @@ pub(crate) struct Item {
     pub partition: Option<i32>,
     /// Whether it has an offset, so that its partition is the one from which it was read.
     pub is_copy: bool,
+    /// The outcome of the transaction of its original.
+    pub transaction: Option<TransactionOutcome>,
     pub record: Record,
 }
 
@@ -37,6 +40,7 @@ struct Line {
     #[serde(default, deserialize_with = "present")]
     value: Option<Option<Content>>,
     headers: Option<Headers>,
+    transaction: Option<TransactionOutcome>,
     /// kcat's name of the value.
     #[serde(default, deserialize_with = "present")]
     payload: Option<Option<Content>>,
@@ -165,7 +169,7 @@ pub(crate) fn parse(line: &[u8], now: Timestamp) -> Result<Item, String> {
     };
     let line: Line = parsed.map_err(|error| {
         let text = error.to_string().replace(" at line 1 column", " at column");
-        match text.split_once(", expected one of") {
+        match text.split_once(", expected one of").filter(|_| text.starts_with("unknown field")) {
             _ if error.is_eof() => ONE_LINE.to_owned(),
             Some((unknown, _)) => format!(
                 "{unknown}\n  The fields are value, key, headers, timestamp, topic and \
@@ -202,7 +206,13 @@ pub(crate) fn parse(line: &[u8], now: Timestamp) -> Result<Item, String> {
     }
 
     let is_copy = line.offset.is_some();
-    Ok(Item { topic: line.topic, partition: line.partition, is_copy, record })
+    Ok(Item {
+        topic: line.topic,
+        partition: line.partition,
+        is_copy,
+        transaction: line.transaction,
+        record,
+    })
 }
 
 /// Turns each character of the key, value and headers into the byte for which it stood in the parser.

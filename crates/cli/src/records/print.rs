@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use chronik_admin::{records::export::CsvColumns, transactions::outcomes::TransactionOutcome};
 use chronik_client::{ConsumedRecord, Record};
 use chronik_types::Timestamp;
 
@@ -29,6 +30,15 @@ pub(crate) struct RecordPrinter {
     buffer: Vec<u8>,
 }
 
+/// What is known about a record beside its contents.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Remarks {
+    /// The attempt, in a share group.
+    pub delivery_count: Option<i16>,
+    /// The outcome of its transaction, unless that is committed.
+    pub transaction: Option<TransactionOutcome>,
+}
+
 enum Form {
     /// Only the value.
     Value,
@@ -40,6 +50,7 @@ enum Form {
     },
     Json,
     Yaml,
+    Csv(CsvColumns),
     Template(Vec<TemplatePart>),
 }
 
@@ -64,6 +75,7 @@ impl RecordPrinter {
             Format::Wide => line(true),
             Format::Json | Format::Parquet => Form::Json,
             Format::Yaml => Form::Yaml,
+            Format::Csv => Form::Csv(CsvColumns::default()),
             Format::Template(template) => Form::Template(resolve(&template.0)?),
         };
         let (is_text, has_keys) = match (&output.format, &form) {
@@ -73,7 +85,7 @@ impl RecordPrinter {
                 (is_line && !output.needs(&["key_size", "value_size"]), output.needs(&["key"]))
             }
             (_, Form::Value) => (true, false),
-            (_, form) => (matches!(form, Form::Line { .. }), true),
+            (_, form) => (matches!(form, Form::Line { .. } | Form::Csv(_)), true),
         };
         Ok(Self { form, is_text, has_keys, buffer: Vec::new() })
     }
@@ -94,14 +106,20 @@ impl RecordPrinter {
         matches!(self.form, Form::Line { .. })
     }
 
+    /// Adds the header of CSV, and uses these columns for the records.
+    pub fn begin_csv(&mut self, columns: CsvColumns) {
+        self.buffer.extend_from_slice(columns.header().as_bytes());
+        self.form = Form::Csv(columns);
+    }
+
     /// Adds a record to the output.
-    pub fn print(&mut self, consumed: &ConsumedRecord) -> Result<()> {
-        self.add(consumed, None)?;
+    pub fn print(&mut self, consumed: &ConsumedRecord, remarks: Remarks) -> Result<()> {
+        self.add(consumed, remarks)?;
         if self.buffer.len() >= BUFFER_BYTES { self.flush() } else { Ok(()) }
     }
 
-    /// Adds a record without writing it. Only share groups have a `delivery_count`.
-    pub fn add(&mut self, consumed: &ConsumedRecord, delivery_count: Option<i16>) -> Result<()> {
+    /// Adds a record without writing it.
+    pub fn add(&mut self, consumed: &ConsumedRecord, remarks: Remarks) -> Result<()> {
         let out = &mut self.buffer;
         match &self.form {
             Form::Value => {
@@ -109,16 +127,20 @@ impl RecordPrinter {
                 out.push(b'\n');
             }
             Form::Line { times, with_topic, with_headers } => {
-                line(out, (consumed, delivery_count), times, *with_topic, *with_headers);
+                line(out, (consumed, remarks), times, *with_topic, *with_headers);
             }
-            Form::Json => json::write(out, consumed, delivery_count),
-            Form::Yaml => yaml(out, consumed, delivery_count)?,
+            Form::Json => json::write(out, consumed, remarks),
+            Form::Yaml => yaml(out, consumed, remarks)?,
+            Form::Csv(columns) => {
+                let time = utc_text(consumed.record.timestamp);
+                out.extend_from_slice(columns.row(consumed, &time).as_bytes());
+            }
             Form::Template(parts) => {
                 for part in parts {
                     match part {
                         TemplatePart::Text(text) => out.extend_from_slice(text),
                         TemplatePart::Field(write) => write(consumed, out),
-                        TemplatePart::DeliveryCount => match delivery_count {
+                        TemplatePart::DeliveryCount => match remarks.delivery_count {
                             Some(count) => number(i64::from(count), out),
                             None => out.push(b'-'),
                         },
@@ -162,7 +184,7 @@ fn write(bytes: &[u8], has_lines: bool) -> io::Result<()> {
 
 fn line(
     out: &mut Vec<u8>,
-    (consumed, delivery_count): (&ConsumedRecord, Option<i16>),
+    (consumed, remarks): (&ConsumedRecord, Remarks),
     times: &TimeFormat,
     with_topic: bool,
     with_headers: bool,
@@ -174,7 +196,10 @@ fn line(
         text.push_str(&format!("{}  ", partition.topic));
     }
     text.push_str(&format!("{}:{offset}  ", partition.partition));
-    if let Some(attempt @ 2..) = delivery_count {
+    if remarks.transaction == Some(TransactionOutcome::Aborted) {
+        text.push_str(&format!("{warn}aborted{warn:#}  ", warn = style::WARN));
+    }
+    if let Some(attempt @ 2..) = remarks.delivery_count {
         text.push_str(&format!("{warn}attempt {attempt}{warn:#}  ", warn = style::WARN));
     }
     match record.key.as_deref() {
@@ -192,6 +217,15 @@ fn line(
     out.extend_from_slice(text.as_bytes());
 }
 
+/// ISO 8601; nothing for a record without a timestamp, and the number after the year 9999.
+fn utc_text(time: Timestamp) -> String {
+    match jiff::Timestamp::from_millisecond(time.0) {
+        _ if time.0 < 0 => String::new(),
+        Ok(exact) => format!("{exact:.3}"),
+        Err(_) => time.0.to_string(),
+    }
+}
+
 /// `a=1,b=2`, as kcat prints headers.
 fn headers(record: &Record) -> Vec<u8> {
     let parts = record.headers.iter().map(|header| {
@@ -202,9 +236,9 @@ fn headers(record: &Record) -> Vec<u8> {
 }
 
 /// One YAML document with the fields of the JSON output.
-fn yaml(out: &mut Vec<u8>, consumed: &ConsumedRecord, delivery_count: Option<i16>) -> Result<()> {
+fn yaml(out: &mut Vec<u8>, consumed: &ConsumedRecord, remarks: Remarks) -> Result<()> {
     let mut line = Vec::new();
-    json::write(&mut line, consumed, delivery_count);
+    json::write(&mut line, consumed, remarks);
     let failed = |error: &dyn std::fmt::Display| Failure::other(format!("output: {error}"));
     let value: serde_json::Value = serde_json::from_slice(&line).map_err(|error| failed(&error))?;
     let text = serde_saphyr::to_string(&value).map_err(|error| failed(&error))?;

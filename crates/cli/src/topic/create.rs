@@ -1,7 +1,7 @@
 //! `chronik topic create`.
 
 use chronik_admin::topics::{NewTopic, create_topics};
-use chronik_client::Rejection;
+use chronik_client::{Client, Rejection, Topics};
 use chronik_types::ErrorCode;
 use clap::Args;
 use serde::Serialize;
@@ -9,6 +9,7 @@ use serde::Serialize;
 use crate::{
     context::Context,
     failure::{Failure, Result},
+    output::warn,
     settings::parse_setting,
     units::plural,
 };
@@ -80,7 +81,30 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
         created.push(Created { topic: name.clone(), result, partitions, replicas, error });
     }
     context.output.object(&created, || created.iter().filter_map(line).collect())?;
+    warn(single_replica_warning(&client, &created).await.as_slice());
     Failure::summary(failures, created.len())
+}
+
+/// The default of a cluster is one replica, as in Kafka, whatever its size is.
+async fn single_replica_warning(client: &Client, created: &[Created]) -> Option<String> {
+    /// The number that survives the stop of a node with two in-sync replicas.
+    const USUAL_REPLICAS: usize = 3;
+
+    let single: Vec<&str> = created
+        .iter()
+        .filter(|one| one.replicas == Some(1))
+        .map(|one| one.topic.as_str())
+        .collect();
+    let first = single.first()?;
+    let nodes = client.metadata(Topics::None).await.ok()?.brokers.len();
+    (nodes > 1).then(|| {
+        let replicas = nodes.min(USUAL_REPLICAS);
+        format!(
+            "with one replica, a stopped node makes partitions of {} unavailable, and a failed disk loses their \
+             records. `chronik topic alter {first} --replicas {replicas}` adds replicas.",
+            single.join(", ")
+        )
+    })
 }
 
 fn line(created: &Created) -> Option<String> {

@@ -4,18 +4,19 @@ use std::{
     borrow::Cow,
     collections::BTreeSet,
     io::{self, IsTerminal as _},
+    path::PathBuf,
 };
 
 use bytes::Bytes;
 use chronik_admin::{
     explanation::Cause,
+    records::select::Selector,
     schemas::{Decoder, Part, Undecoded},
 };
 use chronik_client::ConsumedRecord;
 use chronik_schema::{Format, Schema, framing::Payload, json, msgpack};
-use clap::ValueEnum;
+use clap::{Args, ValueEnum};
 
-use super::ConsumeArgs;
 use crate::{
     context::Context,
     failure::{Failure, Result},
@@ -28,9 +29,32 @@ use crate::{
 /// Limit of the messages about values that are not decoded automatically.
 const NOTES_MAX: usize = 5;
 
+/// The options for the format of values.
+#[derive(Args, Debug, Default)]
+pub(crate) struct DecodeArgs {
+    /// Convert each value from this format to one line of JSON
+    #[arg(long, value_name = "FORMAT")]
+    decode: Option<Encoding>,
+    /// Decode each value with the schema in this file, and not with that of the registry
+    #[arg(long, value_name = "FILE", conflicts_with = "decode")]
+    schema: Option<PathBuf>,
+    /// With `--schema`, the Protobuf message [default: the first of the file]
+    #[arg(long, value_name = "NAME", requires = "schema")]
+    message: Option<String>,
+    #[command(flatten)]
+    files: FileOptions,
+}
+
+impl DecodeArgs {
+    /// Whether the user has named a format.
+    pub fn is_requested(&self) -> bool {
+        self.decode.is_some() || self.schema.is_some()
+    }
+}
+
 /// The format of values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Encoding {
+pub(crate) enum Encoding {
     /// Keys and values with a schema ID, in every output format
     Auto,
     /// Like auto, with a message for each other value
@@ -47,7 +71,7 @@ pub(super) enum Encoding {
 
 /// The JSON text of the parts of a record that have one.
 #[derive(Default)]
-pub(super) struct Converted {
+pub(crate) struct Converted {
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
     /// The message to print with the record, if its value lacks the format that the user has named.
@@ -69,7 +93,7 @@ impl Converted {
 
 /// Converts the parts that the conditions and the output need.
 #[derive(Default)]
-pub(super) struct Decoding {
+pub(crate) struct Decoding {
     encoding: Option<Encoding>,
     /// The schema of `--schema`, and its message.
     file: Option<(Schema, Vec<usize>)>,
@@ -97,20 +121,22 @@ enum OnOutage {
 }
 
 impl Decoding {
+    /// Without a printer, only the conditions need decoded records.
     pub async fn new(
         context: &Context,
-        args: &ConsumeArgs,
-        printer: &RecordPrinter,
+        args: &DecodeArgs,
+        selector: &Selector,
+        printer: Option<&RecordPrinter>,
     ) -> Result<Self> {
         let encoding = args.decode;
-        let is_requested = encoding.is_some() || args.schema.is_some();
-        let is_shown = is_requested || printer.is_text();
-        let is_selected = args.grep.is_some() || args.filter.is_some();
+        let is_shown = args.is_requested() || printer.is_some_and(RecordPrinter::is_text);
+        let shows_keys = is_shown && printer.is_some_and(RecordPrinter::has_keys);
+        let is_selected = selector.grep.is_some() || selector.filter.is_some();
         let needs_registry =
             matches!(encoding, Some(Encoding::Auto | Encoding::Avro | Encoding::Protobuf));
         let has_values = encoding != Some(Encoding::None) && (is_shown || is_selected);
         let has_keys = (encoding.is_none() || needs_registry)
-            && (args.key.is_some() || args.filter.is_some() || is_shown && printer.has_keys());
+            && (selector.key.is_some() || selector.filter.is_some() || shows_keys);
         let found = match encoding {
             _ if needs_registry => {
                 Some(OptionalRegistry { registry: context.registry()?, is_guessed: false })
@@ -119,7 +145,8 @@ impl Decoding {
             _ => None,
         };
         let is_configured = found.as_ref().is_some_and(|found| !found.is_guessed);
-        let is_watched = printer.has_lines() && io::stderr().is_terminal();
+        let is_watched =
+            printer.is_some_and(RecordPrinter::has_lines) && io::stderr().is_terminal();
         let on_outage = match encoding {
             _ if needs_registry => OnOutage::Fail,
             None if is_configured && is_selected => OnOutage::Fail,
