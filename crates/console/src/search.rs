@@ -13,7 +13,8 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use bytes::Bytes;
 use chronik_admin::schemas::{self, Decoder};
 use chronik_client::{
-    Client, ConsumedRecord, Fetched, PartitionName, Range, ReadOptions, Reader, partition_of_key,
+    Client, ConsumedRecord, Fetched, PartitionName, Range, ReadOptions, Reader, Record,
+    partition_of_key,
 };
 use chronik_env::Clock;
 use chronik_types::Monotonic;
@@ -60,6 +61,8 @@ pub(crate) struct Found {
     pub records: Vec<Match>,
     /// The part that is not searched yet.
     pub rest: Cursor,
+    /// The records of this step for which the filter has failed.
+    pub filter_failures: Option<String>,
 }
 
 /// Searches until `limit` records match, or until a limit of the step is reached. The connections of the client must
@@ -104,7 +107,8 @@ pub(crate) async fn search(
     for (partition, offset) in left {
         cursor.return_to(partition, offset);
     }
-    Ok(Found { records, rest: cursor })
+    let filter_failures = selector.filter.and_then(|filter| filter.tally.failures());
+    Ok(Found { records, rest: cursor, filter_failures })
 }
 
 /// What a step may still use.
@@ -248,9 +252,8 @@ fn memory_bytes(records: &[ConsumedRecord]) -> usize {
 }
 
 /// The bytes of key, value and headers.
-pub(crate) fn size(consumed: &ConsumedRecord) -> usize {
+pub(crate) fn content_bytes(record: &Record) -> usize {
     let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-    let record = &consumed.record;
     let headers = record.headers.iter().map(|header| header.key.len() + length(&header.value));
     length(&record.key) + length(&record.value) + headers.sum::<usize>()
 }

@@ -530,7 +530,11 @@ cursor: string | null,
 /**
  * In the first part of a search: the partitions that are left out, because they did not respond.
  */
-unknown_partitions: number, };
+unknown_partitions: number, 
+/**
+ * If the filter has failed for records of this part: their number, the first cause, and the remedy.
+ */
+filter_failures: string | null, };
 
 /**
  * A record.
@@ -583,6 +587,61 @@ effect: string | null,
  * Ignored fields, and effects that the sender probably does not expect.
  */
 warnings: Array<string>, };
+
+/**
+ * The result of a load.
+ */
+export type Loaded = { records: number, 
+/**
+ * The first values, shortened.
+ */
+preview: Array<string>, 
+/**
+ * Whether the request was only checked.
+ */
+dry_run: boolean, 
+/**
+ * In the dry run of a deletion or move: what it would affect.
+ */
+effect: string | null, 
+/**
+ * Ignored fields, and effects that the sender probably does not expect.
+ */
+warnings: Array<string>, };
+
+/**
+ * The result of a replay.
+ */
+export type Replayed = { records: number, 
+/**
+ * The topics that have got them.
+ */
+topics: Array<string>, 
+/**
+ * Whether the request was only checked.
+ */
+dry_run: boolean, 
+/**
+ * In the dry run of a deletion or move: what it would affect.
+ */
+effect: string | null, 
+/**
+ * Ignored fields, and effects that the sender probably does not expect.
+ */
+warnings: Array<string>, };
+
+/**
+ * Rows of the newest files of a table. There are none if the broker is older than 0.13.0.
+ */
+export type FirstRows = { 
+/**
+ * The columns in which one of these rows has a value. Those of the record's value come first.
+ */
+columns: Array<string>, 
+/**
+ * For each row, the text in each of these columns. Times are in UTC, and long values are shortened.
+ */
+rows: Array<Array<string | null>>, };
 
 /**
  * The response to a change.

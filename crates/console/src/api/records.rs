@@ -1,7 +1,10 @@
 //! Records of a topic: search, whole records, and new ones.
 
 pub(crate) mod coding;
+pub(crate) mod load;
 pub(crate) mod produce;
+mod range;
+pub(crate) mod replay;
 
 use std::time::Duration;
 
@@ -17,14 +20,15 @@ use axum::{
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use chronik_admin::{
-    extent, schemas,
+    extent,
+    records::select::FilterTally,
+    schemas,
     transactions::outcomes::{Outcomes, TransactionOutcome},
 };
 use chronik_client::{
-    Client, ConsumedRecord, Fetched, Isolation, PartitionName, Position, Range, ReadOptions, Reader,
+    Client, ConsumedRecord, Fetched, Isolation, PartitionName, Range, ReadOptions, Reader,
 };
 use chronik_schema::msgpack;
-use chronik_types::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -33,15 +37,13 @@ use self::coding::Decoding;
 use super::{Caller, topics};
 use crate::{
     failure::{ApiError, Result},
-    search::{self, Cursor, FilterProcess, Match, Part, Selector, Text},
+    search::{self, Cursor, FilterProcess, Match, Selector, Text},
     view::View,
 };
 
 /// The number of records in a response.
 const ROWS: usize = 50;
 const ROWS_MAX: usize = 500;
-/// Limit of the partitions in a search.
-const PARTITIONS_MAX: usize = 1_000;
 /// Longer contents are shortened in lists.
 const CONTENT_BYTES_MAX: usize = search::CONTENT_BYTES_MAX;
 /// Longer contents are shortened in the description of one record. They can be downloaded.
@@ -64,6 +66,8 @@ pub(crate) struct Records {
     cursor: Option<String>,
     /// In the first part of a search: the partitions that are left out, because they did not respond.
     unknown_partitions: usize,
+    /// If the filter has failed for records of this part: their number, the first cause, and the remedy.
+    filter_failures: Option<String>,
 }
 
 /// A record.
@@ -146,7 +150,7 @@ fn row(
                 value: content(&header.value),
             })
             .collect(),
-        size: search::size(consumed),
+        size: search::content_bytes(record),
         transaction: outcomes.of(consumed),
     }
 }
@@ -183,7 +187,12 @@ fn listed_row(found: &Match, outcomes: &Outcomes) -> RecordRow {
 }
 
 pub(crate) fn routes() -> OpenApiRouter {
-    OpenApiRouter::new().routes(routes!(list)).routes(routes!(describe)).merge(produce::routes())
+    OpenApiRouter::new()
+        .routes(routes!(list))
+        .routes(routes!(describe))
+        .merge(produce::routes())
+        .merge(load::routes())
+        .merge(replay::routes())
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, ToSchema)]
@@ -200,6 +209,8 @@ struct Search {
     partition: Option<i32>,
     /// `start`, `end`, an offset or `@TIME`.
     from: Option<String>,
+    /// The time before which the range ends. With it, `from` is the start of the range in both orders.
+    to_ms: Option<i64>,
     #[serde(default)]
     #[param(inline)]
     order: Order,
@@ -231,7 +242,7 @@ async fn list(
         None => {
             let mut partitions = extent::partitions(&known);
             partitions.retain(|name| query.partition.is_none_or(|one| name.partition == one));
-            begin(client, &topic, partitions, &query).await?
+            range::begin(client, &topic, partitions, &query).await?
         }
     };
     let _permit = view.searches.acquire().await;
@@ -265,72 +276,10 @@ async fn list(
         total: found.rest.total,
         cursor: (left > 0).then(|| found.rest.to_string()),
         unknown_partitions,
+        filter_failures: found
+            .filter_failures
+            .map(|failures| format!("{failures}. {}", FilterTally::HELP)),
     }))
-}
-
-/// The ranges of a new search, and the number of partitions that did not respond.
-async fn begin(
-    client: &Client,
-    topic: &str,
-    partitions: Vec<PartitionName>,
-    query: &Search,
-) -> Result<(Cursor, usize)> {
-    if partitions.is_empty() {
-        return Err(ApiError::new(
-            StatusCode::NOT_FOUND,
-            format!("topic {topic} has no such partition"),
-        ));
-    }
-    if partitions.len() > PARTITIONS_MAX {
-        let partitions = partitions.len();
-        return Err(ApiError::invalid(format!("topic {topic} has {partitions} partitions"))
-            .hint("Select one of them."));
-    }
-    let extents = extent::read(client, &partitions, Isolation::ReadUncommitted).await?;
-    let is_newest_first = query.order == Order::Newest;
-    let from = query.from.as_deref().unwrap_or("").trim();
-    let invalid = || ApiError::invalid(format!("`{from}` is not start, end, an offset or @TIME"));
-    let mut parts: Vec<Part> = extents
-        .iter()
-        .filter_map(|(name, extent)| {
-            Some(Part { partition: name.partition, from: extent.start?, end: extent.end? })
-        })
-        .collect();
-    let limit = |part: &mut Part, offset: i64| match is_newest_first {
-        true => part.end = part.end.min(offset),
-        false => part.from = part.from.max(offset),
-    };
-    match from {
-        "" => {}
-        "start" => parts.iter_mut().for_each(|part| limit(part, part.from)),
-        "end" => parts.iter_mut().for_each(|part| limit(part, part.end)),
-        _ => match from.strip_prefix('@') {
-            Some(time) => {
-                let time: i64 = time.parse().map_err(|_| invalid())?;
-                // The records of this millisecond are included in both directions.
-                let position =
-                    Position::Time(Timestamp(time.saturating_add(i64::from(is_newest_first))));
-                let request = partitions.into_iter().map(|name| (name, position)).collect();
-                let found = client.list_offsets(request, Isolation::ReadUncommitted).await?;
-                for (name, offset) in found {
-                    let part = parts.iter_mut().find(|part| part.partition == name.partition);
-                    match (part, offset) {
-                        (Some(part), Ok(found)) => {
-                            limit(part, found.map_or(part.end, |found| found.offset))
-                        }
-                        _ => parts.retain(|part| part.partition != name.partition),
-                    }
-                }
-            }
-            None => {
-                let offset: i64 = from.parse().map_err(|_| invalid())?;
-                let offset = offset.saturating_add(i64::from(is_newest_first));
-                parts.iter_mut().for_each(|part| limit(part, offset));
-            }
-        },
-    }
-    let unknown = extents.len() - parts.len();
-    Ok((Cursor::new(is_newest_first, parts), unknown))
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, ToSchema)]

@@ -8,7 +8,7 @@ use axum::{
 use chronik_admin::{
     lookup::Unchecked,
     rights::Right,
-    tables::{self, Reader, ReaderLogin, TableCatalog, TableStatus},
+    tables::{self, FirstRows, Reader, ReaderLogin, TableCatalog, TableStatus},
 };
 use chronik_client::Error;
 use chronik_security::acl::Operation;
@@ -52,7 +52,15 @@ struct PageAddress {
 }
 
 pub(crate) fn routes() -> OpenApiRouter {
-    OpenApiRouter::new().routes(routes!(describe))
+    OpenApiRouter::new().routes(routes!(describe)).routes(routes!(first_rows))
+}
+
+/// Reads a few rows of the Iceberg table of a topic.
+#[utoipa::path(get, path = "/topics/{topic}/table/rows", responses((status = OK, body = FirstRows)))]
+async fn first_rows(Extension(view): Caller, Path(name): Path<String>) -> Result<Json<FirstRows>> {
+    let client = client_with(&view, Right::topic(Operation::Read, &name)).await?;
+    let _permit = view.searches.acquire().await;
+    Ok(Json(tables::first_rows(client, &name).await?))
 }
 
 /// Describes the Iceberg table of a topic.

@@ -3,13 +3,13 @@
 //! | the console sends | the process responds |
 //! |---|---|
 //! | the filter | the error of its compilation, or null |
-//! | a number of records, and the records; JSON replaces what has a schema | one byte for each: 1 if it matches |
+//! | a number of records, and the records; JSON replaces what has a schema | one [`Verdict`] for each, and the reason of the first failure |
 //!
 //! Numbers have 8 bytes. Other fields have their length first, or -1 for null. Both sides are the same program, so the
 //! encoding has no version.
 
 use std::{
-    io::{self, Read, Write as _},
+    io::{self, Read, Write},
     process::ExitCode,
 };
 
@@ -17,6 +17,7 @@ use axum::http::StatusCode;
 use bytes::Bytes;
 use chronik_admin::{
     filter::Filter,
+    records::select::{FilterTally, shortened},
     schemas::{Decoder, Part},
 };
 use chronik_client::{ConsumedRecord, PartitionName, Record, RecordHeader};
@@ -44,8 +45,18 @@ const BUFFER_BYTES: usize = 64 << 10;
 
 static PROCESSES: Semaphore = Semaphore::const_new(PROCESSES_MAX);
 
+/// The result of the filter for one record, as one byte.
+#[derive(Clone, Copy)]
+enum Verdict {
+    Other,
+    Match,
+    Failure,
+}
+
 /// A process with a compiled filter. It is killed when this is dropped.
 pub(crate) struct FilterProcess {
+    /// Its results so far.
+    pub tally: FilterTally,
     connection: BufWriter<UnixStream>,
     _child: Child,
     _permit: SemaphorePermit<'static>,
@@ -64,7 +75,8 @@ impl FilterProcess {
                 .hint("It needs /proc, and a limit of processes that is not reached.")
         })?;
         let connection = BufWriter::with_capacity(BUFFER_BYTES, connection);
-        let mut process = Self { connection, _child: child, _permit: permit };
+        let mut process =
+            Self { tally: FilterTally::default(), connection, _child: child, _permit: permit };
         match timeout(STEP_TIMEOUT_MAX, process.compile(code)).await {
             Ok(Ok(None)) => Ok(process),
             Ok(Ok(Some(reason))) => Err(ApiError::invalid(format!("invalid filter: {reason}"))),
@@ -83,13 +95,17 @@ impl FilterProcess {
             matches.extend(self.evaluate(part, decoder).await.map_err(|_| ended_at(part))?);
         }
         let mut matches = matches.into_iter();
-        records.retain(|_| matches.next() == Some(1));
+        records.retain(|_| matches.next() == Some(true));
         Ok(())
     }
 
     async fn compile(&mut self, code: &str) -> io::Result<Option<String>> {
         self.send(Some(code.as_bytes())).await?;
         self.connection.flush().await?;
+        self.receive_reason().await
+    }
+
+    async fn receive_reason(&mut self) -> io::Result<Option<String>> {
         let Ok(length) = u64::try_from(self.connection.read_i64().await?) else { return Ok(None) };
         let mut reason = String::new();
         (&mut self.connection).take(length).read_to_string(&mut reason).await?;
@@ -100,7 +116,7 @@ impl FilterProcess {
         &mut self,
         records: &[ConsumedRecord],
         decoder: Option<&Decoder>,
-    ) -> io::Result<Vec<u8>> {
+    ) -> io::Result<Vec<bool>> {
         self.connection.write_i64(records.len() as i64).await?;
         for consumed @ ConsumedRecord { partition, offset, record, .. } in records {
             let headers = record.headers.len() as i64;
@@ -118,9 +134,19 @@ impl FilterProcess {
             }
         }
         self.connection.flush().await?;
-        let mut matches = vec![0; records.len()];
-        self.connection.read_exact(&mut matches).await?;
-        Ok(matches)
+
+        let mut verdicts = vec![0; records.len()];
+        self.connection.read_exact(&mut verdicts).await?;
+        let reason = self.receive_reason().await?.unwrap_or_default();
+        let results = verdicts.into_iter().map(|verdict| match verdict == Verdict::Failure as u8 {
+            true => Err(reason.clone()),
+            false => Ok(verdict == Verdict::Match as u8),
+        });
+        Ok(records
+            .iter()
+            .zip(results)
+            .map(|(consumed, result)| self.tally.add(consumed, result))
+            .collect())
     }
 
     async fn send(&mut self, bytes: Option<&[u8]>) -> io::Result<()> {
@@ -158,18 +184,33 @@ fn serve() -> io::Result<()> {
         Ok(filter) => filter,
         Err(reason) => {
             let reason: String = reason.chars().take(REASON_CHARS_MAX).collect();
-            output.write_all(&(reason.len() as i64).to_be_bytes())?;
-            return output.write_all(reason.as_bytes());
+            return write_reason(output, Some(&reason));
         }
     };
-    output.write_all(&(-1_i64).to_be_bytes())?;
+    write_reason(output, None)?;
+
     loop {
-        let mut matches = Vec::new();
+        let mut verdicts = Vec::new();
+        let mut first_failure = None;
         for _ in 0..read_number(&mut input)? {
-            matches.push(u8::from(filter.matches(&read_record(&mut input)?) == Ok(true)));
+            let verdict = match filter.matches(&read_record(&mut input)?) {
+                Ok(true) => Verdict::Match,
+                Ok(false) => Verdict::Other,
+                Err(reason) => {
+                    first_failure.get_or_insert_with(|| shortened(&reason));
+                    Verdict::Failure
+                }
+            };
+            verdicts.push(verdict as u8);
         }
-        output.write_all(&matches)?;
+        output.write_all(&verdicts)?;
+        write_reason(output, first_failure.as_deref())?;
     }
+}
+
+fn write_reason(mut output: impl Write, reason: Option<&str>) -> io::Result<()> {
+    output.write_all(&reason.map_or(-1, |text| text.len() as i64).to_be_bytes())?;
+    output.write_all(reason.unwrap_or_default().as_bytes())
 }
 
 fn read_record(input: &mut impl Read) -> io::Result<ConsumedRecord> {

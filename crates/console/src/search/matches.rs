@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use chronik_client::ConsumedRecord;
 
-use super::{CONTENT_BYTES_MAX, size};
+use super::{CONTENT_BYTES_MAX, content_bytes};
 
 /// A matching record. Of a long key or value it has one byte more than a list shows.
 pub(crate) struct Match {
@@ -78,7 +78,7 @@ impl Matches {
             else {
                 break;
             };
-            bytes += size(&record.consumed).min(CONTENT_BYTES_MAX);
+            bytes += content_bytes(&record.consumed.record).min(CONTENT_BYTES_MAX);
             merged.push(record);
         }
         let mut left = self.surplus;

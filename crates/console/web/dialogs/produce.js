@@ -1,4 +1,4 @@
-// Produces one record, or a copy of one.
+// Produces one record, a copy of one, or the records of a file.
 
 import { signal } from "@preact/signals";
 import { useState } from "preact/hooks";
@@ -8,9 +8,12 @@ import { useOnce } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
 import { path } from "../lib/route.js";
 import { formatTitle } from "../lib/schemas.js";
-import { bytes } from "../lib/units.js";
+import { bytes, plural } from "../lib/units.js";
 import { Dialog } from "../parts/dialog.js";
+import { useDryRun } from "../parts/dry-run.js";
 import { Field, Select, TextArea } from "../parts/field.js";
+import { useEnvelope } from "./produce/envelope.js";
+import { FilePreview, useFile } from "./produce/file.js";
 
 /** @typedef {import("../api").RecordRow} RecordRow */
 /** @typedef {import("../api").SubjectRow} SubjectRow */
@@ -24,49 +27,69 @@ export function Produce({ topic, record }) {
   const subject = (/** @type {string} */ name) => subjects.value?.rows.find((row) => row.subject === `${topic}-${name}`);
   const key = usePart("Key", record && record.key, subject("key"), record !== null);
   const value = usePart("Value", record && record.value, subject("value"), record !== null);
+  const envelope = useEnvelope(record !== null);
+  const file = useFile();
   const [message, setMessage] = useState("");
   const named = value.format === "PROTOBUF" && !value.copied && message !== "" ? message : null;
-  // The node copies the headers and the unchanged fields.
-  const copy = record && { partition: record.partition, offset: record.offset, key: key.copied, value: value.copied };
-  const run = async () => {
-    // An empty field is no key, but an empty value.
-    const contents = { key: key.copied ? null : key.text || null, value: value.copied ? null : value.text, copy_of: copy };
-    const body = { ...contents, key_schema: key.schema, value_schema: value.schema, message: named };
+
+  // An empty field is no key, but an empty value.
+  const keyText = key.copied || file.hasKeys ? null : key.text || null;
+  const common = { ...envelope.fields, key: keyText, key_schema: key.schema, value_schema: value.schema, message: named };
+  const loadPath = `${path("topics", topic)}/load`;
+  const load = file.fields && envelope.isValid ? { ...common, ...file.fields } : null;
+  const plan = useDryRun("POST", loadPath, load);
+
+  const produceFile = async () => {
+    const { records } = /** @type {import("../api").Loaded} */ (await send("POST", loadPath, load ?? {}));
+    lastProduced.value = { topic, partition: 0, offset: null };
+    return `Produced ${plural(records, "record")}`;
+  };
+  const produceOne = async () => {
+    // The node copies the headers and the unchanged fields.
+    const copy = record && { partition: record.partition, offset: record.offset, key: key.copied, value: value.copied };
+    const body = { ...common, value: value.copied ? null : value.text, copy_of: copy };
     const { partition, offset } = /** @type {import("../api").Produced} */ (
       await send("POST", `${path("topics", topic)}/records`, body)
     );
     lastProduced.value = { topic, partition, offset };
     return `Produced 1 record: ${topic}-${partition} offset ${offset}`;
   };
+
   const changes = { ...(key.copied ? {} : { key: key.text || null }), ...(value.copied ? {} : { value: value.text }) };
-  const options = Object.entries({ "--key-schema": key.text ? key.schema : null, "--schema": value.schema, "--message": named });
-  const encoding = options.flatMap(([name, one]) => (one === null ? [] : [name, one]));
+  const options = Object.entries({ "--key-schema": key.text || file.hasKeys ? key.schema : null, "--schema": value.schema, "--message": named });
+  const words = [...options.flatMap(([name, one]) => (one === null ? [] : [name, one])), ...envelope.words];
+  const contents = [...(keyText ? ["-k", keyText] : []), ...(file.isChosen ? file.words : [value.text])];
+  // Until the subjects are known, JSON could be written to a topic whose consumers expect a schema.
+  const knowsSchemas = subjects.value !== null || subjects.failure !== null;
+
   return use(Dialog, {
     title: record ? "Produce again" : "Produce record",
     action: "Produce",
-    // Until the subjects are known, JSON could be written to a topic whose consumers expect a schema.
-    ready: subjects.value !== null || subjects.failure !== null,
-    command: record
-      ? copyCommand(topic, record, changes, encoding)
-      : command("produce", topic, ...encoding, ...(key.text ? ["-k", key.text] : []), value.text),
-    run,
+    ready: knowsSchemas && envelope.isValid && (!file.isChosen || plan.value !== null),
+    command: record ? copyCommand(topic, record, changes, words) : command("produce", topic, ...words, ...contents),
+    run: file.isChosen ? produceFile : produceOne,
     children: [
       record?.transaction === "aborted" && el("p", { class: "warn" }, "The original was aborted. All consumers will receive the copy."),
-      key.sentence ??
-        use(Field, {
-          label: "Key",
-          value: key.text,
-          change: key.setText,
-          hint: "A new key selects its partition as in Java's producer. By default, librdkafka selects another one.",
-          input: { class: "code" },
-        }),
+      !file.hasKeys &&
+        (key.sentence ??
+          use(Field, {
+            label: "Key",
+            value: key.text,
+            change: key.setText,
+            hint: "A new key selects its partition as in Java's producer. By default, librdkafka selects another one.",
+            input: { class: "code" },
+          })),
       key.select,
-      value.sentence ??
-        use(TextArea, { label: "Value", value: value.text, change: value.setText, rows: 8, placeholder: '{"id": 1, "amount": 950}' }),
+      !file.isChosen &&
+        (value.sentence ??
+          use(TextArea, { label: "Value", value: value.text, change: value.setText, rows: 6, placeholder: '{"id": 1, "amount": 950}' })),
+      !record && file.controls,
       value.select,
       subjects.value?.incomplete && el("p", { class: "label" }, `The schemas of the topic are unknown: ${subjects.value.incomplete}`),
       value.format === "PROTOBUF" &&
         use(Field, { label: "Message", value: message, change: setMessage, hint: "By default the first message of the schema." }),
+      envelope.controls,
+      use(FilePreview, plan),
     ],
   });
 }
@@ -99,11 +122,14 @@ function usePart(name, content, subject, isCopy) {
   };
 }
 
-/** @param {string} topic @param {RecordRow} record @param {object} changes @param {string[]} encoding */
-function copyCommand(topic, { partition, offset }, changes, encoding) {
+/** @param {string} topic @param {RecordRow} record @param {object} changes @param {string[]} options */
+function copyCommand(topic, { partition, offset, transaction }, changes, options) {
+  // The dialog also copies a record that is not committed, which `produce` would leave out.
+  const outcome = transaction === null || transaction === "committed" ? {} : { transaction: null };
+  const keepsPartition = !("key" in changes) && !options.includes("-p");
   return [
     command("consume", topic, "-p", partition, "--from", offset, "-n", 1, "-f", "json"),
-    `jq -c ${quote(`. + ${JSON.stringify({ timestamp: null, ...changes })}`)}`,
-    command("produce", topic, "--json", "key" in changes ? null : "--keep-partition", ...encoding),
+    `jq -c ${quote(`. + ${JSON.stringify({ timestamp: null, ...outcome, ...changes })}`)}`,
+    command("produce", topic, "--json", keepsPartition ? "--keep-partition" : null, ...options),
   ].join(" | ");
 }

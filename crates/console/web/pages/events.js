@@ -55,9 +55,10 @@ export function Events() {
         : table({
             label: "Events",
             rows,
+            wraps: true,
             id: (row) => `${row.time_ms} ${row.about[0]} ${row.text}`,
             columns: [
-              { title: "TIME", width: 176, cell: (row) => recent(row.time_ms) },
+              { title: "TIME", width: 176, from: 720, cell: (row) => recent(row.time_ms) },
               { title: "ABOUT", width: 200, from: 720, cell: (row) => subject(row.about[0] ?? "") },
               { title: "EVENT", cell: text },
             ],
@@ -67,9 +68,14 @@ export function Events() {
 }
 
 /** @param {Event} row */
-function text({ severity, text: sentence }) {
-  if (severity === "info") return el("span", { title: sentence }, sentence);
-  return el("span", { class: severity, title: sentence }, `! ${sentence}`);
+function text({ severity, text: sentence, time_ms: time, about }) {
+  const isInfo = severity === "info";
+  return el(
+    "div",
+    { class: "wrapped event-text" },
+    el("div", { class: "narrow quiet" }, `${recent(time)} `, subject(about[0] ?? "")),
+    el("span", { class: isInfo ? undefined : severity }, isInfo ? sentence : `! ${sentence}`),
+  );
 }
 
 /** @param {string} about */

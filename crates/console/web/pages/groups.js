@@ -22,9 +22,9 @@ const COLUMNS = [
   { title: "TYPE", width: 104, from: 720, sort: "kind", cell: (row) => row.kind },
   { title: "STATE", width: 160, from: 720, sort: "state", cell: (row) => row.state ?? UNKNOWN },
   { title: "MEMBERS", width: 96, number: true, from: 1100, sort: "members", cell: (row) => count(row.members) },
-  { title: "TOPICS", width: 84, number: true, from: 1100, cell: (row) => count(row.topics) },
+  { title: "TOPICS", width: 84, number: true, from: 1400, cell: (row) => count(row.topics) },
   { title: "LAG", width: 112, number: true, sort: "lag", cell: lagOf },
-  { title: "LAST HOUR", width: 184, from: 720, cell: (row) => use(Sparkline, { series: row.history, label: "Lag, last hour", format: short }) },
+  { title: "LAST HOUR", width: 184, from: 1400, cell: (row) => use(Sparkline, { series: row.history, label: "Lag, last hour", format: short }) },
   {
     title: "BEHIND",
     width: 96,

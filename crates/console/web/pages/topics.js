@@ -29,12 +29,12 @@ const COLUMNS = [
   {
     title: "LAST HOUR",
     width: 184,
-    from: 720,
+    from: 1400,
     cell: (row) => use(Sparkline, { series: row.history, label: "Records in, last hour", format: rate }),
   },
-  { title: "GROUPS", width: 76, number: true, from: 1400, cell: (row) => count(row.groups) },
+  { title: "GROUPS", width: 76, number: true, from: 1600, cell: (row) => count(row.groups) },
   { title: "LARGEST LAG", width: 196, from: 1100, sort: "lag", largestFirst: true, cell: largestLag },
-  { title: "RETENTION", width: 104, from: 1400, cell: retention },
+  { title: "RETENTION", width: 104, from: 1600, cell: retention },
 ];
 
 export function Topics() {

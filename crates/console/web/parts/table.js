@@ -13,7 +13,7 @@ import { visibleRows } from "../lib/window.js";
  *   width?: number | string,
  *   number?: boolean,
  *   code?: boolean,
- *   from?: 720 | 1100 | 1400,
+ *   from?: 720 | 1100 | 1400 | 1600,
  *   sort?: string,
  *   largestFirst?: boolean,
  * }} Column `from`: minimum width of the window in which the column is visible; `sort`: name for the API,
@@ -31,8 +31,10 @@ import { visibleRows } from "../lib/window.js";
  *   count?: number,
  *   onView?: (first: number, last: number) => void,
  *   sort?: Sort,
+ *   wraps?: boolean,
  *   detail?: { id: string | number, content: Children } | null,
- * }} TableProperties `rows` is the part of the list that starts at `start`; `count` is the length of the whole list
+ * }} TableProperties `rows` is the part of the list that starts at `start`; `count` is the length of the whole list;
+ *   `wraps`: the rows can have several lines, so all of them are in the document
  */
 
 const ROW_HEIGHT = 28;
@@ -44,7 +46,7 @@ export function table(properties) {
 }
 
 /** @param {TableProperties<any>} properties */
-function Table({ label, columns: all, rows, id, start = 0, count = rows.length, onView, sort, detail }) {
+function Table({ label, columns: all, rows, id, start = 0, count = rows.length, onView, sort, wraps, detail }) {
   const body = useRef(/** @type {HTMLTableSectionElement | null} */ (null));
   const detailHeight = useRef(0);
   // The rows below the window follow after the first frame.
@@ -74,8 +76,8 @@ function Table({ label, columns: all, rows, id, start = 0, count = rows.length, 
     detailHeight.current = body.current?.querySelector("tr.detail")?.getBoundingClientRect().height ?? detailHeight.current;
   });
 
-  const from = Math.max(view.first, start);
-  const to = Math.min(view.last, start + rows.length);
+  const from = wraps ? start : Math.max(view.first, start);
+  const to = Math.min(wraps ? count : view.last, start + rows.length);
   const hiddenDetail = (/** @type {boolean} */ hidden) => (opened >= start && hidden ? detailHeight.current : 0);
   const styles = columns.map((column) => [column.number && "number", column.code && "code"].filter(Boolean).join(" "));
   return el(
@@ -110,7 +112,7 @@ function Table({ label, columns: all, rows, id, start = 0, count = rows.length, 
 
 /** A click beside the link of a row opens the row, unless it selected text. @param {MouseEvent & { currentTarget: HTMLElement }} event */
 function openRow({ target, currentTarget }) {
-  const other = target instanceof Element && target.closest("a, button");
+  const other = target instanceof Element && target.closest("a, button, input");
   const link = currentTarget.querySelector(".row-link");
   if (!other && getSelection()?.isCollapsed && link instanceof HTMLElement) link.click();
 }

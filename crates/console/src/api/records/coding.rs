@@ -52,35 +52,54 @@ pub(super) async fn decode(
     Some(decoding)
 }
 
-/// Replaces the JSON in a part of a record by its encoding. `schema` is `latest` or an ID.
-pub(super) async fn encode(
-    view: &View,
-    topic: &str,
-    (record, part): (&mut Record, Part),
-    schema: &str,
-    message: Option<&str>,
-) -> Result<()> {
-    let Some(text) = part.of(record).cloned() else { return Ok(()) };
-    let registry = &view.schemas().await?.registry;
-    let subject = part.subject(topic);
-    let (id, mut body) = match schema.parse() {
-        Ok(id) => (id, registry.schema(SchemaId::Id(id), Some(&subject)).await?),
-        Err(_) if schema == "latest" => {
-            let body = registry.version(&subject, Version::Latest).await?;
-            (body.id.unwrap_or_default(), body)
-        }
-        Err(_) => {
-            return Err(ApiError::invalid(format!("`{schema}` is not latest or a schema ID")));
-        }
-    };
-    body.subject.get_or_insert(subject);
-    let encoded = Encoder::new(registry.load(&body).await?, message)
-        .and_then(|encoder| encoder.encode(id, &String::from_utf8_lossy(&text)))
-        .map_err(|error| {
-            ApiError::invalid(format!("the {} does not fit schema {id}: {error}", part.name()))
-        })?;
-    *part.of_mut(record) = Some(encoded.into());
-    // The header of a copied record would take precedence over the new prefix.
-    record.headers.retain(|header| header.key != part.header().as_bytes());
-    Ok(())
+/// The schema with which one part of new records is encoded.
+pub(super) struct PartEncoder {
+    pub encoder: Encoder,
+    part: Part,
+    id: i32,
+}
+
+impl PartEncoder {
+    /// `schema` is `latest` or an ID.
+    pub async fn find(
+        view: &View,
+        topic: &str,
+        part: Part,
+        schema: &str,
+        message: Option<&str>,
+    ) -> Result<Self> {
+        let registry = &view.schemas().await?.registry;
+        let subject = part.subject(topic);
+        let (id, mut body) = match schema.parse() {
+            Ok(id) => (id, registry.schema(SchemaId::Id(id), Some(&subject)).await?),
+            Err(_) if schema == "latest" => {
+                let body = registry.version(&subject, Version::Latest).await?;
+                (body.id.unwrap_or_default(), body)
+            }
+            Err(_) => {
+                return Err(ApiError::invalid(format!("`{schema}` is not latest or a schema ID")));
+            }
+        };
+        body.subject.get_or_insert(subject);
+
+        let encoder = Encoder::new(registry.load(&body).await?, message);
+        let encoder = encoder.map_err(|error| ApiError::invalid(misfit(part, id, &error)))?;
+        Ok(Self { encoder, part, id })
+    }
+
+    /// Replaces the JSON in its part of a record by the encoding. Null remains null.
+    pub fn encode(&self, record: &mut Record) -> std::result::Result<(), String> {
+        let Self { encoder, part, id } = self;
+        let Some(text) = part.of(record) else { return Ok(()) };
+        let encoded = encoder.encode(*id, &String::from_utf8_lossy(text));
+        *part.of_mut(record) = Some(encoded.map_err(|error| misfit(*part, *id, &error))?.into());
+
+        // The header of a copied record would take precedence over the new prefix.
+        record.headers.retain(|header| header.key != part.header().as_bytes());
+        Ok(())
+    }
+}
+
+fn misfit(part: Part, id: i32, error: &chronik_schema::Error) -> String {
+    format!("the {} does not fit schema {id}: {error}", part.name())
 }

@@ -1,16 +1,26 @@
 //! New records, and copies of existing ones.
 
+use std::collections::BTreeSet;
+
 use axum::{Extension, Json, extract::Path};
-use chronik_admin::{lookup::Unchecked, retention, schemas};
-use chronik_client::{PartitionName, Partitioner, Producer, ProducerOptions, Record, RecordHeader};
+use chronik_admin::{
+    extent,
+    lookup::Unchecked,
+    records::{
+        placement::{self, Detection},
+        write::{Target, Writer, Written},
+    },
+    retention, schemas,
+};
+use chronik_client::{Client, PartitionName, Producer, ProducerOptions, Record, RecordHeader};
 use chronik_protocol::compression::CompressionType;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{check_copy_size, coding, read_one};
+use super::{check_copy_size, coding::PartEncoder, read_one};
 use crate::{
-    api::{Caller, Change, Done, topics},
+    api::{Caller, Change, Done, Intent, topics},
     failure::{ApiError, Result},
     search,
 };
@@ -43,9 +53,15 @@ struct Original {
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
-struct NewHeader {
+pub(super) struct NewHeader {
     key: String,
     value: Option<String>,
+}
+
+impl From<NewHeader> for RecordHeader {
+    fn from(header: NewHeader) -> Self {
+        Self { key: header.key.into(), value: header.value.map(Into::into) }
+    }
 }
 
 /// The position of a new record.
@@ -81,18 +97,12 @@ async fn produce(
     let client = view.client().await?;
     let target = topics::find(client, &topic).await?;
 
-    let header = |header: NewHeader| RecordHeader {
-        key: header.key.into(),
-        value: header.value.map(Into::into),
-    };
     let mut record = Record {
         timestamp: view.env().clock.wall(),
         key: new.key.map(Into::into),
         value: new.value.map(Into::into),
-        headers: new.headers.into_iter().map(header).collect(),
+        headers: new.headers.into_iter().map(Into::into).collect(),
     };
-    let mut options =
-        ProducerOptions { delivery_timeout: client.timeout(), ..ProducerOptions::default() };
 
     let copied = new.copy_of.as_ref().map_or([false; 2], |original| [original.key, original.value]);
     let mut source = None;
@@ -100,10 +110,6 @@ async fn produce(
         let partition = PartitionName::new(topic.clone(), original.partition);
         let found = read_one(&view, &partition, original.offset).await?;
         check_copy_size(&found)?;
-        // A large record can exceed the limit of the topic without compression.
-        if search::size(&found) > options.batch_bytes {
-            options.compression = CompressionType::Zstd;
-        }
         record.headers.clone_from(&found.record.headers);
         if original.key {
             record.key.clone_from(&found.record.key);
@@ -119,38 +125,92 @@ async fn produce(
         (schemas::Part::Value, new.value_schema, new.message),
     ];
     for ((part, schema, message), is_copied) in encoded.into_iter().zip(copied) {
-        if let Some(schema) = schema.filter(|_| !is_copied) {
-            coding::encode(&view, &topic, (&mut record, part), &schema, message.as_deref()).await?;
+        if let Some(schema) = schema.filter(|_| !is_copied && part.of(&record).is_some()) {
+            let encoder =
+                PartEncoder::find(&view, &topic, part, &schema, message.as_deref()).await?;
+            encoder.encode(&mut record).map_err(ApiError::invalid)?;
         }
     }
 
     // Clients differ in their hash of keys, so only the original knows the partition that has the other records of its key.
     let same_key = source.filter(|source| source.record.key == record.key);
-    let index =
-        new.partition.or(same_key.map(|source| source.partition.partition)).unwrap_or_else(|| {
-            let mut partitioner = Partitioner::new(target.partitions.len(), view.env().rng.u64());
-            partitioner.choose(record.key.as_ref(), record.value.as_ref())
-        });
-    let partition = topics::find_partition(&target, index)?;
-    if intent.is_dry_run {
-        let mut unchecked = Unchecked::default();
-        if record.key.is_none()
-            && retention::of_topic(client, &topic, &mut unchecked).await.is_compacted()
-        {
+    let chosen = new.partition.or(same_key.map(|source| source.partition.partition));
+    let partitions = extent::partitions(&target);
+    let detection = match (chosen, &record.key, &record.value) {
+        (None, Some(_), None) => placement::detect(client, &partitions).await,
+        _ => Detection::NoKeys,
+    };
+    intent.warnings.extend(detection.warning(&topic));
+    let partition = match chosen {
+        Some(index) => topics::find_partition(&target, index)?,
+        None => {
+            let mut target = Target::new(view.env(), partitions, detection.hash());
+            target.partition(&record, None).map_err(ApiError::invalid)?.clone()
+        }
+    };
+
+    let index = partition.partition;
+    let written = write(client, &mut intent, vec![(partition, record)]).await?;
+    let offset =
+        written.offsets.values().next().map(|span| span.first).filter(|offset| *offset >= 0);
+    Ok(Json(Produced { partition: index, offset, done: intent.done() }))
+}
+
+/// Writes records, or checks them in a dry run.
+pub(super) async fn write(
+    client: &Client,
+    intent: &mut Intent,
+    records: Vec<(PartitionName, Record)>,
+) -> Result<Written> {
+    let mut writer = match intent.is_dry_run {
+        true => {
+            refuse_missing_keys(client, intent, &records).await?;
+            Writer::new(None)
+        }
+        false => Writer::new(Some(Producer::new(client, options_for(client, &records)).await?)),
+    };
+    for (partition, record) in &records {
+        writer.write(partition, record).await;
+    }
+
+    let mut written = writer.finish().await;
+    let Some(failure) = written.failure.take().map(ApiError::from) else { return Ok(written) };
+    if written.records == 0 {
+        return Err(failure);
+    }
+    let all = records.len();
+    Err(failure.hint(format!(
+        "{} of {all} records were written, and a repetition writes them again.",
+        written.records
+    )))
+}
+
+fn options_for(client: &Client, records: &[(PartitionName, Record)]) -> ProducerOptions {
+    let mut options =
+        ProducerOptions { delivery_timeout: client.timeout(), ..ProducerOptions::default() };
+    // The copy of a large record can exceed the limit of the topic without compression.
+    if records.iter().any(|(_, record)| search::content_bytes(record) > options.batch_bytes) {
+        options.compression = CompressionType::Zstd;
+    }
+    options
+}
+
+async fn refuse_missing_keys(
+    client: &Client,
+    intent: &mut Intent,
+    records: &[(PartitionName, Record)],
+) -> Result<()> {
+    let without_key = records.iter().filter(|(_, record)| record.key.is_none());
+    let topics: BTreeSet<&str> = without_key.map(|(partition, _)| &*partition.topic).collect();
+
+    let mut unchecked = Unchecked::default();
+    for topic in topics {
+        if retention::of_topic(client, topic, &mut unchecked).await.is_compacted() {
             return Err(ApiError::invalid(format!(
                 "topic {topic} is compacted, so a record needs a key"
             )));
         }
-        intent.warnings.extend(unchecked.warnings());
-        return Ok(Json(Produced { partition: index, offset: None, done: intent.done() }));
     }
-
-    let mut producer = Producer::new(client, options).await?;
-    producer
-        .append(&partition, &record, ())
-        .map_err(|error| ApiError::invalid(error.to_string()))?;
-    let sent = producer.next().await;
-    let Some(sent) = sent else { return Err(ApiError::invalid("the record was not sent")) };
-    let offset = sent.result.map_err(|rejection| rejection.about(partition.to_string()))?;
-    Ok(Json(Produced { partition: index, offset, done: intent.done() }))
+    intent.warnings.extend(unchecked.warnings());
+    Ok(())
 }

@@ -9,14 +9,18 @@ import { navigate, place } from "../../lib/location.js";
 import { parsePosition } from "../../lib/position.js";
 import { jsonLines } from "../../lib/records.js";
 import { path, withQuery } from "../../lib/route.js";
-import { dateTime, recent, zone } from "../../lib/time.js";
+import { writable } from "../../lib/session.js";
+import { dateTime, parseTime, recent, zone } from "../../lib/time.js";
 import { count, plural, short } from "../../lib/units.js";
 import { lastProduced } from "../../dialogs/produce.js";
+import { Replay } from "../../dialogs/replay.js";
 import { Preview } from "../../parts/content.js";
 import { CopyButton } from "../../parts/command.js";
+import { openDialog } from "../../parts/dialog.js";
 import { AppliedField } from "../../parts/field.js";
 import { Empty, FailureMessage, Incomplete, whenLoaded } from "../../parts/states.js";
 import { table } from "../../parts/table.js";
+import { Sentence } from "../../parts/text.js";
 import { Record } from "./record.js";
 
 /** @typedef {import("../../api").Records} Records */
@@ -33,7 +37,7 @@ const TRANSACTION_MARKS = {
 
 /**
  * The state of the page, which its URL contains.
- * @typedef {{ partition: number | null, at: string, text: string, filter: string, oldest: boolean, follow: boolean, open: string | null }} View
+ * @typedef {{ partition: number | null, at: string, to: string, text: string, filter: string, oldest: boolean, follow: boolean, open: string | null }} View
  */
 
 /** @param {{ detail: import("../../api").TopicDetail, partition: number | null, offset: number | null }} properties */
@@ -41,8 +45,9 @@ export function Messages({ detail: { topic, partition_count: partitions }, parti
   const view = viewOf(place.value.query, partition, offset);
   const change = (/** @type {Partial<View>} */ changes) => navigate(urlOf(topic, { ...view, ...changes }), { replace: true });
   const { from, key } = useMemo(() => parsePosition(view.at), [view.at]);
+  const end = useMemo(() => parseTime(view.to.trim()), [view.to]);
   const request = withQuery(`${path("topics", topic)}/records`, {
-    ...{ partition, from, key, text: view.text, filter: view.filter },
+    ...{ partition, from, to_ms: end, key, text: view.text, filter: view.filter },
     order: view.oldest ? "oldest" : "newest",
     limit: PART,
   });
@@ -55,23 +60,26 @@ export function Messages({ detail: { topic, partition_count: partitions }, parti
   const record = rows.find((row) => idOf(row) === view.open);
   const toggle = (/** @type {RecordRow} */ row) => change({ open: view.open === idOf(row) ? null : idOf(row) });
   const produced = useProduced(topic, data.reload);
+  const selection = useSelection(request, rows);
 
   return [
-    use(Toolbar, { view, change, partitions, equivalent: equivalentOf(topic, view, from, key) }),
+    use(Toolbar, { view, change, partitions, equivalent: equivalentOf(topic, view, { from, key }, end) }),
+    view.to.trim() !== "" && end === null && use(Incomplete, { text: "The end time is ignored, because it is no time such as 14:05 or 15m." }),
     produced,
     whenLoaded(data, (first) => [
       first.unknown_partitions > 0 &&
         use(Incomplete, { text: `The records of ${plural(first.unknown_partitions, "partition")} without a leader are missing.` }),
-      use(Summary, { topic, rows, first, more, filtered, pending: data.pending }),
+      filterWarning(first.filter_failures ?? more.filterFailures),
+      use(Summary, { topic, rows, selected: selection.rows, first, more, filtered, pending: data.pending }),
       rows.length === 0 && first.cursor === null
         ? use(Empty, {
             text: view.follow ? "Waiting for the next record." : "No record matches.",
             action: "Show the newest records",
-            run: () => change({ at: "", text: "", filter: "", oldest: false }),
+            run: () => change({ at: "", to: "", text: "", filter: "", oldest: false }),
           })
         : table({
             label: "Records",
-            columns: columnsOf(view.open, toggle),
+            columns: [...columnsOf(view.open, toggle), ...(writable.value ? [selection.column] : [])],
             rows,
             id: idOf,
             detail: record && { id: idOf(record), content: use(Record, { key: idOf(record), topic, row: record }) },
@@ -98,6 +106,30 @@ function useProduced(topic, reload) {
   return el("div", { class: "toolbar" }, el("a", { href }, `Show the new record ${produced.partition}:${produced.offset}`));
 }
 
+/**
+ * The listed records that the user has ticked, and the column for that. Another request starts again.
+ * @param {string} request @param {RecordRow[]} rows
+ */
+function useSelection(request, rows) {
+  const [ids, setIds] = useState(/** @type {string[]} */ ([]));
+  useEffect(() => setIds([]), [request]);
+
+  const box = (/** @type {RecordRow} */ row) => {
+    const id = idOf(row);
+    const checked = ids.includes(id);
+    const onChange = () => setIds(checked ? ids.filter((other) => other !== id) : [...ids, id]);
+    return el("input", { type: "checkbox", "aria-label": `Select ${id}`, checked, disabled: transactionMark(row) !== null, onChange });
+  };
+  /** @type {import("../../parts/table.js").Column<RecordRow>} */
+  const column = { title: "SELECT", width: 64, number: true, from: 720, cell: box };
+  return { rows: rows.filter((row) => ids.includes(idOf(row))), column };
+}
+
+/** @param {string | null} failures */
+function filterWarning(failures) {
+  return failures !== null && el("p", { class: "warn", role: "status" }, use(Sentence, { text: `Warning: ${failures}` }));
+}
+
 /** @param {RecordRow} row */
 function transactionMark({ transaction }) {
   if (!transaction || transaction === "committed") return null;
@@ -110,6 +142,7 @@ function viewOf(query, partition, offset) {
   return {
     partition,
     at: query.get("at") ?? (offset === null ? "" : String(offset)),
+    to: query.get("to") ?? "",
     text: query.get("text") ?? "",
     filter: query.get("filter") ?? "",
     oldest: query.get("order") === "oldest",
@@ -119,16 +152,20 @@ function viewOf(query, partition, offset) {
 }
 
 /** @param {string} topic @param {View} view */
-function urlOf(topic, { partition, at, text, filter, oldest, follow, open }) {
-  const parameters = { at, text, filter, order: oldest && "oldest", follow: follow && 1, open };
+function urlOf(topic, { partition, at, to, text, filter, oldest, follow, open }) {
+  const parameters = { at, to, text, filter, order: oldest && "oldest", follow: follow && 1, open };
   return withQuery(path("topics", topic, partition ?? "messages"), parameters);
 }
 
-/** The same selection with the command line. @param {string} topic @param {View} view @param {string | null} from @param {string | null} key */
-function equivalentOf(topic, { partition, text, filter }, from, key) {
+/**
+ * The same selection with the command line.
+ * @param {string} topic @param {View} view @param {import("../../lib/position.js").Position} position @param {number | null} end
+ */
+function equivalentOf(topic, { partition, text, filter }, { from, key }, end) {
+  const to = end === null ? null : new Date(end).toJSON();
   const start = from?.startsWith("@") ? new Date(Number(from.slice(1))).toISOString() : from;
   const pattern = text === "" ? null : `(?i)${text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}`;
-  const options = { "-p": partition, "--from": start, "--key": key, "--grep": pattern, "--filter": filter || null };
+  const options = { "-p": partition, "--from": start, "--to": to, "--key": key, "--grep": pattern, "--filter": filter || null };
   return command("consume", topic, ...Object.entries(options).flatMap(([name, value]) => (value === null ? [] : [name, value])));
 }
 
@@ -188,6 +225,7 @@ function useContinuation(request, first, follow) {
   };
   return {
     rows: parts.flatMap((part) => part.rows),
+    filterFailures: parts.find((part) => part.filter_failures !== null)?.filter_failures ?? null,
     /** The number of records that all parts have searched. */
     scanned: last?.scanned ?? 0,
     button: [
@@ -199,10 +237,12 @@ function useContinuation(request, first, follow) {
 
 /**
  * @param {{
- *   topic: string, rows: RecordRow[], first: Records, more: ReturnType<typeof useContinuation>, filtered: boolean, pending: boolean
+ *   topic: string, rows: RecordRow[], selected: RecordRow[], first: Records, more: ReturnType<typeof useContinuation>, filtered: boolean, pending: boolean
  * }} properties
  */
-function Summary({ topic, rows, first, more, filtered, pending }) {
+function Summary({ topic, rows, selected, first, more, filtered, pending }) {
+  const replayed = selected.length > 0 ? selected : rows.filter((row) => transactionMark(row) === null);
+  const replay = () => openDialog(Replay, { topic, rows: replayed });
   const shown = rows.length;
   const found = filtered
     ? `${count(shown)} ${shown === 1 ? "match" : "matches"} in ${short(more.scanned)} of ${short(first.total)} records`
@@ -213,6 +253,9 @@ function Summary({ topic, rows, first, more, filtered, pending }) {
     el("span", { role: filtered ? "status" : undefined }, pending ? "Searching" : found),
     filtered && more.button,
     shown > 0 && use(Download, { topic, rows }),
+    writable.value &&
+      replayed.length > 0 &&
+      el("button", { onClick: replay }, `Replay ${count(replayed.length)} ${selected.length > 0 ? "selected" : "listed"}`),
   );
 }
 
@@ -277,6 +320,12 @@ function Toolbar({ view, change, partitions, equivalent }) {
       change: (text) => change({ at: text, open: null }),
     }),
     use(AppliedField, {
+      label: "End time",
+      style: "end-time",
+      value: view.to,
+      change: (text) => change({ to: text, follow: false, open: null }),
+    }),
+    use(AppliedField, {
       label: "Contains text",
       style: "position",
       value: view.text,
@@ -288,7 +337,7 @@ function Toolbar({ view, change, partitions, equivalent }) {
       value: filter,
       change: (text) => change({ filter: text, open: null }),
     }),
-    el("button", { "aria-pressed": follow, onClick: () => change({ follow: !follow, oldest: false, at: "" }) }, "Follow"),
+    el("button", { "aria-pressed": follow, onClick: () => change({ follow: !follow, oldest: false, at: "", to: "" }) }, "Follow"),
     use(CopyButton, { text: equivalent, label: "Copy command" }),
   );
 }

@@ -15,7 +15,7 @@ import { Diagnosis } from "../../parts/findings.js";
 import { figures, section } from "../../parts/page.js";
 import { Empty, whenLoaded } from "../../parts/states.js";
 import { table } from "../../parts/table.js";
-import { Name } from "../../parts/text.js";
+import { Name, Readable } from "../../parts/text.js";
 
 /** @typedef {import("../../api").TableStatus} TableStatus */
 /** @typedef {import("../../api").TopicTable} Described */
@@ -23,6 +23,7 @@ import { Name } from "../../parts/text.js";
 /** Each update asks the leaders, the writer and the object store. */
 const REFRESH_MS = 5000;
 const KEY = "table.enable";
+const ROWS_NOTE = "Rows of the newest files. Times are in UTC.";
 const ABSENT =
   "This topic has no table. A table keeps its records in the Iceberg format, which ClickHouse, DuckDB, polars, pyiceberg, Spark and Trino can query.";
 
@@ -61,6 +62,7 @@ export function TopicTable({ detail: { topic, settings } }) {
       status.state === "paused" && offer("The table gets no new records, and stays readable.", "Resume table"),
       figuresOf(status),
       use(Diagnosis, { findings: findingsOf(status) }),
+      status.rows > 0 && status.columns !== null && section("First rows", use(FirstRows, { source }), ROWS_NOTE),
       use(Connect, { topic, readers, login_hint }),
       section("Columns", columnsOf(status)),
     ];
@@ -109,6 +111,32 @@ function findingsOf({ name, state, cause, divergences }) {
       command: command("table", "drop", name),
     });
   return findings;
+}
+
+/** The columns keep their width, so a wide table scrolls. @param {{ source: string }} properties */
+function FirstRows({ source }) {
+  const data = /** @type {import("../../lib/data.js").Data<import("../../api").FirstRows>} */ (
+    useOnce(`${source}/table/rows`)
+  );
+  const cell = (/** @type {string | null} */ text) =>
+    text === null
+      ? el("td", { class: "code quiet" }, "null")
+      : el("td", { class: "code", title: text }, use(Readable, { text }));
+
+  return whenLoaded(data, ({ columns, rows }) => {
+    if (rows.length === 0) return el("p", { class: "quiet" }, "The broker has returned no rows.");
+    const head = el(
+      "tr",
+      null,
+      columns.map((name) => el("th", { scope: "col" }, name)),
+    );
+    const body = rows.map((row) => el("tr", null, row.map(cell)));
+    return el(
+      "div",
+      { class: "first-rows", tabIndex: 0, role: "group", "aria-label": "First rows" },
+      el("table", { "aria-label": "First rows" }, el("thead", null, head), el("tbody", null, body)),
+    );
+  });
 }
 
 /** @param {{ topic: string } & Pick<Described, "readers" | "login_hint">} properties */

@@ -1,0 +1,241 @@
+//! New records from a small file.
+
+use axum::{Extension, Json, extract::Path};
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use bytes::Bytes;
+use chronik_admin::{
+    extent,
+    records::{
+        load::{self, CsvOptions, Entry, Layout, LoadError, Recipient, Source},
+        placement::KeyHash,
+        select::shortened,
+        write::Target,
+    },
+    schemas::Part,
+    units::plural,
+};
+use chronik_client::Record;
+use chronik_schema::json::{self, Comments, Value};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::{
+    coding::PartEncoder,
+    produce::{NewHeader, write},
+};
+use crate::{
+    api::{Caller, Change, Done, topics},
+    failure::{ApiError, Result},
+    search,
+};
+
+/// Limits of the records, which repeat the names of the columns, the key and the headers.
+const RECORDS_MAX: usize = 100_000;
+const MEBIBYTES_MAX: usize = 16;
+/// The memory of a header beside its bytes.
+const HEADER_BYTES: usize = 64;
+/// The records that a dry run shows.
+const PREVIEW_RECORDS: usize = 3;
+
+/// A file, and what all its records get.
+#[derive(Debug, Deserialize, ToSchema)]
+struct File {
+    /// The bytes of the file.
+    base64: String,
+    input: Input,
+    /// The encoding of CSV without a byte order mark; UTF-8 by default.
+    encoding: Option<String>,
+    /// The field of each JSON object, or the column, that has its key. It replaces `key`.
+    key_field: Option<String>,
+    key: Option<String>,
+    partition: Option<i32>,
+    #[serde(default)]
+    headers: Vec<NewHeader>,
+    /// Encodes each key with a schema: `latest`, or an ID.
+    key_schema: Option<String>,
+    /// The same for each value.
+    value_schema: Option<String>,
+    /// The Protobuf message of the values; by default the first one.
+    message: Option<String>,
+}
+
+/// What becomes a record, as in `chronik produce --input`.
+#[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+enum Input {
+    Lines,
+    Csv,
+    Json,
+    Jsonl,
+    Whole,
+}
+
+/// The result of a load.
+#[derive(Debug, Serialize, ToSchema)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct Loaded {
+    records: usize,
+    /// The first values, shortened.
+    preview: Vec<String>,
+    #[serde(flatten)]
+    done: Done,
+}
+
+pub(super) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(load_file))
+}
+
+/// Produces the records of a file of up to 1 MiB. It produces none if the file has a fault.
+#[utoipa::path(
+    post, path = "/topics/{topic}/load", request_body = File,
+    responses((status = OK, body = Loaded))
+)]
+async fn load_file(
+    Extension(view): Caller,
+    Path(topic): Path<String>,
+    Change(mut intent, file): Change<File>,
+) -> Result<Json<Loaded>> {
+    let client = view.client().await?;
+    let found = topics::find(client, &topic).await?;
+    let bytes = STANDARD
+        .decode(&file.base64)
+        .map_err(|error| ApiError::invalid(format!("invalid base64: {error}")))?;
+
+    let mut encoders = Vec::new();
+    let mut options = CsvOptions { encoding: file.encoding, ..CsvOptions::default() };
+    if let Some(schema) = &file.key_schema {
+        encoders.push(PartEncoder::find(&view, &topic, Part::Key, schema, None).await?);
+    }
+    if let Some(schema) = &file.value_schema {
+        let of_values =
+            PartEncoder::find(&view, &topic, Part::Value, schema, file.message.as_deref()).await?;
+        options.fields = of_values.encoder.fields();
+        encoders.push(of_values);
+    }
+    let layout = layout_of(file.input, options)?;
+
+    let common = Record {
+        timestamp: view.env().clock.wall(),
+        key: file.key.map(Into::into),
+        value: None,
+        headers: file.headers.into_iter().map(Into::into).collect(),
+    };
+    let collector =
+        Collector { common, key_field: file.key_field, encoders, ..Collector::default() };
+    let _permit = view.searches.acquire().await;
+    let collected = chronik_env::blocking(move || collector.collect(&bytes, &layout)).await?;
+
+    let mut target = Target::new(view.env(), extent::partitions(&found), KeyHash::default());
+    let mut placed = Vec::new();
+    for record in collected.records {
+        placed.push((
+            target.partition(&record, file.partition).map_err(ApiError::invalid)?.clone(),
+            record,
+        ));
+    }
+
+    let records = write(client, &mut intent, placed).await?.records;
+    let effect =
+        format!("The file has {}. {}", plural(records, "record"), collected.notes.join(" "));
+    let done = if intent.is_dry_run {
+        intent.planned(effect.trim_end().to_owned())
+    } else {
+        intent.done()
+    };
+    Ok(Json(Loaded { records, preview: collected.preview, done }))
+}
+
+fn layout_of(input: Input, options: CsvOptions) -> Result<Layout> {
+    Ok(match input {
+        Input::Csv => Layout::Csv(options),
+        _ if options.encoding.is_some() => {
+            return Err(ApiError::invalid("`encoding` needs the input `csv`"));
+        }
+        Input::Lines => Layout::Lines,
+        Input::Json => Layout::Json,
+        Input::Jsonl => Layout::JsonLines,
+        Input::Whole => Layout::Whole,
+    })
+}
+
+/// Converts the entries of a file to records.
+#[derive(Default)]
+struct Collector {
+    /// The parts that all records have.
+    common: Record,
+    key_field: Option<String>,
+    encoders: Vec<PartEncoder>,
+
+    records: Vec<Record>,
+    bytes: usize,
+    preview: Vec<String>,
+    notes: Vec<String>,
+    failure: Option<ApiError>,
+}
+
+impl Collector {
+    fn collect(mut self, bytes: &[u8], layout: &Layout) -> Result<Self> {
+        load::read(Source::Bytes(bytes), layout, &mut self).map_err(
+            |LoadError { message, help, .. }| {
+                let error = ApiError::invalid(message);
+                help.into_iter().fold(error, ApiError::hint)
+            },
+        )?;
+        self.failure.take().map_or(Ok(self), Err)
+    }
+
+    fn add(&mut self, Entry { line, bytes }: Entry) -> Result<()> {
+        let invalid = |cause: String| ApiError::invalid(format!("line {line}: {cause}"));
+        if self.preview.len() < PREVIEW_RECORDS {
+            self.preview.push(shortened(&String::from_utf8_lossy(&bytes)));
+        }
+
+        let mut record = self.common.clone();
+        if let Some(name) = &self.key_field {
+            record.key = Some(
+                field_of(&bytes, name)
+                    .ok_or_else(|| invalid(format!("{name} has no value for the key")))?,
+            );
+        }
+        record.value = Some(bytes.into());
+        for encoder in &self.encoders {
+            encoder.encode(&mut record).map_err(invalid)?;
+        }
+
+        self.bytes += search::content_bytes(&record) + record.headers.len() * HEADER_BYTES;
+        if self.records.len() == RECORDS_MAX || self.bytes > MEBIBYTES_MAX << 20 {
+            let text = format!(
+                "the file has more than {RECORDS_MAX} records, or they exceed {MEBIBYTES_MAX} MiB"
+            );
+            return Err(
+                ApiError::invalid(text).hint("Use `chronik produce`, which has no such limit.")
+            );
+        }
+        self.records.push(record);
+        Ok(())
+    }
+}
+
+impl Recipient for Collector {
+    fn take(&mut self, entry: Entry, _: bool) -> bool {
+        self.failure = self.add(entry).err();
+        self.failure.is_none()
+    }
+
+    fn note(&mut self, text: String) {
+        self.notes.push(text);
+    }
+}
+
+/// A field of a JSON object as `--key-from` returns it: a string has no quotes.
+fn field_of(object: &[u8], name: &str) -> Option<Bytes> {
+    let parsed = json::parse(str::from_utf8(object).ok()?, Comments::Rejected).ok()?;
+    let Value::Object(fields) = parsed.value else { return None };
+    let (_, field) = fields.into_iter().rfind(|(known, _)| known == name)?;
+    match field.value {
+        Value::Null => None,
+        Value::String(text) => Some(text.into()),
+        _ => Some(field.to_string().into()),
+    }
+}
