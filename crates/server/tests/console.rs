@@ -3,6 +3,7 @@
 mod limits;
 mod mirrors;
 mod providers;
+mod records;
 mod schemas;
 mod tables;
 

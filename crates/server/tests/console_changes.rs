@@ -61,6 +61,12 @@ fn changes(entry: Value) -> Vec<(&'static str, Value, u16)> {
         ("POST /topics/{topic}/partitions", json!({"partitions": 3}), 200),
         ("POST /topics/{topic}/trim", json!({"before": {"0": 1}}), 200),
         ("POST /topics/{topic}/records", json!({"value": "x"}), 200),
+        ("POST /topics/{topic}/load", json!({"base64": "eA==", "input": "lines"}), 200),
+        (
+            "POST /topics/{topic}/replay",
+            json!({"records": [{"partition": 0, "offset": 0}], "topic": "t"}),
+            200,
+        ),
         ("POST /topics/{topic}/restore", json!({}), 404),
         ("PATCH /topics/{topic}/settings", set("retention.ms"), 200),
         ("POST /subjects/{subject}/versions", schema, 200),
@@ -167,7 +173,7 @@ fn a_slip_that_would_cost_data_is_refused_and_other_unknown_fields_are_named() {
     let response = browser.change("PATCH", "/topics/t/settings", &shorter);
     assert!(response["warnings"][0].to_string().contains("older than 7 ms"), "{response}");
 
-    let tombstone = json!({"key": "a", "value": null, "reason": "old"});
+    let tombstone = json!({"key": "a", "value": null, "partition": 0, "reason": "old"});
     assert_eq!(
         browser.change("POST", "/topics/t/records", &tombstone)["warnings"],
         json!(warnings)

@@ -2,13 +2,13 @@
 
 use crate::program::{Directory, Node, SETTINGS};
 
-struct Shell {
-    node: Node,
-    directory: Directory,
+pub struct Shell {
+    pub node: Node,
+    pub directory: Directory,
 }
 
 impl Shell {
-    fn start(name: &str, settings: &[&str]) -> Self {
+    pub fn start(name: &str, settings: &[&str]) -> Self {
         let directory = Directory::new(&format!("inputs-{name}"));
         let common = ["listeners=PLAINTEXT://127.0.0.1:0", "admin.listener="];
         let node = Node::start_with(&directory.0.join("data"), &[&common, settings].concat());
@@ -17,7 +17,7 @@ impl Shell {
 
     /// Runs a command, whose output must contain the text.
     #[track_caller]
-    fn expect(&self, command: &str, code: i32, text: &str) -> String {
+    pub fn expect(&self, command: &str, code: i32, text: &str) -> String {
         let output = self.node.shell(command, &self.directory.0);
         let is_expected = output.code == code && output.text.contains(text);
         assert!(is_expected, "{command}: exit code {}\n{}", output.code, output.text);
@@ -25,7 +25,7 @@ impl Shell {
     }
 
     #[track_caller]
-    fn run(&self, command: &str) -> String {
+    pub fn run(&self, command: &str) -> String {
         self.expect(command, 0, "")
     }
 }
@@ -104,7 +104,7 @@ fn options_work_in_every_mode() {
         shell.run("chronik consume orders -q -g g --from start -n 2 --committed"),
         "first\nlast\n"
     );
-    assert_eq!(shell.run("chronik consume orders --to 2 -n 1"), "uncommitted\n");
+    assert_eq!(shell.run("chronik consume orders -q --to 2 -n 1"), "uncommitted\n");
     shell.expect("chronik consume orders --all -p 0,7", 8, "partition 7 does not exist");
     shell.expect("chronik consume orders --all --json -f yaml", 2, "different formats");
     shell.expect("chronik bench consume --rate 5", 2, "no --rate");

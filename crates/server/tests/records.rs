@@ -1,5 +1,9 @@
 //! Records through pipes: exact copies, and the end of a pipe.
 
+mod copy;
+mod files;
+mod safeguards;
+
 use std::time::Duration;
 
 use crate::program::{Directory, Node};

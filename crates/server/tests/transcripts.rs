@@ -161,6 +161,11 @@ fn the_reference_shows_the_current_output() {
 }
 
 #[test]
+fn the_page_about_records_shows_the_current_output() {
+    check("../../docs/records.md");
+}
+
+#[test]
 fn the_example_of_a_queue_shows_the_current_output() {
     check("../../docs/queues.md");
 }

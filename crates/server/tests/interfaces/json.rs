@@ -106,6 +106,7 @@ const HEALTHY: &[Sample] = &[
     ("schema versions orders-value", "deleted"),
     ("table connect duckdb", "settings"),
     ("topic apply topics.yaml --dry-run", ""),
+    ("topic copy orders orders --to 1", "first_offset"),
     ("topic create payments --dry-run", ""),
     ("topic delete orders --dry-run", "message"),
     ("topic describe orders", "reports"),

@@ -1,0 +1,87 @@
+//! Searches with an end or a filter that fails, files, and replays.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use serde_json::{Value, json};
+
+use super::Browser;
+use crate::transactions::transact;
+
+fn start(name: &str) -> Browser {
+    let browser = Browser::start(name, &[]);
+    for topic in ["t", "u"] {
+        browser.change("POST", "/topics", &json!({"topic": topic, "partitions": 2}));
+    }
+    browser
+}
+
+fn values(browser: &Browser, path: &str) -> Vec<String> {
+    let rows = browser.get(path)["rows"].as_array().unwrap().clone();
+    rows.iter().map(|row| row["value"]["text"].as_str().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn a_file_is_loaded_whole_or_not_at_all() {
+    let browser = start("console-load");
+    let file = |text: &str| {
+        let headers = json!([{"key": "source", "value": "file"}]);
+        json!({"base64": STANDARD.encode(text), "input": "csv", "key_field": "id", "partition": 1, "headers": headers})
+    };
+    let wide = format!("id,{}\n{}", "n".repeat(50_000), "1,1\n".repeat(1_000));
+    for (text, cause) in
+        [("id,n\n1,2\n3\n", "line 3"), ("id,n\n1,2\n,3\n", "line 3"), (&wide, "16 MiB")]
+    {
+        let response = browser.send("POST", "/topics/t/load", &file(text));
+        let error = response.json()["error"].to_string();
+        assert!(response.status == 400 && error.contains(cause), "{error}");
+    }
+
+    assert_eq!(browser.change("POST", "/topics/t/load", &file("id;n\n007;2\n"))["records"], 1);
+    let rows = browser.get("/topics/t/records")["rows"].clone();
+    assert_eq!(rows.as_array().unwrap().len(), 1);
+    assert_eq!((&rows[0]["key"]["text"], &rows[0]["partition"]), (&json!("007"), &json!(1)));
+    assert_eq!(rows[0]["headers"][0]["value"]["text"], "file");
+}
+
+#[test]
+fn a_search_has_an_end_and_names_the_failures_of_its_filter() {
+    let browser = start("console-range");
+    let lines =
+        [1000, 2000, 3000].map(|time| format!(r#"'{{"ts":{time},"value":"{time}"}}'"#)).join(" ");
+    let output = browser
+        .node
+        .shell(&format!("printf '%s\\n' {lines} | chronik produce t -p 0 --json"), "/".as_ref());
+    assert_eq!(output.code, 0, "{}", output.text);
+
+    assert_eq!(values(&browser, "/topics/t/records?to_ms=3000"), ["2000", "1000"]);
+    assert_eq!(values(&browser, "/topics/t/records?from=@2000&to_ms=9000"), ["3000", "2000"]);
+    assert_eq!(values(&browser, "/topics/t/records?from=@2000&to_ms=3000&order=oldest"), ["2000"]);
+
+    let failures = browser.get("/topics/t/records?filter=.value.id")["filter_failures"].clone();
+    assert!(failures.as_str().unwrap().contains("failed for 3 of 3 records"), "{failures}");
+    assert_eq!(browser.get("/topics/t/records?filter=.value")["filter_failures"], Value::Null);
+}
+
+#[test]
+fn a_replay_copies_only_committed_records() {
+    let browser = start("console-replay");
+    for value in ["a", "b", "c"] {
+        let record =
+            json!({"value": value, "partition": 0, "headers": [{"key": "origin", "value": "u"}]});
+        browser.change("POST", "/topics/t/records", &record);
+    }
+    transact(&browser.node, "failed", ("t", "aborted"), 0, || Some(false));
+    let records = |offsets: &[i64]| {
+        Vec::from_iter(offsets.iter().map(|offset| json!({"partition": 0, "offset": offset})))
+    };
+
+    let refused = browser.send(
+        "POST",
+        "/topics/t/replay",
+        &json!({"records": records(&[0, 3]), "topic": "u"}),
+    );
+    let error = refused.json()["error"].to_string();
+    assert!(refused.status == 400 && error.contains("t-0 offset 3"), "{error}");
+    let replay = json!({"records": records(&[2, 0, 2]), "to_header": "origin"});
+    assert_eq!(browser.change("POST", "/topics/t/replay", &replay)["topics"], json!(["u"]));
+    assert_eq!(values(&browser, "/topics/u/records?order=oldest"), ["a", "c"]);
+}
