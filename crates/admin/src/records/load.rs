@@ -24,6 +24,9 @@ const ENTRY_BYTES_MAX: usize = 128 << 20;
 /// Limit of a file that is one record.
 const WHOLE_BYTES_MAX: u64 = 1 << 30;
 
+const LINES_HELP: &str =
+    "The input begins like indented JSON in UTF-8. `--input lines` makes a record of each line.";
+
 /// The place of the bytes.
 #[derive(Clone, Copy, Debug)]
 pub enum Source<'s> {
@@ -175,14 +178,25 @@ fn read_detected(source: Source<'_>, recipient: &mut dyn Recipient) -> Result<()
     let first_line = lines::text_of_first(&start);
     let input = Box::new(start.as_slice().chain(input));
 
-    let is_json = match source.can_be_read_twice() {
-        _ if !json::is_unfinished(&first_line) => false,
-        true => json::read_values(source.open()?, &mut Counter::default()).is_ok(),
-        // The rest of a pipe cannot be checked, so only the layout of a formatter counts.
-        false => matches!(first_line.trim_ascii(), b"{" | b"["),
-    };
-    if !is_json {
+    if !json::is_unfinished(&first_line) {
         return Ok(lines::read(input, false, recipient)?);
+    }
+
+    // The rest of a pipe cannot be checked, so only the layout of a formatter counts there.
+    let is_formatted = matches!(first_line.trim_ascii(), b"{" | b"[");
+    let checked = match source.can_be_read_twice() {
+        true => Some(json::read_values(source.open()?, &mut Counter::default())),
+        false => None,
+    };
+    match checked {
+        Some(Err(error)) if is_formatted => return Err(error.help(LINES_HELP)),
+        Some(Err(_)) | None if !is_formatted => {
+            let hint = "The first line is incomplete JSON, but each line becomes a record. `--input json` reads values \
+                        of several lines.";
+            recipient.note(hint.to_owned());
+            return Ok(lines::read(input, false, recipient)?);
+        }
+        _ => {}
     }
 
     if first_line.trim_ascii().starts_with(b"[") {

@@ -79,3 +79,10 @@ fn exported_text_is_no_formula() {
     shell.expect("chronik consume t -f csv", 2, "needs an end");
     shell.expect("chronik topic list -f csv", 2, "only `chronik consume`");
 }
+
+#[test]
+fn a_late_row_of_a_pipe_does_not_guess_its_decimal_mark() {
+    let shell =
+        with_file("late-mark", "c.csv", &format!("id;kg\n{}2;1,500\n", "1;5\n".repeat(1000)));
+    shell.expect("chronik produce t --input csv < c.csv", 9, "line 1002: 1,500 in the column kg");
+}

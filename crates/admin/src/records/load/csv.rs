@@ -71,6 +71,9 @@ pub(super) fn read(
         }
     }
 
+    if sample.len() < SAMPLE_ROWS {
+        survey.refuse_total(options)?;
+    }
     let columns = survey.decide(options, table.delimiter)?;
     if table.header.has_title {
         recipient.note(format!(
@@ -83,7 +86,7 @@ pub(super) fn read(
     let rest = std::iter::from_fn(|| table.next().transpose());
     for row in sample.into_iter().map(Ok).chain(rest) {
         let row = row?;
-        let entry = Entry { line: row.line, bytes: columns.object(&row).into_bytes() };
+        let entry = Entry { line: row.line, bytes: columns.object(&row)?.into_bytes() };
         if !recipient.take(entry, !source.can_be_read_twice()) {
             break;
         }

@@ -51,10 +51,14 @@ pub(super) fn read(
     Ok(())
 }
 
-/// The bytes up to the first line end. No later byte is awaited, because a person can be typing.
+/// The bytes up to the end of the first line that is not empty. No later byte is awaited, because a person can be typing.
 pub(super) fn read_first_line(source: &mut impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    while bytes.len() < FIRST_LINE_BYTES_MAX && bytes.last() != Some(&b'\n') {
+    let is_blank = |byte: &u8| {
+        byte.is_ascii_whitespace() || b"\0\xfe\xff".contains(byte) || UTF_8_MARK.contains(byte)
+    };
+    let is_complete = |bytes: &[u8]| bytes.ends_with(b"\n") && !bytes.iter().all(is_blank);
+    while bytes.len() < FIRST_LINE_BYTES_MAX && !is_complete(&bytes) {
         if source.take(1).read_to_end(&mut bytes)? == 0 {
             break;
         }

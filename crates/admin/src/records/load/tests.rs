@@ -83,6 +83,11 @@ fn a_doubtful_file_is_refused_with_line_and_cause() {
         ("amount\n1,5\n2,5\n", "line 2: this is no header"),
         ("a;b\nx;1.234\n", "line 2: 1.234 in the column b can have a fraction or thousands"),
         ("a,b\nx,\"1,234\"\n", "line 2: 1,234 in the column b"),
+        ("a\tb\nx\t1.250\ny\t980\n", "line 2: 1.250 in the column b"),
+        ("a,b\nx,\"5 inch\ny,z\nx,\"7 inch\n", "line 2: a quote is not closed"),
+        ("a,b\nx,\"say \\\"hi\\\"\"\n", "line 2: a quote is not closed"),
+        ("id;n\n1;5\n2;7\nYhteensä;12\n", "line 4: the last row begins with Yhteensä"),
+        ("name,n\nAnn,5\nTotal:,5\n\n", "line 3: the last row begins with Total:"),
         ("PK\u{3}\u{4}", "the input is not CSV, but a workbook"),
         ("\n", "the input has no header"),
     ] {
@@ -98,6 +103,12 @@ fn other_columns_and_options_decide_what_a_number_is() {
     assert_eq!(
         first("a,b\n1.234,192.168.100.200\n", CsvOptions::default()),
         r#"{"a":1.234,"b":"192.168.100.200"}"#
+    );
+
+    assert!(first("a,b\n\"3,7\",52.520\n", CsvOptions::default()).ends_with(r#""b":52.520}"#));
+    assert_eq!(
+        first("Account:;DE12\n\nday;n\nMonday;5\n", CsvOptions::default()),
+        r#"{"day":"Monday","n":5}"#
     );
 
     let options = CsvOptions {
@@ -131,6 +142,13 @@ fn json_values_keep_their_numbers_and_their_order() {
     assert_eq!(load(objects, &Layout::Detected).unwrap(), expected);
     assert_eq!(load(&array, &Layout::Json).unwrap(), expected);
 
+    assert_eq!(load(format!("\r\n{objects}"), &Layout::Detected).unwrap(), expected);
+    assert!(
+        load("{\n \"a\": 1,\n}\n", &Layout::Detected)
+            .unwrap_err()
+            .starts_with("line 3: invalid JSON")
+    );
+    assert!(load(b"{\n \"a\": \"\xfc\"\n}\n", &Layout::Detected).unwrap_err().contains("UTF-8"));
     assert!(load(&array, &Layout::Detected).unwrap_err().contains("--input json"));
     assert!(load("[1,\n2,\n]", &Layout::Json).unwrap_err().starts_with("line 3: invalid JSON"));
     assert!(load("[1]\n\n{", &Layout::JsonLines).unwrap_err().starts_with("line 3: invalid JSON"));
@@ -139,7 +157,9 @@ fn json_values_keep_their_numbers_and_their_order() {
 
 #[test]
 fn lines_that_only_begin_like_json_stay_lines() {
-    for text in ["{\nno JSON\n", "[INFO] started\n{}\n", "{\"a\":1}\n{\"a\":2}\n", "[1]\n[2]\n"] {
+    for text in
+        ["{\"cut\":\nno JSON\n", "[INFO] started\n{}\n", "{\"a\":1}\n{\"a\":2}\n", "[1]\n[2]\n"]
+    {
         assert_eq!(load(text, &Layout::Detected).unwrap(), Vec::from_iter(text.lines()));
     }
     assert_eq!(load("a\r\n\nb", &Layout::Whole).unwrap(), ["a\r\n\nb"]);

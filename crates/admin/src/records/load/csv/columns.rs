@@ -15,9 +15,25 @@ use crate::records::load::LoadError;
 
 /// The number of columns that a note names.
 const NAMED_MAX: usize = 30;
+/// The labels that spreadsheets give to a last row with sums, in lower case.
+const TOTAL_LABELS: [&str; 9] = [
+    "total",
+    "totals",
+    "grand total",
+    "sum",
+    "summe",
+    "gesamt",
+    "gesamtergebnis",
+    "totale",
+    "totaal",
+];
 
 /// What the cells of each column can be.
-pub(super) struct Survey(Vec<SurveyedColumn>);
+pub(super) struct Survey {
+    columns: Vec<SurveyedColumn>,
+    /// The line and the first cell of the latest row, if that looks like the label of sums.
+    total: Option<(u64, String)>,
+}
 
 struct SurveyedColumn {
     position: usize,
@@ -59,11 +75,19 @@ impl Survey {
                 ambiguous: None,
             })
         };
-        Ok(Self(header.names.iter().enumerate().filter_map(column).collect()))
+        Ok(Self {
+            columns: header.names.iter().enumerate().filter_map(column).collect(),
+            total: None,
+        })
     }
 
     pub fn add(&mut self, row: &Row) {
-        for column in &mut self.0 {
+        self.total = self.columns.first().and_then(|first| {
+            let cell = row.cells.get(first.position)?.trim();
+            first.can_label_total(cell).then(|| (row.line, cell.to_owned()))
+        });
+
+        for column in &mut self.columns {
             let cell = row.cells.get(column.position).map_or("", |cell| cell.trim());
             if !cell.is_empty() {
                 column.add(row.line, cell);
@@ -71,8 +95,27 @@ impl Survey {
         }
     }
 
+    /// Refuses a row with sums after the last row was added. As a record, it would count each amount twice.
+    pub fn refuse_total(&self, options: &CsvOptions) -> Result<(), LoadError> {
+        let ([first, _, ..], Some((line, label))) = (&*self.columns, &self.total) else {
+            return Ok(());
+        };
+        if options.text_columns.contains(&first.name) {
+            return Ok(());
+        }
+        let help = format!(
+            "Remove the row. If it is a record, add `--text` for the column {}.",
+            first.name
+        );
+        Err(LoadError::at(
+            *line,
+            format!("the last row begins with {label}, so it looks like a total"),
+        )
+        .help(help))
+    }
+
     pub fn decide(mut self, options: &CsvOptions, delimiter: u8) -> Result<Columns, LoadError> {
-        for column in &mut self.0 {
+        for column in &mut self.columns {
             let declared = column.field.and_then(|field| field.kind);
             if options.text_columns.contains(&column.name)
                 || declared.is_some_and(|kind| kind != Kind::Number)
@@ -83,11 +126,13 @@ impl Survey {
 
         // A column with 1,5 shows what 1,234 means in another one.
         let shown: Vec<DecimalMark> =
-            self.0.iter().filter_map(SurveyedColumn::shown_mark).collect();
+            self.columns.iter().filter_map(SurveyedColumn::shown_mark).collect();
         let common = shown.first().copied().filter(|first| shown.iter().all(|mark| mark == first));
+        // Between commas, such a cell can also be a list.
+        let common = common.filter(|mark| *mark == DecimalMark::Point || delimiter != b',');
 
         let mut columns = Vec::new();
-        for column in self.0 {
+        for column in self.columns {
             let mark = match options.decimal_mark {
                 Some(mark) => Some(mark).filter(|mark| column.marks.contains(mark)),
                 None => column.mark(common, delimiter)?,
@@ -101,15 +146,30 @@ impl Survey {
                 None if mark.is_some() => Kind::Number,
                 None => Kind::Text,
             };
-            let mark = mark.or(options.decimal_mark).or(common).unwrap_or(DecimalMark::Point);
+            let is_mark_guessed = options.decimal_mark.or(column.shown_mark()).or(common).is_none()
+                && column.marks.len() > 1;
+            let mark = match column.marks.len() {
+                1 => options.decimal_mark.or(mark).or(common),
+                _ => options.decimal_mark.or(common),
+            };
+            let mark = mark.unwrap_or(DecimalMark::Point);
             let SurveyedColumn { position, name, field, .. } = column;
-            columns.push(Column { position, name, field, kind, mark });
+            columns.push(Column { position, name, field, kind, mark, is_mark_guessed });
         }
-        Ok(Columns(columns))
+        Ok(Columns { columns, delimiter })
     }
 }
 
 impl SurveyedColumn {
+    /// Whether a cell is such a label, or the first word below numbers.
+    fn can_label_total(&self, cell: &str) -> bool {
+        let is_known =
+            TOTAL_LABELS.iter().any(|label| cell.trim_end_matches(':').eq_ignore_ascii_case(label));
+        let has_only_numbers = self.has_values && !self.marks.is_empty() && self.field.is_none();
+        let is_word = cell.contains(char::is_alphabetic) && !cell.contains(char::is_numeric);
+        is_known || has_only_numbers && is_word
+    }
+
     fn add(&mut self, line: u64, cell: &str) {
         self.has_values = true;
         self.is_boolean &= boolean(cell).is_some();
@@ -126,9 +186,7 @@ impl SurveyedColumn {
                 self.seen_marks.push(*mark);
             }
         }
-        if let [(_, Some(with_point)), (_, Some(with_comma))] = &numbers
-            && with_point != with_comma
-        {
+        if number::is_ambiguous(cell) {
             self.ambiguous.get_or_insert_with(|| (line, cell.to_owned()));
         }
     }
@@ -155,18 +213,24 @@ impl SurveyedColumn {
             }
             ([mark], _) | ([mark, ..], None) => Ok(Some(*mark)),
             (_, Some(_)) if common.is_some() => Ok(common),
-            // Programs write a decimal point, and spreadsheets with a decimal comma separate cells by semicolons.
-            (_, Some(_)) if delimiter != b';' && !self.seen_marks.contains(&DecimalMark::Comma) => {
+            (_, Some(_))
+                if implies_point(delimiter, self.seen_marks.contains(&DecimalMark::Comma)) =>
+            {
                 Ok(Some(DecimalMark::Point))
             }
-            (_, Some((line, cell))) => {
-                let cause =
-                    format!("{cell} in the column {} can have a fraction or thousands", self.name);
-                let help = "Add `--decimal-mark point` or `--decimal-mark comma`, or `--text COLUMN` if it is no number.";
-                Err(LoadError::at(*line, cause).help(help))
-            }
+            (_, Some((line, cell))) => Err(ambiguity(*line, cell, &self.name)),
         }
     }
+}
+
+/// Programs write a decimal point, and spreadsheets with a decimal comma use another separator.
+fn implies_point(delimiter: u8, has_comma: bool) -> bool {
+    delimiter == b',' && !has_comma
+}
+
+fn ambiguity(line: u64, cell: &str, column: &str) -> LoadError {
+    LoadError::at(line, format!("{cell} in the column {column} can have a fraction or thousands"))
+        .help("Add `--decimal-mark point` or `--decimal-mark comma`, or `--text COLUMN` if it is no number.")
 }
 
 fn boolean(cell: &str) -> Option<&'static str> {
@@ -174,7 +238,10 @@ fn boolean(cell: &str) -> Option<&'static str> {
 }
 
 /// The columns with their types.
-pub(super) struct Columns(Vec<Column>);
+pub(super) struct Columns {
+    columns: Vec<Column>,
+    delimiter: u8,
+}
 
 struct Column {
     position: usize,
@@ -182,13 +249,23 @@ struct Column {
     field: Option<Field>,
     kind: Kind,
     mark: DecimalMark,
+    /// Whether no surveyed cell has shown the mark. The later rows of a pipe can need it.
+    is_mark_guessed: bool,
 }
 
 impl Columns {
-    pub fn object(&self, row: &Row) -> String {
+    pub fn object(&self, row: &Row) -> Result<String, LoadError> {
         let mut object = String::from("{");
-        for column in &self.0 {
+        for column in &self.columns {
             let cell = row.cells.get(column.position).map_or("", String::as_str);
+            let needs_mark = column.kind == Kind::Number && column.is_mark_guessed;
+            if needs_mark
+                && !implies_point(self.delimiter, cell.contains(','))
+                && number::is_ambiguous(cell)
+            {
+                return Err(ambiguity(row.line, cell, &column.name));
+            }
+
             let Some(value) = column.value(cell) else { continue };
             if object.len() > 1 {
                 object.push(',');
@@ -197,7 +274,7 @@ impl Columns {
             object.push(':');
             object.push_str(&value);
         }
-        object + "}"
+        Ok(object + "}")
     }
 }
 
@@ -232,7 +309,7 @@ impl Column {
 impl fmt::Display for Columns {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let described =
-            self.0.iter().take(NAMED_MAX).map(|Column { name, kind, mark, .. }| match kind {
+            self.columns.iter().take(NAMED_MAX).map(|Column { name, kind, mark, .. }| match kind {
                 Kind::Text => format!("{name} (text)"),
                 Kind::Number if *mark == DecimalMark::Comma => {
                     format!("{name} (number with a decimal {mark})")
@@ -242,7 +319,7 @@ impl fmt::Display for Columns {
                 Kind::Json => format!("{name} (JSON)"),
             });
         write!(f, "Columns: {}", described.collect::<Vec<_>>().join(", "))?;
-        match self.0.len().saturating_sub(NAMED_MAX) {
+        match self.columns.len().saturating_sub(NAMED_MAX) {
             0 => f.write_str("."),
             more => write!(f, ", and {more} more."),
         }

@@ -103,7 +103,16 @@ fn position_of_header(rows: &[Row]) -> usize {
     let width = regularity(rows).map_or(1, |(_, width)| width);
     let of_table = rows.iter().filter(|row| row.cells.len() == width);
     let used = of_table.flat_map(Row::filled).collect::<BTreeSet<_>>().len();
-    rows.iter().position(|row| row.filled().count() * 2 > used).unwrap_or(0)
+    rows.iter()
+        .position(|row| row.filled().count() * 2 > used && !is_labelled_value(row))
+        .unwrap_or(0)
+}
+
+/// A line of a title such as `Account:;DE12`.
+fn is_labelled_value(row: &Row) -> bool {
+    let filled: Vec<&str> =
+        row.cells.iter().map(|cell| cell.trim()).filter(|cell| !cell.is_empty()).collect();
+    matches!(*filled, [label, value] if label.ends_with(':') && !value.ends_with(':'))
 }
 
 /// Refuses a row with a number. As the header, its values would become the names of all fields.
@@ -127,6 +136,7 @@ fn name_of(cell: &str) -> &str {
 
 impl Header {
     fn new(row: &Row, has_index: bool) -> Result<Self, LoadError> {
+        row.check_quotes()?;
         let name = |cell: &String| Some(name_of(cell).to_owned()).filter(|name| !name.is_empty());
         let mut names: Vec<_> = row.cells.iter().map(name).collect();
         if let Some(first) = names.first_mut().filter(|_| has_index) {
@@ -157,6 +167,7 @@ impl Header {
 
     /// The row with one cell for each column.
     pub fn fit(&self, mut row: Row) -> Result<Row, LoadError> {
+        row.check_quotes()?;
         let lacks_name = |position: &usize| self.names.get(*position).is_none_or(Option::is_none);
         if let Some(position) = row.filled().find(lacks_name) {
             let cause =

@@ -65,6 +65,12 @@ pub(super) fn parse(cell: &str, mark: DecimalMark) -> Option<String> {
     Some(format!("{sign}{whole}{fraction}{exponent}"))
 }
 
+/// Whether a cell is another number with each mark, as `1,234` is.
+pub(super) fn is_ambiguous(cell: &str) -> bool {
+    cell.contains(['.', ','])
+        && matches!(DecimalMark::ALL.map(|mark| parse(cell, mark)), [Some(first), Some(second)] if first != second)
+}
+
 fn without_groups(whole: &str, mark: DecimalMark) -> Option<String> {
     let groups: Vec<&str> = whole.split(|character| mark.is_group_mark(character)).collect();
     let (first, others) = groups.split_first()?;

@@ -8,17 +8,28 @@ use crate::records::load::{ENTRY_BYTES_MAX, LoadError};
 
 /// Limit of the cells in a row, which is that of spreadsheets.
 const CELLS_MAX: usize = 16_384;
-const QUOTE_HELP: &str = "Close the quote. A quote inside a quoted cell is written twice.";
+const QUOTE_HELP: &str =
+    "Close the quote. A quote inside a quoted cell is written twice, and not after a backslash.";
 
 pub(super) struct Row {
     /// The line in which it begins.
     pub line: u64,
     pub cells: Vec<String>,
+    has_stray_quote: bool,
 }
 
 impl Row {
     pub fn is_empty(&self) -> bool {
         self.filled().next().is_none()
+    }
+
+    /// The parser accepts text after a closing quote. It then drops the quotes, or has joined several rows.
+    pub fn check_quotes(&self) -> Result<(), LoadError> {
+        match self.has_stray_quote {
+            true => Err(LoadError::at(self.line, "a quote is not closed at the end of its cell")
+                .help(QUOTE_HELP)),
+            false => Ok(()),
+        }
     }
 
     /// The positions of the cells with a value.
@@ -38,12 +49,24 @@ pub(super) struct Rows<R> {
 /// What the bytes that the parser has consumed show.
 #[derive(Default)]
 struct Scan {
+    delimiter: u8,
     line_ends: u64,
     last_byte: u8,
-    /// The first line of the current row, and the last so far.
-    row_lines: Option<(u64, u64)>,
+    place: Place,
+    /// The first line of the current row.
+    row_line: Option<u64>,
     row_bytes: usize,
-    row_quotes: usize,
+    has_stray_quote: bool,
+}
+
+/// The place in a cell.
+#[derive(Clone, Copy, Default)]
+enum Place {
+    #[default]
+    Start,
+    Unquoted,
+    Quoted,
+    AfterQuote,
 }
 
 impl Scan {
@@ -53,41 +76,51 @@ impl Scan {
             match byte {
                 b'\n' if self.last_byte == b'\r' => {}
                 b'\n' | b'\r' => self.line_ends += 1,
-                _ => {
-                    let line = self.line_ends + 1;
-                    self.row_lines.get_or_insert((line, line)).1 = line;
-                    self.row_quotes += usize::from(byte == b'"');
-                }
+                _ => self.row_line = self.row_line.or(Some(self.line_ends + 1)),
             }
             self.last_byte = byte;
+            self.follow_quotes(byte);
         }
     }
 
-    fn first_line(&self) -> u64 {
-        self.row_lines.map_or(self.line_ends + 1, |(first, _)| first)
+    fn follow_quotes(&mut self, byte: u8) {
+        let ends_cell = matches!(byte, b'\n' | b'\r') || byte == self.delimiter;
+        self.place = match (self.place, byte) {
+            (Place::Start | Place::AfterQuote, b'"') => Place::Quoted,
+            (Place::Quoted, b'"') => Place::AfterQuote,
+            (Place::Quoted, _) => Place::Quoted,
+            _ if ends_cell => Place::Start,
+            (place, _) => {
+                self.has_stray_quote |= matches!(place, Place::AfterQuote);
+                Place::Unquoted
+            }
+        };
     }
 
-    /// Whether a stray quote has joined lines. The parser accepts all input.
-    fn has_joined_lines(&self) -> bool {
-        self.row_lines.is_some_and(|(first, last)| first < last) && self.row_quotes % 2 == 1
+    fn first_line(&self) -> u64 {
+        self.row_line.unwrap_or(self.line_ends + 1)
     }
 }
 
 impl<R: Read> Rows<R> {
     pub fn new(input: R, delimiter: u8) -> Self {
         let parser = ReaderBuilder::new().delimiter(delimiter).build();
-        Self { input: BufReader::new(input.chain(&b"\n"[..])), parser, scan: Scan::default() }
+        Self {
+            input: BufReader::new(input.chain(&b"\n"[..])),
+            parser,
+            scan: Scan { delimiter, ..Scan::default() },
+        }
     }
 
     pub fn next(&mut self) -> Result<Option<Row>, LoadError> {
-        self.scan = Scan { row_lines: None, row_bytes: 0, row_quotes: 0, ..self.scan };
+        self.scan = Scan { row_line: None, row_bytes: 0, has_stray_quote: false, ..self.scan };
         let mut cells = Vec::new();
         let mut cell = Vec::new();
         let mut output = [0; 256];
         loop {
             let input = self.input.fill_buf()?;
             if input.is_empty() {
-                return match self.scan.row_lines {
+                return match self.scan.row_line {
                     Some(_) => Err(self.unclosed_quote()),
                     None => Ok(None),
                 };
@@ -102,10 +135,8 @@ impl<R: Read> Rows<R> {
             let ReadFieldResult::Field { record_end } = result else { continue };
             cells.push(self.text_of(std::mem::take(&mut cell))?);
             if record_end {
-                return match self.scan.has_joined_lines() {
-                    true => Err(self.unclosed_quote()),
-                    false => Ok(Some(Row { line: self.scan.first_line(), cells })),
-                };
+                let has_stray_quote = self.scan.has_stray_quote;
+                return Ok(Some(Row { line: self.scan.first_line(), cells, has_stray_quote }));
             }
         }
     }
