@@ -2,9 +2,13 @@ package chronik.testing;
 
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.function.BinaryOperator;
 import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.extension.ExtensionConfigurationException;
@@ -111,11 +115,19 @@ public final class SpringBroker implements TestExecutionListener {
         annotations.forEach(annotation -> topics.addAll(List.of(annotation.topics())));
 
         Chronik options = annotations.get(0);
-        Broker broker = ChronikExtension.builderWithoutTopics(options).topics(topics.toArray(String[]::new)).start();
+        Broker broker = ChronikExtension.builderWithoutTopics(options).topics(onceForEachName(topics)).start();
 
         // System properties have precedence over application.properties and environment variables.
         System.setProperty("spring.kafka.bootstrap-servers", broker.bootstrapServers());
         System.setProperty("spring.kafka.properties.schema.registry.url", broker.schemaRegistryUrl());
         return new Running(broker, options, topics);
+    }
+
+    /** Of "orders" and "orders:3", the one with more partitions. A malformed number is left to the program. */
+    private static String[] onceForEachName(Set<String> topics) {
+        Comparator<String> byPartitions = Comparator.comparingInt(String::length).thenComparing(String::compareTo);
+        Map<String, String> byName = new LinkedHashMap<>();
+        topics.forEach(topic -> byName.merge(topic.split(":", 2)[0], topic, BinaryOperator.maxBy(byPartitions)));
+        return byName.values().toArray(String[]::new);
     }
 }

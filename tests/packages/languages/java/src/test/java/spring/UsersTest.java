@@ -11,7 +11,7 @@ import org.springframework.boot.test.context.SpringBootTest;
 
 /** A later class with the cached context, and with a further topic. */
 @SpringBootTest
-@Chronik(topics = "users:3")
+@Chronik(topics = {"users:3", "orders:1"})
 class UsersTest {
     @Autowired
     Application application;
