@@ -185,14 +185,15 @@ impl Router {
     }
 
     async fn detect_hash(&mut self, topic: &str, partitions: &[PartitionName]) -> KeyHash {
-        match placement::detect(&self.client, partitions).await {
-            // A first key is at home in any partition, so an unknown hash of the source does no harm.
-            Detection::NoKeys => placement::detect(&self.client, &self.source).await.hash(),
-            of_target => {
-                self.warnings.extend(of_target.warning(topic));
-                of_target.hash()
-            }
+        let of_target = placement::detect(&self.client, partitions).await;
+        if let Detection::Found(hash) = of_target {
+            return hash;
         }
+
+        // An earlier copy has used the hash of the source, too. If that is unknown, a first key is at home in any partition.
+        let hash = placement::detect(&self.client, &self.source).await.hash();
+        self.warnings.extend(of_target.warning_for(topic, hash));
+        hash
     }
 }
 

@@ -82,10 +82,15 @@ impl Detection {
     /// A warning, if new records can miss the other records of their keys.
     #[must_use]
     pub fn warning(&self, topic: &str) -> Option<String> {
+        self.warning_for(topic, self.hash())
+    }
+
+    /// The same, if they get another hash than the default.
+    pub(super) fn warning_for(&self, topic: &str, used: KeyHash) -> Option<String> {
         let Self::Unknown(reason) = self else { return None };
         Some(format!(
             "a record can miss the partition that has its key, because the partitioner of {topic} is unknown: \
-             {reason}. That of Java is used."
+             {reason}. That of {used} is used."
         ))
     }
 }

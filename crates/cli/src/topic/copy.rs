@@ -8,6 +8,7 @@ use chronik_admin::records::{
     write::Writer,
 };
 use chronik_client::{Client, ConsumedRecord, Isolation, PartitionName, Range, ReadOptions};
+use chronik_types::ErrorCode;
 use clap::Args;
 
 use self::bookmark::Bookmark;
@@ -92,13 +93,23 @@ pub(super) async fn run(context: &Context, args: &CopyArgs) -> Result<()> {
 
     if !args.dry_run {
         confirm(context, args)?;
+        bookmark.confirm_takeover()?;
         // This shows before the first copy whether the group accepts commits.
         bookmark.commit().await?;
     }
 
     let writer = args.sending.writer(context, &client, args.dry_run).await?;
     let selection = Selection { decoding, selector };
-    let mut copier = Copier { context, selection, router, writer, bookmark, empty_letters: 0 };
+    let mut copier = Copier {
+        context,
+        selection,
+        router,
+        writer,
+        bookmark,
+        empty_letters: 0,
+        largest_bytes: 0,
+        saved_copies: 0,
+    };
     let result = tokio::select! {
         result = copier.copy_ranges(&client, located.ranges) => result,
         () = crate::signals::interrupted() => Err(Failure::new(Exit::Partial, "interrupted; the copy is incomplete")),
@@ -179,6 +190,10 @@ struct Copier<'a> {
     bookmark: Bookmark<'a>,
     /// The dead letters that were left out, because they do not contain their record.
     empty_letters: usize,
+    /// The size of the largest record so far.
+    largest_bytes: usize,
+    /// The copies before the committed offsets.
+    saved_copies: usize,
 }
 
 impl Copier<'_> {
@@ -210,10 +225,15 @@ impl Copier<'_> {
     }
 
     async fn copy_record(&mut self, original: &ConsumedRecord) -> Result<()> {
-        let ConsumedRecord { partition: source, offset, record, .. } = original;
+        let ConsumedRecord { partition: source, offset, .. } = original;
         let is_selected = self.selection.select(original).await?.is_some();
         if let Some(note) = self.selection.decoding.note.take() {
             self.context.output.note(&note);
+        }
+        // A run with the corrected filter must still find this record.
+        if let Some(failure) = self.selection.filter_failure().filter(|_| self.bookmark.has_group())
+        {
+            return Err(failure);
         }
         if !is_selected {
             self.bookmark.advance(source, offset + 1);
@@ -223,11 +243,7 @@ impl Copier<'_> {
         let route = self.router.route(original).await?;
         warn(&self.router.take_warnings());
         match route {
-            Route::To(partition) => {
-                self.writer.wait_for_turn().await;
-                self.bookmark.advance(source, offset + 1);
-                self.writer.write(&partition, record).await;
-            }
+            Route::To(partition) => self.send(original, &partition).await?,
             Route::EmptyLetter(position) => {
                 let text = format!(
                     "{source} offset {offset}: the dead letter has no copy of its record, {position}"
@@ -247,20 +263,44 @@ impl Copier<'_> {
         Ok(())
     }
 
-    /// Commits the bookmark, if all records before it are copied or were meant to be left out.
+    async fn send(&mut self, original: &ConsumedRecord, partition: &PartitionName) -> Result<()> {
+        // A broker that refuses a record for its size accepts the later ones, and the next run would copy those again.
+        // So each new largest record travels alone.
+        let is_largest = original.memory_bytes() > self.largest_bytes;
+        if is_largest {
+            self.largest_bytes = original.memory_bytes();
+            self.save_progress().await?;
+        }
+        if self.writer.written().failure.is_some() {
+            return Ok(());
+        }
+
+        self.writer.wait_for_turn().await;
+        self.bookmark.advance(&original.partition, original.offset + 1);
+        self.writer.write(partition, &original.record).await;
+        if is_largest {
+            self.writer.flush().await;
+        }
+        Ok(())
+    }
+
+    /// Commits the bookmark, unless a record before it was refused.
     async fn save_progress(&mut self) -> Result<()> {
         self.writer.flush().await;
-        let is_correct = self.writer.written().failure.is_none()
-            && !self.selection.selector.tally.has_only_failures();
-        if is_correct { self.bookmark.commit().await } else { Ok(()) }
+        if self.writer.written().failure.is_none() {
+            self.bookmark.commit().await?;
+            self.saved_copies = self.writer.written().records;
+        }
+        Ok(())
     }
 
     async fn finish(mut self, result: Result<()>, is_dry_run: bool) -> Result<()> {
         let output = &self.context.output;
         let saved = self.save_progress().await;
-        let filtered = self.selection.check_filter(output);
-        let result =
-            saved.and(result).and(filtered).and_then(|()| refuse_empty_letters(self.empty_letters));
+        let result = saved
+            .and(result)
+            .and_then(|()| self.selection.check_filter(output))
+            .and_then(|()| refuse_empty_letters(self.empty_letters));
 
         let written = self.writer.finish().await;
         let copied = plural(written.records, "record");
@@ -275,12 +315,17 @@ impl Copier<'_> {
             0 => format!("Copied {copied}.\n"),
             _ => format!("Copied {copied}: {}\n", positions(&written.offsets)),
         })?;
-        let has_copies = written.records > 0;
-        let is_saved = written.failure.is_none();
-        conclude(written, result).inspect_err(|_| {
-            if has_copies {
-                output.note(&self.bookmark.effect_of_repetition(is_saved));
-            }
-        })
+
+        let copies = written.records;
+        let code = written.failure.as_ref().and_then(chronik_client::Error::code);
+        let Err(mut failure) = conclude(written, result) else { return Ok(()) };
+        if copies > 0 {
+            output.note(&self.bookmark.effect_of_repetition(copies - self.saved_copies));
+        }
+        if code == Some(ErrorCode::MessageTooLarge) {
+            let others = failure.help.take().unwrap_or_default();
+            failure.help = Some(format!("If the source is compressed, add `-z zstd`. {others}"));
+        }
+        Err(failure)
     }
 }

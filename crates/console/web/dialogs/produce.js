@@ -58,6 +58,8 @@ export function Produce({ topic, record }) {
   const changes = { ...(key.copied ? {} : { key: key.text || null }), ...(value.copied ? {} : { value: value.text }) };
   const options = Object.entries({ "--key-schema": key.text || file.hasKeys ? key.schema : null, "--schema": value.schema, "--message": named });
   const words = [...options.flatMap(([name, one]) => (one === null ? [] : [name, one])), ...envelope.words];
+  const detectsHash = file.isChosen && (keyText !== null || file.hasKeys) && envelope.fields.partition === null;
+  if (detectsHash) words.push("--partitioner", "auto");
   const contents = [...(keyText ? ["-k", keyText] : []), ...(file.isChosen ? file.words : [value.text])];
   // Until the subjects are known, JSON could be written to a topic whose consumers expect a schema.
   const knowsSchemas = subjects.value !== null || subjects.failure !== null;
@@ -76,7 +78,7 @@ export function Produce({ topic, record }) {
             label: "Key",
             value: key.text,
             change: key.setText,
-            hint: "A new key selects its partition as in Java's producer. By default, librdkafka selects another one.",
+            hint: file.isChosen ? "" : "A new key selects its partition as in Java's producer. By default, librdkafka selects another one.",
             input: { class: "code" },
           })),
       key.select,

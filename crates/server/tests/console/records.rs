@@ -40,6 +40,16 @@ fn a_file_is_loaded_whole_or_not_at_all() {
     assert_eq!(rows.as_array().unwrap().len(), 1);
     assert_eq!((&rows[0]["key"]["text"], &rows[0]["partition"]), (&json!("007"), &json!(1)));
     assert_eq!(rows[0]["headers"][0]["value"]["text"], "file");
+
+    let keys =
+        "for key in $(seq 20); do chronik produce u -k $key v --partitioner librdkafka -q; done";
+    assert_eq!(browser.node.shell(keys, "/".as_ref()).code, 0);
+    let rows = String::from_iter((1..=20).map(|key| format!("{key}\n")));
+    let corrections = json!({"base64": STANDARD.encode(format!("id\n{rows}")), "input": "csv", "key_field": "id"});
+    browser.change("POST", "/topics/u/load", &corrections);
+    let places =
+        browser.node.shell(r"chronik consume u --all -f '%k %p\n' | sort -u | wc -l", "/".as_ref());
+    assert_eq!(places.text, "20\n");
 }
 
 #[test]

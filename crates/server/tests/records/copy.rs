@@ -31,6 +31,10 @@ fn keys_stay_with_the_partitioner_of_their_producers() {
         |topic: &str| shell.run(&format!(r"chronik consume {topic} --all -f '%k %p\n' | sort"));
     assert_eq!(places("same"), places("t"));
     assert_eq!(places("fewer"), places("direct"));
+
+    // Now no hash fits the keys of the target.
+    shell.run("chronik produce fewer -k 1 -p 0 v && chronik produce fewer -k 1 -p 1 v");
+    shell.expect("chronik topic copy t fewer", 0, "That of librdkafka is used.");
 }
 
 #[test]
@@ -52,8 +56,12 @@ fn a_failure_does_not_move_the_group_over_records() {
     );
     shell.run("seq 5 | chronik produce t");
 
-    shell.expect("chronik topic copy t compacted -g c", 1, "5 records failed");
-    shell.expect("chronik topic copy t u -g c --filter '.value.id > 1'", 1, "failed for 5 of 5");
+    shell.expect("chronik topic copy t compacted -g c", 1, "compacted-0");
+    shell.expect(
+        "chronik topic copy t u -g c --filter '.value.id > 1'",
+        1,
+        "first at t-0 offset 0",
+    );
     shell.expect("chronik topic copy t u -g c --to 2", 0, "Copied 2 records");
     shell.expect("chronik topic copy t u -g c --to 1", 0, "Copied 0 records");
 
@@ -84,5 +92,34 @@ fn dead_letters_return_to_their_partition() {
         &format!(r#"{replay} --filter '.headers | has("__dlq.errors.topic")'"#),
         0,
         "Copied 0",
+    );
+}
+
+#[test]
+fn each_remedy_continues_at_the_record_that_has_failed() {
+    let shell = Shell::start("copy-remedies", &[]);
+    shell.run(
+        "chronik topic create t u && chronik produce t -k 10a x && chronik produce t -k 101 y",
+    );
+    shell.run("head -c 2000000 /dev/zero | chronik produce t -k 10b -z zstd && chronik produce t -k 10c z");
+    let copy = |options: &str| format!("chronik topic copy t u -g c {options}");
+
+    shell.expect(&copy(r#"--filter '.key | startswith("10")'"#), 9, "tostring");
+    shell.expect(&copy(r#"--filter '.key | tostring | startswith("10")'"#), 9, "`-z zstd`");
+    shell.expect(&copy("-z zstd"), 0, "Copied 2 records");
+    assert_eq!(shell.run("chronik consume u --all -f '%k '"), "10a 101 10b 10c ");
+}
+
+#[test]
+fn the_group_of_an_application_is_not_moved_by_accident() {
+    let shell = Shell::start("copy-groups", &[]);
+    shell.run("chronik topic create t u && seq 5 | chronik produce t && chronik consume t -g billing --from start -n 2");
+
+    shell.expect("chronik topic copy t u -g billing", 2, "it will skip the records");
+    shell.expect("chronik topic copy t u -g billing --yes", 0, "Copied 3 records");
+    shell.expect(
+        "chronik topic copy t u -g expired",
+        0,
+        "has no offsets, so the copy begins at the first record",
     );
 }

@@ -20,6 +20,9 @@ use crate::{
 /// After a crash, the next run repeats the records of this time. Each commit waits for all acknowledgements.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The metadata of the commits, which tells them from those of an application.
+const MARK: &str = "chronik topic copy";
+
 /// The next offset of each partition. Without a group, and in a dry run, nothing is stored.
 pub(super) struct Bookmark<'a> {
     context: &'a Context,
@@ -28,12 +31,22 @@ pub(super) struct Bookmark<'a> {
     next: Offsets,
     committed: Offsets,
     next_commit: Monotonic,
+    /// Whether another program has committed the offsets of the group.
+    is_foreign: bool,
 }
 
 impl<'a> Bookmark<'a> {
     pub fn new(context: &'a Context, client: &'a Client, args: &'a CopyArgs) -> Self {
         let next_commit = context.env.clock.monotonic().after(COMMIT_INTERVAL);
-        Self { context, client, args, next: Offsets::new(), committed: Offsets::new(), next_commit }
+        Self {
+            context,
+            client,
+            args,
+            next: Offsets::new(),
+            committed: Offsets::new(),
+            next_commit,
+            is_foreign: false,
+        }
     }
 
     /// Moves the starts of the ranges to the committed offsets.
@@ -45,6 +58,13 @@ impl<'a> Bookmark<'a> {
             let text = "The group continues at its committed offsets, not at --from. `chronik group seek` moves them.";
             self.context.output.note(text);
         }
+        // This can be a first run, but the offsets of an idle group also expire.
+        if let Some(group) = self.args.group.as_ref().filter(|_| !is_resumed) {
+            let start = if self.args.from.is_some() { "--from" } else { "the first record" };
+            self.context
+                .output
+                .note(&format!("Group {group} has no offsets, so the copy begins at {start}."));
+        }
 
         for range in &mut located.ranges {
             // An offset before the start stays, so that the reader reports the records that were deleted meanwhile.
@@ -54,7 +74,19 @@ impl<'a> Bookmark<'a> {
         Ok(())
     }
 
-    async fn read_committed(&self) -> Result<Offsets> {
+    /// A stopped application, or one without members, would skip all that the copy reads.
+    pub fn confirm_takeover(&self) -> Result<()> {
+        let Some(group) = self.args.group.as_ref().filter(|_| self.is_foreign) else {
+            return Ok(());
+        };
+        let effect = format!(
+            "No copy has committed the offsets of group {group}. If an application uses the group, it will skip the \
+             records that are copied now."
+        );
+        self.context.confirm_loss(&effect, group, self.args.yes)
+    }
+
+    async fn read_committed(&mut self) -> Result<Offsets> {
         let Some(group) = &self.args.group else { return Ok(Offsets::new()) };
         let described = groups::describe(self.client, group).await?;
         if described
@@ -68,11 +100,13 @@ impl<'a> Bookmark<'a> {
         let mut offsets = Offsets::new();
         for (_, result) in self.client.committed_offsets(std::slice::from_ref(group)).await? {
             let of_group = result.map_err(|rejection| rejection.about(format!("group {group}")))?;
-            offsets.extend(
-                of_group.into_iter().map(|(partition, committed)| (partition, committed.offset)),
-            );
+            for (partition, committed) in of_group {
+                if *partition.topic == self.args.source {
+                    self.is_foreign |= committed.metadata != MARK;
+                    offsets.insert(partition, committed.offset);
+                }
+            }
         }
-        offsets.retain(|partition, _| *partition.topic == self.args.source);
 
         // Such an offset would skip the records that are written until the partition reaches it.
         let partitions: Vec<PartitionName> = offsets.keys().cloned().collect();
@@ -107,8 +141,12 @@ impl<'a> Bookmark<'a> {
         }
     }
 
+    pub fn has_group(&self) -> bool {
+        self.args.group.is_some()
+    }
+
     pub fn is_due(&self) -> bool {
-        self.args.group.is_some() && self.context.env.clock.monotonic() >= self.next_commit
+        self.has_group() && self.context.env.clock.monotonic() >= self.next_commit
     }
 
     pub async fn commit(&mut self) -> Result<()> {
@@ -123,7 +161,7 @@ impl<'a> Bookmark<'a> {
         let entry = |(partition, offset): (&PartitionName, &i64)| {
             (
                 partition.clone(),
-                Committed { offset: *offset, leader_epoch: -1, metadata: String::new() },
+                Committed { offset: *offset, leader_epoch: -1, metadata: MARK.to_owned() },
             )
         };
         let offsets: GroupOffsets = self.next.iter().map(entry).collect();
@@ -135,14 +173,14 @@ impl<'a> Bookmark<'a> {
     }
 
     /// What the same command would do after this run has ended early.
-    pub fn effect_of_repetition(&self, has_copied_all: bool) -> String {
+    pub fn effect_of_repetition(&self, unsaved_copies: usize) -> String {
         match &self.args.group {
             None => "The same command would copy these records again. With `--group`, a copy can be continued.".to_owned(),
-            Some(group) if has_copied_all && self.next == self.committed => {
+            Some(group) if unsaved_copies == 0 => {
                 format!("Group {group} has the progress, so the same command continues after these records.")
             }
             Some(group) => format!(
-                "The same command continues at the offsets of group {group}, and copies the last of these records again."
+                "The same command continues at the offsets of group {group}, and copies {unsaved_copies} of these records again."
             ),
         }
     }

@@ -7,7 +7,7 @@ use chronik_admin::{
     extent,
     records::{
         load::{self, CsvOptions, Entry, Layout, LoadError, Recipient, Source},
-        placement::KeyHash,
+        placement::{self, Detection},
         select::shortened,
         write::Target,
     },
@@ -126,7 +126,15 @@ async fn load_file(
     let _permit = view.searches.acquire().await;
     let collected = chronik_env::blocking(move || collector.collect(&bytes, &layout)).await?;
 
-    let mut target = Target::new(view.env(), extent::partitions(&found), KeyHash::default());
+    // A file often corrects the keys of other clients.
+    let partitions = extent::partitions(&found);
+    let needs_hash =
+        file.partition.is_none() && collected.records.iter().any(|record| record.key.is_some());
+    let detection =
+        if needs_hash { placement::detect(client, &partitions).await } else { Detection::NoKeys };
+    intent.warnings.extend(detection.warning(&topic));
+
+    let mut target = Target::new(view.env(), partitions, detection.hash());
     let mut placed = Vec::new();
     for record in collected.records {
         placed.push((
@@ -179,7 +187,11 @@ impl Collector {
         load::read(Source::Bytes(bytes), layout, &mut self).map_err(
             |LoadError { message, help, .. }| {
                 let error = ApiError::invalid(message);
-                help.into_iter().fold(error, ApiError::hint)
+                let hint = help.map(|help| match help.contains("`--") {
+                    true => format!("{help} These are options of the command line."),
+                    false => help,
+                });
+                hint.into_iter().fold(error, ApiError::hint)
             },
         )?;
         self.failure.take().map_or(Ok(self), Err)
