@@ -158,6 +158,7 @@ fn create(
     let id = TopicId::from(request.restore.topic_id);
     let mut definition = request.definition.clone();
     let mut newer_pointers = Vec::new();
+    let mut with_newer = BTreeSet::new();
     if let Some(newer) =
         request.restore.newer_id.and_then(|id| update.image().topic(id.into()).cloned())
     {
@@ -165,6 +166,14 @@ fn create(
         definition.partitions = definition.partitions.max(replaced.partitions);
         definition.leader_epoch = definition.leader_epoch.max(replaced.leader_epoch);
         newer_pointers.extend(update.image().pointers_of(newer.id).cloned());
+
+        // A partition whose records were all trimmed can lack a pointer, but groups have their positions behind them.
+        let logs = update
+            .image()
+            .deleted_topic(newer.id)
+            .into_iter()
+            .flat_map(|saved| saved.logs.values());
+        with_newer.extend(logs.filter(|log| log.end > 0).map(|log| log.partition));
         deletions::remove(update, &newer);
     }
     if definition.partitions > PARTITIONS_MAX {
@@ -181,7 +190,7 @@ fn create(
         restore_table(update, request);
     }
 
-    let pointers = new_pointers(id, &request.pointers, &newer_pointers);
+    let pointers = new_pointers(id, &request.pointers, &with_newer);
     let mut origins = BTreeSet::from([TopicId::from(request.restore.source_id)]);
     origins.extend(request.restore.newer_id.map(TopicId::from));
     origins.extend(pointers.iter().flat_map(TierPointer::origins));
@@ -242,16 +251,11 @@ fn restore_table(update: &mut MetadataUpdate, request: &RestoreTopic) {
 fn new_pointers(
     id: TopicId,
     source: &[TierPointer],
-    newer: &[Arc<TierPointer>],
+    with_newer: &BTreeSet<PartitionId>,
 ) -> Vec<TierPointer> {
     let source = source.iter().filter(|pointer| pointer.partition >= 0 && undo::is_in_use(pointer));
     let mut pointers: Vec<_> = source.map(|pointer| undo::adopt(pointer, id)).collect();
 
-    let with_newer: BTreeSet<PartitionId> = newer
-        .iter()
-        .filter(|pointer| pointer.newest.is_some())
-        .map(|pointer| pointer.partition)
-        .collect();
     let with_pointer: BTreeSet<PartitionId> =
         pointers.iter().map(|pointer| pointer.partition).collect();
     let kind = pointers.first().map_or(TierKind::Backup, TierPointer::kind);
