@@ -80,7 +80,9 @@ fn a_doubtful_file_is_refused_with_line_and_cause() {
         ("a,b\r\nx,y\r\n\r\nx\r\n", "line 4: the row has 1 cell"),
         ("a,a\nx,y\n", "line 1: the header has the name a twice"),
         ("1,ann\n2,bob\n", "line 1: this is no header"),
-        ("amount\n1,5\n2,5\n", "line 2: this is no header"),
+        ("amount\n1,5\n2,5\n", "line 1: this can be a title"),
+        ("name\nSmith, John\nDoe, Jane\n", "line 1: this can be a title"),
+        ("a,b\n\"12,50\",1.250\n", "line 2: 1.250 in the column b"),
         ("a;b\nx;1.234\n", "line 2: 1.234 in the column b can have a fraction or thousands"),
         ("a,b\nx,\"1,234\"\n", "line 2: 1,234 in the column b"),
         ("a\tb\nx\t1.250\ny\t980\n", "line 2: 1.250 in the column b"),
@@ -105,7 +107,10 @@ fn other_columns_and_options_decide_what_a_number_is() {
         r#"{"a":1.234,"b":"192.168.100.200"}"#
     );
 
-    assert!(first("a,b\n\"3,7\",52.520\n", CsvOptions::default()).ends_with(r#""b":52.520}"#));
+    assert_eq!(
+        first("Name:,Mail\nAnn,a\n", CsvOptions::default()),
+        r#"{"Name:":"Ann","Mail":"a"}"#
+    );
     assert_eq!(
         first("Account:;DE12\n\nday;n\nMonday;5\n", CsvOptions::default()),
         r#"{"day":"Monday","n":5}"#

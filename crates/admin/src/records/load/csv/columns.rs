@@ -130,12 +130,14 @@ impl Survey {
         let common = shown.first().copied().filter(|first| shown.iter().all(|mark| mark == first));
         // Between commas, such a cell can also be a list.
         let common = common.filter(|mark| *mark == DecimalMark::Point || delimiter != b',');
+        // Programs write a decimal point, and most spreadsheets with a decimal comma use another separator.
+        let implies_point = delimiter == b',' && !shown.contains(&DecimalMark::Comma);
 
         let mut columns = Vec::new();
         for column in self.columns {
             let mark = match options.decimal_mark {
                 Some(mark) => Some(mark).filter(|mark| column.marks.contains(mark)),
-                None => column.mark(common, delimiter)?,
+                None => column.mark(common, implies_point)?,
             };
             let kind = match column.field.and_then(|field| field.kind) {
                 Some(declared) => declared,
@@ -156,7 +158,7 @@ impl Survey {
             let SurveyedColumn { position, name, field, .. } = column;
             columns.push(Column { position, name, field, kind, mark, is_mark_guessed });
         }
-        Ok(Columns { columns, delimiter })
+        Ok(Columns { columns, implies_point })
     }
 }
 
@@ -203,7 +205,7 @@ impl SurveyedColumn {
     fn mark(
         &self,
         common: Option<DecimalMark>,
-        delimiter: u8,
+        implies_point: bool,
     ) -> Result<Option<DecimalMark>, LoadError> {
         match (&*self.marks, &self.ambiguous) {
             ([], _) => Ok(None),
@@ -213,19 +215,12 @@ impl SurveyedColumn {
             }
             ([mark], _) | ([mark, ..], None) => Ok(Some(*mark)),
             (_, Some(_)) if common.is_some() => Ok(common),
-            (_, Some(_))
-                if implies_point(delimiter, self.seen_marks.contains(&DecimalMark::Comma)) =>
-            {
+            (_, Some(_)) if implies_point && !self.seen_marks.contains(&DecimalMark::Comma) => {
                 Ok(Some(DecimalMark::Point))
             }
             (_, Some((line, cell))) => Err(ambiguity(*line, cell, &self.name)),
         }
     }
-}
-
-/// Programs write a decimal point, and spreadsheets with a decimal comma use another separator.
-fn implies_point(delimiter: u8, has_comma: bool) -> bool {
-    delimiter == b',' && !has_comma
 }
 
 fn ambiguity(line: u64, cell: &str, column: &str) -> LoadError {
@@ -240,7 +235,8 @@ fn boolean(cell: &str) -> Option<&'static str> {
 /// The columns with their types.
 pub(super) struct Columns {
     columns: Vec<Column>,
-    delimiter: u8,
+    /// Whether `1.250` has a fraction, unless its column shows otherwise.
+    implies_point: bool,
 }
 
 struct Column {
@@ -260,7 +256,7 @@ impl Columns {
             let cell = row.cells.get(column.position).map_or("", String::as_str);
             let needs_mark = column.kind == Kind::Number && column.is_mark_guessed;
             if needs_mark
-                && !implies_point(self.delimiter, cell.contains(','))
+                && (cell.contains(',') || !self.implies_point)
                 && number::is_ambiguous(cell)
             {
                 return Err(ambiguity(row.line, cell, &column.name));

@@ -54,6 +54,11 @@ pub(super) fn find(
         );
     };
     if options.header_line.is_none() {
+        if let ([name], b',', None) =
+            (rows.get(..position).unwrap_or_default(), delimiter, options.delimiter)
+        {
+            refuse_single_column(name, row)?;
+        }
         refuse_values(row)?;
     }
 
@@ -103,9 +108,16 @@ fn position_of_header(rows: &[Row]) -> usize {
     let width = regularity(rows).map_or(1, |(_, width)| width);
     let of_table = rows.iter().filter(|row| row.cells.len() == width);
     let used = of_table.flat_map(Row::filled).collect::<BTreeSet<_>>().len();
+
+    // Without an empty line after them, such rows can be a header like `Name:,Email`.
+    let labelled = rows.iter().take_while(|row| is_labelled_value(row)).count();
+    let last_of_title = rows.iter().take(labelled).next_back().zip(rows.get(labelled));
+    let is_title = last_of_title.is_some_and(|(last, next)| next.line > last.line + 1);
+    let first = if is_title { labelled } else { 0 };
     rows.iter()
-        .position(|row| row.filled().count() * 2 > used && !is_labelled_value(row))
-        .unwrap_or(0)
+        .skip(first)
+        .position(|row| row.filled().count() * 2 > used)
+        .map_or(0, |found| first + found)
 }
 
 /// A line of a title such as `Account:;DE12`.
@@ -113,6 +125,25 @@ fn is_labelled_value(row: &Row) -> bool {
     let filled: Vec<&str> =
         row.cells.iter().map(|cell| cell.trim()).filter(|cell| !cell.is_empty()).collect();
     matches!(*filled, [label, value] if label.ends_with(':') && !value.ends_with(':'))
+}
+
+/// Refuses a supposed title that can be the name of one column, whose values are like `Smith, John` or `12,50`.
+fn refuse_single_column(title: &Row, header: &Row) -> Result<(), LoadError> {
+    let ([_], [_, second]) = (&*title.cells, &*header.cells) else { return Ok(()) };
+    if header.line > title.line + 1
+        || !second.starts_with(|first: char| first == ' ' || first.is_ascii_digit())
+    {
+        return Ok(());
+    }
+    let help = format!(
+        "For a single column, add `--delimiter ';'`. For a title, add `--header-line {}`.",
+        header.line
+    );
+    Err(LoadError::at(
+        title.line,
+        "this can be a title, or the name of a single column with commas",
+    )
+    .help(help))
 }
 
 /// Refuses a row with a number. As the header, its values would become the names of all fields.
