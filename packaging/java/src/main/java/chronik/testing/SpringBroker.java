@@ -125,9 +125,14 @@ public final class SpringBroker implements TestExecutionListener {
 
     /** Of "orders" and "orders:3", the one with more partitions. A malformed number is left to the program. */
     private static String[] onceForEachName(Set<String> topics) {
-        Comparator<String> byPartitions = Comparator.comparingInt(String::length).thenComparing(String::compareTo);
+        Comparator<String> byPartitions = Comparator.comparingInt(SpringBroker::partitionsOf);
         Map<String, String> byName = new LinkedHashMap<>();
         topics.forEach(topic -> byName.merge(topic.split(":", 2)[0], topic, BinaryOperator.maxBy(byPartitions)));
         return byName.values().toArray(String[]::new);
+    }
+
+    private static int partitionsOf(String topic) {
+        String[] parts = topic.split(":");
+        return parts.length > 1 && parts[1].matches("\\d{1,9}") ? Integer.parseInt(parts[1]) : 0;
     }
 }
