@@ -1,4 +1,4 @@
-//! What the commands for records share: their ranges, selection and writing, and their forms on standard input and output.
+//! Shared parts of the commands for records: their ranges, selection and writing, and their forms on standard input and output.
 
 pub(crate) mod decode;
 pub(crate) mod highlight;

@@ -47,6 +47,8 @@ pub struct ProducerOptions {
     pub buffer_bytes: usize,
     /// Time limit from the first attempt to send a batch to its acknowledgement.
     pub delivery_timeout: Duration,
+    /// Whether a record that is too large also fails the later ones of its partition, as each other failure does.
+    pub stops_at_large_record: bool,
 }
 
 impl Default for ProducerOptions {
@@ -57,6 +59,7 @@ impl Default for ProducerOptions {
             batch_bytes: 1_000_000,
             buffer_bytes: 32 << 20,
             delivery_timeout: Duration::from_secs(120),
+            stops_at_large_record: false,
         }
     }
 }
@@ -259,7 +262,7 @@ impl<T> Producer<T> {
         };
         match &result {
             Ok(_) => queue.next_sequence = add(queue.next_sequence, batch.tags.len()),
-            Err(_) if is_too_large => {}
+            Err(_) if is_too_large && !self.options.stops_at_large_record => {}
             Err(rejection) => queue.broken = Some(rejection.clone()),
         }
         self.buffered_bytes = self.buffered_bytes.saturating_sub(batch.bytes);

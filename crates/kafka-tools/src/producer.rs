@@ -232,6 +232,7 @@ fn producer_options(properties: &mut Properties) -> Result<ProducerOptions> {
         batch_bytes: properties.take("batch.size", usize::MAX)?.min(defaults.batch_bytes),
         buffer_bytes: properties.take("buffer.memory", defaults.buffer_bytes)?,
         delivery_timeout: properties.duration("delivery.timeout.ms", defaults.delivery_timeout)?,
+        stops_at_large_record: false,
     })
 }
 

@@ -198,8 +198,12 @@ fn a_guessed_address_gets_one_request_without_a_login() {
     assert_eq!(other.requests(), [""; 0]);
 
     let filter = format!("{chronik} consume t --all --filter .value.id");
-    let note = shell.expect(&filter, 0, "does not respond like a schema registry");
-    assert!(note.lines().count() == 1 && !note.contains('\x1b'), "{note}");
+    let note = shell.expect(&filter, 1, "the filter has failed");
+    assert!(
+        note.matches("does not respond like a schema registry").count() == 1
+            && !note.contains('\x1b'),
+        "{note}"
+    );
     shell.expect(&format!("{chronik} schema list"), 6, "--registry URL");
     assert!(other.requests().iter().all(|request| request.ends_with(" anonymous")));
     // The result of a filter depends on a configured registry.

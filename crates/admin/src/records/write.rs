@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use chronik_client::{
-    Acknowledgement, Error, PartitionName, Partitioner, Producer, Record, Rejection,
+    Acknowledgement, ConsumedRecord, Error, PartitionName, Partitioner, Producer, Record, Rejection,
 };
 use chronik_env::Env;
 use chronik_types::{ErrorCode, Monotonic};
@@ -71,6 +71,15 @@ pub struct Written {
     pub failed: usize,
     /// The reason of the first of them.
     pub failure: Option<Error>,
+    /// For each partition of the source, the lowest offset whose copy has failed.
+    pub failed_origins: BTreeMap<i32, i64>,
+}
+
+/// The place of the original of a copy.
+#[derive(Clone, Copy, Debug)]
+pub struct Origin {
+    partition: i32,
+    offset: i64,
 }
 
 /// The first and the last offset of some records; -1 if the broker has not returned them.
@@ -85,7 +94,7 @@ pub struct OffsetSpan {
 /// Sends records, and collects their results.
 pub struct Writer {
     /// `None` in a dry run, which only counts.
-    producer: Option<Producer<()>>,
+    producer: Option<Producer<Option<Origin>>>,
     pace: Option<Pace>,
     unacknowledged: usize,
     written: Written,
@@ -101,7 +110,7 @@ struct Pace {
 impl Writer {
     /// Without a producer, it writes nothing.
     #[must_use]
-    pub fn new(producer: Option<Producer<()>>) -> Self {
+    pub fn new(producer: Option<Producer<Option<Origin>>>) -> Self {
         Self { producer, pace: None, unacknowledged: 0, written: Written::default() }
     }
 
@@ -147,15 +156,25 @@ impl Writer {
 
     /// Adds a record, and waits while too many are unacknowledged. [`Self::written`] tells of a failure.
     pub async fn write(&mut self, partition: &PartitionName, record: &Record) {
+        self.append(partition, record, None).await;
+    }
+
+    /// The same for the copy of a record.
+    pub async fn write_copy(&mut self, partition: &PartitionName, original: &ConsumedRecord) {
+        let origin = Origin { partition: original.partition.partition, offset: original.offset };
+        self.append(partition, &original.record, Some(origin)).await;
+    }
+
+    async fn append(&mut self, partition: &PartitionName, record: &Record, origin: Option<Origin>) {
         let Some(producer) = &mut self.producer else {
             self.written.records += 1;
             return;
         };
-        if let Err(error) = producer.append(partition, record, ()) {
+        if let Err(error) = producer.append(partition, record, origin) {
             let message = Some(error.to_string());
             return self.fail(
                 partition,
-                1,
+                &[origin],
                 Rejection { code: ErrorCode::MessageTooLarge, message },
             );
         }
@@ -197,12 +216,22 @@ impl Writer {
                 self.written.offsets.entry(partition).or_insert(OffsetSpan { first, last }).last =
                     last;
             }
-            Err(rejection) => self.fail(&partition, count, rejection),
+            Err(rejection) => self.fail(&partition, &tags, rejection),
         }
     }
 
-    fn fail(&mut self, partition: &PartitionName, count: usize, rejection: Rejection) {
-        self.written.failed += count;
+    fn fail(
+        &mut self,
+        partition: &PartitionName,
+        origins: &[Option<Origin>],
+        rejection: Rejection,
+    ) {
+        self.written.failed += origins.len();
+        for origin in origins.iter().flatten() {
+            let lowest =
+                self.written.failed_origins.entry(origin.partition).or_insert(origin.offset);
+            *lowest = origin.offset.min(*lowest);
+        }
         self.written.failure.get_or_insert_with(|| rejection.about(partition.to_string()));
     }
 }

@@ -4,7 +4,7 @@ use chronik_admin::{
     records::{copy::original_of_empty_letter, load::Entry, write::Writer},
     transactions::outcomes::TransactionOutcome,
 };
-use chronik_client::Record;
+use chronik_client::{ProducerOptions, Record};
 
 use super::{ProduceArgs, encoding::Encoding, input::Form, layout, targets::Targets};
 use crate::{
@@ -60,7 +60,8 @@ impl<'a> Production<'a> {
         encoding: Option<Encoding<'a>>,
     ) -> Result<Self> {
         let client = context.client().await?;
-        let writer = args.sending.writer(context, &client, args.dry_run).await?;
+        let writer =
+            args.sending.writer(context, &client, ProducerOptions::default(), args.dry_run).await?;
         let targets = Targets::new(context, client, args);
         let left_out = LeftOut::default();
         Ok(Self { context, args, form, encoding, targets, writer, left_out, has_lacked_key: false })

@@ -79,11 +79,16 @@ impl Partitioner {
 }
 
 impl SendArgs {
+    pub fn compresses(&self) -> bool {
+        !matches!(self.compression, None | Some(Compression::None))
+    }
+
     /// In a dry run, the writer only counts.
     pub async fn writer(
         &self,
         context: &Context,
         client: &Client,
+        options: ProducerOptions,
         is_dry_run: bool,
     ) -> Result<Writer> {
         if is_dry_run {
@@ -91,7 +96,7 @@ impl SendArgs {
         }
 
         let compression = self.compression.map_or(CompressionType::None, Into::into);
-        let options = ProducerOptions { compression, ..ProducerOptions::default() };
+        let options = ProducerOptions { compression, ..options };
         let mut writer = Writer::new(Some(producer(client, options, &context.output).await?));
         if let Some(rate) = self.rate {
             writer.limit_rate(&context.env, rate);
@@ -104,11 +109,11 @@ impl SendArgs {
 ///
 /// # Errors
 /// The cluster gives it no ID.
-pub async fn producer(
+pub async fn producer<T>(
     client: &Client,
     options: ProducerOptions,
     output: &Output,
-) -> Result<Producer<()>> {
+) -> Result<Producer<T>> {
     let mut producer = Producer::new(client, options).await?;
     let (output, mut reported) = (output.clone(), None);
     producer.on_retry(move |partition, rejection| {

@@ -5,9 +5,11 @@ mod bookmark;
 use chronik_admin::records::{
     copy::{Goal, Placement, Route, Router},
     merge::Merge,
-    write::Writer,
+    write::{Writer, Written},
 };
-use chronik_client::{Client, ConsumedRecord, Isolation, PartitionName, Range, ReadOptions};
+use chronik_client::{
+    Client, ConsumedRecord, Isolation, PartitionName, ProducerOptions, Range, ReadOptions,
+};
 use chronik_types::ErrorCode;
 use clap::Args;
 
@@ -98,21 +100,17 @@ pub(super) async fn run(context: &Context, args: &CopyArgs) -> Result<()> {
         bookmark.commit().await?;
     }
 
-    let writer = args.sending.writer(context, &client, args.dry_run).await?;
+    // The next run begins at the refused record, and would copy the later ones again.
+    let options = ProducerOptions { stops_at_large_record: true, ..ProducerOptions::default() };
+    let writer = args.sending.writer(context, &client, options, args.dry_run).await?;
     let selection = Selection { decoding, selector };
-    let mut copier = Copier {
-        context,
-        selection,
-        router,
-        writer,
-        bookmark,
-        empty_letters: 0,
-        largest_bytes: 0,
-        saved_copies: 0,
-    };
+    let mut copier = Copier { context, selection, router, writer, bookmark, empty_letters: 0 };
     let result = tokio::select! {
         result = copier.copy_ranges(&client, located.ranges) => result,
-        () = crate::signals::interrupted() => Err(Failure::new(Exit::Partial, "interrupted; the copy is incomplete")),
+        () = crate::signals::interrupted() => {
+            context.output.note("Waiting for the last acknowledgements.");
+            Err(Failure::new(Exit::Partial, "interrupted; the copy is incomplete"))
+        }
     };
 
     let result = match result {
@@ -120,7 +118,7 @@ pub(super) async fn run(context: &Context, args: &CopyArgs) -> Result<()> {
         failed => failed,
     };
     let result = result.and_then(|()| Failure::if_incomplete(located.offline.len(), false));
-    copier.finish(result, args.dry_run).await
+    copier.finish(result, args).await
 }
 
 async fn router(client: &Client, args: &CopyArgs, source: Vec<PartitionName>) -> Result<Router> {
@@ -190,10 +188,6 @@ struct Copier<'a> {
     bookmark: Bookmark<'a>,
     /// The dead letters that were left out, because they do not contain their record.
     empty_letters: usize,
-    /// The size of the largest record so far.
-    largest_bytes: usize,
-    /// The copies before the committed offsets.
-    saved_copies: usize,
 }
 
 impl Copier<'_> {
@@ -243,7 +237,11 @@ impl Copier<'_> {
         let route = self.router.route(original).await?;
         warn(&self.router.take_warnings());
         match route {
-            Route::To(partition) => self.send(original, &partition).await?,
+            Route::To(partition) => {
+                self.writer.wait_for_turn().await;
+                self.bookmark.advance(source, offset + 1);
+                self.writer.write_copy(&partition, original).await;
+            }
             Route::EmptyLetter(position) => {
                 let text = format!(
                     "{source} offset {offset}: the dead letter has no copy of its record, {position}"
@@ -263,40 +261,17 @@ impl Copier<'_> {
         Ok(())
     }
 
-    async fn send(&mut self, original: &ConsumedRecord, partition: &PartitionName) -> Result<()> {
-        // A broker that refuses a record for its size accepts the later ones, and the next run would copy those again.
-        // So each new largest record travels alone.
-        let is_largest = original.memory_bytes() > self.largest_bytes;
-        if is_largest {
-            self.largest_bytes = original.memory_bytes();
-            self.save_progress().await?;
-        }
-        if self.writer.written().failure.is_some() {
-            return Ok(());
-        }
-
-        self.writer.wait_for_turn().await;
-        self.bookmark.advance(&original.partition, original.offset + 1);
-        self.writer.write(partition, &original.record).await;
-        if is_largest {
-            self.writer.flush().await;
-        }
-        Ok(())
-    }
-
-    /// Commits the bookmark, unless a record before it was refused.
+    /// Commits the bookmark, but no offset after a record that was refused.
     async fn save_progress(&mut self) -> Result<()> {
         self.writer.flush().await;
-        if self.writer.written().failure.is_none() {
-            self.bookmark.commit().await?;
-            self.saved_copies = self.writer.written().records;
-        }
-        Ok(())
+        self.bookmark.return_to(&self.writer.written().failed_origins);
+        self.bookmark.commit().await
     }
 
-    async fn finish(mut self, result: Result<()>, is_dry_run: bool) -> Result<()> {
+    async fn finish(mut self, result: Result<()>, args: &CopyArgs) -> Result<()> {
         let output = &self.context.output;
         let saved = self.save_progress().await;
+        let is_saved = saved.is_ok();
         let result = saved
             .and(result)
             .and_then(|()| self.selection.check_filter(output))
@@ -304,7 +279,7 @@ impl Copier<'_> {
 
         let written = self.writer.finish().await;
         let copied = plural(written.records, "record");
-        if is_dry_run {
+        if args.dry_run {
             result?;
             let topics = self.router.topics().join(", ");
             let target = if topics.is_empty() { topics } else { format!(" to {topics}") };
@@ -316,16 +291,36 @@ impl Copier<'_> {
             _ => format!("Copied {copied}: {}\n", positions(&written.offsets)),
         })?;
 
-        let copies = written.records;
-        let code = written.failure.as_ref().and_then(chronik_client::Error::code);
+        let has_copies = written.records > 0;
+        let is_exact = is_saved && written.failure.is_none();
+        let remedy = remedy_for_refusal(&written, args);
         let Err(mut failure) = conclude(written, result) else { return Ok(()) };
-        if copies > 0 {
-            output.note(&self.bookmark.effect_of_repetition(copies - self.saved_copies));
+        if has_copies {
+            output.note(&self.bookmark.effect_of_repetition(is_exact));
         }
-        if code == Some(ErrorCode::MessageTooLarge) {
-            let others = failure.help.take().unwrap_or_default();
-            failure.help = Some(format!("If the source is compressed, add `-z zstd`. {others}"));
+        if let Some(remedy) = remedy {
+            failure.help = Some(
+                failure.help.into_iter().fold(remedy, |first, next| format!("{first}\n{next}")),
+            );
         }
         Err(failure)
     }
+}
+
+/// The place of the first record that the target has refused, and the option that usually helps.
+fn remedy_for_refusal(written: &Written, args: &CopyArgs) -> Option<String> {
+    let (partition, offset) = written.failed_origins.first_key_value()?;
+    let advice = match written.failure.as_ref()?.code() {
+        Some(ErrorCode::MessageTooLarge) if !args.sending.compresses() => {
+            " If the source is compressed, add `-z zstd`."
+        }
+        Some(ErrorCode::InvalidRecord) => {
+            " For a compacted target, `--filter '.key != null'` leaves out records without a key."
+        }
+        _ => "",
+    };
+    Some(format!(
+        "The refused batch begins at {}-{partition} offset {offset}.{advice}",
+        args.source
+    ))
 }

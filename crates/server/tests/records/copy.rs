@@ -58,7 +58,7 @@ fn a_failure_does_not_move_the_group_over_records() {
 
     shell.expect("chronik topic copy t compacted -g c", 1, "compacted-0");
     shell.expect(
-        "chronik topic copy t u -g c --filter '.value.id > 1'",
+        "chronik topic copy t u -g c --yes --filter '.value.id > 1'",
         1,
         "first at t-0 offset 0",
     );
@@ -115,11 +115,32 @@ fn the_group_of_an_application_is_not_moved_by_accident() {
     let shell = Shell::start("copy-groups", &[]);
     shell.run("chronik topic create t u && seq 5 | chronik produce t && chronik consume t -g billing --from start -n 2");
 
-    shell.expect("chronik topic copy t u -g billing", 2, "it will skip the records");
+    shell.expect("chronik topic copy t u -g billing", 2, "will skip the records");
     shell.expect("chronik topic copy t u -g billing --yes", 0, "Copied 3 records");
+    shell.expect(
+        "chronik topic create v && chronik topic copy t v -g billing",
+        2,
+        "to this target",
+    );
     shell.expect(
         "chronik topic copy t u -g expired",
         0,
         "has no offsets, so the copy begins at the first record",
     );
+}
+
+#[test]
+fn the_retries_of_a_refused_copy_add_no_duplicates() {
+    let shell = Shell::start("copy-refused", &[]);
+    shell.run(
+        "chronik topic create t -p 2 && chronik topic create u -p 2 -c cleanup.policy=compact",
+    );
+    shell.run(
+        "chronik produce t -p 1 without-key && seq 50 | sed 's/$/:v/' | chronik produce t -K :",
+    );
+
+    shell.expect("chronik topic copy t u -g c", 9, "begins at t-1 offset 0");
+    shell.expect("chronik topic copy t u -g c", 1, ".key != null");
+    shell.run("chronik topic copy t u -g c --filter '.key != null'");
+    assert_eq!(shell.run("chronik consume u --all | wc -l"), "50\n");
 }

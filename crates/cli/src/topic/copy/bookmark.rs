@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** an offset is committed only after the copies of all earlier records are acknowledged.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use chronik_admin::{command_line::command, groups};
 use chronik_client::{Client, Committed, GroupOffsets, GroupType, Isolation, PartitionName};
@@ -19,9 +19,6 @@ use crate::{
 
 /// After a crash, the next run repeats the records of this time. Each commit waits for all acknowledgements.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The metadata of the commits, which tells them from those of an application.
-const MARK: &str = "chronik topic copy";
 
 /// The next offset of each partition. Without a group, and in a dry run, nothing is stored.
 pub(super) struct Bookmark<'a> {
@@ -80,8 +77,8 @@ impl<'a> Bookmark<'a> {
             return Ok(());
         };
         let effect = format!(
-            "No copy has committed the offsets of group {group}. If an application uses the group, it will skip the \
-             records that are copied now."
+            "The offsets of group {group} are not those of a copy to this target. The copy skips the records before \
+             them, and another user of the group will skip the records that are copied now."
         );
         self.context.confirm_loss(&effect, group, self.args.yes)
     }
@@ -102,7 +99,7 @@ impl<'a> Bookmark<'a> {
             let of_group = result.map_err(|rejection| rejection.about(format!("group {group}")))?;
             for (partition, committed) in of_group {
                 if *partition.topic == self.args.source {
-                    self.is_foreign |= committed.metadata != MARK;
+                    self.is_foreign |= committed.metadata != self.mark();
                     offsets.insert(partition, committed.offset);
                 }
             }
@@ -141,6 +138,19 @@ impl<'a> Bookmark<'a> {
         }
     }
 
+    /// Goes back to these offsets of some partitions.
+    pub fn return_to(&mut self, offsets: &BTreeMap<i32, i64>) {
+        for (partition, next) in &mut self.next {
+            *next = offsets.get(&partition.partition).map_or(*next, |offset| *offset.min(next));
+        }
+    }
+
+    /// The metadata of the commits, which tells them from those of an application, or of a copy to another topic.
+    fn mark(&self) -> String {
+        let goal = self.args.target.as_deref().unwrap_or("the topic of a header");
+        format!("chronik topic copy to {goal}")
+    }
+
     pub fn has_group(&self) -> bool {
         self.args.group.is_some()
     }
@@ -161,7 +171,7 @@ impl<'a> Bookmark<'a> {
         let entry = |(partition, offset): (&PartitionName, &i64)| {
             (
                 partition.clone(),
-                Committed { offset: *offset, leader_epoch: -1, metadata: MARK.to_owned() },
+                Committed { offset: *offset, leader_epoch: -1, metadata: self.mark() },
             )
         };
         let offsets: GroupOffsets = self.next.iter().map(entry).collect();
@@ -173,14 +183,14 @@ impl<'a> Bookmark<'a> {
     }
 
     /// What the same command would do after this run has ended early.
-    pub fn effect_of_repetition(&self, unsaved_copies: usize) -> String {
+    pub fn effect_of_repetition(&self, is_exact: bool) -> String {
         match &self.args.group {
             None => "The same command would copy these records again. With `--group`, a copy can be continued.".to_owned(),
-            Some(group) if unsaved_copies == 0 => {
+            Some(group) if is_exact => {
                 format!("Group {group} has the progress, so the same command continues after these records.")
             }
             Some(group) => format!(
-                "The same command continues at the offsets of group {group}, and copies {unsaved_copies} of these records again."
+                "The same command continues at the offsets of group {group}, and can copy some of these records again."
             ),
         }
     }
