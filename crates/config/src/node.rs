@@ -6,6 +6,7 @@ mod console;
 mod endpoint;
 mod exposures;
 mod http_address;
+mod http_proxy;
 mod identity_provider;
 mod java_extensions;
 mod listener_security;
@@ -34,6 +35,7 @@ pub use self::cluster::{Cluster, Quorum, Roles, Voter};
 pub use self::console::{ConsoleMode, OidcClient};
 pub use self::exposures::Exposure;
 pub use self::http_address::HttpAddress;
+pub use self::http_proxy::HttpProxy;
 pub use self::identity_provider::IdentityProvider;
 pub use self::listener_security::Authorizer;
 pub use self::node_authentication::NodeAuthentication;
@@ -69,6 +71,8 @@ pub struct NodeConfig {
     pub admin_listener: Option<AdminListener>,
     /// `schema.registry.listener`; `None` if it is disabled.
     pub registry_listener: Option<RegistryListener>,
+    /// `http.proxy.listener`; `None` if it is disabled.
+    pub http_proxy: Option<HttpProxy>,
     /// `console.mode`.
     pub console: ConsoleMode,
     /// `console.oidc.*`; `None` if users log in only with passwords.
@@ -295,7 +299,9 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let admin_listener = admin_listener::resolve(&mut values, &listeners.all);
     let in_image = image::is_image(&sources.environment);
     let registry_listener = registry_listener::resolve(&mut values, &listeners.all, in_image);
+    let http_proxy = http_proxy::resolve(&mut values, &listeners.all, sources.machine.memory_bytes);
     let is_secured = authorizer.is_some()
+        || http_proxy.as_ref().is_some_and(|proxy| proxy.address.tls.is_some())
         || listeners.all.iter().any(|listener| listener.security_protocol() != 0)
         || admin_listener.as_ref().is_some_and(|admin| admin.address.tls.is_some())
         || registry_listener.as_ref().is_some_and(|registry| registry.address.tls.is_some());
@@ -309,6 +315,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         oidc_client.as_ref(),
         admin_listener.as_ref(),
         registry_listener.as_ref(),
+        http_proxy.as_ref(),
     );
     let log_dirs = log_dirs(&mut values);
     let environment = &sources.environment;
@@ -335,6 +342,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         node_authentication,
         admin_listener,
         registry_listener,
+        http_proxy,
         console: console::mode(&values),
         oidc_client,
         trusted_proxies,

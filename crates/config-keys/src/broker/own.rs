@@ -68,6 +68,12 @@ broker_table! { OWN;
         "Further parameters of the login request of the web console, as NAME=VALUE separated by spaces. Auth0 issues signed tokens only with audience=API.";
     "http.trusted.proxies": List = Some(""), Any, ReadOnly,
         "The IP addresses or ranges of the proxies in front of the HTTP listeners. The header X-Forwarded-For of their requests names the client, for rights, quotas and the audit log.";
+    "http.proxy.listener": String = Some(""), Any, ReadOnly,
+        "The address at which the node serves records over HTTP, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.http_proxy.ssl.*.";
+    "http.proxy.cors.origins": List = Some(""), Any, ReadOnly,
+        "The origins of the web pages that may use http.proxy.listener, such as https://shop.example, or * for all.";
+    "http.proxy.partial.writes": Bool = Some("false"), Any, ReadOnly,
+        "Whether a write over HTTP has the status 200 although records have failed, as in Confluent's REST Proxy.";
     "schema.registry.listener": String = Some("127.0.0.1:8081"), Any, ReadOnly,
         "The HTTP address of the schema registry, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.registry.ssl.*.";
     "schema.registry.max.bytes": Long = Some("268435456"), AtLeast(0), ClusterWide,
@@ -118,6 +124,8 @@ broker_table! { OWN;
         "How readers get the files of tables: from the broker, under the rights on the topic, or directly from the S3 bucket, with their own keys.";
     "memory.table.bytes": Long = Some("268435456"), AtLeast(4194304), ReadOnly,
         "Memory for the files of tables that are being written; each of two tables at a time has half of it. The default is at most 1/8 of the machine's memory.";
+    "memory.http.bytes": Long = Some("134217728"), AtLeast(1048576), ReadOnly,
+        "Memory for the bodies, records and responses of http.proxy.listener. The default is at most 1/16 of the machine's memory.";
     "memory.request.bytes": Long = None, AtLeast(1048576), ReadOnly,
         "Memory for requests that are being received and handled. Default: 1/16 of the machine's memory, at most 1 GiB.";
     "memory.unflushed.bytes": Long = None, AtLeast(1048576), ReadOnly,

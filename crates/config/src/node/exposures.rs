@@ -1,8 +1,8 @@
 //! Exposures: settings that are allowed, as in Kafka, but give other hosts more access than operators may expect.
 
 use super::{
-    AdminListener, AdminUsers, Authorizer, Listener, NodeAuthentication, OidcClient,
-    RegistryListener,
+    AdminListener, AdminUsers, Authorizer, HttpAddress, HttpProxy, Listener, NodeAuthentication,
+    OidcClient, RegistryListener,
     listener_security::{is_authenticated, is_loopback, requires_certificates},
 };
 use chronik_security::{Principal, sasl::Mechanism};
@@ -24,6 +24,7 @@ pub(super) fn find(
     oidc_client: Option<&OidcClient>,
     admin: Option<&AdminListener>,
     registry: Option<&RegistryListener>,
+    proxy: Option<&HttpProxy>,
 ) -> Vec<Exposure> {
     let mut found = Vec::new();
     let mut add = |kind, text| found.push(Exposure { kind, text });
@@ -80,8 +81,26 @@ pub(super) fn find(
         }
         _ => {}
     }
-    if let Some((kind, text)) = registry.and_then(of_registry) {
-        add(kind, text.to_owned());
+    // The default address gives no further access, so it is not reported beside the listener for clients.
+    let of_registry = registry.filter(|registry| !registry.is_default).and_then(|registry| {
+        of_http(
+            "the schema registry",
+            &registry.address,
+            registry.requires_login,
+            &registry.sasl_listeners,
+        )
+    });
+    let of_proxy = proxy.and_then(|proxy| {
+        of_http("the HTTP proxy", &proxy.address, proxy.requires_login, &proxy.sasl_listeners)
+    });
+    for (kind, text) in of_registry.into_iter().chain(of_proxy) {
+        add(kind, text);
+    }
+    if proxy.is_some_and(|proxy| {
+        !proxy.requires_login && proxy.origins.iter().any(|origin| origin == "*")
+    }) {
+        let text = "any web page can use the HTTP proxy without a login (list the origins in http.proxy.cors.origins)";
+        add("open_listener", text.to_owned());
     }
     let issuer = oidc_client.map_or("", |client| client.issuer.as_str());
     if is_unencrypted(issuer) {
@@ -104,18 +123,24 @@ pub(super) fn find(
     found
 }
 
-/// The default address gives no further access, so it is not reported beside the listener for clients.
-fn of_registry(registry: &RegistryListener) -> Option<(&'static str, &'static str)> {
-    let RegistryListener { address, is_default, requires_login, sasl_listeners } = registry;
-    if *is_default || is_loopback(&address.host) {
+/// The exposure of an HTTP listener that has the logins of clients.
+fn of_http(
+    service: &str,
+    address: &HttpAddress,
+    requires_login: bool,
+    sasl_listeners: &[String],
+) -> Option<(&'static str, String)> {
+    if is_loopback(&address.host) {
         return None;
     }
-    let has_certificates = requires_certificates(address.tls.as_deref());
-    if !requires_login && !has_certificates {
-        let text = "any host can use the schema registry without a login (require logins of clients, or bind schema.registry.listener to 127.0.0.1)";
+    let key = address.key;
+    if !requires_login && !requires_certificates(address.tls.as_deref()) {
+        let text = format!(
+            "any host can use {service} without a login (require logins of clients, or bind {key} to 127.0.0.1)"
+        );
         return Some(("open_listener", text));
     }
-    let text = "schema.registry.listener receives passwords without encryption (use https://)";
+    let text = format!("{key} receives passwords without encryption (use https://)");
     (address.tls.is_none() && !sasl_listeners.is_empty()).then_some(("plain_passwords", text))
 }
 

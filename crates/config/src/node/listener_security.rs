@@ -156,7 +156,9 @@ pub(super) fn report_unknown_listeners(values: &mut Values<'_>, endpoints: &[End
         let is_of = |name: &str| {
             rest.strip_prefix(&name.to_lowercase()).is_some_and(|key| key.starts_with('.'))
         };
-        let is_of_http = is_of(admin_listener::NAME) || is_of(registry_listener::NAME);
+        let is_of_http = [admin_listener::NAME, registry_listener::NAME, super::http_proxy::NAME]
+            .into_iter()
+            .any(is_of);
         if !is_of_http && !endpoints.iter().any(|endpoint| is_of(&endpoint.name)) {
             values.notices.push(format!(
                 "{key} has no effect: `listeners` has no listener with this name (in lower case)"
