@@ -52,6 +52,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("kafka-tools", &["types", "protocol", "env", "config", "security", "client", "admin", "cli"]),
     ("console", &["types", "protocol", "env", "security", "client", "admin", "schema", "registry"]),
+    ("rest", &["types", "env", "security", "client", "admin", "schema"]),
     // The core and monitoring know no feature: neither `features` nor their pure crates.
     (
         "core",
@@ -169,6 +170,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "admin",
             "cli",
             "console",
+            "rest",
             "kafka-tools",
         ],
     ),

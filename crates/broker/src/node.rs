@@ -118,6 +118,17 @@ impl Node {
         Arc::clone(&self.broker.features.sessions)
     }
 
+    /// Takes a value from the settings that apply to a topic; `None` if the topic is unknown.
+    pub fn read_topic_config<T>(
+        &self,
+        name: &str,
+        read: impl FnOnce(&chronik_config_keys::TopicConfig) -> T,
+    ) -> Option<T> {
+        let core = &self.broker.core;
+        let image = core.image();
+        Some(read(&core.partitions.settings_of(&image, image.topic_named(name)?).config))
+    }
+
     /// The schema registry.
     #[must_use]
     pub fn schema_registry(&self) -> SchemaRegistry {

@@ -88,10 +88,11 @@ pub struct DevNode {
     address: String,
     admin: String,
     registry: String,
+    http: String,
     log: String,
 }
 
-const COLUMNS: [Column<DevNode>; 5] = [
+const COLUMNS: [Column<DevNode>; 6] = [
     Column { title: "NODE", align: Align::Left, cell: |row| row.node.to_string().into() },
     Column {
         title: "STATE",
@@ -104,6 +105,7 @@ const COLUMNS: [Column<DevNode>; 5] = [
     Column { title: "ADDRESS", align: Align::Left, cell: |row| row.address.as_str().into() },
     Column { title: "CONSOLE", align: Align::Left, cell: |row| row.admin.as_str().into() },
     Column { title: "REGISTRY", align: Align::Left, cell: |row| row.registry.as_str().into() },
+    Column { title: "HTTP", align: Align::Left, cell: |row| row.http.as_str().into() },
 ];
 
 /// Runs until the user ends it, then deletes the data.
@@ -262,6 +264,7 @@ fn show(output: &Output, nodes: &mut BTreeMap<u16, Node>) -> Result<()> {
         address: node.plan.address().to_string(),
         admin: node.plan.admin(),
         registry: node.plan.registry(),
+        http: node.plan.proxy(),
         log: node.plan.log().display().to_string(),
     };
     output.rows(&COLUMNS, &nodes.values_mut().map(row).collect::<Vec<_>>())

@@ -32,6 +32,7 @@ mod iceberg;
 mod journal_command;
 mod listener;
 mod logging;
+mod login;
 mod machine;
 mod net_metrics;
 #[cfg(feature = "cli")]
@@ -42,6 +43,8 @@ mod panics;
 #[cfg(feature = "cli")]
 mod permissions;
 mod process_metrics;
+#[cfg(feature = "cli")]
+mod proxy;
 #[cfg(feature = "cli")]
 mod quorum_command;
 mod quorum_discovery;

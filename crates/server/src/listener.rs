@@ -1,11 +1,11 @@
-//! HTTP listeners: the sockets, threads, TLS and time limits of the admin listener and of the schema registry.
+//! HTTP listeners: the sockets, threads, TLS and time limits of the admin listener, the schema registry and the proxy.
 //!
 //! ```text
 //!  accept ─► connections (limit) ─► [TLS handshake] ─► requests ─► routes, which admit the connection
 //! ```
 //!
 //! **Invariants**
-//! - Each listener has its own threads, so that it delays neither the clients of the node nor the other listener.
+//! - Each listener has its own threads, so that it delays neither the clients of the node nor the other listeners.
 //! - A connection that is not admitted within [`ADMISSION_TIMEOUT`] is closed.
 //! - No connection receives requests for longer than [`AGE_MAX`], so that a removed certificate authority takes effect.
 

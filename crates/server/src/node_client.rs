@@ -1,4 +1,4 @@
-//! Clients inside a node: the console and the setup file. Their connections carry a caller to each broker
+//! Clients inside a node: the console, the HTTP proxy and the setup file. Their connections carry a caller to each broker
 //! (`chronik-broker`), so they need no listener, certificate or password of their own.
 
 mod before_upgrade;

@@ -16,8 +16,8 @@ use axum::{
     Extension, Router,
     extract::{Request, State},
     http::{
-        HeaderMap, HeaderValue, StatusCode,
-        header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS},
+        HeaderValue, StatusCode,
+        header::{CONTENT_TYPE, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS},
     },
     response::{IntoResponse, Response},
 };
@@ -25,12 +25,13 @@ use chronik_broker::{HttpLogins, Node, SchemaRegistry};
 use chronik_config::{NodeConfig, RegistryListener};
 use chronik_env::Env;
 use chronik_registry::{Error, api, code};
-use chronik_security::{ClientAddress, Principal, sasl::LoginError};
+use chronik_security::ClientAddress;
 
 use self::body::BodyMemory;
 use crate::{
     access,
     listener::{HttpListener, HttpListenerError, Peer, Service, Serving},
+    login::{self, Refusal},
     options,
 };
 
@@ -55,7 +56,6 @@ struct Registry {
     logins: Option<HttpLogins>,
     /// The names of this machine in the configuration.
     own_names: Vec<String>,
-    anonymous: Principal,
     memory: BodyMemory,
 }
 
@@ -98,7 +98,6 @@ impl<'c> Prepared<'c> {
                 .requires_login
                 .then(|| node.http_logins(&settings.sasl_listeners, threads)),
             own_names: advertised.chain([&settings.address.host]).cloned().collect(),
-            anonymous: Principal::anonymous(),
             memory: BodyMemory::default(),
         };
 
@@ -108,8 +107,6 @@ impl<'c> Prepared<'c> {
     }
 }
 
-const NO_CREDENTIALS: &str = "Unauthorized: send the name and password of a SASL user of this \
-                              cluster (Basic), or a token (Bearer)";
 const NO_CERTIFICATE: &str = "Unauthorized: this cluster requires a client certificate; the \
                               registry requests one with \
                               schema.registry.listener=https://HOST:PORT and \
@@ -172,7 +169,9 @@ impl Registry {
             return Err(Error::new(code::DENIED, format!("Forbidden: {reason}")));
         }
 
-        let principal = self.principal(peer, address, &head.headers).await?;
+        let caller = login::caller(self.logins.as_ref(), peer, address, &head.headers)
+            .await
+            .map_err(refusal)?;
         peer.admit();
         let body = self.memory.read(body).await?;
 
@@ -180,43 +179,14 @@ impl Registry {
         let query = head.uri.query().unwrap_or_default();
         let request =
             chronik_registry::Request::parse(head.method.as_str(), path, query, &body.bytes)?;
-        Ok(self.registry.call(&principal, address, request).await)
-    }
-
-    /// As with SASL, a password or token has precedence over a certificate.
-    async fn principal(
-        &self,
-        peer: &Peer,
-        address: IpAddr,
-        headers: &HeaderMap,
-    ) -> Result<Principal, Error> {
-        let Some(logins) = &self.logins else {
-            return Ok(peer.certificate().unwrap_or(&self.anonymous).clone());
-        };
-
-        let header = if logins.has_users() { headers.get(AUTHORIZATION) } else { None };
-        match (header, peer.certificate()) {
-            (Some(header), _) => {
-                let login = logins.log_in(header.as_bytes(), address).await;
-                login.map(|login| login.principal).map_err(|error| failed_login(&error))
-            }
-            (None, Some(principal)) => {
-                logins.certificate_accepted(principal, address);
-                Ok(principal.clone())
-            }
-            (None, None) => {
-                let text = if logins.has_users() { NO_CREDENTIALS } else { NO_CERTIFICATE };
-                Err(Error::new(code::UNAUTHENTICATED, text))
-            }
-        }
+        Ok(self.registry.call(&caller.principal, address, request).await)
     }
 }
 
-fn failed_login(error: &LoginError) -> Error {
-    if error.is_temporary() {
-        return Error::new(code::UNAVAILABLE, error.to_string());
+fn refusal(refusal: Refusal) -> Error {
+    match refusal {
+        Refusal::Unauthenticated(text) => Error::new(code::UNAUTHENTICATED, text),
+        Refusal::NoCertificate => Error::new(code::UNAUTHENTICATED, NO_CERTIFICATE),
+        Refusal::Unavailable(text) => Error::new(code::UNAVAILABLE, text),
     }
-    let cause = error.public_cause();
-    let cause = cause.as_deref().unwrap_or("invalid user name, password or token");
-    Error::new(code::UNAUTHENTICATED, format!("Unauthorized: {cause}"))
 }

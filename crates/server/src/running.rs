@@ -27,6 +27,11 @@ use crate::{
     readiness::Readiness,
     registry::{Prepared, RunningRegistry},
 };
+#[cfg(feature = "cli")]
+use crate::{
+    node_client::NodeHandle,
+    proxy::{self, RunningProxy},
+};
 
 /// Error of a node start.
 #[derive(Debug, thiserror::Error)]
@@ -34,7 +39,7 @@ pub enum StartError {
     /// A listener cannot be bound.
     #[error(transparent)]
     Bind(#[from] chronik_net::BindError),
-    /// The admin listener or that of the schema registry cannot be started.
+    /// An HTTP listener cannot be started.
     #[error(transparent)]
     Http(#[from] HttpListenerError),
     /// The client of the object store cannot be prepared.
@@ -54,6 +59,8 @@ pub struct Running {
     /// Stops with this value, so that health checks get responses while the node stops.
     _admin: Option<Serving>,
     registry: Option<RunningRegistry>,
+    #[cfg(feature = "cli")]
+    proxy: Option<RunningProxy>,
     stop_serving: oneshot::Sender<()>,
     serving: JoinHandle<()>,
 }
@@ -125,6 +132,10 @@ impl Running {
             _ => None,
         };
         let listeners = server.listeners();
+        #[cfg(feature = "cli")]
+        let proxy =
+            proxy::Prepared::new(&env, config, &listeners, NodeHandle::new(&node), &decompression)
+                .await?;
         let options = options::broker(config, &server, open_files, decompression);
         let discovery =
             quorum_discovery::voters(env.clone(), config.cluster.quorum.bootstrap_servers.clone());
@@ -175,7 +186,12 @@ impl Running {
                 iceberg::Catalog::new(&started, admin, options::handshake_threads(config))
             });
         }
-        *node.write().await = Some(started);
+        // The first requests of the proxy wait for this lock, and so find the node.
+        let mut slot = node.write().await;
+        #[cfg(feature = "cli")]
+        let proxy = proxy.map(|prepared| prepared.start(&env, &started, connections_max));
+        *slot = Some(started);
+        drop(slot);
         Ok(Self {
             node,
             listeners,
@@ -183,6 +199,8 @@ impl Running {
             readiness,
             _admin,
             registry,
+            #[cfg(feature = "cli")]
+            proxy,
             stop_serving,
             serving,
         })
@@ -206,6 +224,13 @@ impl Running {
         self.registry.as_ref().map(|registry| registry.url.as_str())
     }
 
+    /// The URL of the HTTP proxy, if it has a listener.
+    #[cfg(feature = "cli")]
+    #[must_use]
+    pub fn proxy_url(&self) -> Option<&str> {
+        self.proxy.as_ref().map(|proxy| proxy.url.as_str())
+    }
+
     /// The schema registry, for requests without HTTP.
     pub async fn schema_registry(&self) -> Option<SchemaRegistry> {
         self.node.read().await.as_ref().map(Node::schema_registry)
@@ -221,7 +246,11 @@ impl Running {
 
     /// Transfers leaderships to other nodes, completes requests in flight, then stops the node.
     pub async fn stop(self) {
-        // Its requests need the connections to other nodes.
+        // Their requests need the connections to other nodes.
+        #[cfg(feature = "cli")]
+        if let Some(proxy) = self.proxy {
+            proxy.stop().await;
+        }
         if let Some(registry) = self.registry {
             registry.serving.stop(options::DRAIN_TIMEOUT).await;
         }

@@ -170,6 +170,9 @@ fn print_ready_line(running: &Running, config: &NodeConfig) {
     if let Some(url) = running.registry_url() {
         tracing::info!("schema registry at {url}");
     }
+    if let Some(url) = running.proxy_url() {
+        tracing::info!("records over HTTP at {url}");
+    }
     if let Some(notice) = chronik_cli::UNOPTIMIZED_NOTICE {
         tracing::info!("{notice}");
     }

@@ -18,8 +18,10 @@ use crate::{
 pub(super) const CLIENT_PORT: u16 = 9092;
 const ADMIN_PORT: u16 = 9644;
 pub(super) const REGISTRY_PORT: u16 = 8081;
+const PROXY_PORT: u16 = 8082;
 
 const REGISTRY: &str = "schema.registry.listener";
+const PROXY: &str = "http.proxy.listener";
 
 /// The file in a kept directory with the ports of the controllers, separated by spaces.
 const CONTROLLER_PORTS: &str = "controller-ports";
@@ -33,6 +35,7 @@ const OWN_KEYS: [(&str, &[&str]); 3] = [
             "advertised.listeners",
             "admin.listener",
             REGISTRY,
+            PROXY,
             "controller.listener.names",
         ],
     ),
@@ -57,6 +60,8 @@ pub(super) struct Plan {
     admin_port: u16,
     /// `None` if the user has disabled the listener.
     pub registry_port: Option<u16>,
+    /// The same for the HTTP proxy.
+    proxy_port: Option<u16>,
     controller_port: u16,
     pub directory: PathBuf,
     /// `controller.quorum.voters`.
@@ -74,8 +79,8 @@ pub(super) fn parse_override(text: &str) -> Result<(String, String), String> {
     let (key, value) = parse_assignment(text)?;
     match OWN_KEYS.iter().find(|(_, keys)| keys.contains(&key.as_str())) {
         None => Ok((key, value)),
-        // This leaves the port to another registry.
-        Some(_) if key == REGISTRY && value.is_empty() => Ok((key, value)),
+        // This leaves the port to another registry or proxy.
+        Some(_) if [REGISTRY, PROXY].contains(&&*key) && value.is_empty() => Ok((key, value)),
         Some((option, _)) => Err(format!(
             "`chronik dev` sets {key} for each node; use {option}, or run a node with \
              `chronik start`"
@@ -107,16 +112,21 @@ pub(super) fn plan(
             Some(first) => reserve_named(ports, first, id)?,
         };
         let admin_port = if args.port == Some(0) { 0 } else { ADMIN_PORT + id - 1 };
-        // The next ports are the defaults of Confluent's REST Proxy and of Kafka Connect.
-        let registry_port = if args.port == Some(0) || id > 1 { 0 } else { REGISTRY_PORT };
-        let has_registry = args.overrides.iter().all(|(key, _)| key != REGISTRY);
-        let registry_port = has_registry.then(|| ports.prefer(registry_port));
+        // The ports after these are the defaults of other services, such as Kafka Connect.
+        let mut http_port = |key: &str, preferred: u16| {
+            let is_enabled = args.overrides.iter().all(|(other, _)| other != key);
+            let port = if args.port == Some(0) || id > 1 { 0 } else { preferred };
+            is_enabled.then(|| ports.prefer(port)).transpose().map_err(failed)
+        };
+        let registry_port = http_port(REGISTRY, REGISTRY_PORT)?;
+        let proxy_port = http_port(PROXY, PROXY_PORT)?;
 
         plans.push(Plan {
             id,
             client_port,
             admin_port: ports.prefer(admin_port).map_err(failed)?,
-            registry_port: registry_port.transpose().map_err(failed)?,
+            registry_port,
+            proxy_port,
             controller_port,
             directory: directory.join(format!("node{id}")),
             voters: String::new(),
@@ -197,6 +207,11 @@ impl Plan {
         self.registry_port.map(|port| format!("http://127.0.0.1:{port}")).unwrap_or_default()
     }
 
+    /// The URL of the HTTP proxy; empty if it is disabled.
+    pub fn proxy(&self) -> String {
+        self.proxy_port.map(|port| format!("http://127.0.0.1:{port}")).unwrap_or_default()
+    }
+
     /// The file with the log output.
     pub fn log(&self) -> PathBuf {
         self.directory.with_extension("log")
@@ -226,6 +241,7 @@ impl Plan {
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned(),
             format!("admin.listener=127.0.0.1:{admin_port}"),
             format!("{REGISTRY}={}", self.registry()),
+            format!("{PROXY}={}", self.proxy()),
             format!("default.replication.factor={replicas}"),
             format!("offsets.topic.replication.factor={replicas}"),
             format!("transaction.state.log.replication.factor={replicas}"),

@@ -1,0 +1,284 @@
+//! The committed records of a topic as server-sent events.
+//!
+//! **Invariant:** the ID of an event has the positions after it, so a client that reconnects to any node misses no record
+//! without an event `gap`.
+
+mod position;
+
+use std::{collections::VecDeque, convert::Infallible, sync::Arc, time::Duration};
+
+use axum::{
+    body::Body,
+    extract::{Path, Query, State},
+    http::{
+        HeaderMap, HeaderName,
+        header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE},
+    },
+    response::{IntoResponse, Response},
+};
+use bytes::Bytes;
+use chronik_admin::rights::Right;
+use chronik_client::{
+    ConsumedRecord, Fetched, Isolation, PartitionName, Range, ReadOptions, Reader, Topic,
+};
+use chronik_security::acl::Operation;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::time::{Interval, MissedTickBehavior, interval};
+
+use self::position::{PARTITIONS_MAX, Positions};
+use crate::{
+    Proxy, body,
+    error::{ApiError, Result, code},
+    format::{Format, ShownRecord},
+    memory::Reservation,
+    sessions::{ReaderPlace, Session},
+};
+
+const MEDIA_TYPE: &str = "text/event-stream";
+/// The time between two comments, which keep balancers from closing the stream, and between two checks of the topic.
+const CHECK_INTERVAL: Duration = Duration::from_secs(15);
+/// The time after which a browser reconnects.
+const RETRY: &str = "retry: 1000\n";
+/// A stream holds a response for each leader, also while its client reads nothing.
+const PARTITION_BYTES: i32 = 64 << 10;
+/// The size from which events are sent.
+const CHUNK_BYTES: usize = 16 << 10;
+
+#[derive(Deserialize)]
+pub(crate) struct Parameters {
+    /// `start`, `end` or `@TIME`.
+    from: Option<String>,
+    #[serde(default)]
+    format: Format,
+    #[serde(default)]
+    details: bool,
+}
+
+pub(crate) async fn open(
+    State(proxy): State<Arc<Proxy>>,
+    session: Result<Session>,
+    Path(topic): Path<String>,
+    Query(parameters): Query<Parameters>,
+    headers: HeaderMap,
+) -> Response {
+    let last_id = headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()));
+    let begun =
+        async { Stream::begin(proxy, session?, &topic, parameters, last_id.as_deref()).await };
+    let is_event_source = headers.get(ACCEPT).is_some_and(|accepted| accepted == MEDIA_TYPE);
+
+    let body = match begun.await {
+        Ok(stream) => {
+            Body::from_stream(futures_util::stream::unfold(stream, async |mut stream| {
+                Some((Ok::<_, Infallible>(stream.next_chunk().await?), stream))
+            }))
+        }
+        // After any other status than 200, a browser never connects again.
+        Err(error) if error.is_temporary() && is_event_source => {
+            [RETRY.into(), event("failure", None, &error)].concat().into()
+        }
+        Err(error) => return error.into_response(),
+    };
+    // nginx would collect the events in its buffer.
+    let unbuffered = (HeaderName::from_static("x-accel-buffering"), "no");
+    ([(CONTENT_TYPE, MEDIA_TYPE), (CACHE_CONTROL, "no-store"), unbuffered], body).into_response()
+}
+
+/// JSON of this crate has no line break, so users' data cannot begin another field.
+fn event(name: &str, id: Option<&Positions>, data: &impl Serialize) -> Vec<u8> {
+    let name = if name.is_empty() { String::new() } else { format!("event: {name}\n") };
+    let id = id.map(|positions| format!("id: {positions}\n")).unwrap_or_default();
+    [format!("{name}{id}data: ").into_bytes(), body::to_json(data), b"\n\n".into()].concat()
+}
+
+struct Stream {
+    proxy: Arc<Proxy>,
+    session: Session,
+    topic: Arc<str>,
+    parameters: Parameters,
+    reader: Reader,
+    positions: Positions,
+    /// The records that are fetched and not sent, with their memory.
+    fetched: VecDeque<ConsumedRecord>,
+    reservation: Option<Reservation>,
+    /// The events that precede those records.
+    output: Vec<u8>,
+    checks: Interval,
+    has_ended: bool,
+    _place: ReaderPlace,
+}
+
+impl Stream {
+    async fn begin(
+        proxy: Arc<Proxy>,
+        session: Session,
+        name: &str,
+        parameters: Parameters,
+        last_id: Option<&str>,
+    ) -> Result<Self> {
+        let place = proxy.sessions.add_reader(&session)?;
+        let topic = find_topic(&session, name).await?;
+        let right = Right::topic(Operation::Read, name);
+        if right.is_refused(&session.client).await? {
+            return Err(ApiError::new(code::DENIED, format!("This needs {right}.")));
+        }
+
+        let mut output = Vec::from(RETRY);
+        let positions =
+            match last_id.filter(|id| !id.is_empty()).map(str::parse::<Positions>).transpose()? {
+                Some(last) if last.topic_id == topic.id => last,
+                Some(_) => {
+                    let gap = json!({"topic": name, "partition": null, "from": null, "to": null});
+                    output.extend(event("gap", None, &gap));
+                    Positions::find(&session.client, &topic, "start").await?
+                }
+                None => {
+                    Positions::find(
+                        &session.client,
+                        &topic,
+                        parameters.from.as_deref().unwrap_or("end"),
+                    )
+                    .await?
+                }
+            };
+        if positions.offsets.len() > topic.partitions.len() {
+            return Err(ApiError::bad_request("Last-Event-ID has more partitions than the topic."));
+        }
+
+        let options =
+            ReadOptions { isolation: Isolation::ReadCommitted, partition_bytes: PARTITION_BYTES };
+        let mut checks = interval(CHECK_INTERVAL);
+        checks.reset();
+        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut stream = Self {
+            reader: Reader::new(&session.client, Vec::new(), options),
+            topic: Arc::clone(&topic.name),
+            fetched: VecDeque::new(),
+            reservation: None,
+            has_ended: false,
+            _place: place,
+            proxy,
+            session,
+            parameters,
+            positions,
+            output,
+            checks,
+        };
+        stream.read_all_partitions(&topic);
+
+        // Without an ID before the first record, a client that reconnects would begin at a later end.
+        stream.output.extend(event("start", Some(&stream.positions), &json!({"topic": name})));
+        Ok(stream)
+    }
+
+    /// A partition that was added is read from its first record.
+    fn read_all_partitions(&mut self, topic: &Topic) {
+        let offsets = &mut self.positions.offsets;
+        offsets.resize(topic.partitions.len().max(offsets.len()), 0);
+        for (index, from) in (0..).zip(offsets.iter()) {
+            let partition = PartitionName::new(Arc::clone(&self.topic), index);
+            if !self.reader.is_reading(&partition) {
+                self.reader.add(Range { partition, from: *from, end: None });
+            }
+        }
+    }
+
+    /// `None` at the end of the stream.
+    async fn next_chunk(&mut self) -> Option<Bytes> {
+        while self.output.is_empty() && !self.has_ended {
+            if let Err(error) = self.advance().await {
+                self.output.extend(event("failure", None, &error));
+                self.has_ended = true;
+            }
+        }
+
+        // The last chunk of a response takes its memory along, because it can wait long in the buffer of the connection.
+        let output = std::mem::take(&mut self.output);
+        match self.reservation.take_if(|_| self.fetched.is_empty()) {
+            _ if output.is_empty() => None,
+            Some(reservation) => Some(reservation.attach(output)),
+            None => Some(output.into()),
+        }
+    }
+
+    async fn advance(&mut self) -> Result<()> {
+        if !self.fetched.is_empty() {
+            self.write_records();
+            return Ok(());
+        }
+
+        tokio::select! {
+            // A busy topic must not put off the check.
+            biased;
+            () = self.proxy.stopping() => self.has_ended = true,
+            _ = self.checks.tick() => {
+                self.check_topic().await?;
+                self.output.extend(b":\n\n");
+            }
+            fetched = self.reader.next() => match fetched? {
+                Some(Fetched::Records { records, .. }) => self.accept(records)?,
+                Some(Fetched::Reset { partition, from, to }) => self.skip(&partition, from, to).await?,
+                None => self.has_ended = true,
+            },
+        }
+        Ok(())
+    }
+
+    fn accept(&mut self, records: Vec<ConsumedRecord>) -> Result<()> {
+        let mut reservation = self.proxy.memory.reservation();
+        reservation
+            .grow(records.iter().map(ConsumedRecord::memory_bytes).sum::<usize>() * body::COPIES)?;
+        self.reservation = Some(reservation);
+        self.fetched = records.into();
+        Ok(())
+    }
+
+    async fn skip(&mut self, partition: &PartitionName, from: i64, to: i64) -> Result<()> {
+        // Fetches name their topic, so they continue in a new one of the same name.
+        self.check_topic().await?;
+
+        self.positions.set(partition.partition, to);
+        let gap = json!({"topic": &*self.topic, "partition": partition.partition, "from": from, "to": to});
+        self.output.extend(event("gap", Some(&self.positions), &gap));
+        Ok(())
+    }
+
+    async fn check_topic(&mut self) -> Result<()> {
+        let topic = find_topic(&self.session, &self.topic).await?;
+        if topic.id != self.positions.topic_id {
+            return Err(ApiError::new(
+                code::UNAVAILABLE,
+                "The topic was deleted and created again; reconnect.",
+            ));
+        }
+        self.read_all_partitions(&topic);
+        Ok(())
+    }
+
+    fn write_records(&mut self) {
+        while self.output.len() < CHUNK_BYTES
+            && let Some(consumed) = self.fetched.pop_front()
+        {
+            self.positions.set(consumed.partition.partition, consumed.offset + 1);
+            let show = |format| ShownRecord::new(&consumed, format, self.parameters.details);
+
+            // A browser cannot skip a record, so one that is no JSON gets an event of its own.
+            self.output.extend(match show(self.parameters.format) {
+                Some(shown) => event("", Some(&self.positions), &shown),
+                None => event("binary", Some(&self.positions), &show(Format::Binary)),
+            });
+            self.proxy.metrics.records_read.inc();
+        }
+    }
+}
+
+async fn find_topic(session: &Session, name: &str) -> Result<Topic> {
+    let topic = session.topic(name).await?;
+    if topic.partitions.len() > PARTITIONS_MAX {
+        let text = format!(
+            "A stream has at most {PARTITIONS_MAX} partitions; read those of {name} one by one."
+        );
+        return Err(ApiError::bad_request(text));
+    }
+    Ok(topic)
+}

@@ -1,0 +1,156 @@
+//! The connections that the requests of one caller share. They only save time: a new session gives the same answers.
+
+use std::{collections::HashMap, net::IpAddr, sync::Arc, time::Duration};
+
+use axum::{extract::FromRequestParts, http::request::Parts};
+use chronik_client::{Client, Rejection, Topic, Topics};
+use chronik_security::{Caller, Credential, Principal};
+use chronik_types::{ErrorCode, Monotonic};
+use parking_lot::Mutex;
+use prometheus_client::metrics::gauge::Gauge;
+
+use crate::{
+    Proxy,
+    error::{ApiError, Result, code},
+    producers::Producers,
+};
+
+/// After this time, a caller gets a new session. That bounds what a client remembers about topics.
+const AGE_MAX: Duration = Duration::from_secs(600);
+const SESSIONS_MAX: usize = 1_000;
+/// Limits of the open streams and waiting reads.
+const READERS_MAX: usize = 10_000;
+const READERS_OF_CALLER_MAX: usize = 1_000;
+const TOPIC_NAME_BYTES_MAX: usize = 249;
+
+/// A user at an address. Rights can depend on both.
+type CallerKey = (Principal, IpAddr);
+
+pub(crate) struct Sessions {
+    open: Mutex<HashMap<CallerKey, Session>>,
+    readers: Arc<Mutex<HashMap<CallerKey, usize>>>,
+    reader_count: Gauge,
+}
+
+/// The client of a caller.
+#[derive(Clone)]
+pub(crate) struct Session {
+    pub client: Client,
+    pub producers: Arc<Producers>,
+    key: CallerKey,
+    /// The connections end with it.
+    credential: Credential,
+    began: Monotonic,
+}
+
+/// The place of a stream or a waiting read. It is free again when this is dropped.
+pub(crate) struct ReaderPlace {
+    readers: Arc<Mutex<HashMap<CallerKey, usize>>>,
+    reader_count: Gauge,
+    key: CallerKey,
+}
+
+impl Sessions {
+    pub fn new(reader_count: Gauge) -> Self {
+        Self { open: Mutex::default(), readers: Arc::default(), reader_count }
+    }
+
+    async fn of_caller(&self, proxy: &Proxy, caller: &Caller) -> Result<Session> {
+        let now = proxy.env.clock.monotonic();
+        let is_young = |session: &Session| now.since(session.began) < AGE_MAX;
+        let key = (caller.principal.clone(), caller.address);
+        let known = self.open.lock().get(&key).cloned();
+        if let Some(session) =
+            known.filter(|session| is_young(session) && session.credential == caller.credential)
+        {
+            return Ok(session);
+        }
+
+        let client =
+            Client::connect(&proxy.env, proxy.cluster.client_options(caller).await?).await?;
+        let producers = Arc::new(Producers::new(client.clone()));
+        let session = Session {
+            client,
+            producers,
+            key: key.clone(),
+            credential: caller.credential,
+            began: now,
+        };
+
+        let mut open = self.open.lock();
+        open.retain(|_, session| is_young(session));
+        if open.len() >= SESSIONS_MAX
+            && let Some(oldest) =
+                open.values().min_by_key(|session| session.began).map(|session| session.key.clone())
+        {
+            open.remove(&oldest);
+        }
+        open.insert(key, session.clone());
+        Ok(session)
+    }
+
+    pub fn add_reader(&self, session: &Session) -> Result<ReaderPlace> {
+        let mut readers = self.readers.lock();
+        let of_caller = readers.get(&session.key).copied().unwrap_or(0);
+        if of_caller >= READERS_OF_CALLER_MAX || self.reader_count.get() >= READERS_MAX as i64 {
+            let text = format!(
+                "A node has at most {READERS_MAX} streams and waiting reads, and {READERS_OF_CALLER_MAX} for each user \
+                 and address."
+            );
+            return Err(ApiError::new(code::BUSY, text));
+        }
+
+        readers.insert(session.key.clone(), of_caller + 1);
+        self.reader_count.inc();
+        Ok(ReaderPlace {
+            readers: Arc::clone(&self.readers),
+            reader_count: self.reader_count.clone(),
+            key: session.key.clone(),
+        })
+    }
+}
+
+impl Drop for ReaderPlace {
+    fn drop(&mut self) {
+        let mut readers = self.readers.lock();
+        if let Some(count @ 2..) = readers.remove(&self.key) {
+            readers.insert(self.key.clone(), count - 1);
+        }
+        self.reader_count.dec();
+    }
+}
+
+impl FromRequestParts<Arc<Proxy>> for Session {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, proxy: &Arc<Proxy>) -> Result<Self> {
+        let missing = || ApiError::new(code::UNAUTHENTICATED, "The request has no caller.");
+        proxy.sessions.of_caller(proxy, parts.extensions.get::<Caller>().ok_or_else(missing)?).await
+    }
+}
+
+impl Session {
+    /// A topic that exists. No request of a reader creates one.
+    pub async fn topic(&self, name: &str) -> Result<Topic> {
+        self.look_up(name, Topics::Named(&[name])).await
+    }
+
+    /// `request` asks for the topic with this name.
+    pub async fn look_up(&self, name: &str, request: Topics<'_>) -> Result<Topic> {
+        if name.len() > TOPIC_NAME_BYTES_MAX {
+            return Err(ApiError::bad_request(format!(
+                "The name of a topic has at most {TOPIC_NAME_BYTES_MAX} characters."
+            )));
+        }
+
+        let found = self.client.metadata(request).await?.topics.pop();
+        match found {
+            Some(topic) if !topic.error.is_error() && !topic.partitions.is_empty() => Ok(topic),
+            other => {
+                let cause = other.map(|topic| topic.error).filter(|cause| cause.is_error());
+                let cause = cause.unwrap_or(ErrorCode::LeaderNotAvailable);
+                Err(Rejection::from(cause).about(format!("topic {name}")).into())
+            }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Version 3 of Confluent's API, for records and topics.
+
+mod objects;
+pub(crate) mod records;
+pub(crate) mod topics;
+
+use axum::http::{HeaderMap, header::CONTENT_TYPE};
+use chronik_client::Topics;
+
+use crate::{
+    error::{ApiError, Result, code},
+    sessions::Session,
+};
+
+async fn cluster_id(session: &Session) -> Result<String> {
+    Ok(session.client.metadata(Topics::None).await?.cluster_id.unwrap_or_default())
+}
+
+/// Keeps a script with the address of another cluster from changing this one.
+async fn check_cluster(session: &Session, named: &str) -> Result<()> {
+    let own = cluster_id(session).await?;
+    if own != named {
+        return Err(ApiError::new(code::NOT_FOUND, format!("The ID of this cluster is {own}.")));
+    }
+    Ok(())
+}
+
+/// A web page of another origin can send the other types without the consent of the node.
+fn require_json(headers: &HeaderMap) -> Result<()> {
+    let named = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    if !named.to_ascii_lowercase().starts_with("application/json") {
+        return Err(ApiError::new(
+            code::MEDIA_TYPE,
+            "Version 3 needs the Content-Type application/json.",
+        ));
+    }
+    Ok(())
+}
+
+/// Version 3 has its own code for an unknown topic.
+fn in_v3(error: impl Into<ApiError>) -> ApiError {
+    match error.into() {
+        error if error.error_code == code::UNKNOWN_TOPIC => {
+            ApiError { error_code: code::UNKNOWN_TOPIC_IN_V3, ..error }
+        }
+        error => error,
+    }
+}

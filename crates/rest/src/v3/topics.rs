@@ -1,0 +1,183 @@
+//! The cluster and its topics, in version 3.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    body::Body,
+    extract::{Path, State},
+    http::{HeaderMap, StatusCode},
+};
+use chronik_admin::{
+    settings::{self, Target},
+    topics::{self, NewTopic},
+};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+
+use super::{check_cluster, cluster_id, in_v3, require_json};
+use crate::{
+    Proxy, body,
+    error::{ApiError, Result, code},
+    sessions::Session,
+};
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Creation {
+    topic_name: String,
+    partitions_count: Option<i32>,
+    replication_factor: Option<i16>,
+    #[serde(default)]
+    configs: Vec<Setting>,
+    #[serde(default)]
+    validate_only: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Setting {
+    name: String,
+    value: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Alteration {
+    data: Vec<Change>,
+    #[serde(default)]
+    validate_only: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Change {
+    name: String,
+    value: Option<String>,
+    operation: Option<Operation>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+enum Operation {
+    Set,
+    Delete,
+}
+
+#[derive(Serialize)]
+pub(crate) struct ShownTopic {
+    kind: &'static str,
+    cluster_id: String,
+    topic_name: String,
+    is_internal: bool,
+    replication_factor: usize,
+    partitions_count: usize,
+}
+
+const TOPIC_KIND: &str = "KafkaTopic";
+
+async fn read<T: DeserializeOwned>(proxy: &Proxy, headers: &HeaderMap, body: Body) -> Result<T> {
+    let bytes = body::read(body, &mut proxy.memory.reservation()).await?;
+    require_json(headers)?;
+    body::parse(&bytes)
+}
+
+pub(crate) async fn clusters(session: Session) -> Result<Json<Value>> {
+    let cluster = json!({"kind": "KafkaCluster", "cluster_id": cluster_id(&session).await?});
+    Ok(Json(json!({"kind": "KafkaClusterList", "data": [cluster]})))
+}
+
+pub(crate) async fn create(
+    State(proxy): State<Arc<Proxy>>,
+    session: Session,
+    Path(cluster_id): Path<String>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<(StatusCode, Json<ShownTopic>)> {
+    let creation: Creation = read(&proxy, &headers, body).await?;
+    check_cluster(&session, &cluster_id).await?;
+
+    let new = NewTopic {
+        name: creation.topic_name.clone(),
+        partitions: creation.partitions_count,
+        replicas: creation.replication_factor,
+        configs: creation
+            .configs
+            .into_iter()
+            .map(|setting| (setting.name, setting.value))
+            .collect(),
+    };
+    let result =
+        topics::create_topics(&session.client, &[new], creation.validate_only).await?.pop();
+    let result = result.ok_or_else(|| {
+        ApiError::new(code::UNAVAILABLE, "The controller has not answered for the topic.")
+    })?;
+    let shape =
+        result.map_err(|rejection| rejection.about(format!("topic {}", creation.topic_name)))?;
+
+    let (partitions, replicas) = shape.unwrap_or_default();
+    let shown = ShownTopic {
+        kind: TOPIC_KIND,
+        cluster_id,
+        topic_name: creation.topic_name,
+        is_internal: false,
+        replication_factor: usize::try_from(replicas).unwrap_or(0),
+        partitions_count: usize::try_from(partitions).unwrap_or(0),
+    };
+    Ok((if creation.validate_only { StatusCode::OK } else { StatusCode::CREATED }, Json(shown)))
+}
+
+pub(crate) async fn describe(
+    session: Session,
+    Path((cluster_id, name)): Path<(String, String)>,
+) -> Result<Json<ShownTopic>> {
+    check_cluster(&session, &cluster_id).await?;
+    let topic = session.topic(&name).await.map_err(in_v3)?;
+    Ok(Json(ShownTopic {
+        kind: TOPIC_KIND,
+        cluster_id,
+        topic_name: name,
+        is_internal: topic.is_internal,
+        replication_factor: topic.partitions.first().map_or(0, |first| first.replicas.len()),
+        partitions_count: topic.partitions.len(),
+    }))
+}
+
+pub(crate) async fn delete(
+    session: Session,
+    Path((cluster_id, name)): Path<(String, String)>,
+) -> Result<StatusCode> {
+    check_cluster(&session, &cluster_id).await?;
+    for (_, result) in topics::delete_topics(&session.client, &[name]).await? {
+        result.map_err(in_v3)?;
+    }
+    Ok(StatusCode::NO_CONTENT)
+}
+
+pub(crate) async fn alter(
+    State(proxy): State<Arc<Proxy>>,
+    session: Session,
+    Path((cluster_id, name)): Path<(String, String)>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<StatusCode> {
+    let alteration: Alteration = read(&proxy, &headers, body).await?;
+    check_cluster(&session, &cluster_id).await?;
+
+    let mut changes = Vec::new();
+    for Change { name, value, operation } in alteration.data {
+        // A missing value must not reset a key such as retention.ms.
+        let value = match operation {
+            Some(Operation::Delete) => None,
+            Some(Operation::Set) | None => Some(value.ok_or_else(|| {
+                ApiError::bad_request(format!("{name} needs a value, or the operation DELETE."))
+            })?),
+        };
+        changes.push((name, value));
+    }
+
+    settings::alter(&session.client, &Target::Topic(name), &changes, alteration.validate_only)
+        .await
+        .map_err(in_v3)?;
+    Ok(StatusCode::NO_CONTENT)
+}

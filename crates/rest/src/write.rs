@@ -1,0 +1,355 @@
+//! Writes of version 2, and the checks that all writes share.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    body::Body,
+    extract::{Path, State},
+    http::{HeaderMap, StatusCode},
+    response::{IntoResponse, Response},
+};
+use chronik_admin::{
+    extent,
+    records::{placement::KeyHash, write::Target},
+};
+use chronik_client::{PartitionName, Record, Topic, Topics};
+use chronik_types::Timestamp;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use crate::{
+    Proxy, TopicLimits, body,
+    error::{ApiError, Result, code},
+    format::{Format, Header},
+    memory::Reservation,
+    metadata::find_partition,
+    producers::Outcome,
+    sessions::Session,
+};
+
+const RECORDS_MAX: usize = 50_000;
+/// The memory of a record, its outcome and its part of the response, and that of a header, beside their bytes.
+const RECORD_BYTES: usize = 400;
+const HEADER_BYTES: usize = 128;
+/// The least that a batch adds to the contents of its only record.
+const BATCH_OVERHEAD_BYTES: usize = 68;
+/// The time for the automatic creation of a topic.
+const CREATION_TIMEOUT: Duration = Duration::from_secs(2);
+const CREATION_PAUSE: Duration = Duration::from_millis(20);
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Request<'b> {
+    #[serde(borrow)]
+    records: Vec<&'b RawValue>,
+    // Clients send these as null, or leave them out.
+    key_schema: Option<&'b RawValue>,
+    key_schema_id: Option<&'b RawValue>,
+    value_schema: Option<&'b RawValue>,
+    value_schema_id: Option<&'b RawValue>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NewRecord<'b> {
+    #[serde(borrow)]
+    key: Option<&'b RawValue>,
+    value: Option<&'b RawValue>,
+    partition: Option<i32>,
+    timestamp: Option<i64>,
+    headers: Option<Vec<Header>>,
+}
+
+/// A record, and the partition that its sender has chosen.
+pub(crate) struct Decoded {
+    pub record: Record,
+    pub partition: Option<i32>,
+}
+
+#[derive(Serialize)]
+struct Written {
+    #[serde(flatten)]
+    failure: Option<ApiError>,
+    offsets: Vec<Position>,
+    key_schema_id: Option<i32>,
+    value_schema_id: Option<i32>,
+}
+
+#[derive(Serialize)]
+struct Position {
+    partition: Option<i32>,
+    offset: Option<i64>,
+    error_code: Option<u32>,
+    error: Option<String>,
+}
+
+pub(crate) async fn to_topic(
+    State(proxy): State<Arc<Proxy>>,
+    session: Session,
+    Path(topic): Path<String>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response> {
+    write(&proxy, &session, (&topic, None), &headers, body).await
+}
+
+pub(crate) async fn to_partition(
+    State(proxy): State<Arc<Proxy>>,
+    session: Session,
+    Path((topic, partition)): Path<(String, i32)>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response> {
+    write(&proxy, &session, (&topic, Some(partition)), &headers, body).await
+}
+
+async fn write(
+    proxy: &Proxy,
+    session: &Session,
+    (topic, partition): (&str, Option<i32>),
+    headers: &HeaderMap,
+    body: Body,
+) -> Result<Response> {
+    let mut reservation = proxy.memory.reservation();
+    let bytes = body::read(body, &mut reservation).await?;
+    let format = Format::of_content(headers)?;
+    let decoded = decode_all(&bytes, format, proxy.env.clock.wall(), &mut reservation)?;
+    drop(bytes);
+
+    let mut destination = Destination::open(proxy, session, topic).await?;
+    if proxy.allows_partial_writes {
+        destination.limits = None;
+    }
+    let mut placed = Vec::with_capacity(decoded.len());
+    for (index, one) in decoded.into_iter().enumerate() {
+        if partition.zip(one.partition).is_some_and(|(of_path, own)| of_path != own) {
+            return Err(
+                ApiError::bad_request("The partition differs from that in the address").at(index)
+            );
+        }
+        let chosen = Decoded { partition: partition.or(one.partition), ..one };
+        placed.push(destination.place(chosen).map_err(|error| error.at(index))?);
+    }
+
+    let outcomes = session.producers.write(&placed).await?;
+    proxy
+        .metrics
+        .records_written
+        .inc_by(outcomes.iter().filter(|outcome| outcome.is_ok()).count() as u64);
+    Ok(respond(&placed, &outcomes, proxy.allows_partial_writes))
+}
+
+fn decode_all(
+    bytes: &[u8],
+    format: Format,
+    now: Timestamp,
+    reservation: &mut Reservation,
+) -> Result<Vec<Decoded>> {
+    let request: Request<'_> = body::parse(bytes)?;
+    let schemas =
+        [request.key_schema, request.key_schema_id, request.value_schema, request.value_schema_id];
+    if schemas.iter().any(Option::is_some) {
+        return Err(ApiError::new(
+            code::UNPROCESSABLE,
+            "The formats json and binary have no schema.",
+        ));
+    }
+    if request.records.is_empty() {
+        return Err(ApiError::new(code::UNPROCESSABLE, "The request has no records."));
+    }
+    if request.records.len() > RECORDS_MAX {
+        return Err(ApiError::new(
+            code::TOO_LARGE,
+            format!("A request has at most {RECORDS_MAX} records."),
+        ));
+    }
+
+    let mut decoded = Vec::with_capacity(request.records.len());
+    for (index, text) in request.records.into_iter().enumerate() {
+        let one = decode(text, format, now).map_err(|error| error.at(index))?;
+        reservation.grow(RECORD_BYTES + one.record.headers.len() * HEADER_BYTES)?;
+        decoded.push(one);
+    }
+    Ok(decoded)
+}
+
+fn decode(text: &RawValue, format: Format, now: Timestamp) -> Result<Decoded> {
+    let NewRecord { key, value, partition, timestamp, headers } =
+        body::parse(text.get().as_bytes())?;
+    let encode = |name: &str, part: Option<&RawValue>| {
+        let encoded = part.map(|json| format.encode(json)).transpose();
+        encoded.map_err(|cause| ApiError::bad_request(format!("Invalid {name}: {cause}")))
+    };
+
+    let record = Record {
+        timestamp: timestamp.map_or(now, Timestamp),
+        key: encode("key", key)?,
+        value: encode("value", value)?,
+        headers: decode_headers(headers)?,
+    };
+    Ok(Decoded { record, partition })
+}
+
+pub(crate) fn decode_headers(
+    headers: Option<Vec<Header>>,
+) -> Result<Vec<chronik_client::RecordHeader>> {
+    let decoded: Result<_, String> = headers.into_iter().flatten().map(Header::decode).collect();
+    decoded.map_err(ApiError::bad_request)
+}
+
+/// A topic that gets records.
+pub(crate) struct Destination {
+    topic: Topic,
+    target: Target,
+    /// `None` if only the broker checks them.
+    limits: Option<TopicLimits>,
+}
+
+impl Destination {
+    /// Creates a missing topic, if the cluster does that for a producer.
+    pub async fn open(proxy: &Proxy, session: &Session, name: &str) -> Result<Self> {
+        let clock = &proxy.env.clock;
+        let deadline = clock.monotonic().after(CREATION_TIMEOUT);
+        let topic = loop {
+            match session.look_up(name, Topics::Created(name)).await {
+                Err(error)
+                    if clock.monotonic() < deadline
+                        && (error.is_temporary() || error.error_code == code::UNKNOWN_TOPIC) =>
+                {
+                    tokio::time::sleep(CREATION_PAUSE).await;
+                }
+                result => break result?,
+            }
+        };
+
+        let target = Target::new(&proxy.env, extent::partitions(&topic), KeyHash::Murmur2);
+        Ok(Self { topic, target, limits: proxy.cluster.limits(name).await })
+    }
+
+    /// Refuses what the broker would refuse, before any other record of the request is stored.
+    pub fn place(
+        &mut self,
+        Decoded { record, partition }: Decoded,
+    ) -> Result<(PartitionName, Record)> {
+        if let Some(index) = partition {
+            find_partition(&self.topic, index)?;
+        }
+        if record.timestamp.0 < 0 {
+            return Err(ApiError::bad_request("The timestamp is before 1970"));
+        }
+        if let Some(limits) = self.limits {
+            check_limits(&record, limits)?;
+        }
+
+        let name = self
+            .target
+            .partition(&record, partition)
+            .map_err(|cause| ApiError::new(code::UNKNOWN_PARTITION, cause))?;
+        Ok((name.clone(), record))
+    }
+}
+
+fn check_limits(record: &Record, limits: TopicLimits) -> Result<()> {
+    if limits.needs_keys && record.key.is_none() {
+        return Err(ApiError::bad_request("The topic is compacted, so the record needs a key"));
+    }
+
+    let headers =
+        record.headers.iter().flat_map(|header| [Some(&header.key), header.value.as_ref()]);
+    let contents =
+        [record.key.as_ref(), record.value.as_ref()].into_iter().chain(headers).flatten();
+    let bytes = BATCH_OVERHEAD_BYTES + contents.map(bytes::Bytes::len).sum::<usize>();
+    if bytes > limits.batch_bytes_max {
+        let text = format!(
+            "The record needs {bytes} bytes, but max.message.bytes of the topic is {}",
+            limits.batch_bytes_max
+        );
+        return Err(ApiError::new(code::TOO_LARGE, text));
+    }
+    Ok(())
+}
+
+fn respond(
+    placed: &[(PartitionName, Record)],
+    outcomes: &[Outcome],
+    allows_partial_writes: bool,
+) -> Response {
+    let position = |((partition, _), outcome): (&(PartitionName, Record), &Outcome)| match outcome {
+        Ok(offset) => Position {
+            partition: Some(partition.partition),
+            offset: *offset,
+            error_code: None,
+            error: None,
+        },
+        Err(rejection) => {
+            let is_retriable = rejection.code.is_retriable();
+            let error_code =
+                Some(if is_retriable { code::RECORD_RETRIABLE } else { code::RECORD_REFUSED });
+            Position {
+                partition: None,
+                offset: None,
+                error_code,
+                error: Some(rejection.to_string()),
+            }
+        }
+    };
+    let offsets = placed.iter().zip(outcomes).map(position).collect();
+
+    // Confluent's proxy reports only missing rights by its status.
+    let failure = failure_of(placed, outcomes)
+        .filter(|error| !allows_partial_writes || error.error_code == code::DENIED);
+    let status = failure.as_ref().map_or(StatusCode::OK, ApiError::status);
+    (status, body::v2(&Written { failure, offsets, key_schema_id: None, value_schema_id: None }))
+        .into_response()
+}
+
+/// A status of 4xx promises that no record is stored.
+fn failure_of(placed: &[(PartitionName, Record)], outcomes: &[Outcome]) -> Option<ApiError> {
+    let all = placed.iter().zip(outcomes);
+    let failed: Vec<_> = all
+        .filter_map(|((partition, _), outcome)| Some((partition, outcome.as_ref().err()?)))
+        .collect();
+    let (partition, first) = failed.first()?;
+    let error = ApiError::from((*first).clone().about(partition.to_string()));
+
+    let is_refused = failed.len() == placed.len()
+        && failed.iter().all(|(_, rejection)| !rejection.code.is_retriable());
+    if is_refused {
+        return Some(error);
+    }
+    let text = format!(
+        "{} of {} records have failed; `offsets` names them. {}",
+        failed.len(),
+        placed.len(),
+        error.message
+    );
+    Some(ApiError::new(code::UNAVAILABLE, text))
+}
+
+#[cfg(test)]
+mod tests {
+    use chronik_types::ErrorCode;
+
+    use super::*;
+
+    #[test]
+    fn only_a_request_without_any_effect_is_a_fault_of_the_client() {
+        let placed = vec![(PartitionName::new("t", 0), Record::default()); 2];
+        let status = |outcomes: [Outcome; 2], is_partial| {
+            respond(&placed, &outcomes, is_partial).status().as_u16()
+        };
+        let [invalid, denied, late] = [
+            ErrorCode::InvalidRecord,
+            ErrorCode::TopicAuthorizationFailed,
+            ErrorCode::RequestTimedOut,
+        ]
+        .map(|cause| move || Err(cause.into()));
+
+        assert_eq!(status([Ok(Some(1)), Ok(None)], false), 200);
+        assert_eq!(status([invalid(), invalid()], false), 400);
+        assert_eq!(status([Ok(Some(1)), invalid()], false), 503);
+        assert_eq!(status([invalid(), late()], false), 503);
+        assert_eq!(status([Ok(Some(1)), late()], true), 200);
+        assert_eq!(status([denied(), denied()], true), 403);
+    }
+}

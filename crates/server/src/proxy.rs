@@ -1,0 +1,228 @@
+//! The listener for records over HTTP.
+//!
+//! ```text
+//!  request ─► Host and Origin ─► login ─► route (`chronik-rest`) ─► brokers, with the caller
+//! ```
+//!
+//! **Invariant:** a body is read only after the login.
+
+mod cors;
+
+use std::{net::IpAddr, sync::Arc};
+
+use axum::{
+    Extension,
+    extract::{Request, State},
+    http::{
+        HeaderValue, Method, StatusCode,
+        header::{WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS},
+    },
+    middleware::{Next, from_fn_with_state},
+    response::{IntoResponse, Response},
+};
+use chronik_broker::{HttpLogins, Node};
+use chronik_config::{HttpProxy, NodeConfig};
+use chronik_env::{DecompressionBudget, Env};
+use chronik_net::ListenerInfo;
+use chronik_rest::{ApiError, Cluster, Options, Proxy, TopicLimits, code};
+use chronik_security::{Caller, ClientAddress};
+use futures_util::future::BoxFuture;
+
+use crate::{
+    access,
+    listener::{HttpListener, HttpListenerError, Peer, Service, Serving},
+    login::{self, Refusal},
+    node_client::{ClientListener, NodeHandle},
+    options,
+};
+
+/// The client ID of its requests, by which quotas and the lists of clients know it.
+const CLIENT_ID: &str = "chronik-http";
+const NO_CERTIFICATE: &str = "Unauthorized: this cluster requires a client certificate; the proxy requests one with \
+                              http.proxy.listener=https://HOST:PORT and listener.name.http_proxy.ssl.client.auth=required";
+
+/// The listener before the start of the node.
+pub(crate) struct Prepared<'c> {
+    config: &'c NodeConfig,
+    settings: &'c HttpProxy,
+    listener: HttpListener,
+    cluster: OwnCluster,
+}
+
+/// The running listener.
+pub(crate) struct RunningProxy {
+    pub url: String,
+    proxy: Arc<Proxy>,
+    serving: Serving,
+}
+
+/// Decides who may send requests.
+struct Gate {
+    /// `None` if clients need no login.
+    logins: Option<HttpLogins>,
+    /// The names of this machine in the configuration.
+    own_names: Vec<String>,
+    origins: Vec<String>,
+}
+
+struct OwnCluster {
+    node: NodeHandle,
+    listener: ClientListener,
+    decompression: Arc<DecompressionBudget>,
+}
+
+impl<'c> Prepared<'c> {
+    /// Binds the address; `None` if the node has none.
+    pub async fn new(
+        env: &Env,
+        config: &'c NodeConfig,
+        bound: &[Arc<ListenerInfo>],
+        node: NodeHandle,
+        decompression: &Arc<DecompressionBudget>,
+    ) -> Result<Option<Self>, HttpListenerError> {
+        let for_clients =
+            config.listeners.iter().zip(bound).find(|(listener, _)| listener.is_for_clients());
+        let (Some(settings), Some((of_clients, bound))) = (&config.http_proxy, for_clients) else {
+            return Ok(None);
+        };
+
+        let listener = HttpListener::bind(env, &settings.address, &config.trusted_proxies).await?;
+        let cluster = OwnCluster {
+            node,
+            listener: ClientListener::new(of_clients, bound),
+            decompression: Arc::clone(decompression),
+        };
+        Ok(Some(Self { config, settings, listener, cluster }))
+    }
+
+    pub fn start(self, env: &Env, node: &Node, connections_max: usize) -> RunningProxy {
+        let Self { config, settings, listener, cluster } = self;
+        let options = Options {
+            memory_bytes: settings.memory_bytes,
+            allows_partial_writes: settings.allows_partial_writes,
+        };
+        let proxy =
+            Proxy::new(env.clone(), Box::new(cluster), &options, &mut node.registry().lock());
+
+        let threads = options::handshake_threads(config);
+        let advertised = config.listeners.iter().map(|listener| &listener.advertised_host);
+        let gate = Gate {
+            logins: settings
+                .requires_login
+                .then(|| node.http_logins(&settings.sasl_listeners, threads)),
+            own_names: advertised.chain([&settings.address.host]).cloned().collect(),
+            origins: settings.origins.clone(),
+        };
+
+        let url = options::url(config, &settings.address, listener.port);
+        let routes = proxy.router().layer(from_fn_with_state(Arc::new(gate), admit));
+        let serving =
+            listener.start("http-proxy", Service { routes, connections_max, has_streams: true });
+        RunningProxy { url, proxy, serving }
+    }
+}
+
+impl RunningProxy {
+    /// Ends the streams, and completes the other requests in flight.
+    pub async fn stop(self) {
+        self.proxy.begin_stop();
+        self.serving.stop(options::DRAIN_TIMEOUT).await;
+    }
+}
+
+async fn admit(
+    State(gate): State<Arc<Gate>>,
+    Extension(peer): Extension<Arc<Peer>>,
+    Extension(ClientAddress(address)): Extension<ClientAddress>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let permission = cors::Permission::of(&gate.origins, request.headers());
+    let mut response = match (&permission, request.method()) {
+        // A browser sends this question without a login.
+        (Some(_), &Method::OPTIONS) => cors::preflight(),
+        _ => match gate.identify(&peer, address, request, permission.is_some()).await {
+            Ok(request) => next.run(request).await,
+            Err(error) => error.into_response(),
+        },
+    };
+
+    let is_unauthenticated = response.status() == StatusCode::UNAUTHORIZED;
+    let headers = response.headers_mut();
+    // Records are text of users, which a browser must not take for a page.
+    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    if is_unauthenticated {
+        headers.insert(
+            WWW_AUTHENTICATE,
+            HeaderValue::from_static(r#"Basic realm="records", charset="UTF-8""#),
+        );
+    }
+    cors::add_headers(permission, headers);
+    response
+}
+
+impl Gate {
+    /// Adds the caller to the request.
+    async fn identify(
+        &self,
+        peer: &Arc<Peer>,
+        address: IpAddr,
+        request: Request,
+        has_listed_origin: bool,
+    ) -> Result<Request, ApiError> {
+        let (mut head, body) = request.into_parts();
+        // Browsers send the password of a login to no other name.
+        let checks_host = peer.address.ip().to_canonical().is_loopback() && self.logins.is_none();
+        let checked_method = if has_listed_origin { &Method::GET } else { &head.method };
+        if let Some(reason) =
+            access::foreign_page(checks_host, &self.own_names, checked_method, &head.headers)
+        {
+            return Err(ApiError::new(
+                code::DENIED,
+                format!("Forbidden: {reason}; see docs/http.md#web-pages"),
+            ));
+        }
+
+        let caller = login::caller(self.logins.as_ref(), peer, address, &head.headers).await;
+        head.extensions.insert(caller.map_err(|refusal| match refusal {
+            Refusal::Unauthenticated(text) => ApiError::new(code::UNAUTHENTICATED, text),
+            Refusal::NoCertificate => ApiError::new(code::UNAUTHENTICATED, NO_CERTIFICATE),
+            Refusal::Unavailable(text) => ApiError::new(code::UNAVAILABLE, text),
+        })?);
+        peer.admit();
+        Ok(Request::from_parts(head, body))
+    }
+}
+
+impl Cluster for OwnCluster {
+    fn client_options<'c>(
+        &'c self,
+        caller: &'c Caller,
+    ) -> BoxFuture<'c, Result<chronik_client::Options, ApiError>> {
+        Box::pin(async move {
+            let accepts_callers = self.node.accepts_callers().await;
+            if !accepts_callers
+                .map_err(|error| ApiError::new(code::UNAVAILABLE, error.to_string()))?
+            {
+                let text = "Records over HTTP need a finished upgrade: run `chronik cluster finish-upgrade`.";
+                return Err(ApiError::new(code::UNAVAILABLE, text));
+            }
+
+            let mut options = self.listener.with_caller(&self.node, CLIENT_ID, caller.clone());
+            options.connection.decompression = Some(Arc::clone(&self.decompression));
+            Ok(options)
+        })
+    }
+
+    fn limits<'c>(&'c self, topic: &'c str) -> BoxFuture<'c, Option<TopicLimits>> {
+        Box::pin(async move {
+            let read = |node: &Node| {
+                node.read_topic_config(topic, |config| TopicLimits {
+                    batch_bytes_max: usize::try_from(config.max_message_bytes).unwrap_or(0),
+                    needs_keys: config.cleanup_policy.compact,
+                })
+            };
+            self.node.read(read).await.ok()?
+        })
+    }
+}
