@@ -62,8 +62,13 @@ fn start_cluster() -> (Cluster, [u16; 3]) {
     let common = ["group.initial.rebalance.delay.ms=0", "default.replication.factor=3"];
     let mut settings = admin.each_ref().map(|admin| [&[&**admin], &SETTINGS[..], &common].concat());
     let registry = format!("schema.registry.listener=127.0.0.1:{}", free_port());
-    settings[0].push(&registry);
-    (Cluster::start_each("interfaces", settings.each_ref().map(Vec::as_slice)), ports)
+    let proxy_port = free_port();
+    let proxy = format!("http.proxy.listener=127.0.0.1:{}", proxy_port);
+    settings[0].extend([&*registry, &*proxy]);
+
+    let cluster = Cluster::start_each("interfaces", settings.each_ref().map(Vec::as_slice));
+    http(proxy_port, "GET /");
+    (cluster, ports)
 }
 
 #[test]

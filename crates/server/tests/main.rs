@@ -29,6 +29,7 @@ mod few_rights;
 mod file_limit;
 mod group_tools;
 mod health;
+mod http_proxy;
 mod identity_provider;
 mod inputs;
 mod interfaces;

@@ -10,7 +10,7 @@ use regex::Regex;
 use super::{Entries, UPDATE, http};
 
 /// Labels whose values depend on the configuration or the traffic, and the bounds of buckets.
-const OPEN_LABELS: [&str; 11] = [
+const OPEN_LABELS: [&str; 12] = [
     "api",
     "dir",
     "error",
@@ -20,6 +20,7 @@ const OPEN_LABELS: [&str; 11] = [
     "le",
     "partition",
     "phase",
+    "route",
     "topic",
     "version",
 ];

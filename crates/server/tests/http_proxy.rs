@@ -1,0 +1,127 @@
+//! Records over HTTP.
+
+mod access;
+mod reading;
+mod writing;
+
+use std::{
+    io::{BufRead as _, BufReader, Read as _, Write as _},
+    net::TcpStream,
+    time::Duration,
+};
+
+use serde_json::Value;
+
+use crate::{inputs::Shell, program::free_port};
+
+const JSON: &str = "Content-Type: application/json\r\n";
+
+/// A client of one listener. HTTP/1.0 spares it the chunks of responses.
+#[derive(Clone)]
+struct Http {
+    port: u16,
+    /// Lines for each request.
+    headers: String,
+}
+
+struct Response {
+    status: u16,
+    head: String,
+    body: BufReader<TcpStream>,
+}
+
+/// A server-sent event.
+#[derive(Debug, Default)]
+struct Event {
+    name: String,
+    id: String,
+    data: Value,
+}
+
+fn start(name: &str, settings: &[&str]) -> (Shell, Http) {
+    let http = Http::new();
+    (Shell::start(&format!("http-{name}"), &[&[&*http.setting()], settings].concat()), http)
+}
+
+impl Http {
+    fn new() -> Self {
+        Self { port: free_port(), headers: String::new() }
+    }
+
+    fn setting(&self) -> String {
+        format!("http.proxy.listener=127.0.0.1:{}", self.port)
+    }
+
+    fn with(&self, header: &str) -> Self {
+        Self { port: self.port, headers: format!("{}{header}\r\n", self.headers) }
+    }
+
+    fn connect(&self) -> TcpStream {
+        let stream = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
+        stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        stream
+    }
+
+    /// A body is JSON, unless the headers name another type.
+    fn send(&self, start: &str, body: &str) -> Response {
+        let kind = if self.headers.contains("Content-Type") { "" } else { JSON };
+        let mut stream = self.connect();
+        let request = format!(
+            "{start} HTTP/1.0\r\n{kind}{}Content-Length: {}\r\n\r\n{body}",
+            self.headers,
+            body.len()
+        );
+        stream.write_all(request.as_bytes()).unwrap();
+        Response::read(stream)
+    }
+
+    #[track_caller]
+    fn expect(&self, start: &str, body: &str, status: u16) -> Value {
+        let mut response = self.send(start, body);
+        let text = response.text();
+        assert_eq!(response.status, status, "{start}: {text}");
+        serde_json::from_str(&text).unwrap_or_default()
+    }
+
+    /// The request must fail with this `error_code`, and its message must contain the text.
+    #[track_caller]
+    fn refused(&self, start: &str, body: &str, code: u32, text: &str) {
+        let error = self.expect(start, body, code.to_string()[..3].parse().unwrap());
+        assert!(
+            error["error_code"] == code && error["message"].to_string().contains(text),
+            "{start}: {error}"
+        );
+    }
+}
+
+impl Response {
+    fn read(stream: TcpStream) -> Self {
+        let mut body = BufReader::new(stream);
+        let mut head = String::new();
+        while !head.ends_with("\r\n\r\n") {
+            assert!(body.read_line(&mut head).unwrap() > 0, "{head}");
+        }
+        Self { status: head[9..12].parse().unwrap(), head, body }
+    }
+
+    fn text(&mut self) -> String {
+        let mut text = String::new();
+        self.body.read_to_string(&mut text).unwrap();
+        text
+    }
+
+    /// `None` at the end of the stream.
+    fn event(&mut self) -> Option<Event> {
+        let mut event = Event::default();
+        for line in (&mut self.body).lines().map(Result::unwrap) {
+            match line.split_once(": ") {
+                Some(("event", name)) => event.name = name.to_owned(),
+                Some(("id", id)) => event.id = id.to_owned(),
+                Some(("data", data)) => event.data = serde_json::from_str(data).unwrap(),
+                None if !event.data.is_null() => return Some(event),
+                _ => {}
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,62 @@
+//! Logins, rights and web pages.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use serde_json::json;
+
+use super::start;
+
+const RECORD: &str = r#"{"records": [{"value": 1}]}"#;
+
+#[test]
+fn each_request_has_the_rights_of_its_caller() {
+    let settings = [
+        "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+        "sasl.enabled.mechanisms=SCRAM-SHA-512",
+        "bootstrap.scram.credentials=SCRAM-SHA-512=[name=admin,password=secret],SCRAM-SHA-512=[name=ben,password=secret]",
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users=User:admin",
+        "http.trusted.proxies=127.0.0.1",
+    ];
+    let (shell, http) = start("rights", &settings);
+    let login = "-X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=SCRAM-SHA-512 -X sasl.username=admin -X sasl.password=secret";
+    let administer = |command: &str| shell.run(&format!("chronik {command} {login}"));
+    let with_login =
+        |text: &str| http.with(&format!("Authorization: Basic {}", STANDARD.encode(text)));
+    let ben = with_login("ben:secret");
+    administer("topic create t secret");
+    administer("acl grant ben write topic:t");
+    administer("acl grant ben write topic:t --deny --host 10.0.0.7");
+
+    http.refused("GET /topics", "", 40101, "Basic");
+    with_login("ben:wrong").refused("GET /topics", "", 40101, "invalid user name");
+    assert_eq!(ben.expect("GET /topics", "", 200), json!(["t"]));
+    ben.expect("POST /topics/t", RECORD, 200);
+    ben.refused("POST /topics/secret", RECORD, 40301, "secret");
+    ben.with("X-Forwarded-For: 10.0.0.7").refused("POST /topics/t", RECORD, 40301, "Write");
+    ben.refused("GET /topics/t/partitions/0/records?offset=0", "", 40301, "t-0");
+    ben.refused("GET /topics/t/events", "", 40301, "Read");
+
+    administer("acl grant ben read topic:t");
+    let mut stream = ben.send("GET /topics/t/events", "");
+    assert_eq!(stream.event().unwrap().name, "start");
+    administer("acl revoke ben read");
+    assert_eq!(stream.event().unwrap().data["error_code"], 40301);
+    assert!(stream.event().is_none());
+}
+
+#[test]
+fn only_the_pages_of_listed_origins_can_write() {
+    let (shell, http) = start("origins", &["http.proxy.cors.origins=https://shop.example"]);
+    let shop = http.with("Origin: https://shop.example");
+    let other = http.with("Origin: https://other.example");
+    const CONSENT: &str = "access-control-allow-origin: https://shop.example";
+
+    other.refused("POST /topics/t", RECORD, 40301, "another origin");
+    http.with("Host: other.example").refused("GET /topics", "", 40301, "Host");
+    assert!(!other.send("GET /topics", "").head.contains("access-control-allow"));
+
+    let preflight = shop.send("OPTIONS /topics/t", "");
+    assert!(preflight.status == 204 && preflight.head.contains(CONSENT), "{}", preflight.head);
+    assert!(shop.send("POST /topics/t", RECORD).head.contains(CONSENT));
+    assert_eq!(shell.run("chronik consume t --all"), "1\n");
+}
