@@ -87,6 +87,11 @@ external:
   annotations: {}
   loadBalancerSourceRanges: []
 
+# Serves records over HTTP at port 8082 of the Service for clients. It needs the same logins as Kafka's clients, and uses
+# TLS if the protocol does.
+httpProxy:
+  enabled: false
+
 # Sets broker.rack to this label of the machine, such as topology.kubernetes.io/zone, so that the replicas of a partition are
 # in different zones. The chart then creates a ClusterRole that reads nodes.
 rackLabel: ""

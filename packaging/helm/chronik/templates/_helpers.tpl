@@ -42,6 +42,11 @@ projected:
 {{- end }}
 {{- end }}
 
+{{- /* Empty if the HTTP proxy is off. Passwords and records must not bypass the TLS of clients. */}}
+{{- define "chronik.proxyScheme" -}}
+{{- if (.Values.httpProxy).enabled }}{{ ternary "https" "http" (hasSuffix "SSL" (toString .Values.protocol)) }}{{ end }}
+{{- end }}
+
 {{- define "chronik.voters" -}}
 {{ min .Values.replicaCount 3 }}
 {{- end }}

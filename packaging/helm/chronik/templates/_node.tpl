@@ -104,6 +104,9 @@ spec:
         - { name: controller, containerPort: 9093 }
         - { name: admin, containerPort: 9644 }
         - { name: registry, containerPort: 8081 }
+        {{- if include "chronik.proxyScheme" . }}
+        - { name: http-proxy, containerPort: 8082 }
+        {{- end }}
         {{- if $external.type }}
         - { name: external, containerPort: 9094 }
         {{- end }}

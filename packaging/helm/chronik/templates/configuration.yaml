@@ -15,6 +15,9 @@ stringData:
     {{- with include "chronik.registryScheme" . }}
     schema.registry.listener={{ . }}://:8081
     {{- end }}
+    {{- with include "chronik.proxyScheme" . }}
+    http.proxy.listener={{ . }}://:8082
+    {{- end }}
     default.replication.factor={{ min .Values.replicaCount 3 }}
     min.insync.replicas={{ ternary 2 1 (ge (int .Values.replicaCount) 3) }}
     auto.partition.rebalance.enable=true

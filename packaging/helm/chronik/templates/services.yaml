@@ -9,6 +9,9 @@ spec:
   ports:
     - { name: kafka, port: 9092, targetPort: kafka }
     - { name: registry, port: 8081, targetPort: registry }
+    {{- if include "chronik.proxyScheme" . }}
+    - { name: http-proxy, port: 8082, targetPort: http-proxy }
+    {{- end }}
     # Not named admin, because the ServiceMonitor would scrape each node twice.
     - { name: console, port: 9644, targetPort: admin }
 ---
