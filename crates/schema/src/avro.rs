@@ -18,7 +18,7 @@ mod validator;
 use crate::json::Json;
 use crate::limits::Budget;
 use crate::typed::{Datum, Typed};
-use crate::{Checks, Difference, Error, Reference};
+use crate::{Checks, Difference, Error, Notation, Reference};
 use printer::Style;
 use types::{Id, Types};
 
@@ -83,8 +83,8 @@ impl AvroSchema {
         self.types.get(self.root).named.as_ref().map(|named| named.name.full().to_owned())
     }
 
-    pub(crate) fn decode(&self, bytes: &[u8]) -> Result<String, Error> {
-        decoder::decode(&self.types, self.root, bytes)
+    pub(crate) fn decode(&self, notation: Notation, bytes: &[u8]) -> Result<String, Error> {
+        decoder::decode(&self.types, self.root, notation, bytes)
     }
 
     pub(crate) fn typed<'a>(&'a self, bytes: &'a [u8]) -> Result<Typed<'a>, Error> {
@@ -99,7 +99,7 @@ impl AvroSchema {
         validator::validate(&self.types, self.root, bytes)
     }
 
-    pub(crate) fn encode(&self, value: &Json) -> Result<Vec<u8>, Error> {
-        encoder::encode(&self.types, self.root, value)
+    pub(crate) fn encode(&self, notation: Notation, value: &Json) -> Result<Vec<u8>, Error> {
+        encoder::encode(&self.types, self.root, notation, value)
     }
 }

@@ -21,4 +21,4 @@ pub mod typed;
 
 pub use difference::{Difference, Policy};
 pub use error::{Error, ErrorKind};
-pub use schema::{Checks, Format, Reference, Schema};
+pub use schema::{Checks, Format, Notation, Reference, Schema};

@@ -41,7 +41,7 @@ use crate::error::excerpt;
 use crate::json::{self, Comments, Json};
 use crate::limits::Budget;
 use crate::typed::{Datum, Typed};
-use crate::{Checks, Difference, Error, Reference};
+use crate::{Checks, Difference, Error, Notation, Reference};
 
 /// The member that names the message of a value which the first message of its file would accept too.
 const TYPE_KEY: &str = "@type";
@@ -180,9 +180,14 @@ impl ProtobufSchema {
         self.message(message).ok().map(|id| self.types.get(id).full_name.clone())
     }
 
-    pub(crate) fn decode(&self, message: &[usize], bytes: &[u8]) -> Result<String, Error> {
+    pub(crate) fn decode(
+        &self,
+        notation: Notation,
+        message: &[usize],
+        bytes: &[u8],
+    ) -> Result<String, Error> {
         let id = self.message(message)?;
-        let text = decode::decode(&self.types, id, bytes)?;
+        let text = decode::decode(&self.types, id, notation, bytes)?;
 
         if message != [0]
             && let Some(rest) = text.strip_prefix('{')

@@ -51,6 +51,16 @@ impl fmt::Display for Format {
     }
 }
 
+/// The way to write the values of Avro and Protobuf in JSON.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Notation {
+    /// For people: times are text, decimals are numbers, and a union names its type only if that is ambiguous.
+    Readable,
+    /// For programs. In Avro's JSON encoding, a union names its type, times are numbers, and bytes are strings of code
+    /// points up to 255. In Protobuf's canonical JSON, names are in camel case, and bytes and numbers of 64 bits are strings.
+    Standard,
+}
+
 /// The text of a referenced schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reference<'a> {
@@ -280,15 +290,25 @@ impl Schema {
         schema.message_of(&json::parse(text, Comments::Rejected).ok()?)
     }
 
-    /// The payload as one line of JSON.
+    /// The payload as one line of [readable](Notation::Readable) JSON.
     ///
     /// # Errors
     /// The path and cause, unless the bytes are exactly one value within the limits.
     pub fn decode(&self, payload: &Payload<'_>) -> Result<String, Error> {
+        self.decode_as(Notation::Readable, payload)
+    }
+
+    /// Like [`decode`](Self::decode), in any notation.
+    ///
+    /// # Errors
+    /// Those of `decode`.
+    pub fn decode_as(&self, notation: Notation, payload: &Payload<'_>) -> Result<String, Error> {
         match &*self.0 {
-            Parsed::Avro(schema) => schema.decode(payload.bytes),
+            Parsed::Avro(schema) => schema.decode(notation, payload.bytes),
             Parsed::Json(schema) => schema.decode(payload.bytes),
-            Parsed::Protobuf(schema) => schema.decode(or_first(&payload.message), payload.bytes),
+            Parsed::Protobuf(schema) => {
+                schema.decode(notation, or_first(&payload.message), payload.bytes)
+            }
         }
     }
 
@@ -332,9 +352,22 @@ impl Schema {
     /// # Errors
     /// The path and cause, if the text is not a value of the schema.
     pub fn encode(&self, message: &[usize], text: &str) -> Result<Vec<u8>, Error> {
+        self.encode_as(Notation::Readable, message, text)
+    }
+
+    /// Like [`encode`](Self::encode). The notation decides whether a string is a decimal or a UUID, or its bytes.
+    ///
+    /// # Errors
+    /// Those of `encode`.
+    pub fn encode_as(
+        &self,
+        notation: Notation,
+        message: &[usize],
+        text: &str,
+    ) -> Result<Vec<u8>, Error> {
         let value = json::parse(text, Comments::Rejected)?;
         match &*self.0 {
-            Parsed::Avro(schema) => schema.encode(&value),
+            Parsed::Avro(schema) => schema.encode(notation, &value),
             Parsed::Json(schema) => schema.encode(&value),
             Parsed::Protobuf(schema) => schema.encode(or_first(message), &value),
         }

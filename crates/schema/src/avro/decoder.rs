@@ -7,13 +7,18 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use super::input::{Blocks, Input};
 use super::types::{Id, Kind, Record, Type, Types};
 use super::union::needs_name;
-use crate::Error;
 use crate::json::write_string;
 use crate::limits::{Budget, OUTPUT_MAX, check_output, descend};
+use crate::{Error, Notation};
 
-pub(super) fn decode(types: &Types, root: Id, bytes: &[u8]) -> Result<String, Error> {
+pub(super) fn decode(
+    types: &Types,
+    root: Id,
+    notation: Notation,
+    bytes: &[u8],
+) -> Result<String, Error> {
     let out = String::with_capacity((256 + 3 * bytes.len()).min(OUTPUT_MAX));
-    let mut decoder = Decoder { types, input: Input(bytes), out, budget: Budget::new() };
+    let mut decoder = Decoder { types, notation, input: Input(bytes), out, budget: Budget::new() };
     let avro_type = types.get(root);
     if matches!(avro_type.kind, Kind::Bytes) {
         // Confluent's serializers write such a payload without its length.
@@ -33,8 +38,13 @@ pub(super) fn decode_part<'d>(
     id: Id,
     input: &mut Input<'d>,
 ) -> Result<String, Error> {
-    let mut decoder =
-        Decoder { types, input: Input(input.0), out: String::new(), budget: Budget::new() };
+    let mut decoder = Decoder {
+        types,
+        notation: Notation::Readable,
+        input: Input(input.0),
+        out: String::new(),
+        budget: Budget::new(),
+    };
     decoder.value(id, 0)?;
     *input = decoder.input;
     Ok(decoder.out)
@@ -42,6 +52,7 @@ pub(super) fn decode_part<'d>(
 
 struct Decoder<'d> {
     types: &'d Types,
+    notation: Notation,
     input: Input<'d>,
     out: String,
     /// For the tests whether the values of unions are ambiguous.
@@ -85,7 +96,13 @@ impl Decoder<'_> {
         self.value(branch, depth)?;
 
         let text = self.out.get(start..).unwrap_or_default();
-        if needs_name(self.types, id, branches, branch, text, &mut self.budget) {
+        let is_named = match self.notation {
+            Notation::Readable => {
+                needs_name(self.types, id, branches, branch, text, &mut self.budget)
+            }
+            Notation::Standard => !matches!(self.types.get(branch).kind, Kind::Null),
+        };
+        if is_named {
             let mut wrapper = String::from('{');
             write_string(&mut wrapper, self.types.get(branch).full_name());
             self.out.insert_str(start, &(wrapper + ":"));
@@ -133,7 +150,8 @@ impl Decoder<'_> {
     }
 
     fn integer(&mut self, avro_type: &Type, number: i64) {
-        if !avro_type.logical.is_some_and(|logical| logical.write_integer(&mut self.out, number)) {
+        let logical = avro_type.logical.filter(|_| self.notation == Notation::Readable);
+        if !logical.is_some_and(|logical| logical.write_integer(&mut self.out, number)) {
             _ = write!(self.out, "{number}");
         }
     }
@@ -155,6 +173,11 @@ impl Decoder<'_> {
 
     fn bytes(&mut self, avro_type: &Type, bytes: &[u8], depth: usize) -> Result<(), Error> {
         check_output(bytes.len())?;
+        if self.notation == Notation::Standard {
+            let code_points: String = bytes.iter().copied().map(char::from).collect();
+            return self.string(&code_points);
+        }
+
         let start = self.out.len();
         if !avro_type.logical.is_some_and(|logical| logical.write_bytes(&mut self.out, bytes)) {
             self.out.push_str(r#"{"base64":""#);

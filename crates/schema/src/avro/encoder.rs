@@ -12,15 +12,21 @@ use crate::error::excerpt;
 use crate::framing::write_zigzag;
 use crate::json::{Json, Value};
 use crate::limits::{Budget, check_output, descend};
-use crate::{Error, ErrorKind};
+use crate::{Error, ErrorKind, Notation};
 
 /// The steps for a type of a union that was tried in vain, in proportion to the time of its message.
 const ATTEMPT_STEPS: usize = 40;
 /// The count of the empty block that ends an array or a map.
 const END_OF_BLOCKS: u8 = 0;
 
-pub(super) fn encode(types: &Types, root: Id, value: &Json) -> Result<Vec<u8>, Error> {
-    let mut encoder = Encoder { types, out: Vec::new(), budget: Budget::new(), is_default: false };
+pub(super) fn encode(
+    types: &Types,
+    root: Id,
+    notation: Notation,
+    value: &Json,
+) -> Result<Vec<u8>, Error> {
+    let mut encoder =
+        Encoder { types, notation, out: Vec::new(), budget: Budget::new(), is_default: false };
     let avro_type = types.get(root);
     if matches!(avro_type.kind, Kind::Bytes) {
         // Confluent's deserializers read such a payload without a length.
@@ -34,6 +40,7 @@ pub(super) fn encode(types: &Types, root: Id, value: &Json) -> Result<Vec<u8>, E
 
 struct Encoder<'e> {
     types: &'e Types,
+    notation: Notation,
     out: Vec<u8>,
     budget: Budget,
     /// The value is a default of the schema, which has the form of the underlying type.
@@ -54,7 +61,13 @@ struct Attempt<'v> {
 pub(super) fn branch_of(types: &Types, union: Id, value: &Json, budget: &mut Budget) -> Option<Id> {
     let Kind::Union(branches) = &types.get(union).kind else { return None };
     let own = std::mem::replace(budget, Budget::new());
-    let mut encoder = Encoder { types, out: Vec::new(), budget: own, is_default: false };
+    let mut encoder = Encoder {
+        types,
+        notation: Notation::Readable,
+        out: Vec::new(),
+        budget: own,
+        is_default: false,
+    };
     let branch = encoder.union(union, branches, value, 0);
     *budget = encoder.budget;
     branch.ok()
@@ -292,7 +305,10 @@ impl Encoder<'_> {
     }
 
     fn bytes_of(&mut self, id: Id, value: &Json, size: Option<usize>) -> Result<Vec<u8>, Error> {
-        let bytes = match (base64_text(value), self.logical(self.types.get(id))) {
+        // "12" is the decimal 12 for a person, and two bytes in Avro's encoding.
+        let is_raw = self.notation == Notation::Standard && value.as_str().is_some();
+        let logical = self.logical(self.types.get(id)).filter(|_| !is_raw);
+        let bytes = match (base64_text(value), logical) {
             (Some(text), _) => {
                 self.budget.spend(text.len() / 64)?;
                 STANDARD.decode(text).map_err(|_| Error::invalid("the text is not base64"))?

@@ -10,19 +10,29 @@ use super::types::{Definition, Field, Id, Kind, Types};
 use super::validate;
 use super::well_known::WellKnown;
 use super::wire::{self, Item, Items, Wire};
-use crate::Error;
 use crate::json::write_string;
 use crate::limits::{Budget, check_output, descend};
+use crate::{Error, Notation};
 
-pub(super) fn decode(types: &Types, id: Id, bytes: &[u8]) -> Result<String, Error> {
+pub(super) fn decode(
+    types: &Types,
+    id: Id,
+    notation: Notation,
+    bytes: &[u8],
+) -> Result<String, Error> {
     // The decoder skips values that later ones replace, and relies on the wire types.
     validate::message(types, id, bytes, 0, &mut Budget::new())?;
-    decode_parts(types, id, &[Item::message(bytes)])
+    decode_parts(types, id, notation, &[Item::message(bytes)])
 }
 
 /// The same for the occurrences of a valid message.
-pub(super) fn decode_parts(types: &Types, id: Id, parts: &[Item<'_>]) -> Result<String, Error> {
-    let mut decoder = Decoder { types, out: String::new(), budget: Budget::new() };
+pub(super) fn decode_parts(
+    types: &Types,
+    id: Id,
+    notation: Notation,
+    parts: &[Item<'_>],
+) -> Result<String, Error> {
+    let mut decoder = Decoder { types, notation, out: String::new(), budget: Budget::new() };
     decoder.message(id, parts, 0)?;
     check_output(decoder.out.len())?;
     Ok(decoder.out)
@@ -58,6 +68,7 @@ pub(super) fn items<'b>(
 
 struct Decoder<'a> {
     types: &'a Types,
+    notation: Notation,
     out: String,
     budget: Budget,
 }
@@ -108,7 +119,10 @@ impl Decoder<'_> {
         for field in &definition.fields {
             let occurrences = items.all(field.number);
             if !occurrences.is_empty() || field.has_value_when_absent() {
-                self.key(&field.name)?;
+                match self.notation {
+                    Notation::Readable => self.key(&field.name)?,
+                    Notation::Standard => self.key(&field.name_in_json())?,
+                }
                 self.field(field, occurrences, depth)
                     .map_err(|error| error.in_field(&field.name))?;
             }
@@ -234,7 +248,21 @@ impl Decoder<'_> {
                     None => Scalar::Int32.write(bits, &mut self.out),
                 },
             },
+            Kind::Scalar(Scalar::Bytes) if self.notation == Notation::Standard => {
+                check_output(self.out.len() + bytes.len())?;
+                write_string(&mut self.out, &BASE64_STANDARD.encode(bytes));
+            }
             Kind::Scalar(Scalar::Bytes) => self.bytes(bytes)?,
+            // JavaScript would round these numbers.
+            Kind::Scalar(
+                long @ (Scalar::Int64
+                | Scalar::Uint64
+                | Scalar::Sint64
+                | Scalar::Fixed64
+                | Scalar::Sfixed64),
+            ) if self.notation == Notation::Standard => {
+                write_string(&mut self.out, &long.literal(bits))
+            }
             Kind::Scalar(Scalar::String) => match str::from_utf8(bytes) {
                 Ok(text) => {
                     check_output(self.out.len() + text.len())?;

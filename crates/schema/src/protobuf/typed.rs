@@ -8,7 +8,7 @@ use super::{decode, validate};
 use crate::limits::Budget;
 use crate::typed::meaning::{refine_decimal_struct, variable_decimal};
 use crate::typed::{Allowance, Datum, LEVELS_MAX, Member, Origin, Typed};
-use crate::{Error, time};
+use crate::{Error, Notation, time};
 
 pub(super) fn read<'a>(types: &'a Types, id: Id, bytes: &'a [u8]) -> Result<Typed<'a>, Error> {
     validate::message(types, id, bytes, 0, &mut Budget::new())?;
@@ -70,7 +70,9 @@ impl<'a> Walk<'a> {
 
         match typed {
             Some(typed) => Ok(typed),
-            None => Ok(Datum::Json(decode::decode_parts(self.types, id, parts)?.into())),
+            None => Ok(Datum::Json(
+                decode::decode_parts(self.types, id, Notation::Readable, parts)?.into(),
+            )),
         }
     }
 

@@ -72,6 +72,11 @@ pub(super) struct Field {
 }
 
 impl Field {
+    /// Its name in the canonical JSON.
+    pub(super) fn name_in_json(&self) -> String {
+        self.json_name.clone().unwrap_or_else(|| json_name(&self.name))
+    }
+
     pub(super) fn is_repeated(&self) -> bool {
         self.label == Some(Label::Repeated)
     }
@@ -137,8 +142,7 @@ impl Definition {
 
     fn index_of(&self, name: &str) -> Option<usize> {
         let by_name = self.by_name.get_or_init(|| {
-            let in_json = |f: &Field| f.json_name.clone().unwrap_or_else(|| json_name(&f.name));
-            let json_names = self.fields.iter().map(in_json).zip(0..);
+            let json_names = self.fields.iter().map(Field::name_in_json).zip(0..);
             let names = self.fields.iter().map(|field| field.name.clone()).zip(0..);
             let constants = self.constants.iter().map(|(_, name)| name.clone()).zip(0..);
             let mut by_name = BTreeMap::new();

@@ -1,5 +1,5 @@
 use super::{parse, parse_with, payload, quoted, record};
-use crate::Checks;
+use crate::{Checks, Notation};
 
 const DECIMAL: &str = "{'type':'bytes','logicalType':'decimal','precision':40,'scale':2}";
 const DATE: &str = "{'type':'int','logicalType':'date'}";
@@ -86,6 +86,28 @@ fn logical_types_are_readable() {
     check(DECIMAL, "{'base64':''}", b"\0");
     check(&logical("long", "date"), "1", b"\x02");
     check(&fixed(1, ",'logicalType':'decimal','precision':3"), "{'base64':'AQ=='}", b"\x01");
+}
+
+#[test]
+fn the_standard_notation_is_the_json_encoding_of_the_specification() {
+    let decimal = "{'type':'bytes','logicalType':'decimal','precision':9,'scale':2}";
+    let date = logical("int", "date");
+    let union = format!("['null','string',{date},{}]", record("shop.Tag", ""));
+    for (of, json, bytes) in [
+        (decimal, "'12'", &b"\x0412"[..]),
+        ("'bytes'", "'\\u0000ÿ'", b"\x04\x00\xff"),
+        (&date, "1", b"\x02"),
+        (&union, "null", b"\x00"),
+        (&union, "{'string':'a'}", b"\x02\x02a"),
+        (&union, "{'int':1}", b"\x04\x02"),
+        (&union, "{'shop.Tag':{}}", b"\x06"),
+    ] {
+        let schema = parse(&format!("{{'type':'array','items':{of}}}"));
+        let json = quoted(&format!("[{json}]"));
+        let bytes = [b"\x02", bytes, b"\x00"].concat();
+        assert_eq!(schema.decode_as(Notation::Standard, &payload(&bytes)).unwrap(), json);
+        assert_eq!(schema.encode_as(Notation::Standard, &[], &json).unwrap(), bytes, "{json}");
+    }
 }
 
 #[test]
