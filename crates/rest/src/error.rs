@@ -10,7 +10,7 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
-use chronik_admin::records::select::shortened;
+use chronik_admin::{records::select::shortened, schemas};
 use chronik_client::Error;
 use chronik_types::ErrorCode;
 use serde::Serialize;
@@ -32,6 +32,11 @@ pub mod code {
     pub const TOO_LARGE: u32 = 413;
     pub const MEDIA_TYPE: u32 = 415;
     pub const UNPROCESSABLE: u32 = 422;
+    pub const NO_KEY_SCHEMA: u32 = 42201;
+    pub const NO_VALUE_SCHEMA: u32 = 42202;
+    pub const INVALID_SCHEMA: u32 = 42205;
+    /// The registry lacks the schema, or refuses it.
+    pub const UNUSABLE_SCHEMA: u32 = 42207;
     pub const BUSY: u32 = 429;
     pub const UNAVAILABLE: u32 = 503;
     /// Of one record in `offsets`.
@@ -118,6 +123,19 @@ impl From<Error> for ApiError {
             _ => code::UNAVAILABLE,
         };
         Self::new(error_code, error.to_string())
+    }
+}
+
+impl From<schemas::Error> for ApiError {
+    fn from(error: schemas::Error) -> Self {
+        let error_code = match error.status {
+            Some(403) => code::DENIED,
+            Some(500..) => code::UNAVAILABLE,
+            _ if error.is_outage() => code::UNAVAILABLE,
+            _ if error.code == Some(chronik_registry::code::INVALID_SCHEMA) => code::INVALID_SCHEMA,
+            _ => code::UNUSABLE_SCHEMA,
+        };
+        Self::new(error_code, error.message)
     }
 }
 

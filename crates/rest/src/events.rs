@@ -30,9 +30,10 @@ use self::position::{PARTITIONS_MAX, Positions};
 use crate::{
     Proxy, body,
     error::{ApiError, Result, code},
-    format::{Format, ShownRecord},
+    format::Format,
     memory::Reservation,
     sessions::{ReaderPlace, Session},
+    shown::View,
 };
 
 const MEDIA_TYPE: &str = "text/event-stream";
@@ -95,7 +96,7 @@ struct Stream {
     proxy: Arc<Proxy>,
     session: Session,
     topic: Arc<str>,
-    parameters: Parameters,
+    view: View,
     reader: Reader,
     positions: Positions,
     /// The records that are fetched and not sent, with their memory.
@@ -157,9 +158,9 @@ impl Stream {
             reservation: None,
             has_ended: false,
             _place: place,
+            view: View::new(&proxy, &session, parameters.format, parameters.details),
             proxy,
             session,
-            parameters,
             positions,
             output,
             checks,
@@ -203,8 +204,7 @@ impl Stream {
 
     async fn advance(&mut self) -> Result<()> {
         if !self.fetched.is_empty() {
-            self.write_records();
-            return Ok(());
+            return self.write_records().await;
         }
 
         tokio::select! {
@@ -255,20 +255,30 @@ impl Stream {
         Ok(())
     }
 
-    fn write_records(&mut self) {
+    async fn write_records(&mut self) -> Result<()> {
         while self.output.len() < CHUNK_BYTES
             && let Some(consumed) = self.fetched.pop_front()
         {
+            // A browser cannot skip a record, so one without the format gets an event of its own.
+            let (name, shown) = match self.view.show(&consumed).await {
+                Ok(shown) => ("", shown),
+                Err(error) if error.error_code == code::UNDECODABLE => {
+                    ("binary", self.view.show_as_base64(&consumed))
+                }
+                Err(error) => return Err(error),
+            };
             self.positions.set(consumed.partition.partition, consumed.offset + 1);
-            let show = |format| ShownRecord::new(&consumed, format, self.parameters.details);
+            let text = event(name, Some(&self.positions), &shown);
 
-            // A browser cannot skip a record, so one that is no JSON gets an event of its own.
-            self.output.extend(match show(self.parameters.format) {
-                Some(shown) => event("", Some(&self.positions), &shown),
-                None => event("binary", Some(&self.positions), &show(Format::Binary)),
-            });
+            // With the names of its schema, a record can be far larger than its bytes.
+            if let Some(reservation) = &mut self.reservation {
+                reservation
+                    .grow(text.len().saturating_sub(consumed.memory_bytes() * body::COPIES))?;
+            }
+            self.output.extend(text);
             self.proxy.metrics.records_read.inc();
         }
+        Ok(())
     }
 }
 

@@ -9,10 +9,9 @@ use base64::{
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig, general_purpose::STANDARD},
 };
 use bytes::Bytes;
-use chronik_client::ConsumedRecord;
 use chronik_schema::json::{self, Comments};
 use serde::{Deserialize, Serialize};
-use serde_json::value::{RawValue, to_raw_value};
+use serde_json::value::RawValue;
 
 use crate::error::{ApiError, Result, code};
 
@@ -21,7 +20,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
     &alphabet::STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
-const SUPPORTED: &str = "Use application/json, application/vnd.kafka.json.v2+json or application/vnd.kafka.binary.v2+json.";
+const SUPPORTED: &str = "Use application/json, or application/vnd.kafka.FORMAT.v2+json with json, binary, avro, protobuf or jsonschema.";
 
 /// The form of keys and values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -32,9 +31,17 @@ pub(crate) enum Format {
     /// Any JSON value.
     #[default]
     Json,
+    /// Avro's JSON encoding.
+    Avro,
+    /// Protobuf's canonical JSON.
+    Protobuf,
+    /// JSON that follows a schema.
+    JsonSchema,
 }
 
 impl Format {
+    const ALL: [Self; 5] = [Self::Binary, Self::Json, Self::Avro, Self::Protobuf, Self::JsonSchema];
+
     /// The format of a body.
     pub fn of_content(headers: &HeaderMap) -> Result<Self> {
         let named =
@@ -63,11 +70,9 @@ impl Format {
 
     fn named(media_type: &str) -> Option<Self> {
         match &*essence(media_type).to_ascii_lowercase() {
-            "application/json" | "application/vnd.kafka.json.v2+json" => Some(Self::Json),
-            "application/vnd.kafka.binary.v2+json" | "application/vnd.kafka.v2+json" => {
-                Some(Self::Binary)
-            }
-            _ => None,
+            "application/json" => Some(Self::Json),
+            "application/vnd.kafka.v2+json" => Some(Self::Binary),
+            other => Self::ALL.into_iter().find(|format| format.media_type() == other),
         }
     }
 
@@ -75,10 +80,25 @@ impl Format {
         match self {
             Self::Binary => "application/vnd.kafka.binary.v2+json",
             Self::Json => "application/vnd.kafka.json.v2+json",
+            Self::Avro => "application/vnd.kafka.avro.v2+json",
+            Self::Protobuf => "application/vnd.kafka.protobuf.v2+json",
+            Self::JsonSchema => "application/vnd.kafka.jsonschema.v2+json",
+        }
+    }
+
+    /// The language of its schemas; `None` if it has none.
+    pub fn language(self) -> Option<chronik_schema::Format> {
+        match self {
+            Self::Binary | Self::Json => None,
+            Self::Avro => Some(chronik_schema::Format::Avro),
+            Self::Protobuf => Some(chronik_schema::Format::Protobuf),
+            Self::JsonSchema => Some(chronik_schema::Format::Json),
         }
     }
 
     /// The bytes that Confluent's proxy stores, but numbers keep their digits. Other bytes would move keys to other partitions.
+    ///
+    /// A format with a schema keeps the text, which its [`Writer`](crate::schemas::Writer) converts.
     pub fn encode(self, value: &RawValue) -> Result<Bytes, String> {
         match self {
             Self::Binary => decode_base64(&text_of(value)?),
@@ -87,21 +107,8 @@ impl Format {
                     .map_err(|error| error.to_string())?;
                 Ok(parsed.to_string().into())
             }
+            Self::Avro | Self::Protobuf | Self::JsonSchema => Ok(value.get().to_owned().into()),
         }
-    }
-
-    /// One line of JSON; `None` if the bytes do not have this format.
-    fn decode(self, bytes: &[u8]) -> Option<Box<RawValue>> {
-        match self {
-            Self::Binary => to_raw_value(&STANDARD.encode(bytes)).ok(),
-            Self::Json => RawValue::from_string(json::compact(bytes)?).ok(),
-        }
-    }
-
-    /// Keys are often plain text beside values in JSON, and must not stop a reader.
-    fn decode_key(self, bytes: &[u8]) -> Option<Box<RawValue>> {
-        let as_text = || to_raw_value(str::from_utf8(bytes).ok()?).ok();
-        self.decode(bytes).or_else(as_text).or_else(|| Self::Binary.decode(bytes))
     }
 }
 
@@ -118,25 +125,6 @@ pub(crate) fn decode_base64(text: &str) -> Result<Bytes, String> {
     BASE64.decode(text).map(Bytes::from).map_err(|error| format!("invalid Base64: {error}"))
 }
 
-/// A record for a reader.
-#[derive(Serialize)]
-pub(crate) struct ShownRecord<'r> {
-    topic: &'r str,
-    key: Option<Box<RawValue>>,
-    value: Option<Box<RawValue>>,
-    partition: i32,
-    offset: i64,
-    /// Strict parsers refuse fields that Confluent's proxy lacks.
-    #[serde(flatten)]
-    details: Option<Details>,
-}
-
-#[derive(Serialize)]
-struct Details {
-    timestamp: i64,
-    headers: Vec<Header>,
-}
-
 /// A header of a record. Its value is Base64 in each format.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -147,36 +135,18 @@ pub(crate) struct Header {
 }
 
 impl Header {
+    pub fn new(header: &chronik_client::RecordHeader) -> Self {
+        Self {
+            key: String::from_utf8_lossy(&header.key).into_owned(),
+            value: header.value.as_ref().map(|bytes| STANDARD.encode(bytes)),
+        }
+    }
+
     pub fn decode(self) -> Result<chronik_client::RecordHeader, String> {
         let value = self.value.as_deref().map(decode_base64).transpose();
         Ok(chronik_client::RecordHeader {
             key: self.key.into(),
             value: value.map_err(|cause| format!("a header has {cause}"))?,
-        })
-    }
-}
-
-impl<'r> ShownRecord<'r> {
-    /// `None` if the value does not have the format.
-    pub fn new(consumed: &'r ConsumedRecord, format: Format, has_details: bool) -> Option<Self> {
-        let ConsumedRecord { partition, offset, record, .. } = consumed;
-        let value = match &record.value {
-            Some(bytes) => Some(format.decode(bytes)?),
-            None => None,
-        };
-
-        let headers = record.headers.iter().map(|header| Header {
-            key: String::from_utf8_lossy(&header.key).into_owned(),
-            value: header.value.as_ref().map(|bytes| STANDARD.encode(bytes)),
-        });
-        Some(Self {
-            topic: &partition.topic,
-            key: record.key.as_ref().and_then(|bytes| format.decode_key(bytes)),
-            value,
-            partition: partition.partition,
-            offset: *offset,
-            details: has_details
-                .then(|| Details { timestamp: record.timestamp.0, headers: headers.collect() }),
         })
     }
 }
@@ -203,11 +173,5 @@ mod tests {
         assert!(
             encoded(Format::Binary, "1").is_err() && encoded(Format::Binary, r#""a b""#).is_err()
         );
-    }
-
-    #[test]
-    fn a_key_of_another_format_is_text_or_base64() {
-        let shown = |bytes: &[u8]| Format::Json.decode_key(bytes).unwrap().get().to_owned();
-        assert_eq!([&b"{\n}"[..], b"ann", b"\xff"].map(shown), ["{}", r#""ann""#, r#""/w==""#]);
     }
 }

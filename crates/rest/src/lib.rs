@@ -21,7 +21,9 @@ mod metadata;
 mod metrics;
 mod producers;
 mod read;
+mod schemas;
 mod sessions;
+mod shown;
 mod v3;
 mod write;
 
@@ -52,6 +54,9 @@ pub trait Cluster: Send + Sync {
         &'c self,
         caller: &'c Caller,
     ) -> BoxFuture<'c, Result<chronik_client::Options, ApiError>>;
+
+    /// The schema registry with the rights of the caller.
+    fn registry(&self, caller: &Caller) -> chronik_admin::schemas::Registry;
 
     /// `None` for an unknown topic. A caller needs no right for these, because a producer also learns them from its errors.
     fn limits<'c>(&'c self, topic: &'c str) -> BoxFuture<'c, Option<TopicLimits>>;

@@ -17,10 +17,11 @@ use tokio::time::timeout;
 use crate::{
     Proxy, body,
     error::{ApiError, Result, code},
-    format::{Format, ShownRecord},
+    format::Format,
     memory::Reservation,
     metadata::find_partition,
     sessions::Session,
+    shown::View,
 };
 
 const WAIT: Duration = Duration::from_secs(1);
@@ -64,7 +65,8 @@ pub(crate) async fn records(
     };
 
     let mut reservation = proxy.memory.reservation();
-    let list = list_of(&found, (format, parameters.details), bytes_max, &mut reservation)?;
+    let view = View::new(&proxy, &session, format, parameters.details);
+    let list = list_of(&found, &view, bytes_max, &mut reservation).await?;
     proxy.metrics.records_read.inc_by(list.records as u64);
     Ok(([(CONTENT_TYPE, format.media_type())], reservation.attach(list.bytes)).into_response())
 }
@@ -126,25 +128,18 @@ struct List {
 }
 
 /// It has at least one record whatever its size, and ends before a value that does not have the format.
-fn list_of(
+async fn list_of(
     found: &[ConsumedRecord],
-    (format, has_details): (Format, bool),
+    view: &View,
     bytes_max: usize,
     reservation: &mut Reservation,
 ) -> Result<List> {
     let mut list = List { bytes: vec![b'['], records: 0 };
     for consumed in found {
-        let text = match ShownRecord::new(consumed, format, has_details) {
-            Some(shown) => body::to_json(&shown),
-            None if list.records > 0 => break,
-            None => {
-                let ConsumedRecord { partition, offset, .. } = consumed;
-                let text = format!(
-                    "The value at {partition} offset {offset} is not JSON. Continue after it, or accept {}.",
-                    Format::Binary.media_type()
-                );
-                return Err(ApiError::new(code::UNDECODABLE, text));
-            }
+        let text = match view.show(consumed).await {
+            Ok(shown) => body::to_json(&shown),
+            Err(_) if list.records > 0 => break,
+            Err(error) => return Err(error),
         };
         if list.records > 0 && list.bytes.len() + text.len() + b",]".len() > bytes_max {
             break;

@@ -3,6 +3,7 @@
 use std::{collections::HashMap, net::IpAddr, sync::Arc, time::Duration};
 
 use axum::{extract::FromRequestParts, http::request::Parts};
+use chronik_admin::schemas::Registry;
 use chronik_client::{Client, Rejection, Topic, Topics};
 use chronik_security::{Caller, Credential, Principal};
 use chronik_types::{ErrorCode, Monotonic};
@@ -37,6 +38,7 @@ pub(crate) struct Sessions {
 pub(crate) struct Session {
     pub client: Client,
     pub producers: Arc<Producers>,
+    pub registry: Registry,
     key: CallerKey,
     /// The connections end with it.
     credential: Credential,
@@ -72,6 +74,7 @@ impl Sessions {
         let session = Session {
             client,
             producers,
+            registry: proxy.cluster.registry(caller),
             key: key.clone(),
             credential: caller.credential,
             began: now,

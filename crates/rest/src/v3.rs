@@ -1,6 +1,7 @@
 //! Version 3 of Confluent's API, for records and topics.
 
 mod objects;
+mod parts;
 pub(crate) mod records;
 pub(crate) mod topics;
 

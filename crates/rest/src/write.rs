@@ -11,6 +11,7 @@ use axum::{
 use chronik_admin::{
     extent,
     records::{placement::KeyHash, write::Target},
+    schemas::Part,
 };
 use chronik_client::{PartitionName, Record, Topic, Topics};
 use chronik_types::Timestamp;
@@ -24,6 +25,7 @@ use crate::{
     memory::Reservation,
     metadata::find_partition,
     producers::Outcome,
+    schemas::{Choice, Converted, Writer},
     sessions::Session,
 };
 
@@ -42,11 +44,10 @@ const CREATION_PAUSE: Duration = Duration::from_millis(20);
 struct Request<'b> {
     #[serde(borrow)]
     records: Vec<&'b RawValue>,
-    // Clients send these as null, or leave them out.
-    key_schema: Option<&'b RawValue>,
-    key_schema_id: Option<&'b RawValue>,
-    value_schema: Option<&'b RawValue>,
-    value_schema_id: Option<&'b RawValue>,
+    key_schema: Option<String>,
+    key_schema_id: Option<i32>,
+    value_schema: Option<String>,
+    value_schema_id: Option<i32>,
 }
 
 #[derive(Deserialize)]
@@ -71,6 +72,12 @@ struct Written {
     #[serde(flatten)]
     failure: Option<ApiError>,
     offsets: Vec<Position>,
+    #[serde(flatten)]
+    schemas: SchemaIds,
+}
+
+#[derive(Default, Serialize)]
+struct SchemaIds {
     key_schema_id: Option<i32>,
     value_schema_id: Option<i32>,
 }
@@ -113,10 +120,29 @@ async fn write(
     let mut reservation = proxy.memory.reservation();
     let bytes = body::read(body, &mut reservation).await?;
     let format = Format::of_content(headers)?;
-    let decoded = decode_all(&bytes, format, proxy.env.clock.wall(), &mut reservation)?;
-    drop(bytes);
+    let request: Request<'_> = body::parse(&bytes)?;
+    let mut decoded = decode_all(&request, format, proxy.env.clock.wall(), &mut reservation)?;
 
+    let mut converted: Vec<Converted> = Vec::new();
+    for part in [Part::Key, Part::Value] {
+        if let Some(choice) = request.schema_of(part, format, &decoded)? {
+            let writer =
+                Writer::find(session, part, part.subject(topic), choice, format.language()).await?;
+            converted.push(writer.convert(proxy, &decoded, &mut reservation).await?);
+        }
+    }
+
+    // A request for a topic that its caller cannot use registers no schema.
     let mut destination = Destination::open(proxy, session, topic).await?;
+    let mut schemas = SchemaIds::default();
+    for one in converted {
+        let id = match one.part() {
+            Part::Key => &mut schemas.key_schema_id,
+            Part::Value => &mut schemas.value_schema_id,
+        };
+        *id = Some(one.apply(session, &mut decoded).await?.id);
+    }
+
     if proxy.allows_partial_writes {
         destination.limits = None;
     }
@@ -136,24 +162,47 @@ async fn write(
         .metrics
         .records_written
         .inc_by(outcomes.iter().filter(|outcome| outcome.is_ok()).count() as u64);
-    Ok(respond(&placed, &outcomes, proxy.allows_partial_writes))
+    Ok(respond(&placed, &outcomes, schemas, proxy.allows_partial_writes))
+}
+
+impl Request<'_> {
+    /// `None` if this part of the records has no schema.
+    fn schema_of(&self, part: Part, format: Format, records: &[Decoded]) -> Result<Option<Choice>> {
+        let (text, id, missing_code) = match part {
+            Part::Key => (&self.key_schema, self.key_schema_id, code::NO_KEY_SCHEMA),
+            Part::Value => (&self.value_schema, self.value_schema_id, code::NO_VALUE_SCHEMA),
+        };
+        let is_used = records.iter().any(|decoded| part.of(&decoded.record).is_some());
+        let name = part.name();
+
+        match (format.language(), id, text) {
+            (None, None, None) => Ok(None),
+            (None, ..) => Err(ApiError::new(
+                code::UNPROCESSABLE,
+                format!(
+                    "The formats json and binary have no schema; set a Content-Type such as {}.",
+                    Format::Avro.media_type()
+                ),
+            )),
+            (Some(_), ..) if !is_used => Ok(None),
+            (Some(_), Some(id), _) => Ok(Some(Choice::Id(id))),
+            (Some(language), None, Some(text)) => Ok(Some(Choice::Text(language, text.clone()))),
+            (Some(_), None, None) => Err(ApiError::new(
+                missing_code,
+                format!(
+                    "A record has a {name}, so the request needs {name}_schema or {name}_schema_id."
+                ),
+            )),
+        }
+    }
 }
 
 fn decode_all(
-    bytes: &[u8],
+    request: &Request<'_>,
     format: Format,
     now: Timestamp,
     reservation: &mut Reservation,
 ) -> Result<Vec<Decoded>> {
-    let request: Request<'_> = body::parse(bytes)?;
-    let schemas =
-        [request.key_schema, request.key_schema_id, request.value_schema, request.value_schema_id];
-    if schemas.iter().any(Option::is_some) {
-        return Err(ApiError::new(
-            code::UNPROCESSABLE,
-            "The formats json and binary have no schema.",
-        ));
-    }
     if request.records.is_empty() {
         return Err(ApiError::new(code::UNPROCESSABLE, "The request has no records."));
     }
@@ -165,7 +214,7 @@ fn decode_all(
     }
 
     let mut decoded = Vec::with_capacity(request.records.len());
-    for (index, text) in request.records.into_iter().enumerate() {
+    for (index, text) in request.records.iter().enumerate() {
         let one = decode(text, format, now).map_err(|error| error.at(index))?;
         reservation.grow(RECORD_BYTES + one.record.headers.len() * HEADER_BYTES)?;
         decoded.push(one);
@@ -272,6 +321,7 @@ fn check_limits(record: &Record, limits: TopicLimits) -> Result<()> {
 fn respond(
     placed: &[(PartitionName, Record)],
     outcomes: &[Outcome],
+    schemas: SchemaIds,
     allows_partial_writes: bool,
 ) -> Response {
     let position = |((partition, _), outcome): (&(PartitionName, Record), &Outcome)| match outcome {
@@ -299,8 +349,7 @@ fn respond(
     let failure = failure_of(placed, outcomes)
         .filter(|error| !allows_partial_writes || error.error_code == code::DENIED);
     let status = failure.as_ref().map_or(StatusCode::OK, ApiError::status);
-    (status, body::v2(&Written { failure, offsets, key_schema_id: None, value_schema_id: None }))
-        .into_response()
+    (status, body::v2(&Written { failure, offsets, schemas })).into_response()
 }
 
 /// A status of 4xx promises that no record is stored.
@@ -336,7 +385,7 @@ mod tests {
     fn only_a_request_without_any_effect_is_a_fault_of_the_client() {
         let placed = vec![(PartitionName::new("t", 0), Record::default()); 2];
         let status = |outcomes: [Outcome; 2], is_partial| {
-            respond(&placed, &outcomes, is_partial).status().as_u16()
+            respond(&placed, &outcomes, SchemaIds::default(), is_partial).status().as_u16()
         };
         let [invalid, denied, late] = [
             ErrorCode::InvalidRecord,

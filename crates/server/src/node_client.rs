@@ -10,13 +10,14 @@ use std::{
     time::Duration,
 };
 
+use chronik_admin::schemas::{Registry, Request, Transport};
 use chronik_broker::Node;
 use chronik_client::{
     ClientTls, ConnectFailure, ConnectionOptions, NodeTransport, Options, Route, Security,
 };
 use chronik_config::{HostPort, Listener};
 use chronik_net::ListenerInfo;
-use chronik_security::Caller;
+use chronik_security::{Caller, Principal};
 use chronik_types::BrokerId;
 use futures_util::future::BoxFuture;
 use tokio::{io::DuplexStream, runtime::Handle, sync::RwLock};
@@ -69,6 +70,12 @@ impl NodeHandle {
     /// Whether all brokers accept callers. Until then, clients need [`ClientListener::with_login`].
     pub async fn accepts_callers(&self) -> Result<bool, NotRunning> {
         self.read(Node::accepts_callers).await
+    }
+
+    /// A client of the node's registry with the rights of this user. It needs no listener.
+    pub fn schema_registry(&self, principal: Principal, address: IpAddr) -> Registry {
+        let transport = RegistryTransport { node: self.clone(), principal, address };
+        Registry::new("the schema registry", Arc::new(transport))
     }
 }
 
@@ -125,6 +132,32 @@ impl NodeTransport for CallerTransport {
             };
             let connected = self.node.run(connect).await.map_err(io::Error::other)?;
             Ok(connected.map_err(io::Error::other)?)
+        })
+    }
+}
+
+struct RegistryTransport {
+    node: NodeHandle,
+    principal: Principal,
+    address: IpAddr,
+}
+
+impl Transport for RegistryTransport {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<(u16, Vec<u8>), String>> {
+        Box::pin(async move {
+            let response = match request.parse() {
+                Ok(parsed) => {
+                    let principal = self.principal.clone();
+                    let address = self.address;
+                    let call = |node: &Node| {
+                        let registry = node.schema_registry();
+                        async move { registry.call(&principal, address, parsed).await }
+                    };
+                    self.node.run(call).await.map_err(|error| error.to_string())?
+                }
+                Err(error) => error.into(),
+            };
+            Ok((response.status, response.body.into_bytes()))
         })
     }
 }

@@ -20,6 +20,7 @@ use axum::{
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
 };
+use chronik_admin::schemas::Registry;
 use chronik_broker::{HttpLogins, Node};
 use chronik_config::{HttpProxy, NodeConfig};
 use chronik_env::{DecompressionBudget, Env};
@@ -212,6 +213,10 @@ impl Cluster for OwnCluster {
             options.connection.decompression = Some(Arc::clone(&self.decompression));
             Ok(options)
         })
+    }
+
+    fn registry(&self, caller: &Caller) -> Registry {
+        self.node.schema_registry(caller.principal.clone(), caller.address)
     }
 
     fn limits<'c>(&'c self, topic: &'c str) -> BoxFuture<'c, Option<TopicLimits>> {

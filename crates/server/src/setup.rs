@@ -4,20 +4,19 @@
 //! **Invariant:** a cluster applies each content once, so a restart or a new node does not bring back a revoked right, and
 //! needs no password that has changed. This includes earlier contents, which nodes still have during a rollout.
 
-use std::{net::Ipv4Addr, sync::Arc, time::Duration};
+use std::{net::Ipv4Addr, time::Duration};
 
 use aws_lc_rs::digest::{Context, SHA256};
 use chronik_admin::{
-    schemas::{Registry, Request, Transport},
+    schemas::Registry,
     settings::{self, Target},
 };
-use chronik_broker::{MetaProperties, SchemaRegistry};
+use chronik_broker::MetaProperties;
 use chronik_cli::{Failure, Setup, StartReport};
 use chronik_client::{Client, ConnectionOptions, Security};
 use chronik_config::{NodeConfig, SetupFile};
 use chronik_env::Env;
-use chronik_security::{Caller, Credential, Principal};
-use futures_util::future::BoxFuture;
+use chronik_security::{Caller, Credential};
 
 use crate::{
     Running,
@@ -130,7 +129,7 @@ impl<'c> PendingSetup<'c> {
     async fn check_complete(&self, env: &Env, running: &Running) -> Result<(), Failure> {
         let setup = Setup::read(env, &self.file.path)?;
         let Access { client, connection, registry } = self.connect(env, running).await?;
-        match setup.first_missing(&client, &connection, registry.as_ref()).await? {
+        match setup.first_missing(&client, &connection, Some(&registry)).await? {
             Some(change) => Err(Failure::other(format!("this change is missing: {change}"))),
             None => Ok(()),
         }
@@ -155,9 +154,7 @@ impl<'c> PendingSetup<'c> {
         };
 
         let client = Client::connect(env, options.clone()).await?;
-        let registry = running.schema_registry().await.map(|registry| {
-            Registry::new("the schema registry", Arc::new(InProcess(registry, principal.clone())))
-        });
+        let registry = node.schema_registry(principal.clone(), Ipv4Addr::LOCALHOST.into());
 
         Ok(Access { client, connection: options.connection, registry })
     }
@@ -169,7 +166,7 @@ impl<'c> PendingSetup<'c> {
         earlier: &[&str],
     ) -> Result<StartReport, Failure> {
         let Access { client, connection, registry } = self.connect(env, running).await?;
-        let report = self.setup.apply_at_start(&client, &connection, registry.as_ref()).await?;
+        let report = self.setup.apply_at_start(&client, &connection, Some(&registry)).await?;
 
         let digests: Vec<_> =
             [&*self.digest].iter().chain(earlier).take(DIGESTS_MAX).copied().collect();
@@ -191,20 +188,5 @@ async fn release_topics(running: &Running) {
 struct Access {
     client: Client,
     connection: ConnectionOptions,
-    registry: Option<Registry>,
-}
-
-/// The registry of this node, which needs no listener.
-struct InProcess(SchemaRegistry, Principal);
-
-impl Transport for InProcess {
-    fn send(&self, request: Request) -> BoxFuture<'_, Result<(u16, Vec<u8>), String>> {
-        Box::pin(async move {
-            let response = match request.parse() {
-                Ok(parsed) => self.0.call(&self.1, Ipv4Addr::LOCALHOST.into(), parsed).await,
-                Err(error) => error.into(),
-            };
-            Ok((response.status, response.body.into_bytes()))
-        })
-    }
+    registry: Registry,
 }

@@ -2,6 +2,7 @@
 
 mod access;
 mod reading;
+mod schemas;
 mod writing;
 
 use std::{

@@ -13,16 +13,21 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
+use chronik_admin::schemas::Part;
 use chronik_client::Record;
 use chronik_types::Timestamp;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 
-use super::{check_cluster, in_v3, objects::Objects, require_json};
+use super::{
+    check_cluster, in_v3,
+    objects::Objects,
+    parts::{NewPart, StoredPart},
+    require_json,
+};
 use crate::{
     Proxy, body,
     error::{ApiError, Result},
-    format::{Format, Header, text_of},
+    format::Header,
     memory::Reservation,
     sessions::Session,
     write::{Decoded, Destination, decode_headers},
@@ -40,23 +45,6 @@ struct NewRecord<'b> {
     value: Option<NewPart<'b>>,
 }
 
-#[derive(Clone, Copy, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct NewPart<'b> {
-    #[serde(rename = "type")]
-    kind: Kind,
-    #[serde(borrow)]
-    data: Option<&'b RawValue>,
-}
-
-#[derive(Clone, Copy, Deserialize, Serialize)]
-#[serde(rename_all = "UPPERCASE")]
-enum Kind {
-    Binary,
-    Json,
-    String,
-}
-
 #[derive(Serialize)]
 struct Stored {
     error_code: u16,
@@ -71,17 +59,10 @@ struct Stored {
     value: Option<StoredPart>,
 }
 
-#[derive(Serialize)]
-struct StoredPart {
-    #[serde(rename = "type")]
-    kind: Kind,
-    size: usize,
-}
-
 /// The text of a record, with its memory.
 struct Received {
     text: Vec<u8>,
-    _reservation: Reservation,
+    reservation: Reservation,
 }
 
 /// The records of one request.
@@ -116,7 +97,7 @@ pub(crate) async fn write(
             .await?
             .ok_or_else(|| ApiError::bad_request("The request has no record."))?;
         if !upload.objects.has_more().await? {
-            return Ok(Json(upload.store(&first.text).await?).into_response());
+            return Ok(Json(upload.store(first).await?).into_response());
         }
         upload.first = Some(first);
     }
@@ -136,7 +117,7 @@ impl Upload {
 
         // A record that is refused does not end the stream, but a text that is no object does.
         let result = match self.receive().await {
-            Ok(received) => self.store(&received?.text).await,
+            Ok(received) => self.store(received?).await,
             Err(error) => {
                 self.has_ended = true;
                 Err(error)
@@ -164,30 +145,38 @@ impl Upload {
 
         let mut reservation = self.proxy.memory.reservation();
         let text = self.objects.take(&mut reservation).await?;
-        Ok(Some(Received { text, _reservation: reservation }))
+        Ok(Some(Received { text, reservation }))
     }
 
-    async fn store(&mut self, text: &[u8]) -> Result<Stored> {
-        let new: NewRecord<'_> = body::parse(text)?;
+    async fn store(&mut self, Received { text, mut reservation }: Received) -> Result<Stored> {
+        let new: NewRecord<'_> = body::parse(&text)?;
         let timestamp = match &new.timestamp {
             Some(text) => parse_time(text)?,
             None => self.proxy.env.clock.wall(),
         };
-        let key = encode("key", new.key)?;
-        let value = encode("value", new.value)?;
-        let describe = |part: Option<NewPart<'_>>, bytes: &Option<Bytes>| {
-            part.map(|part| StoredPart {
-                kind: part.kind,
-                size: bytes.as_ref().map_or(0, Bytes::len),
-            })
-        };
-        let stored_key = describe(new.key, &key);
-        let stored_value = describe(new.value, &value);
+        let record =
+            Record { timestamp, key: None, value: None, headers: decode_headers(new.headers)? };
+        let mut decoded = Decoded { record, partition: new.partition_id };
 
-        let record = Record { timestamp, key, value, headers: decode_headers(new.headers)? };
-        let mut destination =
-            Destination::open(&self.proxy, &self.session, &self.topic).await.map_err(in_v3)?;
-        let placed = destination.place(Decoded { record, partition: new.partition_id })?;
+        let Self { proxy, session, topic, .. } = &*self;
+        let mut prepared = Vec::new();
+        for (part, new) in [(Part::Key, new.key), (Part::Value, new.value)] {
+            let Some(new) = new else { continue };
+            prepared.push(
+                new.prepare(proxy, session, (topic, part), &mut decoded, &mut reservation).await?,
+            );
+        }
+
+        // A record for a topic that its caller cannot use registers no schema.
+        let mut destination = Destination::open(proxy, session, topic).await.map_err(in_v3)?;
+        let mut stored_key = None;
+        let mut stored_value = None;
+        for one in prepared {
+            let stored = if one.part == Part::Key { &mut stored_key } else { &mut stored_value };
+            *stored = Some(one.finish(session, &mut decoded).await?);
+        }
+
+        let placed = destination.place(decoded)?;
         let outcome = self.session.producers.write(std::slice::from_ref(&placed)).await?.pop();
         let (partition, _) = placed;
 
@@ -213,14 +202,4 @@ impl Upload {
 fn parse_time(text: &str) -> Result<Timestamp> {
     let invalid = |_| ApiError::bad_request("The timestamp must be like 2026-01-31T08:00:00Z.");
     Ok(Timestamp(text.parse::<jiff::Timestamp>().map_err(invalid)?.as_millisecond()))
-}
-
-fn encode(name: &str, part: Option<NewPart<'_>>) -> Result<Option<Bytes>> {
-    let Some(NewPart { kind, data: Some(data) }) = part else { return Ok(None) };
-    let encoded = match kind {
-        Kind::Binary => Format::Binary.encode(data),
-        Kind::Json => Format::Json.encode(data),
-        Kind::String => text_of(data).map(Bytes::from),
-    };
-    encoded.map(Some).map_err(|cause| ApiError::bad_request(format!("Invalid {name}: {cause}")))
 }

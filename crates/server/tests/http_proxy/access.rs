@@ -36,6 +36,12 @@ fn each_request_has_the_rights_of_its_caller() {
     ben.refused("GET /topics/t/partitions/0/records?offset=0", "", 40301, "t-0");
     ben.refused("GET /topics/t/events", "", 40301, "Read");
 
+    let avro = "Content-Type: application/vnd.kafka.avro.v2+json";
+    let with_schema = r#"{"value_schema": "\"int\"", "records": [{"value": 1}]}"#;
+    with_login("admin:secret").with(avro).expect("POST /topics/secret", with_schema, 200);
+    let with_id = r#"{"value_schema_id": 1, "records": [{"value": 1}]}"#;
+    ben.with(avro).refused("POST /topics/t", with_id, 40301, "schema 1");
+
     administer("acl grant ben read topic:t");
     let mut stream = ben.send("GET /topics/t/events", "");
     assert_eq!(stream.event().unwrap().name, "start");
