@@ -1,6 +1,7 @@
 //! Records over HTTP.
 
 mod access;
+mod limits;
 mod reading;
 mod schemas;
 mod writing;
