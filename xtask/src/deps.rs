@@ -156,6 +156,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "protocol",
             "env",
             "config",
+            "config-keys",
             "security",
             "journal",
             "log",

@@ -4,7 +4,10 @@ use std::{future::poll_fn, pin::Pin, time::Duration};
 
 use axum::{
     body::{Body, HttpBody},
-    http::header::CONTENT_TYPE,
+    http::{
+        HeaderMap,
+        header::{CONTENT_ENCODING, CONTENT_TYPE},
+    },
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
@@ -55,6 +58,16 @@ pub(crate) async fn next_part(body: &mut Body) -> Result<Option<Bytes>> {
     let frame =
         frame.map_err(|error| ApiError::bad_request(format!("Incomplete body: {error}")))?;
     Ok(Some(frame.into_data().unwrap_or_default()))
+}
+
+pub(crate) fn refuse_compression(headers: &HeaderMap) -> Result<()> {
+    if headers.get(CONTENT_ENCODING).is_some_and(|encoding| encoding != "identity") {
+        return Err(ApiError::new(
+            code::MEDIA_TYPE,
+            "Content-Encoding is not supported; send the body uncompressed.",
+        ));
+    }
+    Ok(())
 }
 
 pub(crate) fn check_length(length: usize) -> Result<()> {

@@ -216,7 +216,7 @@ impl Stream {
                 self.output.extend(b":\n\n");
             }
             fetched = self.reader.next() => match fetched? {
-                Some(Fetched::Records { records, .. }) => self.accept(records)?,
+                Some(Fetched::Records { records, .. }) => self.accept(records).await?,
                 Some(Fetched::Reset { partition, from, to }) => self.skip(&partition, from, to).await?,
                 None => self.has_ended = true,
             },
@@ -224,7 +224,12 @@ impl Stream {
         Ok(())
     }
 
-    fn accept(&mut self, records: Vec<ConsumedRecord>) -> Result<()> {
+    async fn accept(&mut self, records: Vec<ConsumedRecord>) -> Result<()> {
+        if records.is_empty() {
+            return Ok(());
+        }
+        self.check_topic().await?;
+
         let mut reservation = self.proxy.memory.reservation();
         reservation
             .grow(records.iter().map(ConsumedRecord::memory_bytes).sum::<usize>() * body::COPIES)?;
@@ -234,7 +239,6 @@ impl Stream {
     }
 
     async fn skip(&mut self, partition: &PartitionName, from: i64, to: i64) -> Result<()> {
-        // Fetches name their topic, so they continue in a new one of the same name.
         self.check_topic().await?;
 
         self.positions.set(partition.partition, to);
@@ -243,6 +247,7 @@ impl Stream {
         Ok(())
     }
 
+    /// Fetches name their topic, so they continue in a new one of the same name. Therefore each result needs this check.
     async fn check_topic(&mut self) -> Result<()> {
         let topic = find_topic(&self.session, &self.topic).await?;
         if topic.id != self.positions.topic_id {

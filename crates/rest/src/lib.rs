@@ -69,6 +69,10 @@ pub struct TopicLimits {
     pub batch_bytes_max: usize,
     /// Whether it is compacted.
     pub needs_keys: bool,
+    /// `message.timestamp.before.max.ms`; the largest number if the broker sets the timestamps.
+    pub before_max_ms: i64,
+    /// `message.timestamp.after.max.ms`, likewise.
+    pub after_max_ms: i64,
 }
 
 /// The settings of a proxy.

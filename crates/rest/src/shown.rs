@@ -97,7 +97,13 @@ impl View {
         let text = match self.format.language() {
             Some(language) => self.decode_with_schema(consumed, part, language).await?,
             None if self.format == Format::Binary => return Ok(base64(bytes)),
-            None => json::compact(bytes).ok_or_else(|| undecodable(consumed, "it is not JSON"))?,
+            None => json::compact(bytes).ok_or_else(|| match part.framed(&consumed.record) {
+                Some(_) => undecodable(
+                    consumed,
+                    "it is not JSON, and seems to need the format avro, protobuf or jsonschema",
+                ),
+                None => undecodable(consumed, "it is not JSON"),
+            })?,
         };
         RawValue::from_string(text).map(Some).map_err(|error| undecodable(consumed, error))
     }

@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, header::CONTENT_TYPE};
 use chronik_client::Topics;
 
 use crate::{
+    body,
     error::{ApiError, Result, code},
     sessions::Session,
 };
@@ -28,6 +29,7 @@ async fn check_cluster(session: &Session, named: &str) -> Result<()> {
 
 /// A web page of another origin can send the other types without the consent of the node.
 fn require_json(headers: &HeaderMap) -> Result<()> {
+    body::refuse_compression(headers)?;
     let named = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     if !named.to_ascii_lowercase().starts_with("application/json") {
         return Err(ApiError::new(

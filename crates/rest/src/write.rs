@@ -119,6 +119,7 @@ async fn write(
 ) -> Result<Response> {
     let mut reservation = proxy.memory.reservation();
     let bytes = body::read(body, &mut reservation).await?;
+    body::refuse_compression(headers)?;
     let format = Format::of_content(headers)?;
     let request: Request<'_> = body::parse(&bytes)?;
     let mut decoded = decode_all(&request, format, proxy.env.clock.wall(), &mut reservation)?;
@@ -252,6 +253,7 @@ pub(crate) struct Destination {
     target: Target,
     /// `None` if only the broker checks them.
     limits: Option<TopicLimits>,
+    now: Timestamp,
 }
 
 impl Destination {
@@ -272,7 +274,7 @@ impl Destination {
         };
 
         let target = Target::new(&proxy.env, extent::partitions(&topic), KeyHash::Murmur2);
-        Ok(Self { topic, target, limits: proxy.cluster.limits(name).await })
+        Ok(Self { topic, target, limits: proxy.cluster.limits(name).await, now: clock.wall() })
     }
 
     /// Refuses what the broker would refuse, before any other record of the request is stored.
@@ -287,6 +289,7 @@ impl Destination {
             return Err(ApiError::bad_request("The timestamp is before 1970"));
         }
         if let Some(limits) = self.limits {
+            check_timestamp(record.timestamp, self.now, limits)?;
             check_limits(&record, limits)?;
         }
 
@@ -296,6 +299,18 @@ impl Destination {
             .map_err(|cause| ApiError::new(code::UNKNOWN_PARTITION, cause))?;
         Ok((name.clone(), record))
     }
+}
+
+fn check_timestamp(timestamp: Timestamp, now: Timestamp, limits: TopicLimits) -> Result<()> {
+    let ahead_ms = timestamp.0.saturating_sub(now.0);
+    let text = if ahead_ms > limits.after_max_ms {
+        "The timestamp is further in the future than message.timestamp.after.max.ms allows; its unit is the millisecond"
+    } else if ahead_ms.saturating_neg() > limits.before_max_ms {
+        "The timestamp is older than message.timestamp.before.max.ms allows; its unit is the millisecond"
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::bad_request(text))
 }
 
 fn check_limits(record: &Record, limits: TopicLimits) -> Result<()> {

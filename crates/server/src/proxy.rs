@@ -23,6 +23,7 @@ use axum::{
 use chronik_admin::schemas::Registry;
 use chronik_broker::{HttpLogins, Node};
 use chronik_config::{HttpProxy, NodeConfig};
+use chronik_config_keys::TimestampType;
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::ListenerInfo;
 use chronik_rest::{ApiError, Cluster, Options, Proxy, TopicLimits, code};
@@ -222,9 +223,16 @@ impl Cluster for OwnCluster {
     fn limits<'c>(&'c self, topic: &'c str) -> BoxFuture<'c, Option<TopicLimits>> {
         Box::pin(async move {
             let read = |node: &Node| {
-                node.read_topic_config(topic, |config| TopicLimits {
-                    batch_bytes_max: usize::try_from(config.max_message_bytes).unwrap_or(0),
-                    needs_keys: config.cleanup_policy.compact,
+                node.read_topic_config(topic, |config| {
+                    let keeps_timestamps =
+                        config.message_timestamp_type == TimestampType::CreateTime;
+                    let time_limit = |limit| if keeps_timestamps { limit } else { i64::MAX };
+                    TopicLimits {
+                        batch_bytes_max: usize::try_from(config.max_message_bytes).unwrap_or(0),
+                        needs_keys: config.cleanup_policy.compact,
+                        before_max_ms: time_limit(config.message_timestamp_before_max_ms),
+                        after_max_ms: time_limit(config.message_timestamp_after_max_ms),
+                    }
                 })
             };
             self.node.read(read).await.ok()?

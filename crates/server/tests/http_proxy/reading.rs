@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{Http, start};
-use crate::{program::Cluster, transactions::transact};
+use crate::{program::Cluster, transactions::transact, wait::wait_for};
 
 fn values(records: &Value) -> Value {
     records.as_array().unwrap().iter().map(|record| record["value"].clone()).collect()
@@ -57,6 +57,34 @@ fn a_stream_names_each_record_that_it_skips() {
     assert_eq!([(); 2].map(|()| stream.event().unwrap().name), ["gap", "start"]);
     assert_eq!(stream.event().unwrap().data["value"], 5);
     http.with("Last-Event-ID: 17").refused("GET /topics/t/events", "", 400, "Last-Event-ID");
+}
+
+#[test]
+fn an_open_stream_sends_no_record_of_a_later_topic_of_its_name() {
+    let (_shell, http) = start("created-again", &[]);
+    let cluster = &http.expect("GET /v3/clusters", "", 200)["data"][0]["cluster_id"];
+    let deletion = format!("DELETE /v3/clusters/{}/topics/t", cluster.as_str().unwrap());
+    let records = r#"{"records": [{"value": 0}, {"value": 1}, {"value": 2}]}"#;
+    let write = || {
+        wait_for(
+            "the records are stored",
+            || http.send("POST /topics/t", records).status,
+            |status| *status == 200,
+        )
+    };
+
+    // The stream is at offset 3 of each topic, and the next one has records there at once.
+    write();
+    for _ in 0..3 {
+        let mut stream = http.send("GET /topics/t/events", "");
+        assert_eq!(stream.event().unwrap().name, "start");
+        http.expect(&deletion, "", 204);
+        write();
+        write();
+        assert_eq!(stream.event().unwrap().name, "failure");
+        http.expect(&deletion, "", 204);
+        write();
+    }
 }
 
 #[test]

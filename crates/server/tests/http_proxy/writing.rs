@@ -62,6 +62,11 @@ fn one_bad_record_stores_nothing() {
     for (record, code, text) in [
         (r#"{"value": 1}"#.to_owned(), 400, "records[1]: The topic is compacted"),
         (r#"{"key": 2, "partition": 2}"#.to_owned(), 40402, "records[1]"),
+        (
+            r#"{"key": 2, "timestamp": 1700000000000000}"#.to_owned(),
+            400,
+            "records[1]: The timestamp",
+        ),
         (r#"{"key": 2, "payload": 1}"#.to_owned(), 422, "payload"),
         (r#"[2, 1, 0, 0, []]"#.to_owned(), 400, "expected a JSON object"),
         (format!(r#"{{"key": 2, "value": "{}"}}"#, "x".repeat(1000)), 413, "max.message.bytes"),
@@ -75,6 +80,7 @@ fn one_bad_record_stores_nothing() {
         http.refused("POST /topics/t", &after_good(&record), code, text);
     }
     http.refused("POST /topics/t", r#"{"records": []}"#, 422, "no records");
+    http.with("Content-Encoding: gzip").refused("POST /topics/t", "x", 415, "Content-Encoding");
     http.refused("POST /topics/typo", r#"{"records": ["#, 400, "Invalid body");
     http.with("Content-Type: text/plain").refused(
         "POST /topics/t",
