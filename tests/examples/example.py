@@ -92,7 +92,7 @@ class Example:
         with self.output.open("w") as output, self.errors.open("w") as errors:
             # A suite in the background would pass on that it ignores SIGINT.
             process = subprocess.Popen(
-                ["env", "--default-signal", self.command],
+                ["env", "--default-signal", *self.command.split()],
                 cwd=self.root,
                 env=self.environment,
                 stdin=subprocess.DEVNULL,
