@@ -1,0 +1,130 @@
+"""Three nodes with an HTTP proxy behind nginx, and librdkafka as the witness of what they have stored."""
+
+import json
+import shutil
+import subprocess
+from contextlib import closing
+from typing import NamedTuple
+
+from confluent_kafka import Consumer, KafkaError, TopicPartition
+from runner.broker import Broker, RegistryNode
+from runner.common import Failure, await_state
+from runner.process import Process, chronik_command, free_ports
+
+TIMEOUT_S = 60
+SETTINGS = {
+    "journal.file.bytes": 16 << 20,
+    "min.insync.replicas": 2,
+    "share.coordinator.state.topic.num.partitions": 8,
+    # The cluster replaces a killed leader soon.
+    "broker.session.timeout.ms": 3000,
+    "broker.heartbeat.interval.ms": 500,
+}
+
+
+class Record(NamedTuple):
+    partition: int
+    offset: int
+    value: object
+
+
+class ProxyNode(RegistryNode):
+    def join(self, nodes):
+        super().join(nodes)
+        used = {port for node in nodes for name, port in vars(node).items() if name.endswith("port")}
+        self.proxy_port = next(port for port in free_ports(len(used) + 1) if port not in used)
+        self.settings["http.proxy.listener"] = f"127.0.0.1:{self.proxy_port}"
+
+
+class Balancer(Process):
+    """nginx, which sends each request to the next node."""
+
+    # nginx logs its system after it has opened the listener.
+    ready_text = "OS: Linux"
+
+    def __init__(self, folder, nodes):
+        super().__init__(folder)
+        self.nodes = nodes
+        self.address = f"127.0.0.1:{free_ports(1)[0]}"
+
+    def arguments(self):
+        # By default, nginx avoids a node for 10 s after a failure. Quick restarts in turn would leave it no node.
+        servers = " ".join(f"server 127.0.0.1:{node.proxy_port} max_fails=0;" for node in self.nodes)
+        kinds = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+        paths = " ".join(f"{kind}_temp_path {self.folder};" for kind in kinds)
+
+        config = self.folder / "nginx.conf"
+        config.write_text(f"""
+            daemon off; master_process off; pid {self.folder}/nginx.pid; error_log stderr notice;
+            events {{}}
+            http {{
+                access_log {self.folder}/access.log; {paths}
+                upstream nodes {{ {servers} }}
+                server {{
+                    listen {self.address};
+                    location / {{ proxy_pass http://nodes; proxy_set_header Host $http_host; }}
+                }}
+            }}
+        """)
+        return ["nginx", "-e", "stderr", "-c", config]
+
+
+class ProxyCluster(Broker):
+    """`url` is the address of the balancer. The logs stay in the folder."""
+
+    def __init__(self, folder):
+        super().__init__(ProxyNode, 3, SETTINGS, folder)
+        self.start()
+        self.await_health()
+
+        self.balancer = Balancer(folder / "nginx", self.nodes)
+        self.balancer.start()
+        self.url = f"http://{self.balancer.address}"
+
+    def __exit__(self, *_):
+        self.balancer.kill()
+        super().__exit__()
+        for node in self.nodes:
+            shutil.rmtree(node.folder / node.data_folder)
+
+    def chronik(self, *arguments):
+        program = chronik_command("", {})[0]
+        variables = {"HOME": self.dir, "CHRONIK_BOOTSTRAP": self.bootstrap, "CHRONIK_REGISTRY": "none"}
+        done = subprocess.run(
+            [program, *arguments], env=variables, check=False, capture_output=True, text=True, timeout=2 * TIMEOUT_S
+        )
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    def await_health(self):
+        self.chronik("cluster", "health", "--wait", f"{TIMEOUT_S}s")
+
+    def consumer(self, group="unused"):
+        settings = {"enable.auto.commit": False, "enable.partition.eof": True, "fetch.wait.max.ms": 20}
+        return closing(Consumer({"bootstrap.servers": self.bootstrap, "group.id": group, **settings}))
+
+    def records(self, topic, decode=json.loads):
+        """All records of a topic, by partition and offset."""
+        records = []
+        with self.consumer() as consumer:
+            unfinished = set(consumer.list_topics(topic, TIMEOUT_S).topics[topic].partitions)
+            assert unfinished, f"{topic} has no partitions"
+            consumer.assign([TopicPartition(topic, partition, 0) for partition in unfinished])
+
+            def has_read_all():
+                for message in consumer.consume(1000, 0.05):
+                    if not message.error():
+                        records.append(Record(message.partition(), message.offset(), decode(message.value())))
+                    elif message.error().code() == KafkaError._PARTITION_EOF:
+                        unfinished.discard(message.partition())
+                    else:
+                        raise Failure(f"librdkafka cannot read {topic}: {message.error()}")
+                return not unfinished
+
+            await_state(f"the end of {topic}", has_read_all, TIMEOUT_S)
+        return sorted(records)
+
+    def committed(self, group, topic, partitions):
+        """The committed offset of each of these partitions."""
+        with self.consumer(group) as consumer:
+            found = consumer.committed([TopicPartition(topic, partition) for partition in partitions], TIMEOUT_S)
+        return {one.partition: one.offset for one in found}
