@@ -12,6 +12,7 @@ mod compatibility;
 mod decode;
 mod descriptor;
 mod encode;
+mod field_mask;
 mod lexer;
 mod link;
 mod loose_indexes;

@@ -327,6 +327,11 @@ impl Encoder<'_> {
             }
         };
 
+        if let Some(Logical::Decimal { precision, .. }) =
+            self.logical(self.types.get(id)).filter(|_| is_raw)
+        {
+            check_precision(&bytes, precision)?;
+        }
         match size {
             Some(size) if size != bytes.len() => {
                 Err(Error::invalid(format!("expected {size} bytes, found {}", bytes.len())))
@@ -351,6 +356,19 @@ impl Encoder<'_> {
     fn unexpected(&self, id: Id, value: &Json) -> Error {
         Error::invalid(format!("expected {}, found {}", self.types.describe(id), value.describe()))
     }
+}
+
+/// The digits of a decimal in quotes usually mean a far larger number as bytes.
+fn check_precision(unscaled: &[u8], precision: u32) -> Result<(), Error> {
+    let mut digits = String::new();
+    if crate::decimal::write(&mut digits, unscaled, 0)
+        && digits.trim_start_matches('-').len() > precision as usize
+    {
+        return Err(Error::invalid(format!(
+            "a string is the bytes of a decimal, and these have more than {precision} digits; write a number without quotes"
+        )));
+    }
+    Ok(())
 }
 
 pub(super) fn base64_text(value: &Json) -> Option<&str> {

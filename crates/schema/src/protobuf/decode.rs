@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
+use super::field_mask;
 use super::scalar::Scalar;
 use super::types::{Definition, Field, Id, Kind, Types};
 use super::validate;
@@ -99,6 +100,15 @@ impl Decoder<'_> {
             (Some(WellKnown::Text(readable)), _) => {
                 if let Some(text) = readable.decode(&items) {
                     self.out.push_str(&text);
+                    return Ok(());
+                }
+            }
+            (None, _)
+                if self.notation == Notation::Standard
+                    && definition.full_name == field_mask::NAME =>
+            {
+                if let Some(text) = field_mask::decode(&items) {
+                    write_string(&mut self.out, &text);
                     return Ok(());
                 }
             }

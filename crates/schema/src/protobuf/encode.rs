@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 
+use super::field_mask;
 use super::scalar::Scalar;
 use super::types::{Field, Id, Kind, Types};
 use super::validate::undefined;
@@ -49,6 +50,9 @@ impl<'a> Encoder<'a> {
             }
             (Some(WellKnown::Any), _) if value.get("@type").is_some() => {
                 return self.any(value, depth);
+            }
+            (None, Value::String(text)) if definition.full_name == field_mask::NAME => {
+                return Ok(field_mask::encode(text));
             }
             _ => 0,
         };

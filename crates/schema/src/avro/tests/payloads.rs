@@ -108,6 +108,9 @@ fn the_standard_notation_is_the_json_encoding_of_the_specification() {
         assert_eq!(schema.decode_as(Notation::Standard, &payload(&bytes)).unwrap(), json);
         assert_eq!(schema.encode_as(Notation::Standard, &[], &json).unwrap(), bytes, "{json}");
     }
+
+    let error = parse(decimal).encode_as(Notation::Standard, &[], r#""12.50""#).unwrap_err();
+    assert!(error.to_string().contains("without quotes"), "{error}");
 }
 
 #[test]
