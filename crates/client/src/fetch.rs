@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use chronik_env::DecompressionBudget;
 use chronik_protocol::batch::{BatchError, batches};
 use chronik_protocol::messages::{FetchPartition, FetchPartitionData, FetchRequest, FetchTopic};
-use chronik_types::ErrorCode;
+use chronik_types::{ErrorCode, Uuid};
+use futures_util::future::BoxFuture;
 
 use crate::{
     client::Client,
@@ -18,8 +19,6 @@ use crate::{
 
 /// The last version of Fetch that identifies topics by name.
 const BY_NAME: i16 = 12;
-/// Size limit of a response, except for a single larger batch.
-const RESPONSE_BYTES: i32 = 16 << 20;
 /// Limit of the decompressed records of a response, except for the last one. The rest is fetched again.
 const EXTRACTED_BYTES_MAX: usize = 128 << 20;
 /// The same in a process that has other work.
@@ -27,39 +26,73 @@ const SHARED_EXTRACTED_BYTES_MAX: usize = 64 << 20;
 /// The smallest share of one partition, so that many partitions are not read in tiny parts.
 const PARTITION_BYTES_MIN: i32 = 16 << 10;
 
+/// One request to a leader.
+pub struct FetchPlan {
+    /// The first offset of each partition, in the order of precedence.
+    pub offsets: Vec<(PartitionName, i64)>,
+    /// The IDs of all those topics, so that no record comes from a later topic of the same name. Empty to fetch by name.
+    pub topic_ids: BTreeMap<Arc<str>, Uuid>,
+    /// The isolation, and the limit of each partition.
+    pub options: ReadOptions,
+    /// Size limit of the response, except for a single larger batch.
+    pub response_bytes: i32,
+    /// How long the leader waits for records. This delays the later requests on its connection.
+    pub wait: Duration,
+}
+
 /// What a fetch found in one partition.
-pub(crate) struct FetchedPartition {
+pub struct FetchedPartition {
+    /// The partition.
     pub partition: PartitionName,
     /// The offset of the request.
     pub from: i64,
+    /// The result.
     pub found: Found,
 }
 
-pub(crate) enum Found {
+/// The result of a fetch from one offset.
+pub enum Found {
+    /// The offset exists, or is the end.
     Records {
+        /// In order; can be empty.
         records: Vec<ConsumedRecord>,
+        /// The offset of the next fetch. It is also after markers and aborted records.
         next_offset: i64,
         /// The end of the readable records.
         end_offset: i64,
     },
-    /// The fetch offset does not exist any more. This is the nearest one.
+    /// The fetch offset does not exist any more.
     Reset {
+        /// The nearest one.
         offset: i64,
     },
+    /// The leader rejects the partition.
     Failed(Rejection),
 }
 
-/// Fetches from these offsets, in this order of precedence.
-pub(crate) async fn fetch(
+impl Client {
+    /// Sends one fetch, without further attempts. A [`Reader`](crate::Reader) also finds the leaders.
+    ///
+    /// # Errors
+    /// See [`Error`]. The results can contain further errors.
+    pub fn fetch(
+        &self,
+        leader: i32,
+        plan: FetchPlan,
+    ) -> BoxFuture<'_, Result<Vec<FetchedPartition>, Error>> {
+        Box::pin(fetch(self, leader, plan))
+    }
+}
+
+async fn fetch(
     client: &Client,
     leader: i32,
-    offsets: Vec<(PartitionName, i64)>,
-    options: ReadOptions,
-    wait: Duration,
+    plan: FetchPlan,
 ) -> Result<Vec<FetchedPartition>, Error> {
+    let FetchPlan { offsets, topic_ids, options, wait, .. } = &plan;
     let connection = client.broker(leader).await?;
-    let request = request(&offsets, options, wait);
-    let reply = connection.call_up_to(BY_NAME, &request, wait).await?;
+    let version_max = if topic_ids.is_empty() { BY_NAME } else { i16::MAX };
+    let reply = connection.call_up_to(version_max, &request(&plan), *wait).await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, None)
         .map_err(|rejection| rejection.about(format!("broker {leader}")))?;
@@ -70,7 +103,9 @@ pub(crate) async fn fetch(
         if budget.is_some() { SHARED_EXTRACTED_BYTES_MAX } else { EXTRACTED_BYTES_MAX };
     let mut fetched = Vec::new();
     for topic in &response.responses {
-        let name: Arc<str> = (*topic.topic).into();
+        let with_id = topic_ids.iter().find(|(_, id)| **id == topic.topic_id);
+        let name: Arc<str> =
+            with_id.map_or_else(|| (*topic.topic).into(), |(name, _)| Arc::clone(name));
         for data in &topic.partitions {
             let partition = PartitionName::new(Arc::clone(&name), data.partition_index);
             let Some(from) = offsets.get(&partition).copied() else { continue };
@@ -97,12 +132,9 @@ pub(crate) async fn fetch(
     Ok(fetched)
 }
 
-fn request(
-    offsets: &[(PartitionName, i64)],
-    options: ReadOptions,
-    wait: Duration,
-) -> FetchRequest<'_> {
-    let share = RESPONSE_BYTES / i32::try_from(offsets.len()).unwrap_or(i32::MAX).max(1);
+fn request(plan: &FetchPlan) -> FetchRequest<'_> {
+    let FetchPlan { offsets, topic_ids, options, response_bytes, wait } = plan;
+    let share = response_bytes / i32::try_from(offsets.len()).unwrap_or(i32::MAX).max(1);
     let mut topics: Vec<FetchTopic<'_>> = Vec::new();
     for (name, offset) in offsets {
         let partition = FetchPartition {
@@ -115,15 +147,15 @@ fn request(
             Some(topic) => topic.partitions.push(partition),
             None => topics.push(FetchTopic {
                 topic: (&*name.topic).into(),
+                topic_id: topic_ids.get(&name.topic).copied().unwrap_or_default(),
                 partitions: vec![partition],
-                ..Default::default()
             }),
         }
     }
     FetchRequest {
         max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
         min_bytes: 1,
-        max_bytes: RESPONSE_BYTES,
+        max_bytes: *response_bytes,
         isolation_level: options.isolation.level(),
         topics,
         ..Default::default()

@@ -20,6 +20,7 @@ use crate::{
     client::{Client, Topics},
     connection::Connection,
     error::{Error, Rejection},
+    member::Generation,
     metadata::PartitionName,
     retry::Retry,
     routing::{GROUPS_AT_ONCE, Results},
@@ -178,6 +179,20 @@ impl Client {
     ) -> Result<Results<PartitionName, ()>, Error> {
         commit(&self.coordinator(group).await?, group, None, offsets).await
     }
+
+    /// Commits the progress of a consumer.
+    ///
+    /// # Errors
+    /// See [`Error`]. The results can contain further errors.
+    pub async fn commit_progress(
+        &self,
+        group: &str,
+        generation: &Generation,
+        offsets: &GroupOffsets,
+    ) -> Result<Results<PartitionName, ()>, Error> {
+        let member = (generation.member_id.as_str(), generation.id);
+        commit(&self.coordinator(group).await?, group, Some(member), offsets).await
+    }
 }
 
 fn with_unit(groups: &[String]) -> Vec<(String, ())> {
@@ -291,7 +306,7 @@ fn group_offsets<'r>(
 }
 
 /// Commits offsets as a member with this ID and generation. Without a member, it is a seek by an operator.
-pub(crate) async fn commit(
+async fn commit(
     coordinator: &Connection,
     group: &str,
     member: Option<(&str, i32)>,

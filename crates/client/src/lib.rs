@@ -66,13 +66,14 @@ pub use connection::{
     Connection, ConnectionOptions, EncodedRequest, Reply, Security, StartedRequest,
 };
 pub use error::{ConnectError, ConnectFailure, Error, Rejection};
+pub use fetch::{FetchPlan, FetchedPartition, Found};
 pub use groups::{
     Committed, GroupListing, GroupOffsets, GroupType, StableOffsets,
     description::{Group, GroupMember},
     positions::{GroupPosition, GroupPositions},
     streams::{StreamsMember, Subtopology, Task, Tasks, Topology},
 };
-pub use member::Member;
+pub use member::{Generation, Member};
 pub use metadata::{Broker, LeaderEpochs, Metadata, Partition, PartitionName, Topic};
 pub use offsets::{FoundOffset, Isolation, Position};
 pub use partitioner::{Partitioner, partition_of_key};
@@ -81,7 +82,10 @@ pub use reader::{Fetched, Range, ReadOptions, Reader};
 pub use record::{ConsumedRecord, Record, RecordHeader};
 pub use route::{NodeTransport, Route};
 pub use routing::Results;
-pub use share::{Confirmations, Delivery, Outcome, ShareConsumer, ShareOptions};
+pub use share::{
+    Confirmations, Delivery, Outcome, ShareConsumer, ShareOptions,
+    parts::{Acquisition, ShareMembership, ShareSession},
+};
 pub use source::InvalidSource;
 pub use tls::{ClientTls, InvalidTls, TlsSettings};
 pub use tokens::{

@@ -23,7 +23,7 @@ use crate::{
     client::{Client, Topics},
     connection::Connection,
     error::{Error, Rejection},
-    groups::{GroupOffsets, assigned, commit},
+    groups::{GroupOffsets, assigned},
     metadata::PartitionName,
     retry::Retry,
     routing::Results,
@@ -37,14 +37,39 @@ const REBALANCE_TIMEOUT: Duration = Duration::from_secs(60);
 const PROTOCOL_TYPE: &str = "consumer";
 /// Version of subscriptions and assignments; the range strategy needs no later one.
 const CONSUMER_PROTOCOL_VERSION: i16 = 0;
+/// The leader of a group looks for new partitions at every so many heartbeats.
+const HEARTBEATS_PER_CHECK: u64 = 3;
+
+/// The number of partitions of each topic.
+type PartitionCounts = BTreeMap<String, i32>;
+
+/// What a commit says about its consumer. The default is that of one which assigns its partitions itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Generation {
+    /// The name of the member in the group.
+    pub member_id: String,
+    /// It grows by one with each rebalance.
+    pub id: i32,
+}
+
+impl Default for Generation {
+    fn default() -> Self {
+        Self { member_id: String::new(), id: -1 }
+    }
+}
 
 /// A member of a consumer group.
 pub struct Member {
+    /// The subscription of the next [`Member::join`].
+    pub topics: Vec<String>,
+    /// The session timeout of the next [`Member::join`]. If the cluster forbids it, Kafka's default replaces it.
+    pub session_timeout: Duration,
     client: Client,
     group: String,
-    topics: Vec<String>,
     member_id: String,
     generation: i32,
+    /// What this member has divided as the leader of the group; otherwise empty.
+    divided: PartitionCounts,
     /// Ends when the member must join again.
     heartbeats: Option<JoinHandle<()>>,
 }
@@ -57,8 +82,10 @@ impl Member {
             client: client.with_own_connections(),
             group: group.to_owned(),
             topics,
+            session_timeout: SESSION_TIMEOUT,
             member_id: String::new(),
             generation: -1,
+            divided: PartitionCounts::new(),
             heartbeats: None,
         }
     }
@@ -81,6 +108,11 @@ impl Member {
             match error.code() {
                 // The coordinator has assigned the ID with which the member must join.
                 Some(ErrorCode::MemberIdRequired) => continue,
+                Some(ErrorCode::InvalidSessionTimeout)
+                    if self.session_timeout != SESSION_TIMEOUT =>
+                {
+                    self.session_timeout = SESSION_TIMEOUT;
+                }
                 Some(ErrorCode::UnknownMemberId) => self.member_id.clear(),
                 Some(ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration) => {}
                 _ if error.is_retriable() => {}
@@ -102,7 +134,7 @@ impl Member {
             .map_err(|error| Error::Encode { api: "JoinGroup", error })?;
         let request = JoinGroupRequest {
             group_id: self.group.clone().into(),
-            session_timeout_ms: SESSION_TIMEOUT.as_millis() as i32,
+            session_timeout_ms: self.session_timeout.as_millis() as i32,
             rebalance_timeout_ms: REBALANCE_TIMEOUT.as_millis() as i32,
             member_id: self.member_id.clone().into(),
             protocol_type: PROTOCOL_TYPE.into(),
@@ -119,6 +151,7 @@ impl Member {
         }
         self.check(joined.error_code)?;
         self.generation = joined.generation_id;
+        self.divided.clear();
         let is_leader = joined.leader == joined.member_id && !joined.skip_assignment;
         let assignments = if is_leader { self.assign(&joined).await? } else { Vec::new() };
         self.sync(&coordinator, assignments).await
@@ -126,7 +159,7 @@ impl Member {
 
     /// As leader of the group, assigns the partitions of all topics that members subscribe to.
     async fn assign(
-        &self,
+        &mut self,
         joined: &JoinGroupResponse<'_>,
     ) -> Result<Vec<SyncGroupRequestAssignment<'static>>, Error> {
         let mut subscriptions = BTreeMap::new();
@@ -142,9 +175,8 @@ impl Member {
             .collect();
         let names: BTreeSet<&str> = subscriptions.values().flatten().copied().collect();
         let names: Vec<&str> = names.into_iter().collect();
-        let metadata = self.client.metadata(Topics::Named(&names)).await?;
-        let counts =
-            metadata.topics.iter().map(|topic| (&*topic.name, topic.partitions.len() as i32));
+        self.divided = count_partitions(&self.client, &names).await?;
+        let counts = self.divided.iter().map(|(topic, count)| (topic.as_str(), *count));
         let assigned = assignor::assign(&subscriptions, &counts.collect());
         let encoded = assigned.into_iter().map(|(member, topics)| {
             let partitions = topics.into_iter().map(|(topic, partitions)| {
@@ -196,9 +228,15 @@ impl Member {
         let client = self.client.clone();
         let (group, member_id) = (self.group.clone(), self.member_id.clone());
         let generation_id = self.generation;
+        let divided = self.divided.clone();
         self.heartbeats = Some(tokio::spawn(async move {
-            loop {
+            for count in 1.. {
                 tokio::time::sleep(HEARTBEAT_INTERVAL).await;
+                // The coordinator of a classic group does not know the topics, so the leader must start that rebalance.
+                if count % HEARTBEATS_PER_CHECK == 0 && is_outdated(&client, &divided).await {
+                    return;
+                }
+
                 let request = HeartbeatRequest {
                     group_id: group.as_str().into(),
                     generation_id,
@@ -249,8 +287,13 @@ impl Member {
         &self,
         offsets: &GroupOffsets,
     ) -> Result<Results<PartitionName, ()>, Error> {
-        let coordinator = self.client.coordinator(&self.group).await?;
-        commit(&coordinator, &self.group, Some((&self.member_id, self.generation)), offsets).await
+        self.client.commit_progress(&self.group, &self.generation(), offsets).await
+    }
+
+    /// The generation of the last [`Member::join`].
+    #[must_use]
+    pub fn generation(&self) -> Generation {
+        Generation { member_id: self.member_id.clone(), id: self.generation }
     }
 
     /// Leaves the group, so that the other members receive its partitions immediately.
@@ -259,7 +302,8 @@ impl Member {
     /// See [`Error`].
     pub async fn leave(mut self) -> Result<(), Error> {
         self.stop_heartbeats();
-        let coordinator = self.client.coordinator(&self.group).await?;
+        // A join that the caller has abandoned still occupies the usual connection.
+        let coordinator = self.client.with_own_connections().coordinator(&self.group).await?;
         let group_id = self.group.clone().into();
         // Version 3 and later can remove several members.
         let request = match coordinator.version::<LeaveGroupRequest<'_>>(i16::MAX) >= Some(3) {
@@ -281,6 +325,20 @@ impl Member {
         let code = reply.decode()?.error_code;
         self.check(code)
     }
+}
+
+async fn count_partitions(client: &Client, topics: &[&str]) -> Result<PartitionCounts, Error> {
+    let metadata = client.metadata(Topics::Named(topics)).await?;
+    let counts =
+        metadata.topics.iter().map(|topic| (topic.name.to_string(), topic.partitions.len() as i32));
+    Ok(counts.collect())
+}
+
+/// Whether a topic is known to have another number of partitions now.
+async fn is_outdated(client: &Client, divided: &PartitionCounts) -> bool {
+    let topics = Vec::from_iter(divided.keys().map(String::as_str));
+    !topics.is_empty()
+        && count_partitions(client, &topics).await.is_ok_and(|counts| counts != *divided)
 }
 
 impl Drop for Member {

@@ -20,7 +20,7 @@ use tokio::task::JoinSet;
 use crate::{
     client::{Client, Topics},
     error::{Error, Rejection},
-    fetch::{FetchedPartition, Found, fetch},
+    fetch::{FetchPlan, FetchedPartition, Found},
     metadata::{Metadata, PartitionName},
     offsets::Isolation,
     record::ConsumedRecord,
@@ -30,6 +30,8 @@ use crate::{
 
 /// How long a broker waits for new records before it sends an empty response.
 const MAX_WAIT: Duration = Duration::from_millis(500);
+/// Size limit of a response, except for a single larger batch.
+const RESPONSE_BYTES: i32 = 16 << 20;
 
 /// The part of a partition that is read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -231,10 +233,17 @@ impl Reader {
             part.sort_by_key(|(_, cursor)| cursor.served);
             let offsets =
                 part.iter().map(|(name, cursor)| ((*name).clone(), cursor.next_offset)).collect();
-            let (client, options) = (self.client.clone(), self.options);
+            let plan = FetchPlan {
+                offsets,
+                topic_ids: BTreeMap::new(),
+                options: self.options,
+                response_bytes: RESPONSE_BYTES,
+                wait: MAX_WAIT,
+            };
+            let client = self.client.clone();
             self.busy.insert(leader);
             self.tasks.spawn(async move {
-                let result = fetch(&client, leader, offsets, options, MAX_WAIT).await;
+                let result = client.fetch(leader, plan).await;
                 Outcome::Fetched { leader, result }
             });
         }

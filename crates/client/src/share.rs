@@ -15,6 +15,7 @@
 mod acknowledgements;
 mod acquired;
 mod heartbeats;
+pub(crate) mod parts;
 mod session;
 
 use std::{
@@ -27,7 +28,7 @@ use tokio::task::JoinSet;
 
 use self::{
     heartbeats::{Assignment, Heartbeats},
-    session::{Exchange, Exchanged, Purpose, Session},
+    session::{Demand, Exchange, Exchanged, Purpose, Session},
 };
 use crate::{
     client::{Client, Topics},
@@ -42,6 +43,8 @@ use crate::{
 const MAX_WAIT: Duration = Duration::from_millis(500);
 /// Replaces [`MAX_WAIT`] while other leaders wait for their turn.
 const TURN_WAIT: Duration = Duration::from_millis(50);
+/// Size limit of a response, except for a single larger batch.
+const RESPONSE_BYTES: i32 = 16 << 20;
 
 /// Options of a share consumer.
 #[derive(Clone, Copy, Debug)]
@@ -281,7 +284,8 @@ impl ShareConsumer {
             match self.sessions.values_mut().find(|session| Some(session.id) == id) {
                 Some(session) => {
                     for delivery in part {
-                        session.acknowledge(delivery, kind);
+                        let ConsumedRecord { partition, offset, .. } = &delivery.consumed;
+                        session.acknowledge(delivery.topic_id, partition, *offset, kind);
                     }
                 }
                 None => lost += part.len() as u64,
@@ -324,7 +328,14 @@ impl ShareConsumer {
             let max_records = if is_exact { i32::try_from(part).unwrap_or(0) } else { max_records };
             if max_records > 0 {
                 self.last_asked = Some(*leader);
-                self.start(*leader, Purpose::Fetch(ShareOptions { max_records, is_exact }, wait));
+                let options = ShareOptions { max_records, is_exact };
+                let demand = Demand {
+                    options,
+                    wait,
+                    bytes_max: RESPONSE_BYTES,
+                    defaults_to_earliest: false,
+                };
+                self.start(*leader, Purpose::Fetch(demand));
             }
         }
     }

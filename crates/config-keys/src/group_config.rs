@@ -180,10 +180,10 @@ impl GroupConfig {
         }
     }
 
-    /// `share.auto.offset.reset`.
+    /// `share.auto.offset.reset`, if the group has a valid value. Brokers have no key for its default.
     #[must_use]
-    pub fn offset_reset(&self) -> OffsetReset {
-        OffsetReset::parse(&self.layers().text("share.auto.offset.reset")).unwrap_or_default()
+    pub fn offset_reset(&self) -> Option<OffsetReset> {
+        OffsetReset::parse(self.group.get("share.auto.offset.reset")?)
     }
 
     /// The dead-letter queue of a share group, if it has one.
@@ -368,7 +368,7 @@ pub(crate) mod tests {
     #[test]
     fn values_that_earlier_releases_accepted_are_usable() {
         let reset = config(&[("share.auto.offset.reset", "never")], &[]).offset_reset();
-        assert_eq!(reset, OffsetReset::Latest);
+        assert_eq!(reset, None);
         let short = config(&[], &[("group.share.max.session.timeout.ms", "3000")]).share();
         assert_eq!((short.session_timeout.as_secs(), short.heartbeat_interval.as_secs()), (3, 1));
         let assignors =

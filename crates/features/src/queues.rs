@@ -28,7 +28,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use chronik_config_keys::GroupConfig;
+use chronik_config_keys::{GroupConfig, OffsetReset};
 use chronik_coordinator::share_state::SharePartitionKey;
 use chronik_coordinator_runtime::Coordinators;
 use chronik_core::Core;
@@ -119,7 +119,7 @@ impl Queues {
     }
 
     /// The driver of a share partition, which is started if necessary. `is_new_reader` is set if a session has not read
-    /// the share partition before.
+    /// the share partition before. `default_reset` applies if the group has neither a start offset nor a setting for it.
     ///
     /// # Errors
     /// If this broker does not lead the partition.
@@ -127,6 +127,7 @@ impl Queues {
         self: &Arc<Self>,
         (group, tp): (&Arc<str>, TopicPartition),
         is_new_reader: bool,
+        default_reset: OffsetReset,
     ) -> Result<Arc<ShareDriver>, ErrorCode> {
         if let Some(driver) = self.loaded(group, tp) {
             if is_new_reader {
@@ -148,8 +149,8 @@ impl Queues {
             return Ok(Arc::clone(other));
         }
 
-        let driver =
-            Arc::new(ShareDriver::new(key.clone(), partition, self.coordinators.clock.now()));
+        let now = self.coordinators.clock.now();
+        let driver = Arc::new(ShareDriver::new(key.clone(), partition, default_reset, now));
         drivers.insert(key, Arc::clone(&driver));
         tokio::spawn(task::run(Arc::clone(self), Arc::clone(&driver)));
         Ok(driver)

@@ -23,13 +23,12 @@ use crate::{
     client::Client,
     connection::Connection,
     error::{Error, Rejection},
+    metadata::PartitionName,
 };
 
 const FINAL_EPOCH: i32 = -1;
 /// The first version with renewals and exact limits.
 const RENEW_FROM: i16 = 2;
-/// Size limit of a response, except for a single larger batch.
-const RESPONSE_BYTES: i32 = 16 << 20;
 /// Limit of the decompressed records of a response, except for the last one. The rest is released.
 const EXTRACTED_BYTES_MAX: usize = 128 << 20;
 
@@ -65,19 +64,22 @@ impl Session {
     /// The number of records that the request in flight can acquire.
     pub fn requested_records(&self) -> i32 {
         match self.in_flight {
-            Some(Purpose::Fetch(options, _)) => options.max_records,
+            Some(Purpose::Fetch(demand)) => demand.options.max_records,
             _ => 0,
         }
+    }
+
+    /// Lets the connection of an ended session close.
+    pub fn forget_connection(&mut self) {
+        self.connection = None;
     }
 
     pub fn has_acknowledgements(&self) -> bool {
         self.acknowledgements.partitions().next().is_some()
     }
 
-    pub fn acknowledge(&mut self, delivery: &Delivery, kind: i8) {
-        let name = &delivery.consumed.partition;
-        let offset = delivery.consumed.offset;
-        let key = (delivery.topic_id, name.partition);
+    pub fn acknowledge(&mut self, topic_id: TopicId, name: &PartitionName, offset: i64, kind: i8) {
+        let key = (topic_id, name.partition);
         // A partition that was removed returns to the session with its acknowledgement.
         self.partitions.entry(key).or_insert_with(|| name.clone());
         self.acknowledgements.add(key, offset..=offset, kind);
@@ -105,10 +107,21 @@ impl Session {
 
 #[derive(Clone, Copy)]
 pub(super) enum Purpose {
-    /// With the time for which the broker waits for records.
-    Fetch(ShareOptions, Duration),
+    Fetch(Demand),
     Acknowledge,
     Close,
+}
+
+/// What a fetch asks for.
+#[derive(Clone, Copy)]
+pub(super) struct Demand {
+    pub options: ShareOptions,
+    /// The time for which the broker waits for records.
+    pub wait: Duration,
+    /// Size limit of the response, except for a single larger batch.
+    pub bytes_max: i32,
+    /// Whether a group without `share.auto.offset.reset` begins at the first record.
+    pub defaults_to_earliest: bool,
 }
 
 /// A request of a session.
@@ -138,11 +151,19 @@ pub(super) struct Exchanged {
     pub unread: Acknowledgements,
     pub deliveries: Vec<Delivery>,
     pub confirmations: Confirmations,
+    /// The partitions whose acknowledgements the leader has rejected.
+    pub refused: Vec<(PartitionKey, Rejection)>,
     pub lock_duration: Option<Duration>,
     /// The partitions that cannot be fetched from this leader.
     pub failed: Vec<PartitionKey>,
     /// The reason why a partition or the session has failed.
     pub error: Option<Error>,
+}
+
+impl Exchanged {
+    pub fn failed(error: Error) -> Self {
+        Self { error: Some(error), ..Self::default() }
+    }
 }
 
 impl Exchange {
@@ -199,9 +220,7 @@ impl Exchange {
                 None => client.broker(leader).await?,
             };
             match self.purpose {
-                Purpose::Fetch(options, wait) => {
-                    self.fetch(&connection, options, wait, &mut result).await?
-                }
+                Purpose::Fetch(demand) => self.fetch(&connection, demand, &mut result).await?,
                 Purpose::Acknowledge | Purpose::Close => {
                     self.acknowledge(&connection, &mut result).await?
                 }
@@ -228,10 +247,10 @@ impl Exchange {
     async fn fetch(
         &mut self,
         connection: &Connection,
-        options: ShareOptions,
-        wait: Duration,
+        demand: Demand,
         result: &mut Exchanged,
     ) -> Result<(), Error> {
+        let Demand { options, wait, bytes_max, defaults_to_earliest } = demand;
         let version = connection.version::<ShareFetchRequest<'_>>(i16::MAX);
         let keys = self.added.iter().copied().chain(self.acknowledgements.partitions());
         let topics = by_topic(keys, |key| ShareFetchPartition {
@@ -249,13 +268,14 @@ impl Exchange {
             share_session_epoch: self.epoch,
             max_wait_ms: wait.as_millis() as i32,
             min_bytes: 1,
-            max_bytes: RESPONSE_BYTES,
+            max_bytes: bytes_max,
             max_records: options.max_records,
             batch_size: options.max_records,
             share_acquire_mode: i8::from(options.is_exact && version >= Some(RENEW_FROM)),
             is_renew_ack: false,
             topics: topics.collect(),
             forgotten_topics_data: removed.collect(),
+            defaults_to_earliest,
         };
 
         let reply = connection.call_up_to(i16::MAX, &request, wait).await?;
@@ -339,7 +359,10 @@ impl Exchange {
         let records = self.acknowledgements.take(key);
         match check {
             Ok(()) => result.confirmations.confirmed += records,
-            Err(rejection) => result.confirmations.fail(records, rejection),
+            Err(rejection) => {
+                result.confirmations.fail(records, &rejection);
+                result.refused.push((key, rejection));
+            }
         }
     }
 }

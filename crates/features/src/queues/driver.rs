@@ -8,6 +8,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use chronik_config_keys::OffsetReset;
 use chronik_coordinator::share_state::{SharePartitionKey, StateChange};
 use chronik_core::error::RequestError;
 use chronik_core::partition::Partition;
@@ -29,6 +30,8 @@ const KEEP_BATCHES: Duration = Duration::from_secs(1);
 pub struct ShareDriver {
     pub key: SharePartitionKey,
     pub partition: Arc<Partition>,
+    /// The default of `share.auto.offset.reset` for the client whose fetch has started this driver.
+    pub(super) default_reset: OffsetReset,
     /// The batches after the last acquired one. The lock is the right to select records, and ends with its request.
     pub(super) batches: tokio::sync::Mutex<ReadBatches>,
     pub(super) write_due: Notify,
@@ -125,7 +128,12 @@ impl DriverState {
 }
 
 impl ShareDriver {
-    pub(super) fn new(key: SharePartitionKey, partition: Arc<Partition>, now: Monotonic) -> Self {
+    pub(super) fn new(
+        key: SharePartitionKey,
+        partition: Arc<Partition>,
+        default_reset: OffsetReset,
+        now: Monotonic,
+    ) -> Self {
         let state = DriverState {
             phase: DriverPhase::Loading,
             waiters: Vec::new(),
@@ -139,6 +147,7 @@ impl ShareDriver {
         Self {
             key,
             partition,
+            default_reset,
             batches: tokio::sync::Mutex::default(),
             write_due: Notify::new(),
             timer_changed: Notify::new(),

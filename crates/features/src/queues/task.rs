@@ -108,7 +108,7 @@ async fn load(queues: &Arc<Queues>, driver: &ShareDriver) -> Result<StateEpoch, 
     let start = match stored.start {
         Some(start) => start,
         None => {
-            let reset = group_config(queues, group).offset_reset();
+            let reset = group_config(queues, group).offset_reset().unwrap_or(driver.default_reset);
             let start = initial_offset(queues, partition, reset).await?;
             // Otherwise the next leader would choose a later offset, and skip records.
             let change = StateChange { start: Some(start), ranges: Vec::new() };

@@ -9,6 +9,7 @@ mod response;
 use std::ops::Range;
 use std::sync::Arc;
 
+use chronik_config_keys::OffsetReset;
 use chronik_core::partition::latch::Latch;
 use chronik_features::queues::ShareSettings;
 use chronik_features::queues::acquire::{AcquiredBatches, FetchBudget};
@@ -32,6 +33,7 @@ const RECORD_LIMIT: i8 = 1;
 struct ShareFetch {
     session: SessionHandle,
     settings: ShareSettings,
+    default_reset: OffsetReset,
     min_bytes: usize,
     budget: FetchBudget,
     partitions: Vec<FetchedPartition>,
@@ -126,10 +128,10 @@ fn begin(
         FetchedPartition { of_session, driver: None, error: ErrorCode::None, acquired }
     });
     let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0).min(budget.max_bytes);
-    Ok((
-        ShareFetch { session, settings, min_bytes, budget, partitions: partitions.collect() },
-        applied,
-    ))
+    let default_reset =
+        if request.defaults_to_earliest { OffsetReset::Earliest } else { OffsetReset::default() };
+    let partitions = partitions.collect();
+    Ok((ShareFetch { session, settings, default_reset, min_bytes, budget, partitions }, applied))
 }
 
 fn budget(ctx: &RequestContext, request: &ShareFetchRequest<'_>) -> Result<FetchBudget, ErrorCode> {
@@ -195,13 +197,16 @@ impl ShareFetch {
 
     /// Acquires the records that are available now. Without any, `latch` opens when there can be some.
     async fn attempt(&mut self, ctx: &RequestContext, latch: &Arc<Latch>, is_last: bool) {
-        let Self { session, settings, min_bytes, budget, partitions } = self;
+        let Self { session, settings, default_reset, min_bytes, budget, partitions } = self;
         let broker = &*ctx.broker;
         let isolation = settings.isolation;
 
         let mut ready = Vec::new();
         for part in partitions {
-            let Some((driver, next)) = part.watch(ctx, session, settings, latch) else { continue };
+            let Some((driver, next)) = part.watch(ctx, session, settings, *default_reset, latch)
+            else {
+                continue;
+            };
             match isolation.readable_end(broker, &driver.partition.log).await {
                 Ok((end, offsets)) if next < end => {
                     let start = driver.partition.log_start_with(offsets.start);
@@ -251,6 +256,7 @@ impl FetchedPartition {
         ctx: &RequestContext,
         session: &SessionHandle,
         settings: &ShareSettings,
+        default_reset: OffsetReset,
         latch: &Arc<Latch>,
     ) -> Option<(Arc<ShareDriver>, Offset)> {
         let broker = &ctx.broker;
@@ -260,7 +266,8 @@ impl FetchedPartition {
         let known = known.filter(|driver| {
             !driver.partition.has_ended() && driver.readiness() != Readiness::Ended(None)
         });
-        let find = || broker.features.queues.driver((&session.group, tp), is_new_reader);
+        let find =
+            || broker.features.queues.driver((&session.group, tp), is_new_reader, default_reset);
         let lookup = check_partition(ctx, tp).and_then(|()| known.map_or_else(find, Ok));
         self.error = lookup.as_ref().err().copied().unwrap_or(ErrorCode::None);
 
