@@ -44,6 +44,8 @@ pub(crate) struct Broker {
     pub lost_brokers: LostBrokers,
     pub coordinator_searches: CoordinatorSearches,
     pub scram_sessions: ScramSessions,
+    /// Leads to the HTTP proxy of this node, if it has one.
+    pub proxy_callers: parking_lot::Mutex<Option<tokio::sync::mpsc::Sender<crate::ProxyCaller>>>,
     pub quotas: ClientQuotas,
     /// The keys of identity providers, by the name of the listener.
     pub token_keys: BTreeMap<String, Arc<ProviderKeys>>,
@@ -97,6 +99,7 @@ impl Broker {
             lost_brokers: LostBrokers::new(options.node_id, core.now()),
             coordinator_searches: CoordinatorSearches::new(has_records.then(|| core.now())),
             scram_sessions: ScramSessions::default(),
+            proxy_callers: parking_lot::Mutex::default(),
             quotas: ClientQuotas::new(options.controller().quota_windows("quota.window.")),
             token_keys: token_keys.collect(),
             coordinators,

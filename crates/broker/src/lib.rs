@@ -39,7 +39,7 @@ pub use crate::node::metadata_log::MetadataEntry;
 pub use crate::node::primary_directory::{find_journal, find_primary_directory};
 pub use crate::node::start::{StartError, Starting};
 pub use crate::node::stopped::{QuorumRecoveryPlan, StoppedNode, StoppedNodeError};
-pub use crate::request::callers::CallerError;
+pub use crate::request::callers::{CallerError, ProxyCaller};
 pub use authentication::http_logins::HttpLogins;
 pub use chronik_core::node::options::{Endpoint, Options};
 pub use chronik_features as features;

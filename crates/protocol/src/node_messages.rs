@@ -162,8 +162,10 @@ kinds! {
         OPEN_CALLER = 0x02C0,
         /// The response, the optional reason why the node refuses the stream.
         CALLER_OPENED = 0x02C1,
-        /// The next bytes of Kafka's protocol in such a stream, as the payload.
+        /// The next bytes of such a stream, as the payload.
         CALLER_BYTES = 0x02C2,
+        /// A `RemoteCaller`: opens a stream to the HTTP proxy of the node, from protocol version 13 on.
+        OPEN_PROXY_CALLER = 0x02C3,
     }
 
     /// Messages between the leader and the followers of a partition: `0x03xx`.

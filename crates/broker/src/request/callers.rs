@@ -6,8 +6,11 @@
 //!                    └► memory ─► stream between nodes ─► memory ─► connection task ─► router   other broker
 //! ```
 //!
+//! The HTTP proxy uses the same kind of stream to reach the proxy of the node that has a consumer instance or a receipt.
+//!
 //! **Invariants**
-//! - Only this process and admitted nodes of the cluster can name a caller. No byte of an HTTP client reaches a stream.
+//! - Only this process and admitted nodes of the cluster can name a caller. An HTTP client has no part in the first message of
+//!   a stream.
 //! - A connection ends with its credential, as that of any client: when its token expires, or its user is deleted.
 
 use std::sync::Arc;
@@ -24,6 +27,7 @@ use chronik_security::{Caller, Credential, Groups, Principal};
 use chronik_types::{BrokerId, Timestamp};
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
+use tokio::sync::mpsc;
 
 use crate::{Broker, Node};
 
@@ -31,6 +35,11 @@ use crate::{Broker, Node};
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The size of a message of a stream, and of the buffer before it.
 const CHUNK_BYTES: usize = 64 << 10;
+/// The streams that wait for the HTTP proxy.
+const PROXY_BACKLOG: usize = 128;
+
+/// A stream from the HTTP proxy of another node, with the caller of its requests.
+pub type ProxyCaller = (Caller, DuplexStream);
 
 /// The reason why a caller gets no connection.
 #[derive(Debug, thiserror::Error)]
@@ -44,6 +53,9 @@ pub enum CallerError {
     /// Its user was deleted.
     #[error("the user was deleted")]
     UserDeleted,
+    /// This node has no HTTP proxy, or has stopped it.
+    #[error("the node has no HTTP proxy")]
+    NoProxy,
     /// The other broker refuses it, for one of the reasons above.
     #[error("{0}")]
     RefusedByOther(String),
@@ -89,10 +101,32 @@ impl Node {
         let broker = Arc::clone(&self.broker);
         Box::pin(async move {
             match to.filter(|to| *to != broker.options.node_id) {
-                Some(to) => connect_remote(&broker, RemoteCaller::new(&caller, listener), to).await,
+                Some(to) => {
+                    let caller = RemoteCaller::new(&caller, listener);
+                    connect_remote(&broker, kind::OPEN_CALLER, caller, to).await
+                }
                 None => connect_local(&broker, caller, listener).await,
             }
         })
+    }
+
+    /// Opens a stream to the HTTP proxy of another broker. One without a proxy refuses it.
+    pub fn connect_proxy(
+        &self,
+        caller: &Caller,
+        to: BrokerId,
+    ) -> BoxFuture<'static, Result<DuplexStream, CallerError>> {
+        let broker = Arc::clone(&self.broker);
+        let caller = RemoteCaller::new(caller, String::new());
+        Box::pin(async move { connect_remote(&broker, kind::OPEN_PROXY_CALLER, caller, to).await })
+    }
+
+    /// The streams that other nodes open with [`Self::connect_proxy`], until the result is dropped.
+    #[must_use]
+    pub fn accept_proxy_callers(&self) -> mpsc::Receiver<ProxyCaller> {
+        let (sender, receiver) = mpsc::channel(PROXY_BACKLOG);
+        *self.broker.proxy_callers.lock() = Some(sender);
+        receiver
     }
 }
 
@@ -125,12 +159,20 @@ async fn connect_local(
     Ok(io)
 }
 
+async fn connect_own_proxy(broker: &Broker, caller: Caller) -> Result<DuplexStream, CallerError> {
+    let proxy = broker.proxy_callers.lock().clone().ok_or(CallerError::NoProxy)?;
+    let (io, proxy_end) = tokio::io::duplex(CHUNK_BYTES);
+    proxy.send((caller, proxy_end)).await.map_err(|_| CallerError::NoProxy)?;
+    Ok(io)
+}
+
 async fn connect_remote(
     broker: &Broker,
+    purpose: u16,
     caller: RemoteCaller,
     to: BrokerId,
 ) -> Result<DuplexStream, CallerError> {
-    let first = control::encode(kind::OPEN_CALLER, &caller, VERSIONS.max);
+    let first = control::encode(purpose, &caller, VERSIONS.max);
     let deadline = broker.after(OPEN_TIMEOUT);
     let mut stream = broker.controller.peers().open(to, Channel::Callers, first, deadline).await?;
 
@@ -149,10 +191,16 @@ async fn connect_remote(
 
 /// Serves a stream that another node of this cluster has opened for a caller.
 pub(crate) async fn serve(broker: &Broker, first: &Message, mut stream: PeerStream) {
-    let request = control::decode_request::<RemoteCaller>(kind::OPEN_CALLER, first).ok();
+    let is_for_proxy = first.kind == kind::OPEN_PROXY_CALLER;
+    let purpose = if is_for_proxy { kind::OPEN_PROXY_CALLER } else { kind::OPEN_CALLER };
+    let request = control::decode_request::<RemoteCaller>(purpose, first).ok();
     let Some((caller, listener)) = request.and_then(RemoteCaller::into_caller) else { return };
 
-    let connected = connect_local(broker, caller, listener).await;
+    let connected = if is_for_proxy {
+        connect_own_proxy(broker, caller).await
+    } else {
+        connect_local(broker, caller, listener).await
+    };
     let refusal = connected.as_ref().err().map(ToString::to_string);
     let response = control::encode(kind::CALLER_OPENED, &refusal, first.version);
     if stream.sender.send(response).await.is_ok()

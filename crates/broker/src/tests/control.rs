@@ -648,7 +648,7 @@ fn role_samples(version: u32) -> Vec<Sample> {
     changes.into_iter().chain(others).collect()
 }
 
-fn caller_samples(version: u32) -> [Sample; 3] {
+fn caller_samples(version: u32) -> [Sample; 4] {
     let caller = crate::request::callers::RemoteCaller {
         listener: "l".to_owned(),
         address: "a".to_owned(),
@@ -661,6 +661,7 @@ fn caller_samples(version: u32) -> [Sample; 3] {
         sample(kind::OPEN_CALLER, "", &caller, version),
         sample(kind::CALLER_OPENED, "", &Some("reason".to_owned()), version),
         sample(kind::CALLER_BYTES, "", &(), version),
+        sample(kind::OPEN_PROXY_CALLER, "", &caller, version),
     ]
 }
 
