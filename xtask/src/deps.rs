@@ -52,7 +52,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("kafka-tools", &["types", "protocol", "env", "config", "security", "client", "admin", "cli"]),
     ("console", &["types", "protocol", "env", "security", "client", "admin", "schema", "registry"]),
-    ("rest", &["types", "env", "security", "client", "admin", "schema", "registry"]),
+    ("rest", &["types", "env", "java-regex", "security", "client", "admin", "schema", "registry"]),
     // The core and monitoring know no feature: neither `features` nor their pure crates.
     (
         "core",

@@ -11,10 +11,11 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::time::timeout;
 
 use crate::{
+    Proxy,
     error::{ApiError, Result, code},
     memory::Reservation,
 };
@@ -48,6 +49,12 @@ pub(crate) async fn read(mut body: Body, reservation: &mut Reservation) -> Resul
         .await;
     }
     result
+}
+
+/// Reads a JSON object without records, whatever its media type is. An empty body counts as `{}`.
+pub(crate) async fn read_object<T: DeserializeOwned>(proxy: &Proxy, body: Body) -> Result<T> {
+    let bytes = read(body, &mut proxy.memory.reservation()).await?;
+    parse(if bytes.trim_ascii().is_empty() { b"{}" } else { &bytes })
 }
 
 /// `None` at the end of the body.

@@ -13,7 +13,7 @@ use axum::{
 use chronik_admin::{records::select::shortened, schemas};
 use chronik_client::Error;
 use chronik_types::ErrorCode;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The values of `error_code`. The first three digits are the status.
 #[allow(missing_docs, reason = "the names are the causes")]
@@ -26,14 +26,21 @@ pub mod code {
     pub const UNKNOWN_TOPIC: u32 = 40401;
     pub const UNKNOWN_PARTITION: u32 = 40402;
     pub const UNKNOWN_TOPIC_IN_V3: u32 = 40403;
+    pub const UNKNOWN_INSTANCE: u32 = 40403;
     pub const NOT_ACCEPTABLE: u32 = 406;
+    pub const OTHER_FORMAT: u32 = 40601;
     pub const BODY_TIMEOUT: u32 = 408;
     pub const UNDECODABLE: u32 = 40801;
+    pub const STALE_RECEIPT: u32 = 409;
+    pub const NAME_TAKEN: u32 = 40902;
+    /// The request does not fit the subscription or the assignment of the instance.
+    pub const ILLEGAL_STATE: u32 = 40903;
     pub const TOO_LARGE: u32 = 413;
     pub const MEDIA_TYPE: u32 = 415;
     pub const UNPROCESSABLE: u32 = 422;
     pub const NO_KEY_SCHEMA: u32 = 42201;
     pub const NO_VALUE_SCHEMA: u32 = 42202;
+    pub const INVALID_SETTING: u32 = 42204;
     pub const INVALID_SCHEMA: u32 = 42205;
     /// The registry lacks the schema, or refuses it.
     pub const UNUSABLE_SCHEMA: u32 = 42207;
@@ -49,7 +56,8 @@ pub mod code {
 const PLAIN_BYTES_MAX: usize = 4096;
 
 /// The body of a failed request.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
+#[error("{message}")]
 pub struct ApiError {
     pub(crate) error_code: u32,
     pub(crate) message: String,
@@ -69,6 +77,26 @@ impl ApiError {
 
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
         Self::new(code::BAD_REQUEST, message)
+    }
+
+    /// The error of a group member. A rebalance ends by itself, though Kafka does not call its errors retriable.
+    pub(crate) fn of_group(error: Error) -> Self {
+        match error.code() {
+            Some(
+                ErrorCode::RebalanceInProgress
+                | ErrorCode::IllegalGeneration
+                | ErrorCode::UnknownMemberId,
+            ) => Self::new(code::UNAVAILABLE, error.to_string()),
+            Some(ErrorCode::InconsistentGroupProtocol) => Self::bad_request(format!(
+                "{error}. A group is either a queue or a consumer group, and instances need the assignor `range`; \
+                 use another group."
+            )),
+            _ => error.into(),
+        }
+    }
+
+    pub(crate) fn stopping() -> Self {
+        Self::new(code::UNAVAILABLE, "The node is stopping.")
     }
 
     /// A body that does not have its form. The text of the parser can repeat a whole value.
@@ -112,9 +140,11 @@ impl From<Error> for ApiError {
             Some(ErrorCode::UnknownTopicOrPartition) => code::UNKNOWN_TOPIC,
             Some(ErrorCode::TopicAlreadyExists) => code::TOPIC_EXISTS,
             Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge) => code::TOO_LARGE,
-            Some(ErrorCode::TopicAuthorizationFailed | ErrorCode::ClusterAuthorizationFailed) => {
-                code::DENIED
-            }
+            Some(
+                ErrorCode::TopicAuthorizationFailed
+                | ErrorCode::GroupAuthorizationFailed
+                | ErrorCode::ClusterAuthorizationFailed,
+            ) => code::DENIED,
             Some(refusal)
                 if !refusal.is_retriable() && refusal != ErrorCode::UnknownServerError =>
             {

@@ -5,7 +5,12 @@
 
 mod position;
 
-use std::{collections::VecDeque, convert::Infallible, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    convert::Infallible,
+    sync::Arc,
+    time::Duration,
+};
 
 use axum::{
     body::Body,
@@ -18,18 +23,17 @@ use axum::{
 };
 use bytes::Bytes;
 use chronik_admin::rights::Right;
-use chronik_client::{
-    ConsumedRecord, Fetched, Isolation, PartitionName, Range, ReadOptions, Reader, Topic,
-};
+use chronik_client::{ConsumedRecord, PartitionName, Topic};
 use chronik_security::acl::Operation;
+use chronik_types::Monotonic;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use self::position::{PARTITIONS_MAX, Positions};
 use crate::{
     Proxy, body,
     error::{ApiError, Result, code},
+    follower::{self, Cursor, Fetched, Follower, Part},
     format::Format,
     memory::Reservation,
     sessions::{ReaderPlace, Session},
@@ -41,8 +45,8 @@ const MEDIA_TYPE: &str = "text/event-stream";
 const CHECK_INTERVAL: Duration = Duration::from_secs(15);
 /// The time after which a browser reconnects.
 const RETRY: &str = "retry: 1000\n";
-/// A stream holds a response for each leader, also while its client reads nothing.
-const PARTITION_BYTES: i32 = 64 << 10;
+/// A stream holds a response of each leader, also while its client reads nothing. This is their limit together.
+const FETCH_BYTES: usize = 256 << 10;
 /// The size from which events are sent.
 const CHUNK_BYTES: usize = 16 << 10;
 
@@ -97,14 +101,14 @@ struct Stream {
     session: Session,
     topic: Arc<str>,
     view: View,
-    reader: Reader,
+    follower: Follower,
     positions: Positions,
     /// The records that are fetched and not sent, with their memory.
     fetched: VecDeque<ConsumedRecord>,
     reservation: Option<Reservation>,
     /// The events that precede those records.
     output: Vec<u8>,
-    checks: Interval,
+    next_check: Monotonic,
     has_ended: bool,
     _place: ReaderPlace,
 }
@@ -119,10 +123,7 @@ impl Stream {
     ) -> Result<Self> {
         let place = proxy.sessions.add_reader(&session)?;
         let topic = find_topic(&session, name).await?;
-        let right = Right::topic(Operation::Read, name);
-        if right.is_refused(&session.client).await? {
-            return Err(ApiError::new(code::DENIED, format!("This needs {right}.")));
-        }
+        session.require(Right::topic(Operation::Read, name)).await?;
 
         let mut output = Vec::from(RETRY);
         let positions =
@@ -146,13 +147,9 @@ impl Stream {
             return Err(ApiError::bad_request("Last-Event-ID has more partitions than the topic."));
         }
 
-        let options =
-            ReadOptions { isolation: Isolation::ReadCommitted, partition_bytes: PARTITION_BYTES };
-        let mut checks = interval(CHECK_INTERVAL);
-        checks.reset();
-        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut stream = Self {
-            reader: Reader::new(&session.client, Vec::new(), options),
+            follower: Follower::new(&proxy, &session, BTreeMap::new(), FETCH_BYTES),
+            next_check: proxy.now().after(CHECK_INTERVAL),
             topic: Arc::clone(&topic.name),
             fetched: VecDeque::new(),
             reservation: None,
@@ -163,7 +160,6 @@ impl Stream {
             session,
             positions,
             output,
-            checks,
         };
         stream.read_all_partitions(&topic);
 
@@ -178,9 +174,8 @@ impl Stream {
         offsets.resize(topic.partitions.len().max(offsets.len()), 0);
         for (index, from) in (0..).zip(offsets.iter()) {
             let partition = PartitionName::new(Arc::clone(&self.topic), index);
-            if !self.reader.is_reading(&partition) {
-                self.reader.add(Range { partition, from: *from, end: None });
-            }
+            self.follower
+                .add(partition, Cursor { topic_id: self.positions.topic_id, offset: *from });
         }
     }
 
@@ -207,56 +202,48 @@ impl Stream {
             return self.write_records().await;
         }
 
+        // A busy topic must not put off the check.
+        if self.next_check <= self.proxy.now() {
+            return self.check_topic().await;
+        }
+
         tokio::select! {
-            // A busy topic must not put off the check.
             biased;
             () = self.proxy.stopping() => self.has_ended = true,
-            _ = self.checks.tick() => {
-                self.check_topic().await?;
-                self.output.extend(b":\n\n");
+            fetched = self.follower.next_before(self.next_check) => {
+                if let Some(fetched) = fetched? {
+                    self.accept(fetched);
+                }
             }
-            fetched = self.reader.next() => match fetched? {
-                Some(Fetched::Records { records, .. }) => self.accept(records).await?,
-                Some(Fetched::Reset { partition, from, to }) => self.skip(&partition, from, to).await?,
-                None => self.has_ended = true,
-            },
         }
         Ok(())
     }
 
-    async fn accept(&mut self, records: Vec<ConsumedRecord>) -> Result<()> {
-        if records.is_empty() {
-            return Ok(());
+    fn accept(&mut self, fetched: Fetched) {
+        self.reservation = Some(fetched.reservation);
+        for part in fetched.parts {
+            match part {
+                Part::Records { records, .. } => self.fetched.extend(records),
+                Part::Gap { partition, from, to } => {
+                    self.positions.set(partition.partition, to);
+                    let gap = json!({"topic": &*self.topic, "partition": partition.partition, "from": from, "to": to});
+                    self.output.extend(event("gap", Some(&self.positions), &gap));
+                }
+            }
         }
-        self.check_topic().await?;
-
-        let mut reservation = self.proxy.memory.reservation();
-        reservation
-            .grow(records.iter().map(ConsumedRecord::memory_bytes).sum::<usize>() * body::COPIES)?;
-        self.reservation = Some(reservation);
-        self.fetched = records.into();
-        Ok(())
+        self.reservation.take_if(|_| self.fetched.is_empty());
     }
 
-    async fn skip(&mut self, partition: &PartitionName, from: i64, to: i64) -> Result<()> {
-        self.check_topic().await?;
-
-        self.positions.set(partition.partition, to);
-        let gap = json!({"topic": &*self.topic, "partition": partition.partition, "from": from, "to": to});
-        self.output.extend(event("gap", Some(&self.positions), &gap));
-        Ok(())
-    }
-
-    /// Fetches name their topic, so they continue in a new one of the same name. Therefore each result needs this check.
+    /// Finds new partitions. It also ends an idle stream whose login has ended.
     async fn check_topic(&mut self) -> Result<()> {
         let topic = find_topic(&self.session, &self.topic).await?;
         if topic.id != self.positions.topic_id {
-            return Err(ApiError::new(
-                code::UNAVAILABLE,
-                "The topic was deleted and created again; reconnect.",
-            ));
+            return Err(follower::created_again(&self.topic));
         }
         self.read_all_partitions(&topic);
+
+        self.next_check = self.proxy.now().after(CHECK_INTERVAL);
+        self.output.extend(b":\n\n");
         Ok(())
     }
 
@@ -275,10 +262,8 @@ impl Stream {
             self.positions.set(consumed.partition.partition, consumed.offset + 1);
             let text = event(name, Some(&self.positions), &shown);
 
-            // With the names of its schema, a record can be far larger than its bytes.
             if let Some(reservation) = &mut self.reservation {
-                reservation
-                    .grow(text.len().saturating_sub(consumed.memory_bytes() * body::COPIES))?;
+                reservation.grow_for_text(&consumed, text.len())?;
             }
             self.output.extend(text);
             self.proxy.metrics.records_read.inc();

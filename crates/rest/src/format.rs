@@ -54,12 +54,16 @@ impl Format {
         })
     }
 
+    /// Whether the client accepts this format.
+    pub fn is_accepted(self, headers: &HeaderMap) -> bool {
+        accepted_types(headers).any(|one| is_wildcard(one) || Self::named(one) == Some(self))
+    }
+
     /// The first format that the client accepts.
     pub fn accepted(headers: &HeaderMap) -> Result<Self> {
-        let accepted = headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or("*/*");
-        let accepts_any =
-            accepted.split(',').any(|one| matches!(essence(one), "*/*" | "application/*"));
-        let found = accepted.split(',').find_map(Self::named).or(accepts_any.then_some(Self::Json));
+        let accepts_any = accepted_types(headers).any(is_wildcard);
+        let found =
+            accepted_types(headers).find_map(Self::named).or(accepts_any.then_some(Self::Json));
         found.ok_or_else(|| {
             ApiError::new(
                 code::NOT_ACCEPTABLE,
@@ -110,6 +114,14 @@ impl Format {
             Self::Avro | Self::Protobuf | Self::JsonSchema => Ok(value.get().to_owned().into()),
         }
     }
+}
+
+fn accepted_types(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or("*/*").split(',')
+}
+
+fn is_wildcard(media_type: &str) -> bool {
+    matches!(essence(media_type), "*/*" | "application/*")
 }
 
 /// A media type without its parameters.

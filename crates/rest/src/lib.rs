@@ -1,25 +1,34 @@
-//! Records over HTTP: the API of Confluent's REST Proxy, Redpanda's read without a consumer, and server-sent events.
+//! Records over HTTP: the API of Confluent's REST Proxy, Redpanda's read without a consumer, queues, and server-sent events.
 //!
 //! ```text
 //!  request with its caller ─► route ─► the caller's session ─► Kafka's protocol, to any broker
+//!                               └► the node of its consumer instance or receipt (`forward`)
 //! ```
 //!
 //! **Invariants**
 //! - Each request to a broker is one of the caller, so rights, quotas and schema validation apply as for Kafka's clients.
 //! - The status 200 of a write means that each of its records is stored, unless `allows_partial_writes` is set.
-//! - No route needs state of an earlier request, so any node can answer it.
+//! - Any node answers any request. Only instances and receipts are state of one node, and they end with it.
 //! - Bodies, records and responses reserve their memory.
 //!
 //! **Not here:** the listener, logins and web pages of other origins (`server`).
 
+mod arrivals;
 mod body;
+mod delivery;
 mod error;
 mod events;
+mod follower;
 mod format;
+mod forward;
+mod instances;
+mod lasting_client;
+mod list;
 mod memory;
 mod metadata;
 mod metrics;
 mod producers;
+mod queues;
 mod read;
 mod schemas;
 mod sessions;
@@ -27,22 +36,40 @@ mod shown;
 mod v3;
 mod write;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Router,
-    http::StatusCode,
+    http::{StatusCode, header::CONTENT_TYPE},
     middleware,
     routing::{get, post},
 };
 use chronik_env::Env;
 use chronik_security::Caller;
+use chronik_types::Monotonic;
 use futures_util::future::BoxFuture;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
 use prometheus_client::registry::Registry;
-use tokio::sync::watch;
+use tokio::{
+    io::DuplexStream,
+    sync::{mpsc, watch},
+    task::JoinSet,
+    time::interval,
+};
 
 pub use self::error::{ApiError, code};
-use self::{memory::Memory, metrics::Metrics, sessions::Sessions};
+use self::{
+    arrivals::Arrivals, instances::Instances, memory::Memory, metrics::Metrics, queues::Queues,
+    sessions::Sessions,
+};
+
+/// The description of all routes.
+const OPENAPI: &str = include_str!("../openapi.json");
+/// The time between two searches for idle instances and queues.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(1);
+/// The characters that a name in a path escapes.
+const PATH_SEGMENT: &AsciiSet =
+    &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The node whose brokers the proxy uses.
 pub trait Cluster: Send + Sync {
@@ -54,6 +81,16 @@ pub trait Cluster: Send + Sync {
         &'c self,
         caller: &'c Caller,
     ) -> BoxFuture<'c, Result<chronik_client::Options, ApiError>>;
+
+    /// A stream to [`Proxy::run`] on another node; `None` if no proxy runs there.
+    ///
+    /// # Errors
+    /// The node does not answer.
+    fn connect_proxy<'c>(
+        &'c self,
+        caller: &'c Caller,
+        node: i32,
+    ) -> BoxFuture<'c, Result<Option<DuplexStream>, ApiError>>;
 
     /// The schema registry with the rights of the caller.
     fn registry(&self, caller: &Caller) -> chronik_admin::schemas::Registry;
@@ -77,6 +114,10 @@ pub struct TopicLimits {
 
 /// The settings of a proxy.
 pub struct Options {
+    /// `node.id`.
+    pub node_id: i32,
+    /// The address of the listener, for clients that do not say how they have reached it.
+    pub url: String,
     /// `memory.http.bytes`.
     pub memory_bytes: usize,
     /// `http.proxy.partial.writes`.
@@ -87,9 +128,14 @@ pub struct Options {
 pub struct Proxy {
     env: Env,
     cluster: Box<dyn Cluster>,
+    node_id: i32,
+    url: String,
     allows_partial_writes: bool,
     memory: Memory,
     sessions: Sessions,
+    arrivals: Arrivals,
+    instances: Instances,
+    queues: Queues,
     metrics: Metrics,
     is_stopping: watch::Sender<bool>,
 }
@@ -107,6 +153,11 @@ impl Proxy {
         Arc::new(Self {
             env,
             cluster,
+            node_id: options.node_id,
+            url: options.url.clone(),
+            arrivals: Arrivals::default(),
+            instances: Instances::new(metrics.instances.clone()),
+            queues: Queues::default(),
             allows_partial_writes: options.allows_partial_writes,
             memory: Memory::new(options.memory_bytes, metrics.memory_used.clone()),
             sessions: Sessions::new(metrics.readers.clone()),
@@ -117,6 +168,13 @@ impl Proxy {
 
     /// Each request must have the extension [`Caller`].
     pub fn router(self: &Arc<Self>) -> Router {
+        self.routes()
+            .layer(middleware::from_fn(delivery::track))
+            .layer(middleware::from_fn_with_state(Arc::clone(self), metrics::count))
+    }
+
+    /// The routes for clients and for other nodes.
+    fn routes(self: &Arc<Self>) -> Router {
         let unknown = async || {
             ApiError::new(404, "This address does not exist; docs/http.md lists the routes.")
         };
@@ -126,6 +184,7 @@ impl Proxy {
 
         Router::new()
             .route("/", get(metadata::root))
+            .route("/openapi.json", get(async || ([(CONTENT_TYPE, "application/json")], OPENAPI)))
             .route("/brokers", get(metadata::brokers))
             .route("/topics", get(metadata::topics))
             .route("/topics/{topic}", get(metadata::topic).post(write::to_topic))
@@ -145,16 +204,51 @@ impl Proxy {
             )
             .route("/v3/clusters/{cluster}/topics/{topic}/configs:alter", post(v3::topics::alter))
             .route("/v3/clusters/{cluster}/topics/{topic}/records", post(v3::records::write))
+            .merge(instances::routes(self))
+            .merge(queues::routes())
             .fallback(unknown)
             .method_not_allowed_fallback(wrong_method)
             .layer(middleware::from_fn(error::as_json))
-            .layer(middleware::from_fn_with_state(Arc::clone(self), metrics::count))
             .with_state(Arc::clone(self))
+    }
+
+    /// Serves the streams of other nodes, and ends idle instances and queues. After [`Self::begin_stop`], it returns when all
+    /// of them have left their groups.
+    pub async fn run(self: Arc<Self>, mut other_nodes: mpsc::Receiver<(Caller, DuplexStream)>) {
+        let routes = self.routes();
+        let mut expiries = interval(EXPIRY_INTERVAL);
+        let mut tasks = JoinSet::new();
+        loop {
+            tokio::select! {
+                () = self.stopping() => break,
+                Some((caller, io)) = other_nodes.recv() => {
+                    let serving = forward::serve::run(Arc::clone(&self), routes.clone(), caller, io);
+                    tasks.spawn(async move { drop(serving.await) });
+                }
+                _ = expiries.tick() => {
+                    for leaving in self.instances.expire(self.now()).into_iter().chain(self.queues.expire(self.now())) {
+                        tasks.spawn(leaving);
+                    }
+                }
+                Some(_) = tasks.join_next() => {}
+            }
+        }
+
+        // From now on, other nodes take this one for a node without instances and receipts.
+        drop(other_nodes);
+        for leaving in self.instances.close_all().into_iter().chain(self.queues.close_all()) {
+            tasks.spawn(leaving);
+        }
+        while tasks.join_next().await.is_some() {}
     }
 
     /// Ends the streams and the waiting reads, so that their clients move to another node.
     pub fn begin_stop(&self) {
         self.is_stopping.send_replace(true);
+    }
+
+    fn now(&self) -> Monotonic {
+        self.env.clock.monotonic()
     }
 
     async fn stopping(&self) {

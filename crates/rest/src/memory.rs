@@ -3,10 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use chronik_client::ConsumedRecord;
 use prometheus_client::metrics::gauge::Gauge;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::error::{ApiError, Result, code};
+use crate::{
+    body,
+    error::{ApiError, Result, code},
+};
 
 /// The bytes of each request that are not counted, so that large requests do not exclude usual ones.
 const UNRESERVED_BYTES: usize = 16 << 10;
@@ -40,6 +44,9 @@ impl Memory {
 impl Reservation {
     /// A request that needs more than all memory gets all of it, so that each record can be read.
     pub fn grow(&mut self, bytes: usize) -> Result<()> {
+        if bytes == 0 {
+            return Ok(());
+        }
         self.bytes = self.bytes.saturating_add(bytes);
         let wanted = self.bytes.saturating_sub(UNRESERVED_BYTES).min(self.memory.capacity);
         let missing = wanted.saturating_sub(self.held());
@@ -52,16 +59,36 @@ impl Reservation {
             ApiError::new(code::BUSY, "Other requests use all of memory.http.bytes; try again.")
         })?;
         self.memory.used.inc_by(missing as i64);
+        self.hold(permit);
+        Ok(())
+    }
+
+    /// For the JSON of a record whose copies are reserved. With the names of its schema, it can be far larger than those.
+    pub fn grow_for_text(&mut self, consumed: &ConsumedRecord, text_bytes: usize) -> Result<()> {
+        self.grow(text_bytes.saturating_sub(consumed.memory_bytes() * body::COPIES))
+    }
+
+    pub fn absorb(&mut self, mut other: Self) {
+        self.bytes = self.bytes.saturating_add(other.bytes);
+        if let Some(permit) = other.permit.take() {
+            self.hold(permit);
+        }
+    }
+
+    /// The bytes of a response, which keep their part of the reservation until they are sent.
+    pub fn attach(mut self, bytes: Vec<u8>) -> Bytes {
+        let surplus = self.held().saturating_sub(bytes.capacity());
+        if let Some(freed) = self.permit.as_mut().and_then(|permit| permit.split(surplus)) {
+            self.memory.used.dec_by(freed.num_permits() as i64);
+        }
+        Bytes::from_owner(Reserved { bytes, _reservation: self })
+    }
+
+    fn hold(&mut self, permit: OwnedSemaphorePermit) {
         match &mut self.permit {
             Some(held) => held.merge(permit),
             None => self.permit = Some(permit),
         }
-        Ok(())
-    }
-
-    /// The bytes of a response, which keep the reservation until they are sent.
-    pub fn attach(self, bytes: Vec<u8>) -> Bytes {
-        Bytes::from_owner(Reserved { bytes, _reservation: self })
     }
 
     fn held(&self) -> usize {
@@ -96,7 +123,7 @@ mod tests {
         let memory = Memory::new(1 << 20, used.clone());
         let mut large = memory.reservation();
         large.grow(5 << 20).unwrap();
-        let response = large.attach(Vec::new());
+        let response = large.attach(vec![0; 2 << 20]);
         assert_eq!(used.get(), 1 << 20);
 
         let mut other = memory.reservation();

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use chronik_admin::schemas::{Part, Version};
 use chronik_registry::api::SchemaBody;
 use chronik_schema::{Checks, Format as Language, Notation, Schema, framing::SchemaId};
+use serde::Deserialize;
 
 use crate::{
     Proxy, body,
@@ -23,6 +24,22 @@ use crate::{
 
 /// Limit of the conversion of all keys or values of a request. A small schema can make each of them expensive.
 const CONVERSION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A schema in a request.
+#[derive(Deserialize)]
+#[serde(try_from = "serde_json::Value")]
+pub(crate) struct SchemaText(pub String);
+
+impl TryFrom<serde_json::Value> for SchemaText {
+    type Error = &'static str;
+
+    fn try_from(value: serde_json::Value) -> Result<Self, Self::Error> {
+        match value {
+            serde_json::Value::String(text) => Ok(Self(text)),
+            _ => Err("send the text of a schema as a string, with its quotes escaped"),
+        }
+    }
+}
 
 /// The schema that a request names.
 pub(crate) enum Choice {

@@ -3,9 +3,9 @@
 use std::{collections::HashMap, net::IpAddr, sync::Arc, time::Duration};
 
 use axum::{extract::FromRequestParts, http::request::Parts};
-use chronik_admin::schemas::Registry;
+use chronik_admin::{rights::Right, schemas::Registry};
 use chronik_client::{Client, Rejection, Topic, Topics};
-use chronik_security::{Caller, Credential, Principal};
+use chronik_security::{Caller, Principal};
 use chronik_types::{ErrorCode, Monotonic};
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
@@ -13,16 +13,18 @@ use prometheus_client::metrics::gauge::Gauge;
 use crate::{
     Proxy,
     error::{ApiError, Result, code},
+    forward::OtherNodes,
     producers::Producers,
 };
 
 /// After this time, a caller gets a new session. That bounds what a client remembers about topics.
 const AGE_MAX: Duration = Duration::from_secs(600);
 const SESSIONS_MAX: usize = 1_000;
-/// Limits of the open streams and waiting reads.
+/// Limits of the streams, waiting reads, consumer instances and sessions of queues together.
 const READERS_MAX: usize = 10_000;
 const READERS_OF_CALLER_MAX: usize = 1_000;
 const TOPIC_NAME_BYTES_MAX: usize = 249;
+const GROUP_NAME_BYTES_MAX: usize = 1_024;
 
 /// A user at an address. Rights can depend on both.
 type CallerKey = (Principal, IpAddr);
@@ -39,13 +41,13 @@ pub(crate) struct Session {
     pub client: Client,
     pub producers: Arc<Producers>,
     pub registry: Registry,
-    key: CallerKey,
-    /// The connections end with it.
-    credential: Credential,
+    pub other_nodes: Arc<OtherNodes>,
+    /// The connections end with its credential.
+    pub caller: Caller,
     began: Monotonic,
 }
 
-/// The place of a stream or a waiting read. It is free again when this is dropped.
+/// The place of a reader in those limits. It is free again when this is dropped.
 pub(crate) struct ReaderPlace {
     readers: Arc<Mutex<HashMap<CallerKey, usize>>>,
     reader_count: Gauge,
@@ -63,7 +65,7 @@ impl Sessions {
         let key = (caller.principal.clone(), caller.address);
         let known = self.open.lock().get(&key).cloned();
         if let Some(session) =
-            known.filter(|session| is_young(session) && session.credential == caller.credential)
+            known.filter(|session| is_young(session) && session.caller == *caller)
         {
             return Ok(session);
         }
@@ -75,8 +77,8 @@ impl Sessions {
             client,
             producers,
             registry: proxy.cluster.registry(caller),
-            key: key.clone(),
-            credential: caller.credential,
+            other_nodes: Arc::default(),
+            caller: caller.clone(),
             began: now,
         };
 
@@ -84,7 +86,7 @@ impl Sessions {
         open.retain(|_, session| is_young(session));
         if open.len() >= SESSIONS_MAX
             && let Some(oldest) =
-                open.values().min_by_key(|session| session.began).map(|session| session.key.clone())
+                open.values().min_by_key(|session| session.began).map(|session| session.key())
         {
             open.remove(&oldest);
         }
@@ -94,21 +96,21 @@ impl Sessions {
 
     pub fn add_reader(&self, session: &Session) -> Result<ReaderPlace> {
         let mut readers = self.readers.lock();
-        let of_caller = readers.get(&session.key).copied().unwrap_or(0);
+        let of_caller = readers.get(&session.key()).copied().unwrap_or(0);
         if of_caller >= READERS_OF_CALLER_MAX || self.reader_count.get() >= READERS_MAX as i64 {
             let text = format!(
-                "A node has at most {READERS_MAX} streams and waiting reads, and {READERS_OF_CALLER_MAX} for each user \
-                 and address."
+                "A node has at most {READERS_MAX} streams, waiting reads, consumer instances and sessions of queues, \
+                 and {READERS_OF_CALLER_MAX} for each user and address."
             );
             return Err(ApiError::new(code::BUSY, text));
         }
 
-        readers.insert(session.key.clone(), of_caller + 1);
+        readers.insert(session.key(), of_caller + 1);
         self.reader_count.inc();
         Ok(ReaderPlace {
             readers: Arc::clone(&self.readers),
             reader_count: self.reader_count.clone(),
-            key: session.key.clone(),
+            key: session.key(),
         })
     }
 }
@@ -133,6 +135,18 @@ impl FromRequestParts<Arc<Proxy>> for Session {
 }
 
 impl Session {
+    fn key(&self) -> CallerKey {
+        (self.caller.principal.clone(), self.caller.address)
+    }
+
+    /// Fails if the caller lacks this right.
+    pub async fn require(&self, right: Right<'_>) -> Result<()> {
+        if right.is_refused(&self.client).await? {
+            return Err(ApiError::new(code::DENIED, format!("This needs {right}.")));
+        }
+        Ok(())
+    }
+
     /// A topic that exists. No request of a reader creates one.
     pub async fn topic(&self, name: &str) -> Result<Topic> {
         self.look_up(name, Topics::Named(&[name])).await
@@ -140,20 +154,40 @@ impl Session {
 
     /// `request` asks for the topic with this name.
     pub async fn look_up(&self, name: &str, request: Topics<'_>) -> Result<Topic> {
-        if name.len() > TOPIC_NAME_BYTES_MAX {
-            return Err(ApiError::bad_request(format!(
-                "The name of a topic has at most {TOPIC_NAME_BYTES_MAX} characters."
-            )));
-        }
+        check_topic_name(name)?;
+        let metadata = self.client.metadata(request).await?;
+        usable(name, metadata.topics.first()).cloned()
+    }
+}
 
-        let found = self.client.metadata(request).await?.topics.pop();
-        match found {
-            Some(topic) if !topic.error.is_error() && !topic.partitions.is_empty() => Ok(topic),
-            other => {
-                let cause = other.map(|topic| topic.error).filter(|cause| cause.is_error());
-                let cause = cause.unwrap_or(ErrorCode::LeaderNotAvailable);
-                Err(Rejection::from(cause).about(format!("topic {name}")).into())
-            }
+pub(crate) fn check_topic_name(name: &str) -> Result<()> {
+    let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    if name.is_empty() || name.len() > TOPIC_NAME_BYTES_MAX || !name.bytes().all(is_legal) {
+        return Err(ApiError::bad_request(format!(
+            "The name of a topic has 1 to {TOPIC_NAME_BYTES_MAX} characters: the letters A to Z and a to z, digits, \
+             `.`, `_` and `-`."
+        )));
+    }
+    Ok(())
+}
+
+pub(crate) fn check_group_name(name: &str) -> Result<()> {
+    if name.len() > GROUP_NAME_BYTES_MAX {
+        return Err(ApiError::bad_request(format!(
+            "The name of a group has at most {GROUP_NAME_BYTES_MAX} bytes here."
+        )));
+    }
+    Ok(())
+}
+
+/// The entry of the metadata for this name, if it has partitions.
+pub(crate) fn usable<'t>(name: &str, found: Option<&'t Topic>) -> Result<&'t Topic> {
+    match found {
+        Some(topic) if !topic.error.is_error() && !topic.partitions.is_empty() => Ok(topic),
+        other => {
+            let cause = other.map(|topic| topic.error).filter(|cause| cause.is_error());
+            let cause = cause.unwrap_or(ErrorCode::LeaderNotAvailable);
+            Err(Rejection::from(cause).about(format!("topic {name}")).into())
         }
     }
 }

@@ -40,7 +40,7 @@ struct Details {
 
 /// The wishes of one reader, and the schemas of its records.
 pub(crate) struct View {
-    format: Format,
+    pub format: Format,
     has_details: bool,
     decoder: Decoder,
 }

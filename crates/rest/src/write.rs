@@ -25,7 +25,7 @@ use crate::{
     memory::Reservation,
     metadata::find_partition,
     producers::Outcome,
-    schemas::{Choice, Converted, Writer},
+    schemas::{Choice, Converted, SchemaText, Writer},
     sessions::Session,
 };
 
@@ -44,9 +44,9 @@ const CREATION_PAUSE: Duration = Duration::from_millis(20);
 struct Request<'b> {
     #[serde(borrow)]
     records: Vec<&'b RawValue>,
-    key_schema: Option<String>,
+    key_schema: Option<SchemaText>,
     key_schema_id: Option<i32>,
-    value_schema: Option<String>,
+    value_schema: Option<SchemaText>,
     value_schema_id: Option<i32>,
 }
 
@@ -187,7 +187,7 @@ impl Request<'_> {
             )),
             (Some(_), ..) if !is_used => Ok(None),
             (Some(_), Some(id), _) => Ok(Some(Choice::Id(id))),
-            (Some(language), None, Some(text)) => Ok(Some(Choice::Text(language, text.clone()))),
+            (Some(language), None, Some(text)) => Ok(Some(Choice::Text(language, text.0.clone()))),
             (Some(_), None, None) => Err(ApiError::new(
                 missing_code,
                 format!(

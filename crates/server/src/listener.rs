@@ -33,7 +33,7 @@ use chronik_env::net::{Keepalive, ListenOptions, configure, listen};
 use chronik_env::{Env, LogLimit};
 use chronik_net::{TlsAcceptor, TlsError};
 use chronik_security::{ClientAddress, acl::Host, tls::describe};
-use futures_util::future::Either;
+use futures_util::future::{BoxFuture, Either};
 use hyper::{
     body::Incoming,
     server::conn::http1,
@@ -162,14 +162,25 @@ impl HttpListener {
 
     /// Handles requests on new threads with this name.
     pub fn start(self, name: &str, service: Service) -> Serving {
+        self.start_beside(name, service, Box::pin(async {}))
+    }
+
+    /// The same, with other work for those threads. A stop waits for it as for a request.
+    pub fn start_beside(
+        self,
+        name: &str,
+        service: Service,
+        work: BoxFuture<'static, ()>,
+    ) -> Serving {
         let (stop, stopping) = watch::channel(false);
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(THREADS).thread_name(name).enable_all();
 
         let key = self.key;
         let spawned = thread::Builder::new().name(name.to_owned()).spawn(move || {
-            let served =
-                builder.build().and_then(|runtime| runtime.block_on(self.serve(service, stopping)));
+            let served = builder
+                .build()
+                .and_then(|runtime| runtime.block_on(self.serve(service, work, stopping)));
             if let Err(error) = served {
                 tracing::error!(%error, "{key} has failed");
             }
@@ -181,7 +192,12 @@ impl HttpListener {
     }
 
     /// Handles requests until the sender of `stopping` is dropped.
-    async fn serve(self, service: Service, mut stopping: watch::Receiver<bool>) -> io::Result<()> {
+    async fn serve(
+        self,
+        service: Service,
+        work: BoxFuture<'static, ()>,
+        mut stopping: watch::Receiver<bool>,
+    ) -> io::Result<()> {
         let Self { env, key, socket, tls, proxies, .. } = self;
         let mut socket = TcpListener::from_std(socket)?;
         if let Some(tls) = tls.clone() {
@@ -199,6 +215,7 @@ impl HttpListener {
         });
 
         let mut tasks = tokio::task::JoinSet::new();
+        tasks.spawn(work);
         loop {
             tokio::select! {
                 // This function waits and tries again after errors.

@@ -8,7 +8,7 @@
 
 mod cors;
 
-use std::{net::IpAddr, sync::Arc};
+use std::{fmt::Display, net::IpAddr, sync::Arc};
 
 use axum::{
     Extension,
@@ -21,14 +21,16 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use chronik_admin::schemas::Registry;
-use chronik_broker::{HttpLogins, Node};
+use chronik_broker::{CallerError, HttpLogins, Node};
 use chronik_config::{HttpProxy, NodeConfig};
 use chronik_config_keys::TimestampType;
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::ListenerInfo;
 use chronik_rest::{ApiError, Cluster, Options, Proxy, TopicLimits, code};
 use chronik_security::{Caller, ClientAddress};
+use chronik_types::BrokerId;
 use futures_util::future::BoxFuture;
+use tokio::io::DuplexStream;
 
 use crate::{
     access,
@@ -99,7 +101,10 @@ impl<'c> Prepared<'c> {
 
     pub fn start(self, env: &Env, node: &Node, connections_max: usize) -> RunningProxy {
         let Self { config, settings, listener, cluster } = self;
+        let url = options::url(config, &settings.address, listener.port);
         let options = Options {
+            node_id: node.id().0,
+            url: url.clone(),
             memory_bytes: settings.memory_bytes,
             allows_partial_writes: settings.allows_partial_writes,
         };
@@ -116,16 +121,16 @@ impl<'c> Prepared<'c> {
             origins: settings.origins.clone(),
         };
 
-        let url = options::url(config, &settings.address, listener.port);
         let routes = proxy.router().layer(from_fn_with_state(Arc::new(gate), admit));
-        let serving =
-            listener.start("http-proxy", Service { routes, connections_max, has_streams: true });
+        let service = Service { routes, connections_max, has_streams: true };
+        let work = Arc::clone(&proxy).run(node.accept_proxy_callers());
+        let serving = listener.start_beside("http-proxy", service, Box::pin(work));
         RunningProxy { url, proxy, serving }
     }
 }
 
 impl RunningProxy {
-    /// Ends the streams, and completes the other requests in flight.
+    /// Ends the streams, instances and receipts, and completes the other requests in flight.
     pub async fn stop(self) {
         self.proxy.begin_stop();
         self.serving.stop(options::DRAIN_TIMEOUT).await;
@@ -213,6 +218,24 @@ impl Cluster for OwnCluster {
             let mut options = self.listener.with_caller(&self.node, CLIENT_ID, caller.clone());
             options.connection.decompression = Some(Arc::clone(&self.decompression));
             Ok(options)
+        })
+    }
+
+    fn connect_proxy<'c>(
+        &'c self,
+        caller: &'c Caller,
+        to: i32,
+    ) -> BoxFuture<'c, Result<Option<DuplexStream>, ApiError>> {
+        Box::pin(async move {
+            let unreachable = |cause: &dyn Display| {
+                ApiError::new(code::UNAVAILABLE, format!("Node {to} does not respond: {cause}"))
+            };
+            match self.node.run(|node| node.connect_proxy(caller, BrokerId(to))).await {
+                Ok(Ok(io)) => Ok(Some(io)),
+                Ok(Err(CallerError::RefusedByOther(_))) => Ok(None),
+                Ok(Err(error)) => Err(unreachable(&error)),
+                Err(error) => Err(unreachable(&error)),
+            }
         })
     }
 

@@ -13,7 +13,7 @@ use crate::{
     error::{ApiError, Result, code},
     format::{Format, text_of},
     memory::Reservation,
-    schemas::{Choice, Converted, Writer},
+    schemas::{Choice, Converted, SchemaText, Writer},
     sessions::Session,
     write::Decoded,
 };
@@ -24,7 +24,7 @@ pub(super) struct NewPart<'b> {
     #[serde(rename = "type")]
     kind: Option<Kind>,
     subject: Option<String>,
-    schema: Option<String>,
+    schema: Option<SchemaText>,
     schema_id: Option<i32>,
     schema_version: Option<i32>,
     #[serde(borrow)]
@@ -127,7 +127,7 @@ impl NewPart<'_> {
             (None, None, Some(number)) => Ok(Some(Choice::Version(Version::Number(number)))),
             (None, Some(id), None) => Ok(Some(Choice::Id(id))),
             (Some(text), None, None) => match language {
-                Some(language) => Ok(Some(Choice::Text(language, text.clone()))),
+                Some(language) => Ok(Some(Choice::Text(language, text.0.clone()))),
                 None => refusal("A schema needs the type AVRO, PROTOBUF or JSONSCHEMA."),
             },
             _ => refusal("Set only one of schema, schema_id and schema_version."),

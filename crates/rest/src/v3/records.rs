@@ -199,7 +199,7 @@ impl Upload {
     }
 }
 
-fn parse_time(text: &str) -> Result<Timestamp> {
+pub(crate) fn parse_time(text: &str) -> Result<Timestamp> {
     let invalid = |_| ApiError::bad_request("The timestamp must be like 2026-01-31T08:00:00Z.");
     Ok(Timestamp(text.parse::<jiff::Timestamp>().map_err(invalid)?.as_millisecond()))
 }

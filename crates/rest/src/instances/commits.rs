@@ -1,0 +1,157 @@
+//! Commits of an instance, by its client or automatic, and the offsets that its group has.
+
+use std::time::Duration;
+
+use axum::{
+    body::Body,
+    http::StatusCode,
+    response::{IntoResponse as _, Response},
+};
+use chronik_client::{Committed, Generation, GroupOffsets, PartitionName};
+use chronik_types::ErrorCode;
+use serde::Deserialize;
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::{
+    instance::{Source, Turn},
+    partitions::{NamedOffset, PartitionList},
+    positions::committed_offsets,
+};
+use crate::{
+    body,
+    error::{ApiError, Result, code},
+};
+
+/// The time for which a commit outlasts a rebalance.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+
+/// The name of the list selects the meaning of the offsets, because the wrong one would skip or repeat a record.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Commit {
+    /// Confluent's: the last records that are done.
+    offsets: Option<Vec<NamedOffset>>,
+    /// Redpanda's: the next records.
+    partitions: Option<Vec<NamedOffset>>,
+}
+
+pub(super) async fn commit(mut turn: Turn, body: Body) -> Result<Response> {
+    let request: Commit = body::read_object(&turn.proxy, body).await?;
+    let is_redpandas = request.partitions.is_some();
+    let named = match (request.offsets, request.partitions) {
+        (Some(_), Some(_)) => {
+            return Err(ApiError::new(
+                code::UNPROCESSABLE,
+                "A commit has `offsets` or `partitions`, and not both.",
+            ));
+        }
+        (Some(last), None) => Some(highest(last, 1)?),
+        (None, Some(next)) if !next.is_empty() => Some(highest(next, 0)?),
+        (None, _) => None,
+    };
+
+    let deadline = turn.proxy.now().after(RETRY_TIMEOUT);
+    let offsets = loop {
+        let assignment = turn.state.stable_assignment().await?;
+        let offsets =
+            named.clone().unwrap_or_else(|| plain(turn.state.positions.uncommitted(&assignment)));
+        match store(&mut turn, &assignment.generation, &offsets).await {
+            Err(error) if error.is_temporary() && turn.proxy.now() < deadline => {
+                sleep(RETRY_PAUSE).await
+            }
+            result => break result.map(|()| offsets)?,
+        }
+    };
+
+    if is_redpandas {
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
+    Ok(body::v2(&Vec::from_iter(offsets.iter().map(shown))))
+}
+
+/// Partitions without an offset are left out.
+pub(super) async fn stored(turn: Turn, body: Body) -> Result<Response> {
+    let list: PartitionList = body::read_object(&turn.proxy, body).await?;
+    let partitions = list.names()?;
+    let stored = committed_offsets(&turn.session.client, &turn.instance.group).await?;
+
+    let offsets = partitions.iter().filter_map(|name| stored.get_key_value(name)).map(shown);
+    Ok(body::v2(&json!({"offsets": Vec::from_iter(offsets)})))
+}
+
+/// Commits the positions if the instance does that automatically. After a temporary failure, the next poll tries again.
+pub(super) async fn automatically(turn: &mut Turn) -> Result<()> {
+    if !turn.instance.settings.commits_automatically {
+        return Ok(());
+    }
+
+    let assignment = turn.state.assignment();
+    let offsets = plain(turn.state.positions.uncommitted(&assignment));
+    match store(turn, &assignment.generation, &offsets).await {
+        Err(error) if !error.is_temporary() => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// The same before the instance gives up partitions. A failure must not prevent that, and only repeats the last records.
+pub(super) async fn before_leaving(turn: &mut Turn) {
+    let _ = automatically(turn).await;
+}
+
+async fn store(turn: &mut Turn, generation: &Generation, offsets: &GroupOffsets) -> Result<()> {
+    if offsets.is_empty() {
+        return Ok(());
+    }
+
+    let group = &turn.instance.group;
+    let is_member = matches!(turn.state.source, Source::Subscribed(_));
+    let mut failure = None;
+    for (name, result) in turn.session.client.commit_progress(group, generation, offsets).await? {
+        match (result, offsets.get(&name)) {
+            (Ok(()), Some(committed)) => turn.state.positions.note_commit(&name, committed.offset),
+            (Ok(()), None) => {}
+            (Err(rejection), _) if rejection.code == ErrorCode::UnknownMemberId && !is_member => {
+                let text = format!(
+                    "Group {group} has members, so an instance without a subscription cannot commit; subscribe, or use another group."
+                );
+                failure = Some(ApiError::new(code::ILLEGAL_STATE, text));
+            }
+            (Err(rejection), _) => {
+                failure = Some(ApiError::of_group(rejection.about(format!("commit of {name}"))))
+            }
+        }
+    }
+    failure.map_or(Ok(()), Err)
+}
+
+/// The highest offset of each partition plus `added`. Clients often name each record of a poll.
+fn highest(offsets: Vec<NamedOffset>, added: i64) -> Result<GroupOffsets> {
+    let mut highest = GroupOffsets::new();
+    for one in offsets {
+        let name = one.name()?;
+        let offset = one.offset + added;
+        if highest.get(&name).is_none_or(|other| other.offset <= offset) {
+            highest.insert(
+                name,
+                Committed { offset, leader_epoch: -1, metadata: one.metadata.unwrap_or_default() },
+            );
+        }
+    }
+    Ok(highest)
+}
+
+fn plain(offsets: impl IntoIterator<Item = (PartitionName, i64)>) -> GroupOffsets {
+    let committed = |offset| Committed { offset, leader_epoch: -1, metadata: String::new() };
+    offsets.into_iter().map(|(name, offset)| (name, committed(offset))).collect()
+}
+
+fn shown((name, committed): (&PartitionName, &Committed)) -> NamedOffset {
+    NamedOffset {
+        topic: name.topic.to_string(),
+        partition: name.partition,
+        offset: committed.offset,
+        metadata: Some(committed.metadata.clone()),
+    }
+}

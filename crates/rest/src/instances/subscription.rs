@@ -1,0 +1,164 @@
+//! The two ways in which an instance gets partitions: from its group, or from its client.
+
+use std::sync::Arc;
+
+use axum::{body::Body, http::StatusCode, response::Response};
+use chronik_admin::rights::Right;
+use chronik_client::Generation;
+use chronik_java_regex::JavaRegex;
+use chronik_security::acl::Operation;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::{
+    commits,
+    instance::{Source, Turn},
+    membership::{Assignment, Membership, Subscription},
+    partitions::PartitionList,
+    positions::metadata_of,
+    settings::Reset,
+};
+use crate::{
+    body,
+    error::{ApiError, Result, code},
+    lasting_client::LastingClient,
+    metadata::find_partition,
+    sessions::{check_topic_name, usable},
+};
+
+const TOPICS_MAX: usize = 1_000;
+const PATTERN_BYTES_MAX: usize = 4_096;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NewSubscription {
+    topics: Option<Vec<String>>,
+    topic_pattern: Option<String>,
+}
+
+pub(super) async fn subscribe(mut turn: Turn, body: Body) -> Result<StatusCode> {
+    let new: NewSubscription = body::read_object(&turn.proxy, body).await?;
+    let subscription = new.parse()?;
+    match &turn.state.source {
+        Source::Assigned(_) => return Err(mixed()),
+        // Clients repeat a request whose response they have missed, which must not cause a rebalance.
+        Source::Subscribed(membership) if membership.subscription.is_same(&subscription) => {
+            return Ok(StatusCode::NO_CONTENT);
+        }
+        Source::Subscribed(_) | Source::None => {}
+    }
+    if matches!(&subscription, Subscription::Topics(topics) if topics.is_empty()) {
+        return unsubscribe(turn).await;
+    }
+
+    let topics = subscription.topics(&turn.session.client).await?;
+    let names = Vec::from_iter(topics.iter().map(String::as_str));
+    require_reading(&turn, &names).await?;
+    let client = LastingClient::connect(&turn.proxy, &turn.session.caller).await?;
+
+    commits::before_leaving(&mut turn).await;
+    turn.state.clear().await;
+    note_ends(&mut turn, &names).await?;
+    turn.state.source =
+        Source::Subscribed(Membership::start(client, &turn.instance.group, subscription, topics));
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// It also ends an assignment of the client.
+pub(super) async fn unsubscribe(mut turn: Turn) -> Result<StatusCode> {
+    commits::before_leaving(&mut turn).await;
+    turn.state.clear().await;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+pub(super) async fn topics(turn: Turn) -> Response {
+    let topics = match &turn.state.source {
+        Source::Subscribed(membership) => membership.topics(),
+        Source::Assigned(_) | Source::None => Vec::new(),
+    };
+    body::v2(&json!({"topics": topics}))
+}
+
+/// A partition that the instance has already keeps its position.
+pub(super) async fn assign(mut turn: Turn, body: Body) -> Result<StatusCode> {
+    let list: PartitionList = body::read_object(&turn.proxy, body).await?;
+    let partitions = list.names()?;
+    if matches!(turn.state.source, Source::Subscribed(_)) {
+        return Err(mixed());
+    }
+    if partitions.is_empty() {
+        return unsubscribe(turn).await;
+    }
+
+    let metadata = metadata_of(&turn.session.client, &partitions).await?;
+    for name in &partitions {
+        find_partition(usable(&name.topic, metadata.topic(&name.topic))?, name.partition)?;
+    }
+    let topics = Vec::from_iter(metadata.topics.iter().map(|topic| &*topic.name));
+    require_reading(&turn, &topics).await?;
+
+    commits::before_leaving(&mut turn).await;
+    note_ends(&mut turn, &topics).await?;
+    let generation = Generation::default();
+    let partitions = partitions.into_iter().map(|name| (name, generation.id)).collect();
+    turn.state.source = Source::Assigned(Assignment { generation, partitions });
+    Ok(StatusCode::NO_CONTENT)
+}
+
+pub(super) async fn partitions(mut turn: Turn) -> Result<Response> {
+    let assignment = turn.state.stable_assignment().await?;
+    Ok(body::v2(&PartitionList::new(assignment.partitions.keys())))
+}
+
+impl NewSubscription {
+    fn parse(self) -> Result<Subscription> {
+        match (self.topics, self.topic_pattern) {
+            (Some(topics), Some(_)) if !topics.is_empty() => Err(ApiError::new(
+                code::ILLEGAL_STATE,
+                "A subscription has `topics` or `topic_pattern`, and not both.",
+            )),
+            (_, Some(text)) if text.len() > PATTERN_BYTES_MAX => Err(ApiError::bad_request(
+                format!("`topic_pattern` has at most {PATTERN_BYTES_MAX} bytes."),
+            )),
+            (_, Some(text)) => {
+                let pattern = JavaRegex::whole(&text).map_err(|error| {
+                    ApiError::bad_request(format!("Invalid `topic_pattern`: {error}"))
+                })?;
+                Ok(Subscription::Pattern(text, Arc::new(pattern)))
+            }
+            (Some(topics), None) if topics.len() > TOPICS_MAX => Err(ApiError::bad_request(
+                format!("A subscription has at most {TOPICS_MAX} topics; use `topic_pattern`."),
+            )),
+            (Some(mut topics), None) => {
+                topics.iter().try_for_each(|topic| check_topic_name(topic))?;
+                topics.sort_unstable();
+                topics.dedup();
+                Ok(Subscription::Topics(topics))
+            }
+            (None, None) => Err(ApiError::new(
+                code::UNPROCESSABLE,
+                "A subscription needs `topics` or `topic_pattern`.",
+            )),
+        }
+    }
+}
+
+/// A member without the right would take partitions from the others, and read none of them.
+async fn require_reading(turn: &Turn, topics: &[&str]) -> Result<()> {
+    for topic in topics {
+        turn.session.require(Right::topic(Operation::Read, topic)).await?;
+    }
+    Ok(())
+}
+
+async fn note_ends(turn: &mut Turn, topics: &[&str]) -> Result<()> {
+    if turn.instance.settings.reset == Reset::Latest {
+        turn.state.positions.note_ends(&turn.session.client, topics).await?;
+    }
+    Ok(())
+}
+
+fn mixed() -> ApiError {
+    let text = "An instance has a subscription or an assignment, and not both; end the other with DELETE …/subscription.";
+    ApiError::new(code::ILLEGAL_STATE, text)
+}
