@@ -1,7 +1,9 @@
 //! Records over HTTP.
 
 mod access;
+mod instances;
 mod limits;
+mod queues;
 mod reading;
 mod schemas;
 mod writing;
@@ -12,9 +14,12 @@ use std::{
     time::Duration,
 };
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::{inputs::Shell, program::free_port};
+use crate::{
+    inputs::Shell,
+    program::{Cluster, free_port},
+};
 
 const JSON: &str = "Content-Type: application/json\r\n";
 
@@ -43,6 +48,18 @@ struct Event {
 fn start(name: &str, settings: &[&str]) -> (Shell, Http) {
     let http = Http::new();
     (Shell::start(&format!("http-{name}"), &[&[&*http.setting()], settings].concat()), http)
+}
+
+fn start_three(name: &str) -> (Cluster, [Http; 3]) {
+    let nodes = [(); 3].map(|()| Http::new());
+    let settings = nodes.each_ref().map(Http::setting);
+    let settings =
+        settings.each_ref().map(|setting| [setting.as_str(), "group.initial.rebalance.delay.ms=0"]);
+    (Cluster::start_each(&format!("http-{name}"), settings.each_ref().map(|one| &one[..])), nodes)
+}
+
+fn values(records: &Value) -> Value {
+    records.as_array().unwrap().iter().map(|record| record["value"].clone()).collect()
 }
 
 impl Http {
@@ -85,6 +102,18 @@ impl Http {
         serde_json::from_str(&text).unwrap_or_default()
     }
 
+    /// Writes these numbers to the partitions in turn.
+    #[track_caller]
+    fn write(&self, topic: &str, numbers: std::ops::Range<u64>, partitions: u64) {
+        let records =
+            numbers.map(|number| json!({"value": number, "partition": number % partitions}));
+        self.expect(
+            &format!("POST /topics/{topic}"),
+            &json!({"records": Vec::from_iter(records)}).to_string(),
+            200,
+        );
+    }
+
     /// The request must fail with this `error_code`, and its message must contain the text.
     #[track_caller]
     fn refused(&self, start: &str, body: &str, code: u32, text: &str) {
@@ -125,5 +154,26 @@ impl Response {
             }
         }
         None
+    }
+}
+
+#[test]
+fn the_description_has_the_methods_of_each_route() {
+    let (_shell, http) = start("openapi", &[]);
+    let description = http.expect("GET /openapi.json", "", 200);
+    let paths = description["paths"].as_object().unwrap();
+    assert!(paths.len() > 25, "{description}");
+
+    // The instance must exist, because the search for it precedes the choice of the method.
+    for (pattern, operations) in paths {
+        let parts = pattern.split('/').map(|part| if part.starts_with('{') { "0" } else { part });
+        let path = Vec::from_iter(parts).join("/");
+        for method in ["get", "post", "delete"] {
+            http.send("POST /consumers/0", r#"{"name": "0"}"#);
+            let mut response = http.send(&format!("{} {path}", method.to_uppercase()), "");
+            let exists =
+                response.status != 405 && !response.text().contains("address does not exist");
+            assert_eq!(exists, operations.get(method).is_some(), "{method} {pattern}");
+        }
     }
 }

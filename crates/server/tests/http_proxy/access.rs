@@ -3,7 +3,7 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::json;
 
-use super::start;
+use super::{Http, start};
 
 const RECORD: &str = r#"{"records": [{"value": 1}]}"#;
 
@@ -45,9 +45,34 @@ fn each_request_has_the_rights_of_its_caller() {
     administer("acl grant ben read topic:t");
     let mut stream = ben.send("GET /topics/t/events", "");
     assert_eq!(stream.event().unwrap().name, "start");
+    use_a_group(&ben, &with_login("admin:secret"), administer);
     administer("acl revoke ben read");
     assert_eq!(stream.event().unwrap().data["error_code"], 40301);
     assert!(stream.event().is_none());
+}
+
+/// Ben may read the topic `t`, which has one record.
+fn use_a_group(ben: &Http, admin: &Http, administer: impl Fn(&str) -> String) {
+    let receive = "POST /queues/q/topics/t/receive?timeout=30000";
+    ben.refused(receive, "", 40301, "group q");
+    ben.refused("POST /consumers/g", "", 40301, "Read on group g");
+    administer("acl grant ben read group:q");
+    administer("acl grant ben read group:g");
+
+    // Even a super user cannot use the receipts and instances of another.
+    let receipts = json!({"receipts": [ben.expect(receive, "", 200)[0]["receipt"]]}).to_string();
+    admin.expect("POST /queues/q/accept", &receipts, 409);
+    ben.expect("POST /queues/g/accept", &receipts, 409);
+    ben.expect("POST /queues/q/accept", &receipts, 204);
+
+    ben.expect("POST /consumers/g", r#"{"name": "a"}"#, 200);
+    admin.refused("DELETE /consumers/g/instances/a", "", 40403, "not found");
+    ben.refused(
+        "POST /consumers/g/instances/a/subscription",
+        r#"{"topics": ["secret"]}"#,
+        40301,
+        "secret",
+    );
 }
 
 #[test]

@@ -1,13 +1,9 @@
 //! Reads of a partition, and streams of events.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{Http, start};
-use crate::{program::Cluster, transactions::transact, wait::wait_for};
-
-fn values(records: &Value) -> Value {
-    records.as_array().unwrap().iter().map(|record| record["value"].clone()).collect()
-}
+use super::{Http, start, start_three, values};
+use crate::{transactions::transact, wait::wait_for};
 
 #[test]
 fn a_read_returns_committed_records_and_names_what_it_cannot() {
@@ -89,18 +85,9 @@ fn an_open_stream_sends_no_record_of_a_later_topic_of_its_name() {
 
 #[test]
 fn writes_and_a_stream_continue_at_other_nodes() {
-    let nodes = [(); 3].map(|()| Http::new());
-    let settings = nodes.each_ref().map(Http::setting);
-    let settings = settings.each_ref().map(|setting| [setting.as_str()]);
-    let mut cluster = Cluster::start_each("http-nodes", settings.each_ref().map(|one| &one[..]));
+    let (mut cluster, nodes) = start_three("nodes");
     cluster.run("topic create t -p 3 -r 3");
-    let write = |node: &Http, number: usize| {
-        node.expect(
-            "POST /topics/t",
-            &json!({"records": [{"value": number, "partition": number % 3}]}).to_string(),
-            200,
-        );
-    };
+    let write = |node: &Http, number: usize| node.write("t", number as u64..number as u64 + 1, 3);
 
     (0..9).for_each(|number| write(&nodes[number / 3], number));
     let mut stream = nodes[0].send("GET /topics/t/events?from=start", "");

@@ -54,7 +54,14 @@ fn avro_has_its_json_encoding_and_the_bytes_of_serializers() {
 #[test]
 fn protobuf_and_json_schema_return_what_was_written() {
     let messages = "syntax = 'proto3'; message Paid { int64 order_id = 1; bytes tag = 2; } message Refunded { int64 order_id = 1; }";
+    let mask = "syntax = 'proto3'; import 'google/protobuf/field_mask.proto'; message M { google.protobuf.FieldMask m = 1; }";
     for (format, schema, values, invalid) in [
+        (
+            "protobuf",
+            mask,
+            [json!({"m": "orderId,a.b"}), json!({"m": {"paths": ["Odd"]}})],
+            json!({"m": 1}),
+        ),
         (
             "protobuf",
             messages,
@@ -85,6 +92,7 @@ fn a_refused_request_stores_neither_records_nor_its_schema() {
     let refused = |body: &str, code, text| avro.refused("POST /topics/t", body, code, text);
 
     refused(&with_schema(r#""int""#, &[json!(1), json!("a")]), 400, "records[1]");
+    refused(r#"{"value_schema": {"type": "int"}, "records": [{"value": 1}]}"#, 400, "as a string");
     refused(&with_schema("{", &[json!(1)]), 42205, "Invalid schema");
     refused(r#"{"records": [{"value": 1}]}"#, 42202, "value_schema_id");
     refused(r#"{"records": [{"key": 1}]}"#, 42201, "key_schema_id");
