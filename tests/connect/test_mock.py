@@ -1,0 +1,143 @@
+"""Responses that a real worker does not give on demand."""
+
+import json
+
+import pytest
+from nodes import FAILED, PASSWORD, UNREACHABLE
+from runner.http_server import Handler, Server
+
+LIST = "GET /connectors?expand=status&expand=info"
+CONFIG = {"name": "old", "connector.class": "Sink", "topics": "orders", "password": PASSWORD}
+REBALANCE = {
+    409: "Cannot complete request because of a conflicting operation (e.g. worker rebalance)",
+    500: "Request cannot be completed because a rebalance is expected",
+}
+
+
+class WorkerHandler(Handler):
+    do_PUT = do_PATCH = Handler.handle_request
+
+
+class MockWorker(Server):
+    """`routes` has the responses to each request in their sequence; the last one repeats."""
+
+    def __init__(self):
+        super().__init__()
+        self.RequestHandlerClass = WorkerHandler
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.routes = {}
+        self.requests = []
+        self.bodies = {}
+
+    def respond(self, request, body):
+        route = f"{request.command} {request.path}"
+        self.requests.append(route)
+        self.bodies[route] = json.loads(body or "null")
+
+        responses = self.routes.get(route, [refusal(404, "not found")])
+        return responses.pop(0) if len(responses) > 1 else responses[0]
+
+    def add_connector(self, status):
+        self.routes |= {
+            LIST: [ok({"old": entry(status)})],
+            "GET /connectors/old": [ok(entry(status)["info"])],
+            "GET /connectors/old/status": [ok(status)],
+            "GET /connector-plugins/Sink/config": [ok([])],
+            "PUT /connector-plugins/Sink/config/validate": [ok({"configs": []})],
+        }
+
+
+def ok(content):
+    return 200, {}, json.dumps(content).encode()
+
+
+def refusal(status, message):
+    return status, {}, json.dumps({"error_code": status, "message": message}).encode()
+
+
+def status_of(state, **task):
+    return {"connector": {"state": state}, "tasks": [{"id": 0, "state": state, **task}]}
+
+
+def entry(status):
+    return {"status": status, "info": {"config": CONFIG, "type": "sink"}}
+
+
+@pytest.fixture
+def worker():
+    with MockWorker() as worker:
+        yield worker
+
+
+def test_a_long_list_takes_one_request(nodes, worker):
+    names = [f"sink-{number:03}" for number in range(500)]
+    worker.routes[LIST] = [ok(dict.fromkeys(names, entry(status_of("RUNNING"))))]
+
+    assert [one["name"] for one in nodes.json("connector", "list", connect=worker.url)] == names
+    assert worker.requests == [LIST]
+
+
+def test_a_redirect_is_not_followed(nodes, worker):
+    with MockWorker() as other:
+        worker.routes[LIST] = [(307, {"location": f"{other.url}/connectors"}, b"")]
+
+        assert "307" in nodes.chronik("connector", "list", connect=worker.url, code=UNREACHABLE)
+        assert other.requests == []
+
+
+def test_another_program_is_recognized(nodes, worker):
+    worker.routes[LIST] = [(200, {}, b"<html>Welcome</html>")]
+
+    output = nodes.chronik("connector", "list", connect=worker.url, code=UNREACHABLE)
+
+    assert "does not respond like Kafka Connect" in output
+
+
+@pytest.mark.parametrize("status", REBALANCE)
+def test_a_refusal_during_a_rebalance_is_repeated(nodes, worker, status):
+    pause = "PUT /connectors/old/pause"
+    refused = refusal(status, REBALANCE[status])
+    worker.add_connector(status_of("PAUSED"))
+    worker.routes["GET /connectors/old"].insert(0, refused)
+    worker.routes[pause] = [refused, refused, (202, {}, b"")]
+
+    assert "Paused connector old." in nodes.chronik("connector", "pause", "old", connect=worker.url)
+    assert worker.requests.count(pause) == 3
+
+
+def test_a_worker_without_patch_gets_all_keys(nodes, worker):
+    worker.add_connector(status_of("PAUSED"))
+    worker.routes["PATCH /connectors/old/config"] = [refusal(405, "HTTP 405 Method Not Allowed")]
+    worker.routes["PUT /connectors/old/config"] = [ok({})]
+
+    nodes.chronik("connector", "alter", "old", "topics=payments", connect=worker.url)
+
+    assert worker.bodies["PATCH /connectors/old/config"] == {"topics": "payments"}
+    assert worker.bodies["PUT /connectors/old/config"] == CONFIG | {"topics": "payments"}
+
+
+def test_an_unknown_state_is_a_warning(nodes, worker):
+    worker.add_connector(status_of("DRAINING"))
+
+    (listed,) = nodes.json("connector", "list", connect=worker.url)
+
+    assert (listed["state"], listed["health"]) == ("DRAINING", "warn")
+    assert "is DRAINING" in nodes.chronik("why", "connector", "old", connect=worker.url)
+
+
+@pytest.mark.parametrize(
+    "command", ["connector list", "connector describe old --trace", "why connector old", "connector stop old"]
+)
+def test_control_characters_do_not_reach_the_terminal(nodes, worker, command):
+    # A sequence for the title of a terminal. Even an output without colors would keep the other characters.
+    text = "before\x1b]0;title\x07\x08\x9b2Jafter"
+    status = status_of("FAILED", worker_id=text, trace=text)
+    worker.add_connector(status)
+    worker.routes[LIST] = [ok({text: entry(status)})]
+    worker.routes["PUT /connectors/old/stop"] = [refusal(400, text)]
+
+    output = nodes.chronik(*command.split(), connect=worker.url, code=FAILED if "stop" in command else 0)
+
+    assert "before" in output
+    assert "after" in output
+    assert output.replace("\n", "").isprintable()
