@@ -31,6 +31,7 @@ const PAGES = [
   ["schemas", "/schemas", /demo-shipments-value/],
   ["transactions", "/transactions", /open transaction/],
   ["mirrors-empty", "/mirrors", /chronik mirror check --from/],
+  ["connectors-empty", "/connectors", /connect\.cluster\.main\.urls/],
   ["nodes", "/nodes", /Busiest clients/],
   ["latency", "/latency", /Produce requests take/],
   ["metadata", "/metadata", /Newest entries/],

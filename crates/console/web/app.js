@@ -8,6 +8,8 @@ import { parseRoute } from "./lib/route.js";
 import { loadSession, session, sessionFailure } from "./lib/session.js";
 import { Access } from "./pages/access.js";
 import { Configuration } from "./pages/configuration.js";
+import { Connector } from "./pages/connector.js";
+import { Connectors } from "./pages/connectors.js";
 import { Events } from "./pages/events.js";
 import { Group } from "./pages/group.js";
 import { Groups } from "./pages/groups.js";
@@ -37,7 +39,7 @@ const SUMMARY = "/overview";
 /** Time between updates of the counts in the navigation, while another page is live. */
 const COUNTS_MS = 10_000;
 /** Pages whose data does not depend on all nodes. */
-const ALWAYS_COMPLETE = ["access", "configuration", "metadata", "missing", "schema", "schemas"];
+const ALWAYS_COMPLETE = ["access", "configuration", "connector", "connectors", "metadata", "missing", "schema", "schemas"];
 
 export function App() {
   const { value } = session;
@@ -83,6 +85,7 @@ function objectOf(route) {
   if ("topic" in route) return route.topic;
   if ("group" in route) return route.group;
   if ("subject" in route) return route.subject;
+  if (route.page === "connector") return `${route.cluster}/${route.name}`;
   return "mirror" in route ? route.mirror : "";
 }
 
@@ -109,6 +112,10 @@ function pageOf(route, overview) {
       return use(Mirrors, {});
     case "mirror":
       return use(Mirror, route);
+    case "connectors":
+      return use(Connectors, {});
+    case "connector":
+      return use(Connector, route);
     case "nodes":
       return use(Nodes, {});
     case "configuration":

@@ -22,7 +22,9 @@ test("each page has an address", () => {
   assert.deepEqual(parseRoute("/topics/orders/3/1042"), { ...topic, partition: 3, offset: 1042 });
   assert.deepEqual(parseRoute(path("groups", "a/b?%")), { page: "group", group: "a/b?%", tab: "overview" });
   assert.deepEqual(parseRoute("/groups/a/settings"), { page: "group", group: "a", tab: "settings" });
-  for (const wrong of ["/x", "/topics/orders/x", "/topics/orders/3/1/2", "/nodes/1", "/groups/%", "/groups/a/b"]) {
+  const connector = { page: "connector", cluster: "main", name: "a/b c.é?%" };
+  assert.deepEqual(parseRoute(path("connectors", connector.cluster, connector.name)), connector);
+  for (const wrong of ["/x", "/connectors/main", "/connectors/main/a/b", "/topics/orders/x", "/topics/orders/3/1/2", "/nodes/1", "/groups/%", "/groups/a/b"]) {
     assert.deepEqual(parseRoute(wrong), { page: "missing" }, wrong);
   }
   assert.equal(withQuery("/topics", { search: "a b", sort: null, limit: 0, internal: false }), "/topics?search=a+b&limit=0");

@@ -10,14 +10,16 @@ const UNAUTHORIZED = 401;
 
 /** A failed request: what failed and why, the next step, and a command that helps. */
 export class Failure extends Error {
-  /** @param {string} message @param {{ status?: number, hint?: string | null, command?: string | null, is_denial?: boolean }} [details] */
-  constructor(message, { status = 0, hint = null, command = null, is_denial: isDenial = false } = {}) {
+  /** @param {string} message @param {{ status?: number, hint?: string | null, command?: string | null, is_denial?: boolean, invalid_keys?: import("../api").ApiError["invalid_keys"] }} [details] */
+  constructor(message, { status = 0, hint = null, command = null, is_denial: isDenial = false, invalid_keys: invalidKeys } = {}) {
     super(message);
     this.status = status;
     this.hint = hint;
     this.command = command;
     /** Each repetition would be another denial in the audit log. */
     this.isDenial = isDenial;
+    /** The reason for each key of a connector that is invalid. */
+    this.invalidKeys = new Map(Object.entries(invalidKeys ?? {}));
   }
 }
 

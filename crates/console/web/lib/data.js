@@ -61,16 +61,17 @@ export function useLive(path) {
  * @template Value
  * @param {string | null} path null: no request
  * @param {number} [everyMs]
+ * @param {(failure: Failure) => boolean} [isDenial] selects the failures that end the intervals
  * @returns {Data<Value>}
  */
-export function useOnce(path, everyMs) {
+export function useOnce(path, everyMs, isDenial = (failure) => failure.isDenial) {
   return useData(path, (receive, fail) => {
     const controller = new AbortController();
     // Slow requests must not accumulate, because browsers limit the connections to one host.
     let isOpen = false;
     let isDenied = false;
     const failed = (/** @type {Failure} */ failure) => {
-      isDenied = failure.isDenial;
+      isDenied = isDenial(failure);
       if (!controller.signal.aborted) fail(failure);
     };
     const request = async () => {

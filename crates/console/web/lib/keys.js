@@ -3,7 +3,7 @@
 import { navigate } from "./location.js";
 
 /** Pages that `g` followed by a letter opens. */
-export const GO = /** @type {const} */ ({ o: "/", t: "/topics", s: "/schemas", g: "/groups", x: "/transactions", r: "/mirrors", e: "/events", l: "/latency", n: "/nodes", m: "/metadata", a: "/access", c: "/configuration" });
+export const GO = /** @type {const} */ ({ o: "/", t: "/topics", s: "/schemas", g: "/groups", x: "/transactions", r: "/mirrors", k: "/connectors", e: "/events", l: "/latency", n: "/nodes", m: "/metadata", a: "/access", c: "/configuration" });
 
 /**
  * @param {{ search: () => void, help: () => void }} actions

@@ -8,6 +8,7 @@
  *   | { page: "access", tab: AccessTab }
  *   | { page: "schemas" } | { page: "schema", subject: string }
  *   | { page: "mirrors" } | { page: "mirror", mirror: string }
+ *   | { page: "connectors" } | { page: "connector", cluster: string, name: string }
  *   | { page: "missing" }
  * )} Route
  */
@@ -22,7 +23,7 @@ export const ACCESS_TABS = ["rights", "roles", "users", "quotas"];
 export const TOPIC_TABS = ["overview", "messages", "partitions", "table", "settings"];
 /** @type {readonly GroupTab[]} */
 export const GROUP_TABS = ["overview", "settings"];
-const LISTS = /** @type {const} */ (["topics", "schemas", "groups", "transactions", "mirrors", "nodes", "configuration", "events", "latency", "metadata"]);
+const LISTS = /** @type {const} */ (["topics", "schemas", "groups", "transactions", "mirrors", "connectors", "nodes", "configuration", "events", "latency", "metadata"]);
 
 /** @param {string} path @returns {Route} */
 export function parseRoute(path) {
@@ -40,6 +41,7 @@ export function parseRoute(path) {
   if (list && name === undefined) return { page: list };
   if (first === "schemas" && name !== undefined && rest.length === 0) return { page: "schema", subject: name };
   if (first === "mirrors" && name !== undefined && rest.length === 0) return { page: "mirror", mirror: name };
+  if (first === "connectors" && name && rest[0] && rest.length === 1) return { page: "connector", cluster: name, name: rest[0] };
   const groupTab = GROUP_TABS.find((tab) => tab === (rest[0] ?? "overview"));
   if (first === "groups" && name !== undefined && groupTab && rest.length <= 1) return { page: "group", group: name, tab: groupTab };
   const accessTab = ACCESS_TABS.find((tab) => tab === (name ?? "rights"));

@@ -1,5 +1,6 @@
 // One topic: state, traffic, records, partitions, table and settings.
 
+import { pageOf } from "../lib/connectors.js";
 import { useLive, useOnce } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
 import { path, TOPIC_TABS } from "../lib/route.js";
@@ -39,12 +40,17 @@ export function Topic({ topic, tab, partition, offset }) {
   const mirror = mirrored.value?.mirror ?? null;
   const tiered = /** @type {import("../lib/data.js").Data<import("../api").TopicTier>} */ (useOnce(`${source}/tier`, TIER_MS));
   const tier = tiered.value?.tier ?? null;
+  // A request of its own, because it can wait for a worker.
+  const connected = /** @type {import("../lib/data.js").Data<import("../api").TopicConnectors>} */ (useOnce(`${source}/connectors`));
+  const connectors = connected.value?.connectors ?? [];
   return [
     use(Head, {
       title: topic,
       state: data.value && [
         stateOf(data.value, tier !== null),
         subjectLinks(subjects.value?.rows ?? []),
+        connectorLinks("Source", connectors.filter(({ type }) => type !== "sink")),
+        connectorLinks("Sink", connectors.filter(({ type }) => type === "sink")),
         mirror !== null && mirrorLink(mirror),
         tier !== null && [el("br", null), tierState(tier)],
       ],
@@ -60,7 +66,7 @@ export function Topic({ topic, tab, partition, offset }) {
       if (tab === "table") return use(TopicTable, { detail });
       return tab === "settings" ? use(TopicSettings, { detail }) : use(TopicOverview, { detail, isReadOnly: mirror !== null });
     }),
-    tab === "overview" && use(Unchecked, { items: [data.value, tiered.value, mirrored.value].flatMap((part) => part?.unchecked ?? []) }),
+    tab === "overview" && use(Unchecked, { items: [data.value, tiered.value, mirrored.value, connected.value].flatMap((part) => part?.unchecked ?? []) }),
   ];
 }
 
@@ -83,6 +89,12 @@ function tierState({ mode, local_bytes: local, remote_bytes: remote, pending_byt
 function subjectLinks(rows) {
   const links = rows.map(({ subject }, index) => [index > 0 && ", ", el("a", { href: path("schemas", subject) }, subject)]);
   return rows.length > 0 && [rows.length === 1 ? " Schema: " : " Schemas: ", links, "."];
+}
+
+/** @param {string} noun @param {import("../api").ConnectorSummary[]} connectors */
+function connectorLinks(noun, connectors) {
+  const links = connectors.map((connector, index) => [index > 0 && ", ", el("a", { href: pageOf(connector) }, connector.name)]);
+  return connectors.length > 0 && [` ${noun}${connectors.length === 1 ? "" : "s"}: `, links, "."];
 }
 
 /** @param {string} mirror */

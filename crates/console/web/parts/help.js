@@ -9,7 +9,7 @@ const KEYS = [
   ["/ or Ctrl K", "Search, or open a page, topic or group"],
   ["j and k", "Select the next or previous row"],
   ["Enter", "Open the selected row"],
-  ["g then t", "Topics; o overview, s schemas, g groups, x transactions, r mirrors, e events, l latency, n nodes, m metadata, a access, c configuration"],
+  ["g then t", "Topics; o overview, s schemas, g groups, x transactions, r mirrors, k connectors, e events, l latency, n nodes, m metadata, a access, c configuration"],
   ["Esc", "Close a dialog or the search"],
   ["?", "This help"],
 ];

@@ -23,6 +23,7 @@ export function Navigation({ page, overview }) {
     ["groups", "Groups", "/groups", overview?.groups],
     ["transactions", "Transactions", "/transactions"],
     ["mirrors", "Mirrors", "/mirrors"],
+    ["connectors", "Connectors", "/connectors"],
     ["events", "Events", "/events"],
     ["latency", "Latency", "/latency"],
     ["nodes", "Nodes", "/nodes", overview?.nodes],

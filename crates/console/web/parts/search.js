@@ -17,6 +17,7 @@ const PAGES = [
   { name: "Groups", kind: "page", href: "/groups" },
   { name: "Transactions", kind: "page", href: "/transactions" },
   { name: "Mirrors", kind: "page", href: "/mirrors" },
+  { name: "Connectors", kind: "page", href: "/connectors" },
   { name: "Events", kind: "page", href: "/events" },
   { name: "Latency", kind: "page", href: "/latency" },
   { name: "Nodes", kind: "page", href: "/nodes" },

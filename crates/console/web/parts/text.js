@@ -10,7 +10,8 @@ const TAIL = 8;
 /** A name that is shortened in the middle if space is missing. @param {{ name: string }} properties */
 export function Name({ name }) {
   if (name.length <= SHORT) return el("span", { title: name }, name);
-  const end = name.length - TAIL;
+  // The cut must not divide a surrogate pair.
+  const end = name.length - [...name].slice(-TAIL).join("").length;
   return el("span", { class: "middle", title: name }, el("span", null, name.slice(0, end)), el("span", null, name.slice(end)));
 }
 
