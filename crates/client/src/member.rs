@@ -229,6 +229,8 @@ impl Member {
         let (group, member_id) = (self.group.clone(), self.member_id.clone());
         let generation_id = self.generation;
         let divided = self.divided.clone();
+        let session_timeout = self.session_timeout;
+        let mut confirmed_at = client.env().clock.monotonic();
         self.heartbeats = Some(tokio::spawn(async move {
             for count in 1.. {
                 tokio::time::sleep(HEARTBEAT_INTERVAL).await;
@@ -243,11 +245,17 @@ impl Member {
                     member_id: member_id.as_str().into(),
                     ..Default::default()
                 };
-                let Ok(coordinator) = client.coordinator(&group).await else { continue };
-                let Ok(reply) = coordinator.call(&request).await else { continue };
-                let code = reply.decode().map(|response| response.error_code).unwrap_or_default();
-                if Rejection::check(code, None).is_err_and(|error| !error.code.is_retriable()) {
-                    return;
+                let send = async {
+                    Ok(client.coordinator(&group).await?.call(&request).await?.decode()?.error_code)
+                };
+                let code: Result<i16, Error> = send.await;
+                let now = client.env().clock.monotonic();
+                match code.map(|code| Rejection::check(code, None)) {
+                    Ok(Ok(())) => confirmed_at = now,
+                    Ok(Err(rejection)) if !rejection.code.is_retriable() => return,
+                    // The coordinator has given the partitions to other members.
+                    _ if now.since(confirmed_at) >= session_timeout => return,
+                    _ => {}
                 }
             }
         }));
@@ -259,7 +267,7 @@ impl Member {
         }
     }
 
-    /// Completes when the group rebalances. The caller commits its offsets and then joins again.
+    /// Completes when the group rebalances, or the session has expired. The caller commits its offsets and then joins again.
     pub async fn rebalance(&mut self) {
         if let Some(heartbeats) = &mut self.heartbeats {
             let _ = heartbeats.await;
