@@ -268,7 +268,7 @@ impl Acquisition<'_> {
             let batches = if next < ahead.from { &mut *retried } else { &mut *ahead };
             let Some(batch) = batches.advance_to(next) else { return Some(next) };
             // Otherwise each offset that compaction has emptied would get a delivery of its own.
-            if share.is_throttled(selection, next) {
+            if budget.limits.is_exact || share.is_throttled(selection, next) {
                 let Some(record) = batch.next_record(next) else { return Some(next) };
                 if record > next {
                     selection.skip(next..record);
