@@ -57,11 +57,13 @@ pub(crate) struct Fetched {
 pub(crate) enum Part {
     /// There are no records if the offsets had only markers and aborted records.
     Records { partition: PartitionName, records: Vec<ConsumedRecord>, next_offset: i64 },
-    /// The offset `from` does not exist, and reading continues at the nearest one.
+    /// The offset `from` does not exist, and reading continues at `to`.
     Gap { partition: PartitionName, from: i64, to: i64 },
 }
 
 pub(crate) struct Follower {
+    /// Whether an offset after the end of its partition leads to the first record, and not to that end.
+    pub restarts_after_end: bool,
     proxy: Arc<Proxy>,
     session: Session,
     cursors: BTreeMap<PartitionName, Cursor>,
@@ -103,6 +105,7 @@ impl Follower {
         bytes_max: usize,
     ) -> Self {
         Self {
+            restarts_after_end: false,
             proxy: Arc::clone(proxy),
             session: session.clone(),
             cursors,
@@ -304,7 +307,8 @@ impl Follower {
                         next_offset,
                     }));
                 }
-                Found::Reset { offset: to } => {
+                Found::Reset { offset: nearest } => {
+                    let to = if nearest < from && self.restarts_after_end { 0 } else { nearest };
                     cursor.offset = to;
                     parts.extend((to != from).then_some(Part::Gap { partition, from, to }));
                 }

@@ -92,6 +92,9 @@ pub trait Cluster: Send + Sync {
         node: i32,
     ) -> BoxFuture<'c, Result<Option<DuplexStream>, ApiError>>;
 
+    /// Completes when the cluster next stops listing this node, which a pause or a lost link can cause.
+    fn next_fencing(&self) -> BoxFuture<'_, ()>;
+
     /// The schema registry with the rights of the caller.
     fn registry(&self, caller: &Caller) -> chronik_admin::schemas::Registry;
 
@@ -217,6 +220,7 @@ impl Proxy {
     pub async fn run(self: Arc<Self>, mut other_nodes: mpsc::Receiver<(Caller, DuplexStream)>) {
         let routes = self.routes();
         let mut expiries = interval(EXPIRY_INTERVAL);
+        let mut fencing = self.cluster.next_fencing();
         let mut tasks = JoinSet::new();
         loop {
             tokio::select! {
@@ -229,6 +233,13 @@ impl Proxy {
                     for leaving in self.instances.expire(self.now()).into_iter().chain(self.queues.expire(self.now())) {
                         tasks.spawn(leaving);
                     }
+                }
+                // Other nodes have told the clients that these instances have ended, and can have new ones of their names.
+                () = &mut fencing => {
+                    for leaving in self.instances.close_all() {
+                        tasks.spawn(leaving);
+                    }
+                    fencing = self.cluster.next_fencing();
                 }
                 Some(_) = tasks.join_next() => {}
             }

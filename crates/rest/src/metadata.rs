@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use axum::{extract::Path, response::Response};
 use chronik_admin::{
     extent,
+    rights::Right,
     settings::{self, Target},
 };
 use chronik_client::{Isolation, Partition, PartitionName, Topic, Topics};
+use chronik_security::acl::Operation;
 use serde::Serialize;
 use serde_json::json;
 
@@ -72,6 +74,7 @@ pub(crate) async fn topics(session: Session) -> Result<Response> {
 
 pub(crate) async fn topic(session: Session, Path(name): Path<String>) -> Result<Response> {
     let topic = session.topic(&name).await?;
+    session.require(Right::topic(Operation::DescribeConfigs, &name)).await?;
     let described = settings::describe_one(&session.client, &Target::Topic(name)).await?;
 
     let configs: BTreeMap<_, _> =

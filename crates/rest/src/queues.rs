@@ -23,7 +23,7 @@ use std::{
 
 use axum::{Router, routing::post};
 use chronik_client::ShareMembership;
-use chronik_security::{Credential, Principal};
+use chronik_security::Principal;
 use chronik_types::{Monotonic, Timestamp, Uuid};
 use parking_lot::Mutex;
 
@@ -33,7 +33,7 @@ use crate::{
     delivery::Work,
     error::{ApiError, Result},
     lasting_client::LastingClient,
-    sessions::Session,
+    sessions::{Session, token_expiry},
 };
 
 /// The queues that callers of this node use.
@@ -104,10 +104,7 @@ impl Queues {
         topic_id: Uuid,
         leader: i32,
     ) -> Result<Arc<LeaderSession>> {
-        let token_expiry = match caller.caller.credential {
-            Credential::Token { expiry } => Some(expiry),
-            Credential::Static | Credential::Scram(_) => None,
-        };
+        let token_expiry = token_expiry(&caller.caller);
         let name = SessionName {
             queue: queue.name.clone(),
             address: caller.caller.address,

@@ -5,8 +5,8 @@ use std::{collections::HashMap, net::IpAddr, sync::Arc, time::Duration};
 use axum::{extract::FromRequestParts, http::request::Parts};
 use chronik_admin::{rights::Right, schemas::Registry};
 use chronik_client::{Client, Rejection, Topic, Topics};
-use chronik_security::{Caller, Principal};
-use chronik_types::{ErrorCode, Monotonic};
+use chronik_security::{Caller, Credential, Principal};
+use chronik_types::{ErrorCode, Monotonic, Timestamp};
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 
@@ -29,8 +29,11 @@ const GROUP_NAME_BYTES_MAX: usize = 1_024;
 /// A user at an address. Rights can depend on both.
 type CallerKey = (Principal, IpAddr);
 
+/// Replicas of a service can share an address, and each has its own token, with whose end its connections end.
+type SessionKey = (CallerKey, Option<Timestamp>);
+
 pub(crate) struct Sessions {
-    open: Mutex<HashMap<CallerKey, Session>>,
+    open: Mutex<HashMap<SessionKey, Session>>,
     readers: Arc<Mutex<HashMap<CallerKey, usize>>>,
     reader_count: Gauge,
 }
@@ -62,7 +65,7 @@ impl Sessions {
     async fn of_caller(&self, proxy: &Proxy, caller: &Caller) -> Result<Session> {
         let now = proxy.env.clock.monotonic();
         let is_young = |session: &Session| now.since(session.began) < AGE_MAX;
-        let key = (caller.principal.clone(), caller.address);
+        let key = ((caller.principal.clone(), caller.address), token_expiry(caller));
         let known = self.open.lock().get(&key).cloned();
         if let Some(session) =
             known.filter(|session| is_young(session) && session.caller == *caller)
@@ -86,7 +89,7 @@ impl Sessions {
         open.retain(|_, session| is_young(session));
         if open.len() >= SESSIONS_MAX
             && let Some(oldest) =
-                open.values().min_by_key(|session| session.began).map(|session| session.key())
+                open.iter().min_by_key(|(_, session)| session.began).map(|(key, _)| key.clone())
         {
             open.remove(&oldest);
         }
@@ -157,6 +160,13 @@ impl Session {
         check_topic_name(name)?;
         let metadata = self.client.metadata(request).await?;
         usable(name, metadata.topics.first()).cloned()
+    }
+}
+
+pub(crate) fn token_expiry(caller: &Caller) -> Option<Timestamp> {
+    match caller.credential {
+        Credential::Token { expiry } => Some(expiry),
+        Credential::Static | Credential::Scram(_) => None,
     }
 }
 

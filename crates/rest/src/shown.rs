@@ -149,9 +149,8 @@ impl View {
 
 fn undecodable(consumed: &ConsumedRecord, cause: impl std::fmt::Display) -> ApiError {
     let ConsumedRecord { partition, offset, .. } = consumed;
-    let binary = Format::Binary.media_type();
     let text = format!(
-        "The value at {partition} offset {offset} cannot be decoded: {cause}. Continue after it, or accept {binary}."
+        "The value at {partition} offset {offset} cannot be decoded: {cause}. Continue after it, or read it in the format binary."
     );
     ApiError::new(code::UNDECODABLE, text)
 }

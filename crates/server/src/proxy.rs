@@ -36,7 +36,7 @@ use crate::{
     access,
     listener::{HttpListener, HttpListenerError, Peer, Service, Serving},
     login::{self, Refusal},
-    node_client::{ClientListener, NodeHandle},
+    node_client::{ClientListener, NodeHandle, NotRunning},
     options,
 };
 
@@ -235,6 +235,15 @@ impl Cluster for OwnCluster {
                 Ok(Err(CallerError::RefusedByOther(_))) => Ok(None),
                 Ok(Err(error)) => Err(unreachable(&error)),
                 Err(error) => Err(unreachable(&error)),
+            }
+        })
+    }
+
+    fn next_fencing(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            match self.node.read(Node::next_fencing).await {
+                Ok(fencing) => fencing.await,
+                Err(NotRunning) => std::future::pending().await,
             }
         })
     }

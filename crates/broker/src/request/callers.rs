@@ -121,6 +121,22 @@ impl Node {
         Box::pin(async move { connect_remote(&broker, kind::OPEN_PROXY_CALLER, caller, to).await })
     }
 
+    /// Completes when the cluster fences this broker after it was active. The other nodes have then taken it for gone.
+    pub fn next_fencing(&self) -> impl Future<Output = ()> + Send + use<> {
+        let mut committed = self.broker.committed.clone();
+        let id = self.id();
+        async move {
+            for is_fenced in [false, true] {
+                let reached = committed.wait_for(|state| {
+                    state.image.broker(id).is_none_or(|own| own.fenced) == is_fenced
+                });
+                if reached.await.is_err() {
+                    std::future::pending::<()>().await;
+                }
+            }
+        }
+    }
+
     /// The streams that other nodes open with [`Self::connect_proxy`], until the result is dropped.
     #[must_use]
     pub fn accept_proxy_callers(&self) -> mpsc::Receiver<ProxyCaller> {

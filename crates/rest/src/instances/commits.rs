@@ -1,6 +1,6 @@
 //! Commits of an instance, by its client or automatic, and the offsets that its group has.
 
-use std::time::Duration;
+use std::{collections::HashMap, time::Duration};
 
 use axum::{
     body::Body,
@@ -15,6 +15,7 @@ use tokio::time::sleep;
 
 use super::{
     instance::{Source, Turn},
+    membership::Assignment,
     partitions::{NamedOffset, PartitionList},
     positions::committed_offsets,
 };
@@ -55,8 +56,10 @@ pub(super) async fn commit(mut turn: Turn, body: Body) -> Result<Response> {
     let deadline = turn.proxy.now().after(RETRY_TIMEOUT);
     let offsets = loop {
         let assignment = turn.state.stable_assignment().await?;
-        let offsets =
-            named.clone().unwrap_or_else(|| plain(turn.state.positions.uncommitted(&assignment)));
+        let offsets = match &named {
+            Some(named) => permitted(&turn, &assignment, named.clone()).await?,
+            None => uncommitted(&turn, &assignment).await?,
+        };
         match store(&mut turn, &assignment.generation, &offsets).await {
             Err(error) if error.is_temporary() && turn.proxy.now() < deadline => {
                 sleep(RETRY_PAUSE).await
@@ -88,8 +91,11 @@ pub(super) async fn automatically(turn: &mut Turn) -> Result<()> {
     }
 
     let assignment = turn.state.assignment();
-    let offsets = plain(turn.state.positions.uncommitted(&assignment));
-    match store(turn, &assignment.generation, &offsets).await {
+    let commit = async {
+        let offsets = uncommitted(turn, &assignment).await?;
+        store(turn, &assignment.generation, &offsets).await
+    };
+    match commit.await {
         Err(error) if !error.is_temporary() => Err(error),
         _ => Ok(()),
     }
@@ -98,6 +104,56 @@ pub(super) async fn automatically(turn: &mut Turn) -> Result<()> {
 /// The same before the instance gives up partitions. A failure must not prevent that, and only repeats the last records.
 pub(super) async fn before_leaving(turn: &mut Turn) {
     let _ = automatically(turn).await;
+}
+
+/// Stores where the first member of a group begins. Otherwise a later one would begin its partitions at a later end.
+///
+/// A group with members refuses this, and has got those offsets from its first one.
+pub(super) async fn first_offsets(turn: &mut Turn, mut ends: HashMap<PartitionName, i64>) {
+    if ends.is_empty() || !turn.instance.settings.commits_automatically {
+        return;
+    }
+    if let Ok(stored) = committed_offsets(&turn.session.client, &turn.instance.group).await {
+        ends.retain(|name, _| !stored.contains_key(name));
+        let _ = store(turn, &Generation::default(), &plain(ends)).await;
+    }
+}
+
+/// The positions that the group lacks.
+async fn uncommitted(turn: &Turn, assignment: &Assignment) -> Result<GroupOffsets> {
+    let mut offsets = turn.state.positions.uncommitted(assignment);
+    if !offsets.is_empty() {
+        let outdated = turn.state.positions.outdated(&turn.session.client).await?;
+        offsets.retain(|name, _| !outdated.contains(name));
+    }
+    Ok(plain(offsets))
+}
+
+/// The offsets of a client, without those that would undo the progress of another member.
+async fn permitted(
+    turn: &Turn,
+    assignment: &Assignment,
+    mut offsets: GroupOffsets,
+) -> Result<GroupOffsets> {
+    let client = &turn.session.client;
+    let outdated = turn.state.positions.outdated(client).await?;
+    if let Some(name) = offsets.keys().find(|name| outdated.contains(name)) {
+        let text = format!(
+            "Topic {} was deleted after the last poll, so nothing is committed; poll again.",
+            name.topic
+        );
+        return Err(ApiError::new(code::ILLEGAL_STATE, text));
+    }
+
+    // The instance joins in the background, so its generation does not keep it from the partitions that it has lost.
+    let is_lost = |name: &PartitionName| !assignment.partitions.contains_key(name);
+    if matches!(turn.state.source, Source::Subscribed(_)) && offsets.keys().any(is_lost) {
+        let stored = committed_offsets(client, &turn.instance.group).await?;
+        offsets.retain(|name, new| {
+            !is_lost(name) || stored.get(name).is_none_or(|stored| stored.offset < new.offset)
+        });
+    }
+    Ok(offsets)
 }
 
 async fn store(turn: &mut Turn, generation: &Generation, offsets: &GroupOffsets) -> Result<()> {

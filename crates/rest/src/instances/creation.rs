@@ -41,17 +41,25 @@ pub(super) async fn create(
     let name = chosen.unwrap_or_else(|| format!("rest-consumer-{}", proxy.env.rng.uuid()));
     let name = InstanceName::new(&session, group, name);
 
-    // Of two nodes that create a name at the same time, at least one sees the other. A node that does not answer must not
-    // keep a client from replacing the instance that it had there.
+    // Of two nodes that create a name at the same time, at least one sees the other.
     let place = proxy.sessions.add_reader(&session)?;
     proxy.instances.add(name.clone(), Instance::new(&name.group, settings, proxy.now(), place))?;
-    if is_chosen && let Ok(Search::At(_)) = owner::search(&proxy, &session, &name).await {
+    if is_chosen && let Err(error) = check_others(&proxy, &session, &name).await {
         proxy.instances.remove(&name);
-        return Err(name.taken());
+        return Err(error);
     }
 
     let base_uri = format!("{}{}", base_url(&proxy.url, &headers), name.path());
     Ok(body::v2(&json!({"instance_id": name.name, "base_uri": base_uri})))
+}
+
+/// A node that does not answer can have the name. It delays the client only until the cluster fences it.
+async fn check_others(proxy: &Arc<Proxy>, session: &Session, name: &InstanceName) -> Result<()> {
+    match owner::search(proxy, session, name).await? {
+        Search::Nowhere => Ok(()),
+        Search::At(_) => Err(name.taken()),
+        Search::Unknown(error) => Err(error),
+    }
 }
 
 /// It does not wait for other requests of the instance, and does not count as its use.

@@ -53,7 +53,9 @@ pub(super) async fn route(
 
     // The instance can have been created again on another node. A request with the status 404 has had no effect.
     let path = name.path();
-    if let Some(node) = session.other_nodes.node_of(&path) {
+    if let Some(node) = session.other_nodes.node_of(&path)
+        && forward::other_nodes(&proxy, &session).await?.contains(&node)
+    {
         match outgoing.send(&proxy, &session, node).await {
             Ok(response) if response.status() != StatusCode::NOT_FOUND => return Ok(response),
             Err(Unanswered::Interrupted(error)) => {

@@ -125,6 +125,7 @@ impl Poll {
         let Turn { proxy, session, instance, state, .. } = turn;
         let mut follower = Follower::new(proxy, session, cursors, self.list.bytes_max());
         let settings = &instance.settings;
+        follower.restarts_after_end = settings.reset == Reset::Earliest;
         while !self.list.has_enough(settings.payload_bytes_min) {
             let is_wanted = async {
                 sleep(TURN_MIN).await;

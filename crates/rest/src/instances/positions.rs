@@ -1,7 +1,7 @@
 //! The positions of an instance: for each partition, the offset after the records that its client has received.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     time::Duration,
 };
 
@@ -39,8 +39,12 @@ struct Position {
 }
 
 impl Positions {
-    /// Notes where these topics end now.
-    pub async fn note_ends(&mut self, client: &Client, topics: &[&str]) -> Result<()> {
+    /// Notes where these topics end now, and returns the known ends.
+    pub async fn note_ends(
+        &mut self,
+        client: &Client,
+        topics: &[&str],
+    ) -> Result<HashMap<PartitionName, i64>> {
         let metadata = client.metadata(Topics::Named(topics)).await?;
         let partitions = Vec::from_iter(metadata.topics.iter().flat_map(extent::partitions));
         let ends = current_ends(client, &partitions).await;
@@ -52,7 +56,7 @@ impl Positions {
                     .or_insert(ends.get(&name).copied());
             }
         }
-        Ok(())
+        Ok(ends)
     }
 
     /// The cursors of the assigned partitions. A new one gets its committed offset, or else that of `auto.offset.reset`.
@@ -132,6 +136,16 @@ impl Positions {
         let changed =
             held.filter(|(_, position)| position.committed != Some(position.cursor.offset));
         changed.map(|(name, position)| (name.clone(), position.cursor.offset)).collect()
+    }
+
+    /// The partitions whose positions belong to a topic that was deleted. In a new one, they would skip records.
+    pub async fn outdated(&self, client: &Client) -> Result<BTreeSet<PartitionName>> {
+        let topic_ids = topic_ids(client, self.known.keys()).await?;
+        let outdated = self
+            .known
+            .iter()
+            .filter(|(name, position)| topic_ids.get(name) != Some(&position.cursor.topic_id));
+        Ok(outdated.map(|(name, _)| name.clone()).collect())
     }
 
     pub fn note_commit(&mut self, name: &PartitionName, offset: i64) {

@@ -1,10 +1,10 @@
 //! The two ways in which an instance gets partitions: from its group, or from its client.
 
-use std::sync::Arc;
+use std::{collections::HashMap, sync::Arc};
 
 use axum::{body::Body, http::StatusCode, response::Response};
 use chronik_admin::rights::Right;
-use chronik_client::Generation;
+use chronik_client::{Generation, PartitionName};
 use chronik_java_regex::JavaRegex;
 use chronik_security::acl::Operation;
 use serde::Deserialize;
@@ -58,7 +58,8 @@ pub(super) async fn subscribe(mut turn: Turn, body: Body) -> Result<StatusCode> 
 
     commits::before_leaving(&mut turn).await;
     turn.state.clear().await;
-    note_ends(&mut turn, &names).await?;
+    let ends = note_ends(&mut turn, &names).await?;
+    commits::first_offsets(&mut turn, ends).await;
     turn.state.source =
         Source::Subscribed(Membership::start(client, &turn.instance.group, subscription, topics));
     Ok(StatusCode::NO_CONTENT)
@@ -151,11 +152,12 @@ async fn require_reading(turn: &Turn, topics: &[&str]) -> Result<()> {
     Ok(())
 }
 
-async fn note_ends(turn: &mut Turn, topics: &[&str]) -> Result<()> {
-    if turn.instance.settings.reset == Reset::Latest {
-        turn.state.positions.note_ends(&turn.session.client, topics).await?;
+/// None unless `auto.offset.reset` is `latest`.
+async fn note_ends(turn: &mut Turn, topics: &[&str]) -> Result<HashMap<PartitionName, i64>> {
+    if turn.instance.settings.reset != Reset::Latest {
+        return Ok(HashMap::new());
     }
-    Ok(())
+    turn.state.positions.note_ends(&turn.session.client, topics).await
 }
 
 fn mixed() -> ApiError {

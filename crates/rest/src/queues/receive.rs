@@ -6,13 +6,15 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use axum::{
+    body::Body,
     extract::{Path, Query, State},
     http::{HeaderMap, header::CONTENT_TYPE},
     response::{IntoResponse as _, Response},
 };
-use chronik_client::{PartitionName, Topic};
+use chronik_client::{Delivery, PartitionName, Topic};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -27,8 +29,7 @@ use crate::{
     error::{ApiError, Result, code},
     format::Format,
     list,
-    memory::Reservation,
-    sessions::{Session, check_group_name},
+    sessions::{Session, check_group_name, token_expiry},
     shown::{ShownRecord, View},
 };
 
@@ -57,9 +58,11 @@ struct Job<'r> {
     receipt: Receipt,
     delivery_count: i16,
     lock_duration_ms: u64,
-    /// Why key and value are Base64. A worker needs the receipt of such a record to reject it.
+    /// Why key and value are Base64. A failed request would use up the attempts of its records, and no worker would see them.
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error_code: Option<u32>,
 }
 
 /// One request.
@@ -78,7 +81,15 @@ pub(super) async fn records(
     Path((group, topic)): Path<(String, String)>,
     Query(parameters): Query<Parameters>,
     headers: HeaderMap,
+    body: Body,
 ) -> Result<Response> {
+    let fields: Map<String, Value> = body::read_object(&proxy, body).await?;
+    if !fields.is_empty() {
+        return Err(ApiError::new(
+            code::UNPROCESSABLE,
+            "This request has no body; its options are parameters, as in ?max_records=10.",
+        ));
+    }
     let format = Format::accepted(&headers)?;
     let max_records = parameters.max_records.unwrap_or(1);
     if !(1..=RECORDS_MAX).contains(&max_records) {
@@ -96,7 +107,7 @@ pub(super) async fn records(
     let view = View::new(&proxy, &session, format, parameters.details);
     let mut receiver = Receiver { proxy, session, queue, max_records, seen: BTreeMap::new() };
     let taken = receiver.first_records(list::wait_of(parameters.timeout, list::WAIT)).await?;
-    respond(&receiver.proxy, &view, taken).await
+    Ok(receiver.respond(&view, taken).await)
 }
 
 impl Receiver {
@@ -171,6 +182,33 @@ impl Receiver {
         session.take(watched.names().cloned().collect(), max_records).await
     }
 
+    async fn respond(&self, view: &View, taken: Vec<Taken>) -> Response {
+        // A lock ends with the connection of its token.
+        let now = self.proxy.env.clock.wall();
+        let token_ms = token_expiry(&self.session.caller)
+            .map(|expiry| u64::try_from(expiry.millis_since(now)).unwrap_or(0));
+
+        let mut jobs = Vec::new();
+        for one in &taken {
+            let lock_duration_ms =
+                (one.lock_duration.as_millis() as u64).min(token_ms.unwrap_or(u64::MAX));
+            for (delivery, receipt) in &one.jobs {
+                jobs.push(Job::new(view, delivery, *receipt, lock_duration_ms).await);
+            }
+        }
+        self.proxy.metrics.records_read.inc_by(jobs.len() as u64);
+        let text = body::to_json(&jobs);
+        drop(jobs);
+
+        // The records are locked already, so they are sent also if the memory has run out since the check before their round.
+        let mut reservation = self.proxy.memory.reservation();
+        let _ = reservation.grow(text.len());
+        let response =
+            ([(CONTENT_TYPE, view.format.media_type())], reservation.attach(text)).into_response();
+        let unsent = Vec::from_iter(taken.into_iter().map(|one| one.unsent));
+        delivery::then(response, async move { unsent.into_iter().for_each(Unsent::keep) })
+    }
+
     /// Completes when a partition has new records, or when the ends of a leader become known.
     async fn arrival(&mut self, leaders: &[Watched]) {
         let Self { proxy, session, seen, .. } = self;
@@ -189,6 +227,28 @@ impl Receiver {
             return std::future::pending().await;
         };
         seen.extend(news.into_iter().filter_map(|(leader, ends)| Some((leader, ends?))));
+    }
+}
+
+impl<'r> Job<'r> {
+    async fn new(
+        view: &View,
+        delivery: &'r Delivery,
+        receipt: Receipt,
+        lock_duration_ms: u64,
+    ) -> Self {
+        let (record, error) = match view.show(&delivery.consumed).await {
+            Ok(record) => (record, None),
+            Err(error) => (view.show_as_base64(&delivery.consumed), Some(error)),
+        };
+        Self {
+            record,
+            receipt,
+            delivery_count: delivery.delivery_count,
+            lock_duration_ms,
+            error_code: error.as_ref().map(|error| error.error_code),
+            error: error.map(|error| error.message),
+        }
     }
 }
 
@@ -211,58 +271,4 @@ fn memory_bytes(taken: &[Taken]) -> usize {
         .flat_map(|one| &one.jobs)
         .map(|(delivery, _)| delivery.consumed.memory_bytes())
         .sum()
-}
-
-async fn respond(proxy: &Proxy, view: &View, taken: Vec<Taken>) -> Result<Response> {
-    let mut reservation = proxy.memory.reservation();
-    let text = to_json(view, &taken, &mut reservation).await;
-    let records: usize = taken.iter().map(|one| one.jobs.len()).sum();
-    let unsent = Vec::from_iter(taken.into_iter().map(|one| one.unsent));
-    let keep_locks = move || unsent.into_iter().for_each(Unsent::keep);
-
-    match text {
-        Ok(text) => {
-            proxy.metrics.records_read.inc_by(records as u64);
-            let response = ([(CONTENT_TYPE, view.format.media_type())], reservation.attach(text))
-                .into_response();
-            Ok(delivery::then(response, async move { keep_locks() }))
-        }
-        // If the records were released, the next requests would fail likewise and use up their attempts at once.
-        Err(error) => {
-            keep_locks();
-            Err(error)
-        }
-    }
-}
-
-async fn to_json(view: &View, taken: &[Taken], reservation: &mut Reservation) -> Result<Vec<u8>> {
-    reservation.grow(memory_bytes(taken) * body::COPIES)?;
-
-    let mut text = vec![b'['];
-    for one in taken {
-        for (delivery, receipt) in &one.jobs {
-            let consumed = &delivery.consumed;
-            let (record, error) = match view.show(consumed).await {
-                Ok(record) => (record, None),
-                Err(error) if error.error_code == code::UNDECODABLE => {
-                    (view.show_as_base64(consumed), Some(error.message))
-                }
-                Err(error) => return Err(error),
-            };
-            let lock_duration_ms = one.lock_duration.as_millis() as u64;
-            let job = body::to_json(&Job {
-                record,
-                receipt: *receipt,
-                delivery_count: delivery.delivery_count,
-                lock_duration_ms,
-                error,
-            });
-
-            reservation.grow_for_text(consumed, job.len())?;
-            text.extend((text.len() > 1).then_some(b','));
-            text.extend(job);
-        }
-    }
-    text.push(b']');
-    Ok(text)
 }

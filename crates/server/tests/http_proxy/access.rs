@@ -46,6 +46,7 @@ fn each_request_has_the_rights_of_its_caller() {
     let mut stream = ben.send("GET /topics/t/events", "");
     assert_eq!(stream.event().unwrap().name, "start");
     use_a_group(&ben, &with_login("admin:secret"), administer);
+    assert_eq!(stream.event().unwrap().name, "binary");
     administer("acl revoke ben read");
     assert_eq!(stream.event().unwrap().data["error_code"], 40301);
     assert!(stream.event().is_none());
@@ -64,6 +65,16 @@ fn use_a_group(ben: &Http, admin: &Http, administer: impl Fn(&str) -> String) {
     admin.expect("POST /queues/q/accept", &receipts, 409);
     ben.expect("POST /queues/g/accept", &receipts, 409);
     ben.expect("POST /queues/q/accept", &receipts, 204);
+
+    // A missing right must not use up the attempts of a job that no worker has seen.
+    let with_id = r#"{"records": [{"value": "AAAAAAEC"}]}"#;
+    ben.with("Content-Type: application/vnd.kafka.binary.v2+json").expect(
+        "POST /topics/t",
+        with_id,
+        200,
+    );
+    let job = &ben.with("Accept: application/vnd.kafka.avro.v2+json").expect(receive, "", 200)[0];
+    assert_eq!((&job["value"], &job["error_code"]), (&json!("AAAAAAEC"), &json!(40301)));
 
     ben.expect("POST /consumers/g", r#"{"name": "a"}"#, 200);
     admin.refused("DELETE /consumers/g/instances/a", "", 40403, "not found");

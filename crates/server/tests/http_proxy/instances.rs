@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, io::Write as _, thread};
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use super::{Http, start, start_three, values};
@@ -236,4 +237,72 @@ fn any_node_serves_an_instance_until_its_node_stops() {
         nodes[2].with("Host: localhost:80").expect("POST /consumers/g", r#"{"name": "a/b"}"#, 200);
     assert_eq!(created["base_uri"], "http://localhost:80/consumers/g/instances/a%2Fb");
     nodes[1].expect("DELETE /consumers/g/instances/a%2Fb", "", 204);
+}
+
+#[test]
+fn no_offset_skips_the_records_of_a_topic_that_is_created_again() {
+    let (shell, http) = start("instance-recreated", QUICK);
+    http.write("t", 0..2, 1);
+    let instance = Instance::subscribed(&http, "a");
+    assert_eq!(instance.poll(""), json!([0, 1]));
+
+    shell.run("chronik topic delete t --yes && seq 5 7 | chronik produce t");
+    instance.refused("POST /offsets", &offsets("offsets", 1), 40903, "was deleted");
+    instance.expect("DELETE ", "", 204);
+    let instance = Instance::subscribed(&http, "a");
+    assert_eq!(instance.poll(""), json!([5, 6, 7]));
+
+    instance.expect("POST /positions", &offsets("offsets", 100), 204);
+    assert_eq!(instance.poll(""), json!([5, 6, 7]));
+}
+
+#[test]
+fn a_commit_does_not_rewind_the_partition_of_another_member() {
+    let (shell, http) = start("lost-partition", QUICK);
+    http.write("t", 0..5, 1);
+    let instances = ["a", "b"].map(|name| Instance::subscribed(&http, name));
+    wait_for_text("the group", "Stable, 2 members", || {
+        shell.run("chronik group describe g || true")
+    });
+    let counts = || instances.each_ref().map(Instance::partition_count);
+    let counts = wait_for("one has the partition", counts, |[a, b]| a + b == 1);
+    let idle = &instances[counts[0]];
+
+    for (last, stored) in [(3, 4), (1, 4)] {
+        idle.expect("POST /offsets", &offsets("offsets", last), 200);
+        assert_eq!(idle.committed(), stored);
+    }
+}
+
+#[test]
+fn the_instances_of_a_node_end_when_the_others_take_it_for_gone() {
+    let (cluster, nodes) = start_three("paused");
+    let instance = Instance::create(&nodes[2], "a", json!({}));
+    let status_at = |node: &Http| node.send(&instance.start("GET "), "").status;
+
+    let third = Pid::from_child(cluster.nodes[2].as_ref().unwrap());
+    kill_process(third, Signal::STOP).unwrap();
+    wait_for("the node is fenced", || status_at(&nodes[0]), |status| *status == 404);
+    Instance::create(&nodes[0], "a", json!({}));
+    kill_process(third, Signal::CONT).unwrap();
+
+    let owner = || nodes[2].send(&instance.start("GET "), "").text();
+    wait_for_text("the instance", r#""node_id":1"#, owner);
+}
+
+#[test]
+fn a_later_member_begins_where_the_first_has_subscribed() {
+    let (_shell, http) = start("latest-twice", QUICK);
+    let subscribed = |name: &str| {
+        let instance = Instance::create(&http, name, json!({}));
+        instance.expect("POST /subscription", r#"{"topics": ["t"]}"#, 204);
+        instance
+    };
+
+    http.write("t", 0..1, 1);
+    let first = subscribed("a");
+    http.write("t", 1..2, 1);
+    let second = subscribed("b");
+    first.expect("DELETE ", "", 204);
+    assert_eq!(second.poll("timeout=30000"), json!([1]));
 }

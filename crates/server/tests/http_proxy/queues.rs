@@ -52,6 +52,7 @@ fn a_job_is_retried_until_it_is_accepted_or_a_dead_letter() {
 
     http.refused("POST /queues/q/accept", r#"{"receipts": ["17"]}"#, 400, "`17` is not");
     http.refused("POST /queues/q/topics/t/receive?max_records=0", "", 400, "max_records");
+    http.refused("POST /queues/q/topics/t/receive", r#"{"max_records": 2}"#, 422, "parameters");
     http.refused("POST /queues/q/topics/none/receive", "", 40401, "none");
 }
 
@@ -118,4 +119,20 @@ fn any_node_has_each_job_and_takes_each_receipt() {
     again.sort_unstable();
     expected.sort_unstable();
     assert_eq!(again, expected);
+}
+
+#[test]
+fn offsets_that_compaction_has_emptied_do_not_count_as_records() {
+    let (shell, http) = start("queue-compacted", &["log.cleaner.backoff.ms=100"]);
+    shell.run("chronik topic create t -c cleanup.policy=compact -c min.cleanable.dirty.ratio=0.01 -c segment.ms=100");
+    let records = Vec::from_iter((0..500).map(|number| json!({"key": "a", "value": number})));
+    http.expect("POST /topics/t", &json!({"records": records}).to_string(), 200);
+
+    let first_after_a_write = || {
+        http.expect("POST /topics/t", r#"{"records": [{"key": "b", "value": 0}]}"#, 200);
+        http.expect("GET /topics/t/partitions/0/records?offset=0&max_bytes=1", "", 200)[0]["offset"]
+            .clone()
+    };
+    wait_for("the batch is compacted", first_after_a_write, |offset| *offset == 499);
+    assert_eq!(values(&receive(&http, "timeout=30000")), json!([499]));
 }
