@@ -9,7 +9,10 @@ mod queue;
 mod topics;
 
 pub use consumers::{CONSUMER_CHECKS, findings_of_consumers};
-pub use group::{Trend, can_read_without_members, checks_of_group, findings_of_group, is_behind};
+pub use group::{
+    Trend, can_read_without_members, checks_of_group, findings_of_group, findings_of_unread,
+    is_behind,
+};
 pub(crate) use latency::findings_of_minute;
 pub use latency::{LATENCY_CHECKS, findings_of_latency, state_of_latency};
 pub use partitions::{PARTITION_CHECKS, findings_of_partitions};
@@ -40,15 +43,15 @@ pub struct Finding {
 }
 
 impl Finding {
-    fn new(text: String) -> Self {
+    pub(crate) fn new(text: String) -> Self {
         Self { text, evidence: None, command: None }
     }
 
-    fn evidence(self, evidence: String) -> Self {
+    pub(crate) fn evidence(self, evidence: String) -> Self {
         Self { evidence: Some(evidence), ..self }
     }
 
-    fn command(self, words: &[&str]) -> Self {
+    pub(crate) fn command(self, words: &[&str]) -> Self {
         Self { command: Some(command(words)), ..self }
     }
 }

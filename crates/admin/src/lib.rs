@@ -9,6 +9,7 @@
 
 pub mod acls;
 pub mod command_line;
+pub mod connect;
 pub mod elections;
 pub mod events;
 pub mod explanation;

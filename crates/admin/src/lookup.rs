@@ -125,6 +125,12 @@ impl<T> From<Result<T, Error>> for Lookup<T> {
     }
 }
 
+impl<T> From<crate::connect::Result<T>> for Lookup<T> {
+    fn from(result: crate::connect::Result<T>) -> Self {
+        result.map_or_else(|error| Self::failed(error.cause, &error.message), Self::Known)
+    }
+}
+
 impl<T> From<schemas::Result<T>> for Lookup<T> {
     fn from(result: schemas::Result<T>) -> Self {
         result.map_or_else(|error| Self::failed(error.cause, &error.message), Self::Known)

@@ -67,6 +67,14 @@ impl<'a> Right<'a> {
         Ok(ask(client, &[self]).await? == [Some(false)])
     }
 
+    /// Whether the broker confirms this right, for a request that the broker does not check itself.
+    ///
+    /// # Errors
+    /// See [`chronik_client::Error`].
+    pub async fn is_granted(self, client: &Client) -> Result<bool> {
+        Ok(ask(client, &[self]).await? == [Some(true)])
+    }
+
     /// Awaits `request`, unless the client is known to lack this right.
     pub async fn look_up<T>(
         self,

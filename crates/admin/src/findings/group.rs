@@ -92,6 +92,14 @@ pub fn findings_of_group<'r>(
     findings
 }
 
+/// The risks for the unread records of a group, if another diagnosis has found why its consumers stand still.
+pub fn findings_of_unread<'r>(
+    group: &Description,
+    retention: impl Fn(&str) -> Option<&'r Retention>,
+) -> Vec<Finding> {
+    unreadable(group).into_iter().chain(deletions(group, retention)).collect()
+}
+
 /// Partitions whose end is unknown.
 fn unreadable(group: &Description) -> Option<Finding> {
     let lost = group.partitions.iter().map(|one| &one.lag).filter(|one| one.end.is_none());

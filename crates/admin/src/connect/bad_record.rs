@@ -1,0 +1,239 @@
+//! Finds the record at which the converter of a sink has failed. Connect's trace does not name it.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use chronik_client::{Client, ConsumedRecord, Fetched, PartitionName, Range, ReadOptions, Reader};
+use chronik_schema::Format;
+use serde::de::IgnoredAny;
+use tokio::time::timeout;
+
+use super::{Config, Result};
+use crate::{
+    explanation::Cause,
+    schemas::{Decoder, Part},
+};
+
+/// Limit of the offsets that are searched in each partition. A task commits when it fails, so the record is usually near.
+pub(super) const OFFSETS_MAX: i64 = 10_000;
+/// A command that asks the console waits for five seconds.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The converter in a trace, and what it demands of a key or value.
+pub(super) struct Converter {
+    /// Without its package.
+    pub class: &'static str,
+    demand: Demand,
+}
+
+#[derive(Clone, Copy)]
+enum Demand {
+    Json,
+    /// An object with only `schema` and `payload`.
+    JsonEnvelope,
+    Schema(Format),
+    /// A number with this many bytes.
+    Length(usize),
+}
+
+/// A record that the converter refuses.
+pub(super) struct BadRecord {
+    pub partition: PartitionName,
+    pub offset: i64,
+    pub part: Part,
+    pub reason: String,
+}
+
+/// The first such record of each partition.
+#[derive(Default)]
+pub(super) struct Search {
+    pub found: Vec<BadRecord>,
+    /// Whether the time has ended before the ranges.
+    pub is_cut_short: bool,
+}
+
+const CONVERTERS: [(&str, Demand); 9] = [
+    ("JsonConverter", Demand::Json),
+    ("AvroConverter", Demand::Schema(Format::Avro)),
+    ("ProtobufConverter", Demand::Schema(Format::Protobuf)),
+    ("JsonSchemaConverter", Demand::Schema(Format::Json)),
+    ("ShortDeserializer", Demand::Length(2)),
+    ("IntegerDeserializer", Demand::Length(4)),
+    ("FloatDeserializer", Demand::Length(4)),
+    ("LongDeserializer", Demand::Length(8)),
+    ("DoubleDeserializer", Demand::Length(8)),
+];
+
+impl Converter {
+    /// The trace is the only source, because the default converters are settings of the worker.
+    pub fn of_trace(trace: &str) -> Option<Self> {
+        if !trace.contains(".toConnectData(") {
+            return None;
+        }
+        // Other vendors have converters of the same names, with other bytes.
+        let is_known = |frame: &&str| {
+            frame.contains("org.apache.kafka.") || frame.contains("io.confluent.connect.")
+        };
+        let frames =
+            Vec::from_iter(trace.lines().filter(|line| line.starts_with("\tat ")).filter(is_known));
+        let is_in_trace =
+            |class: &str| frames.iter().any(|frame| frame.contains(&format!(".{class}.")));
+
+        let (class, demand) = CONVERTERS.into_iter().find(|(class, _)| is_in_trace(class))?;
+        let needs_envelope = matches!(demand, Demand::Json) && trace.contains("schemas.enable");
+        Some(Self { class, demand: if needs_envelope { Demand::JsonEnvelope } else { demand } })
+    }
+
+    /// Whether the records lack the envelope that the converter expects by default.
+    pub fn needs_envelope(&self) -> bool {
+        matches!(self.demand, Demand::JsonEnvelope)
+    }
+
+    /// Searches the values, and then the keys if no value is at fault. Keys often have another converter.
+    pub async fn search(
+        &self,
+        client: &Client,
+        decoder: Option<&Decoder>,
+        config: &Config,
+        ranges: &[Range],
+    ) -> Result<Search> {
+        let family = self.class.trim_end_matches("Converter").trim_end_matches("Deserializer");
+        let may_convert = |part: &Part| {
+            let own = config.get(&format!("{}.converter", part.name()));
+            own.is_none_or(|class| class.trim().ends_with(&format!("{family}Converter")))
+        };
+
+        let mut first_by_partition = BTreeMap::new();
+        let search = async {
+            for part in [Part::Value, Part::Key].into_iter().filter(may_convert) {
+                if first_by_partition.is_empty() {
+                    self.search_part(client, decoder, part, ranges, &mut first_by_partition)
+                        .await?;
+                }
+            }
+            Result::<()>::Ok(())
+        };
+        let is_cut_short = timeout(SEARCH_TIMEOUT, search).await.ok().transpose()?.is_none();
+        Ok(Search { found: first_by_partition.into_values().collect(), is_cut_short })
+    }
+
+    async fn search_part(
+        &self,
+        client: &Client,
+        decoder: Option<&Decoder>,
+        part: Part,
+        ranges: &[Range],
+        found: &mut BTreeMap<PartitionName, BadRecord>,
+    ) -> Result<()> {
+        let mut reader = Reader::new(client, ranges.to_vec(), ReadOptions::default());
+        while let Some(fetched) = reader.next().await? {
+            let Fetched::Records { partition, records, .. } = fetched else { continue };
+            if found.contains_key(&partition) {
+                continue;
+            }
+            for consumed in &records {
+                if let Some(reason) = self.fault(decoder, consumed, part).await? {
+                    reader.stop(&partition);
+                    found.insert(
+                        partition.clone(),
+                        BadRecord {
+                            partition: partition.clone(),
+                            offset: consumed.offset,
+                            part,
+                            reason,
+                        },
+                    );
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Each converter accepts null.
+    async fn fault(
+        &self,
+        decoder: Option<&Decoder>,
+        consumed: &ConsumedRecord,
+        part: Part,
+    ) -> Result<Option<String>> {
+        let Some(bytes) = part.of(&consumed.record) else { return Ok(None) };
+        let format = match self.demand {
+            Demand::Json if part.framed(&consumed.record).is_some() && !is_json(bytes) => {
+                return Ok(Some("it is not JSON, and seems to have a schema ID".to_owned()));
+            }
+            Demand::Json => return Ok((!is_json(bytes)).then(|| "it is not JSON".to_owned())),
+            Demand::JsonEnvelope => {
+                return Ok((!is_envelope(bytes))
+                    .then(|| "it is no JSON object with only `schema` and `payload`".to_owned()));
+            }
+            Demand::Length(length) => {
+                return Ok((bytes.len() != length)
+                    .then(|| format!("it has {} bytes, and not {length}", bytes.len())));
+            }
+            Demand::Schema(format) => format,
+        };
+
+        if part.framed(&consumed.record).is_none() {
+            return Ok(Some("it has no schema ID".to_owned()));
+        }
+        let Some(decoder) = decoder else { return Ok(None) };
+        match decoder.decode(consumed, part).await {
+            Some(Ok(decoded)) if decoded.format != format => {
+                Ok(Some(format!("its schema {} has the type {}", decoded.id, decoded.format)))
+            }
+            Some(Err(undecoded))
+                if matches!(undecoded.error.cause, Cause::Other | Cause::NotFound) =>
+            {
+                Ok(Some(undecoded.to_string()))
+            }
+            Some(Err(undecoded)) => {
+                Err(super::Error::new(undecoded.error.cause, undecoded.error.message))
+            }
+            Some(Ok(_)) | None => Ok(None),
+        }
+    }
+}
+
+/// The converter reads only the first value, and ignores what follows it.
+fn is_json(bytes: &[u8]) -> bool {
+    serde_json::Deserializer::from_slice(bytes)
+        .into_iter::<IgnoredAny>()
+        .next()
+        .is_none_or(|first| first.is_ok())
+}
+
+fn is_envelope(bytes: &[u8]) -> bool {
+    let first = serde_json::Deserializer::from_slice(bytes)
+        .into_iter::<BTreeMap<String, IgnoredAny>>()
+        .next();
+    first.and_then(Result::ok).is_some_and(|fields| fields.keys().eq(["payload", "schema"]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_trace_names_the_converter() {
+        let class = |frames: &[&str]| {
+            let trace: String =
+                frames.iter().map(|frame| format!("\n\tat {frame}(A.java:1)")).collect();
+            Converter::of_trace(&trace).map(|converter| converter.class)
+        };
+
+        assert_eq!(
+            class(&["io.confluent.connect.avro.AvroConverter.toConnectData"]),
+            Some("AvroConverter")
+        );
+        let of_number = [
+            "org.apache.kafka.common.serialization.LongDeserializer.deserialize",
+            "a.NumberConverter.toConnectData",
+        ];
+        assert_eq!(class(&of_number), Some("LongDeserializer"));
+        assert_eq!(class(&["org.apache.kafka.connect.json.JsonConverter.fromConnectData"]), None);
+        assert_eq!(
+            class(&["io.apicurio.registry.utils.converter.AvroConverter.toConnectData"]),
+            None
+        );
+    }
+}
