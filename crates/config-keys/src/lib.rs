@@ -75,6 +75,9 @@ pub fn broker_key(name: &str) -> Option<&'static ConfigKey> {
     if let Some(key) = BY_NAME.get(name) {
         return Some(key);
     }
+    if let Some((_, key)) = connect_key(name) {
+        return BY_NAME.get(format!("{CONNECT_PREFIX}NAME.{key}").as_str()).copied();
+    }
     let suffix = listener_key(name)?;
     BY_NAME.get(suffix).copied().or_else(|| {
         let (_mechanism, key) = suffix.split_once('.')?;
@@ -96,6 +99,17 @@ pub fn topic_key(name: &str) -> Option<&'static ConfigKey> {
 pub fn listener_key(name: &str) -> Option<&str> {
     let (_listener, key) = name.strip_prefix("listener.name.")?.split_once('.')?;
     Some(key)
+}
+
+/// The start of the keys of Connect clusters.
+pub const CONNECT_PREFIX: &str = "connect.cluster.";
+
+/// The name of the Connect cluster in `connect.cluster.<cluster>.<key>`, and the key. The name is part of addresses and commands.
+#[must_use]
+pub fn connect_key(name: &str) -> Option<(&str, &str)> {
+    let (cluster, key) = name.strip_prefix(CONNECT_PREFIX)?.split_once('.')?;
+    let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    (!cluster.is_empty() && cluster.bytes().all(is_legal)).then_some((cluster, key))
 }
 
 /// Keys whose listener prefix includes a SASL mechanism, as in

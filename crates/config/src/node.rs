@@ -2,6 +2,7 @@
 
 mod admin_listener;
 mod cluster;
+mod connect;
 mod console;
 mod endpoint;
 mod exposures;
@@ -73,6 +74,8 @@ pub struct NodeConfig {
     pub registry_listener: Option<RegistryListener>,
     /// `http.proxy.listener`; `None` if it is disabled.
     pub http_proxy: Option<HttpProxy>,
+    /// `connect.cluster.*`, by the whole key.
+    pub connect: BTreeMap<String, Secret>,
     /// `console.mode`.
     pub console: ConsoleMode,
     /// `console.oidc.*`; `None` if users log in only with passwords.
@@ -343,6 +346,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         admin_listener,
         registry_listener,
         http_proxy,
+        connect: connect::resolve(&mut values),
         console: console::mode(&values),
         oidc_client,
         trusted_proxies,

@@ -68,6 +68,22 @@ broker_table! { OWN;
         "Further parameters of the login request of the web console, as NAME=VALUE separated by spaces. Auth0 issues signed tokens only with audience=API.";
     "http.trusted.proxies": List = Some(""), Any, ReadOnly,
         "The IP addresses or ranges of the proxies in front of the HTTP listeners. The header X-Forwarded-For of their requests names the client, for rights, quotas and the audit log.";
+    "connect.cluster.NAME.urls": List = None, Any, ReadOnly,
+        "The URLs of the workers of a Kafka Connect cluster, which the console manages and the nodes watch. NAME is a name of your choice, without dots.";
+    "connect.cluster.NAME.basic.auth.user.info": Password = None, Any, ReadOnly,
+        "The login at those workers, as USER:PASSWORD.";
+    "connect.cluster.NAME.bearer.auth.token": Password = None, Any, ReadOnly,
+        "A token in place of that login.";
+    "connect.cluster.NAME.ssl.truststore.location": String = None, Any, ReadOnly,
+        "A PEM, PKCS12 or JKS file with the certificates that are trusted for those workers. Default: those of the operating system.";
+    "connect.cluster.NAME.ssl.truststore.password": Password = None, Any, ReadOnly,
+        "The password of that file.";
+    "connect.cluster.NAME.ssl.keystore.location": String = None, Any, ReadOnly,
+        "A PEM, PKCS12 or JKS file with the key and certificate that the node shows to those workers.";
+    "connect.cluster.NAME.ssl.keystore.password": Password = None, Any, ReadOnly,
+        "The password of that file.";
+    "connect.cluster.NAME.ssl.key.password": Password = None, Any, ReadOnly,
+        "The password of the key, if it differs from that of its file.";
     "http.proxy.listener": String = Some(""), Any, ReadOnly,
         "The address at which the node serves records over HTTP, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.http_proxy.ssl.*.";
     "http.proxy.cors.origins": List = Some(""), Any, ReadOnly,

@@ -5,6 +5,7 @@ mod compatibility;
 mod console;
 mod environment;
 mod exposures;
+mod http;
 mod migration;
 mod node_authentication;
 mod registry_listener;

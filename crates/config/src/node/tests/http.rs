@@ -1,0 +1,35 @@
+//! The HTTP proxy, and the clusters of Kafka Connect.
+
+use super::*;
+
+#[test]
+fn the_proxy_is_off_unless_it_has_an_address() {
+    assert!(from_file("").http_proxy.is_none());
+    let proxy = from_file("http.proxy.listener=:8082\nhttp.proxy.cors.origins=https://a,*")
+        .http_proxy
+        .unwrap();
+    assert_eq!((proxy.address.port, proxy.origins.len(), proxy.requires_login), (8082, 2, false));
+
+    let errors = errors_of("http.proxy.listener=:8082\nhttp.proxy.cors.origins=https://a/shop");
+    assert!(errors.contains("`https://a/shop` is neither"), "{errors}");
+}
+
+#[test]
+fn a_connect_cluster_has_urls_without_a_login() {
+    let config = from_file(
+        "connect.cluster.a.urls=http://b\nconnect.cluster.a.basic.auth.user.info=ann:hunter2",
+    );
+    assert_eq!(
+        Vec::from_iter(config.connect.values().map(Secret::expose)),
+        ["ann:hunter2", "http://b"]
+    );
+
+    for (file, cause) in [
+        ("connect.cluster.a.urls=http://ann:hunter2@b", "put the login in"),
+        ("connect.cluster.a.bearer.auth.token=hunter2", "no effect without"),
+        ("connect.cluster.a.url=http://b", "unknown"),
+    ] {
+        let errors = errors_of(file);
+        assert!(errors.contains(cause) && !errors.contains("hunter2"), "{errors}");
+    }
+}
