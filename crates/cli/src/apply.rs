@@ -12,6 +12,7 @@
 mod access;
 mod change;
 mod command;
+mod connectors;
 mod file;
 mod limits;
 mod own_rights;
@@ -25,7 +26,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use chronik_admin::{lookup::Unchecked, schemas::Registry};
+use chronik_admin::{connect::Cluster, lookup::Unchecked, schemas::Registry};
 use chronik_client::{Client, ConnectionOptions, Topic};
 use chronik_env::Env;
 use chronik_security::acl::{Acl, Roles};
@@ -54,6 +55,7 @@ Example of a file:
   quotas:  [{entity: user/ann, limits: {producer_byte_rate: 10MB}}]
   groups:  [{name: billing, config: {consumer.session.timeout.ms: 50s}}]
   schemas: [{subject: orders-value, file: order.avsc, compatibility: FULL}]
+  connectors: [{name: shop-db, file: debezium.properties, config: {tasks.max: 1}}]
 
 What the file does not name stays unchanged, unless `--prune` is set and the file has its section.";
 
@@ -193,7 +195,10 @@ impl fmt::Display for Change {
 /// The changes as they are sent.
 fn requests(changes: impl IntoIterator<Item = Change>) -> Vec<Change> {
     let mut requests: Vec<Change> = Vec::new();
-    for change in changes {
+    for change in changes
+        .into_iter()
+        .filter(|change| !matches!(change, Change::Other(change) if change.is_only_shown()))
+    {
         let merged = requests.last().and_then(|last| last.merge(&change));
         requests.truncate(requests.len() - usize::from(merged.is_some()));
         requests.push(merged.unwrap_or(change));
@@ -278,7 +283,7 @@ impl Setup {
         connection: &ConnectionOptions,
         registry: Option<&Registry>,
     ) -> Result<StartReport> {
-        let mut plan = self.plan(client, connection, registry, Mode::Start).await?;
+        let mut plan = self.plan(client, connection, registry, &[], Mode::Start).await?;
         // Clients are waiting for the topics, so the rights must exist first.
         plan.changes.sort_by_key(|change| change.rights_effect().is_none());
 
@@ -300,7 +305,7 @@ impl Setup {
         connection: &ConnectionOptions,
         registry: Option<&Registry>,
     ) -> Result<Option<String>> {
-        let plan = self.plan(client, connection, registry, Mode::Start).await?;
+        let plan = self.plan(client, connection, registry, &[], Mode::Start).await?;
         Ok(plan.changes.first().map(Change::plain))
     }
 
@@ -322,6 +327,7 @@ impl Setup {
         client: &Client,
         connection: &ConnectionOptions,
         registry: Option<&Registry>,
+        connect: &[Cluster],
         mode: Mode,
     ) -> Result<Plan> {
         let Self { file, users, roles, acls, quotas } = self;
@@ -345,6 +351,10 @@ impl Setup {
         }
         if file.users.is_some() {
             planner.users(users).await?;
+        }
+        // A connector starts at once, so its topics and its user come first.
+        if file.connectors.is_some() {
+            planner.connectors(connect, file).await?;
         }
         planner.plan.changes.sort_by_key(|change| (change.is_removal(), change.is_deletion()));
         // A start logs in as a super user, and changes no password.

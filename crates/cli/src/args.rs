@@ -14,6 +14,7 @@ use crate::{
     cluster::ClusterCommand,
     completion::Shell,
     config::ConfigArgs,
+    connector::ConnectorCommand,
     consume::ConsumeArgs,
     dev::DevArgs,
     doctor::DoctorArgs,
@@ -126,6 +127,9 @@ pub enum Command {
     /// Show and check the topics in the object store, and restore a cluster from it
     #[command(subcommand)]
     Tier(TierCommand),
+    /// Show, change and repair the connectors of Kafka Connect
+    #[command(subcommand, aliases = ["connectors", "connect"])]
+    Connector(ConnectorCommand),
     /// Show the Iceberg tables of topics, and connect a reader
     #[command(subcommand)]
     Table(TableCommand),

@@ -11,6 +11,7 @@ use chronik_env::Env;
 use chronik_types::{CONSOLE_CLIENT_ID, HostPort, Timestamp};
 
 use crate::{
+    connect,
     exit::Exit,
     failure::{Failure, Result},
     options::Global,
@@ -36,6 +37,8 @@ pub struct Cluster {
     pub registry: Option<Registry>,
     /// Whether that is only the default port of the brokers, where none may be.
     pub is_registry_guessed: bool,
+    /// The Kafka Connect clusters.
+    pub connect: Vec<chronik_admin::connect::Cluster>,
     /// Whether the profile rejects changes.
     pub is_read_only: bool,
     /// Standard output.
@@ -74,6 +77,9 @@ impl Context {
         let typed_url = typed.iter().rfind(|(name, _)| name == registry::URL).map(|(_, url)| url);
         if let Some(url) = typed_url.or(global.registry.as_ref()).filter(|url| !url.is_empty()) {
             registry::set_url(&mut properties, url);
+        }
+        if let Some(choice) = global.connect.as_deref().filter(|choice| !choice.is_empty()) {
+            connect::select(&mut properties, choice)?;
         }
         typed.iter().try_for_each(|(name, value)| properties::set(&mut properties, name, value))?;
         let from_profile = profile.map(|profile| profile.bootstrap.as_str());
@@ -135,7 +141,13 @@ impl Context {
         )
     }
 
+    /// The Kafka Connect clusters of the profile, or the one of `--connect`.
+    pub(crate) fn connect_clusters(&self) -> Result<Vec<chronik_admin::connect::Cluster>> {
+        connect::clusters(&self.env, &self.properties, self.options.connection.timeout)
+    }
+
     pub(crate) fn into_cluster(mut self) -> Result<Cluster> {
+        let connect = self.connect_clusters()?;
         let registry = self.optional_registry()?;
         let is_registry_guessed = registry.as_ref().is_some_and(|found| found.is_guessed);
         if self.options.connection.client_id == CLIENT_ID {
@@ -147,6 +159,7 @@ impl Context {
             options: self.options,
             registry: registry.map(|found| found.registry),
             is_registry_guessed,
+            connect,
             is_read_only,
             output: self.output,
         })

@@ -17,7 +17,7 @@ pub enum Exit {
     Storage = 4,
     /// A second signal stopped the node immediately. Acknowledged records are on disk.
     Interrupted = 5,
-    /// No broker of the cluster is reachable, or not its schema registry.
+    /// No broker of the cluster is reachable, or not its schema registry or Connect cluster.
     Unreachable = 6,
     /// The user is not authorized.
     NotAuthorized = 7,

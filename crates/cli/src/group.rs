@@ -4,7 +4,7 @@ mod change;
 mod describe;
 mod list;
 mod members;
-mod seek;
+pub(crate) mod seek;
 
 use clap::Subcommand;
 

@@ -24,6 +24,8 @@ mod cluster;
 mod columns;
 mod completion;
 mod config;
+mod connect;
+mod connector;
 mod console_api;
 mod consume;
 mod context;
@@ -80,6 +82,7 @@ pub use args::{Cli, Command, ConsoleArgs, JournalCommand, QuorumCommand};
 pub use bench::UNOPTIMIZED_NOTICE;
 pub use browser::open_browser;
 pub use columns::{Align, Cell, Column};
+pub use connect::clusters as connect_clusters;
 pub use context::Cluster;
 pub use dev::DevNode;
 pub use dev::initial_topics::initial_dev_topics;
@@ -176,6 +179,11 @@ impl Cli {
                 "--registry selects the registry of a command; a node serves one at schema.registry.listener",
             );
         }
+        if is_local && is_typed("connect") {
+            return Err(
+                "--connect selects the Connect cluster of a command; a node has the keys connect.cluster.NAME.urls",
+            );
+        }
         let is_profile_command = matches!(self.command, Some(Command::Profile(_)));
         if is_profile_command && !is_typed("properties") {
             self.global.properties.clear();
@@ -188,6 +196,9 @@ impl Cli {
         }
         if !is_typed("registry") && (is_typed("profile") || is_profile_command) {
             self.global.registry = None;
+        }
+        if !is_typed("connect") && (is_typed("profile") || is_profile_command) {
+            self.global.connect = None;
         }
         Ok(())
     }
@@ -307,6 +318,7 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
         Command::Cluster(command) => cluster::run(context, command).await,
         Command::Partition(command) => partition::run(context, command).await,
         Command::Mirror(command) => mirror::run(context, command).await,
+        Command::Connector(command) => connector::run(context, command).await,
         Command::Table(command) => table::run(context, command).await,
         Command::Tier(command) => tier::run(context, command).await,
         Command::Acl(command) => acl::run(context, command).await,

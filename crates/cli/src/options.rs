@@ -45,6 +45,9 @@ pub struct Global {
         hide_env = true
     )]
     pub registry: Option<String>,
+    /// URL of a Kafka Connect worker, or the name of a Connect cluster in the profile
+    #[arg(long, global = true, value_name = "URL", env = "CHRONIK_CONNECT", hide_env = true)]
+    pub connect: Option<String>,
     /// Output format: json, yaml, wide, table, or a template such as '%t %p:%o %k %s\n'
     #[arg(
         short,

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::{
     columns::{Align, Cell, Column},
+    connect,
     exit::Exit,
     failure::{Failure, Result},
     files,
@@ -44,7 +45,7 @@ enum ProfileCommand {
         /// The profile
         name: String,
     },
-    /// Create or change a profile; `--bootstrap` sets its cluster, `--registry` its schema registry
+    /// Create or change a profile; `--bootstrap` sets its cluster, `--registry` its schema registry, `--connect` its Connect cluster
     Set(SetArgs),
     /// Delete a profile
     #[command(visible_alias = "rm")]
@@ -169,11 +170,12 @@ fn list(output: &Output, profiles: &Profiles) -> Result<()> {
     output.rows(&COLUMNS, &listed)
 }
 
-/// The properties of `-X`, the addresses of `-b` and the URL of `--registry`.
+/// The properties of `-X`, the addresses of `-b`, and the URLs of `--registry` and `--connect`.
 fn typed_properties(global: &Global) -> Result<Vec<(String, String)>> {
     let mut typed = properties::parse_all(&global.properties)?;
     typed.extend(global.bootstrap.clone().map(|addresses| (BOOTSTRAP.to_owned(), addresses)));
     typed.extend(global.registry.clone().map(|url| (registry::URL.to_owned(), url)));
+    typed.extend(global.connect.clone().map(|urls| (connect::DEFAULT_URLS.to_owned(), urls)));
     Ok(typed)
 }
 
@@ -203,6 +205,7 @@ fn set(env: &Env, global: &Global, profiles: &mut Profiles, args: &SetArgs) -> R
     }
     properties::parse_bootstrap(&profile.bootstrap, &mut Properties::new())?;
     profile.properties.get(registry::URL).map(|url| registry::parse_urls(url)).transpose()?;
+    connect::check_urls(&profile.properties)?;
     profiles.profiles.insert(args.name.clone(), profile);
     Ok(())
 }

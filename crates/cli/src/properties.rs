@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use chronik_types::HostPort;
 
 use crate::{
+    connect,
     exit::Exit,
     failure::{Failure, Result},
     registry, security,
@@ -118,6 +119,9 @@ pub(crate) fn set(properties: &mut Properties, name: &str, value: &str) -> Resul
 pub(crate) fn check_name(name: &str) -> Result<()> {
     if names().any(|known| known == name) {
         return Ok(());
+    }
+    if name.starts_with("connect.") {
+        return connect::check_name(name);
     }
     let replacement = REPLACEMENTS.iter().find(|(names, _)| names.contains(&name));
     let help = match (replacement, nearest(name, names())) {

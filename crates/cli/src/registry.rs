@@ -167,6 +167,15 @@ fn inherits_tokens(properties: &Properties) -> bool {
 
 /// The URLs in a list without `USER:PASSWORD@`, and the first such login.
 pub(crate) fn parse_urls(text: &str) -> Result<(Vec<String>, Option<String>)> {
+    parse_urls_of("the schema registry", DEFAULT_PORT, text)
+}
+
+/// The same for any service.
+pub(crate) fn parse_urls_of(
+    service: &str,
+    default_port: u16,
+    text: &str,
+) -> Result<(Vec<String>, Option<String>)> {
     // A password can contain commas.
     let separated = match text.contains('@') {
         true => text.replace(", http", "\nhttp").replace(",http", "\nhttp"),
@@ -192,7 +201,7 @@ pub(crate) fn parse_urls(text: &str) -> Result<(Vec<String>, Option<String>)> {
             login = Some(percent_decode_str(user_info).decode_utf8_lossy().into_owned());
         }
         urls.push(match scheme.as_str() {
-            "" if !rest.contains([':', '/']) => format!("http://{rest}:{DEFAULT_PORT}"),
+            "" if !rest.contains([':', '/']) => format!("http://{rest}:{default_port}"),
             "" => format!("http://{rest}"),
             _ => format!("{scheme}://{rest}"),
         });
@@ -200,7 +209,7 @@ pub(crate) fn parse_urls(text: &str) -> Result<(Vec<String>, Option<String>)> {
 
     if urls.is_empty() {
         // The text can contain a password.
-        return Err(invalid("the URL of the schema registry is invalid")
+        return Err(invalid(format!("the URL of {service} is invalid"))
             .help("Use http://HOST:PORT or https://HOST:PORT, and separate several by commas."));
     }
     Ok((urls, login))

@@ -1,5 +1,6 @@
-//! `chronik why`: reasons for the state of a group, of a partition or of requests, with the next command.
+//! `chronik why`: reasons for the state of a group, a partition, a connector or requests, with the next command.
 
+mod connector;
 mod group;
 mod history;
 mod latency;
@@ -17,7 +18,9 @@ use chronik_types::Timestamp;
 use clap::Subcommand;
 use serde::Serialize;
 
-use crate::{context::Context, failure::Result, records::highlight::printable, style, units};
+use crate::{
+    context::Context, failure::Result, output::plain, records::highlight::printable, style, units,
+};
 
 /// A question about the state of the cluster.
 #[derive(Debug, Subcommand)]
@@ -26,6 +29,11 @@ pub enum WhyCommand {
     Group(group::GroupArgs),
     /// Show why a partition lacks in-sync replicas or a leader
     Partition(partition::PartitionArgs),
+    /// Show why a connector of Kafka Connect moves no records
+    Connector {
+        /// The connector
+        name: String,
+    },
     /// Show where the time of requests went in the last ten minutes (Chronik Stream only)
     Latency(latency::LatencyArgs),
 }
@@ -35,19 +43,26 @@ pub(crate) async fn run(context: &Context, command: &WhyCommand) -> Result<()> {
     let mut unchecked = Unchecked::default();
     let problems = match (read_problems(context, &mut unchecked).await, command) {
         (Ok(problems), _) => problems,
-        // This question needs only a console, and the broker can be out of reach.
-        (Err(failure), WhyCommand::Latency(_)) => {
+        // These questions need only a console or a worker, and the broker can be out of reach.
+        (Err(failure), WhyCommand::Latency(_) | WhyCommand::Connector { .. }) => {
             failure.into_lookup::<()>().or_note("the problems", &mut unchecked);
             Vec::new()
         }
         (Err(failure), WhyCommand::Group(_) | WhyCommand::Partition(_)) => return Err(failure),
     };
-    if context.output.is_for_people() && !problems.is_empty() {
-        let list = crate::problems::text(&problems, context.now());
+
+    // The remedy of a failed connector is this command.
+    let is_asked_about = |problem: &Problem| {
+        problem.kind == "connector_failed" && matches!(command, WhyCommand::Connector { .. })
+    };
+    let shown = Vec::from_iter(problems.iter().filter(|problem| !is_asked_about(problem)).cloned());
+    if context.output.is_for_people() && !shown.is_empty() {
+        let list = crate::problems::text(&shown, context.now());
         context.output.text(&format!("Problems of the cluster:\n{list}\n"))?;
     }
     let mut diagnosis = match command {
         WhyCommand::Group(args) => group::diagnose(context, args).await?,
+        WhyCommand::Connector { name } => connector::diagnose(context, name).await?,
         WhyCommand::Partition(args) => partition::diagnose(context, args).await?,
         WhyCommand::Latency(args) => latency::diagnose(context, args).await?,
     };
@@ -91,7 +106,7 @@ struct Diagnosis {
 
 impl Diagnosis {
     fn text(&self, now: Timestamp, has_outage: bool) -> String {
-        let mut text = format!("{}\n", self.state);
+        let mut text = format!("{}\n", printable(self.state.as_bytes()));
         if self.findings.is_empty() {
             let other = if has_outage { "other " } else { "" };
             let _ = writeln!(text, "\nNo {other}cause found. Checked: {}.", self.checks.join(", "));
@@ -105,7 +120,7 @@ impl Diagnosis {
                 let _ = writeln!(text, "  {quiet}{evidence}{quiet:#}");
             }
             if let Some(command) = &finding.command {
-                let _ = writeln!(text, "  $ {command}");
+                let _ = writeln!(text, "  $ {}", plain(command));
             }
         }
         text.extend(self.history.iter().map(|period| history::text(period, now)));

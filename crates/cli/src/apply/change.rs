@@ -1,9 +1,10 @@
-//! Changes of users, roles, rights, quotas, groups and schemas.
+//! Changes of users, roles, rights, quotas, groups, schemas and connectors.
 
 use std::{fmt, sync::Arc};
 
 use chronik_admin::{
     acls::{self, Entry},
+    connect,
     lookup::Unchecked,
     quotas::{self, Entity},
     roles,
@@ -100,6 +101,9 @@ pub(super) enum Action {
     Register(Registry, Arc<SchemaFile>),
     SetLevel(Registry, String, Level),
     DeleteSubject(Registry, String),
+    /// One request makes all differences of a connector, so only one of their lines has it.
+    Connector(Option<Box<connect::Plan>>),
+    DeleteConnector(connect::Cluster, String),
 }
 
 impl Change {
@@ -117,9 +121,17 @@ impl Change {
 
     pub fn is_reset(&self) -> bool {
         matches!(self.action, Action::SetQuota(.., None))
+            || (matches!(self.action, Action::Connector(_))
+                && self.kind == Kind::Set
+                && self.new.is_none())
             || self
                 .settings()
                 .is_some_and(|(_, keys)| keys.iter().any(|(_, value)| value.is_none()))
+    }
+
+    /// Whether the request of another change makes this one.
+    pub fn is_only_shown(&self) -> bool {
+        matches!(self.action, Action::Connector(None))
     }
 
     pub fn settings(&self) -> Option<(Target, Keys)> {
@@ -241,6 +253,9 @@ impl Change {
             Action::DeleteSubject(registry, subject) => {
                 registry.delete(&subject, None, false).await?
             }
+            Action::Connector(Some(plan)) => plan.apply().await?,
+            Action::Connector(None) => {}
+            Action::DeleteConnector(cluster, name) => cluster.delete(&name).await?,
         }
         Ok(())
     }

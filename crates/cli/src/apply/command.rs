@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 
 use super::{ApplyArgs, Change, Mode, Plan, Setup, change::Keys};
 use crate::{
+    connect,
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
@@ -38,8 +39,14 @@ async fn run_with(
 ) -> Result<()> {
     let client = context.client().await?;
     let registry = setup.file.schemas.as_ref().map(|_| context.registry()).transpose()?;
+    let connect = if setup.file.connectors.is_some() {
+        connect::required(context).await?
+    } else {
+        Vec::new()
+    };
     let mode = if args.prune { Mode::Prune } else { Mode::Add };
-    let compare = || setup.plan(&client, context.connection_options(), registry.as_ref(), mode);
+    let compare =
+        || setup.plan(&client, context.connection_options(), registry.as_ref(), &connect, mode);
 
     let plan = compare().await?;
     show(context, &client, &plan).await?;

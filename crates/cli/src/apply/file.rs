@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use chronik_admin::connect::mask_patterns;
 use chronik_env::Env;
 use serde::{Deserialize, de::IgnoredAny};
 
@@ -29,6 +30,7 @@ pub(super) struct WantedFile {
     pub quotas: Option<Vec<WantedQuota>>,
     pub groups: Option<Vec<WantedGroup>>,
     pub schemas: Option<Vec<WantedSchema>>,
+    pub connectors: Option<Vec<WantedConnector>>,
     /// Sections that begin with `x-` hold anchors, as in Compose files. Others are errors.
     #[serde(flatten)]
     other_sections: BTreeMap<String, IgnoredAny>,
@@ -102,6 +104,19 @@ pub(super) struct WantedSchema {
     pub compatibility: Option<String>,
 }
 
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct WantedConnector {
+    /// By default that in its file.
+    pub name: Option<String>,
+    /// The name of its Connect cluster, if the profile has several.
+    pub cluster: Option<String>,
+    pub file: Option<PathBuf>,
+    /// These keys replace those of the file.
+    #[serde(default, deserialize_with = "or_empty")]
+    pub config: Config,
+}
+
 fn invalid(path: &Path, reason: impl Display) -> Failure {
     Failure::new(Exit::Configuration, format!("{}: {reason}", path.display()))
 }
@@ -130,7 +145,8 @@ impl WantedFile {
         // Empty documents, such as the one after a final `---`, are skipped.
         let mut documents: Vec<Self> =
             serde_saphyr::from_multiple_with_options(&text, yaml_options())
-                .map_err(|error| invalid(path, error))?;
+                // The error shows the lines around its place, which can have the password of a connector.
+                .map_err(|error| invalid(path, mask_patterns(&error.to_string())))?;
         if documents.len() > 1 {
             return Err(invalid(path, "it has several YAML documents; join their sections in one"));
         }
@@ -143,12 +159,13 @@ impl WantedFile {
     fn check(&mut self) -> Result<(), String> {
         if let Some(name) = self.other_sections.keys().find(|name| !name.starts_with("x-")) {
             return Err(format!(
-                "unknown field `{name}`, expected one of topics, users, roles, acls, quotas, groups, schemas"
+                "unknown field `{name}`, expected one of topics, users, roles, acls, quotas, groups, schemas, connectors"
             ));
         }
         if self.topics.is_none() && self.has_only_topics() {
             return Err(
-                "it has no topics, users, roles, acls, quotas, groups or schemas".to_owned()
+                "it has no topics, users, roles, acls, quotas, groups, schemas or connectors"
+                    .to_owned(),
             );
         }
 
@@ -182,13 +199,14 @@ impl WantedFile {
     }
 
     pub fn has_only_topics(&self) -> bool {
-        let Self { users, roles, acls, quotas, groups, schemas, .. } = self;
+        let Self { users, roles, acls, quotas, groups, schemas, connectors, .. } = self;
         users.is_none()
             && roles.is_none()
             && acls.is_none()
             && quotas.is_none()
             && groups.is_none()
             && schemas.is_none()
+            && connectors.is_none()
     }
 
     /// A path in this file, which is relative to its directory.

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, path::PathBuf, str::FromStr};
 
 use chronik_admin::groups::{self, Destination, Move};
 use chronik_client::{Client, GroupPositions, GroupType, PartitionName};
+use chronik_types::Timestamp;
 use clap::Args;
 use serde::Deserialize;
 
@@ -70,7 +71,7 @@ impl FromStr for Target {
     }
 }
 
-const COLUMNS: [Column<Move>; 5] = [
+pub(crate) const COLUMNS: [Column<Move>; 5] = [
     Column { title: "TOPIC", align: Align::Left, cell: |row| row.topic.as_str().into() },
     Column {
         title: "PARTITION",
@@ -107,14 +108,7 @@ pub(super) async fn run(context: &Context, args: &SeekArgs) -> Result<()> {
             groups::plan_restore(&client, &saved, &committed).await??
         }
         Target::Place(place) => {
-            let to = match place {
-                Place::Start => Destination::Start,
-                Place::End => Destination::End,
-                Place::Offset(offset) => Destination::Offset(*offset),
-                Place::Back(records) => Destination::Relative(-records),
-                Place::Forward(records) => Destination::Relative(*records),
-                Place::Time(moment) => Destination::Time(moment.resolve(context.now())),
-            };
+            let to = destination(place, context.now());
             groups::plan_seek(&client, to, &partitions, &committed).await??
         }
     };
@@ -140,6 +134,17 @@ pub(super) async fn run(context: &Context, args: &SeekArgs) -> Result<()> {
         context.output.note(&format!("Moved group {} in {parts}.", args.group));
     }
     Failure::summary(failures, total)
+}
+
+pub(crate) fn destination(place: &Place, now: Timestamp) -> Destination {
+    match place {
+        Place::Start => Destination::Start,
+        Place::End => Destination::End,
+        Place::Offset(offset) => Destination::Offset(*offset),
+        Place::Back(records) => Destination::Relative(-records),
+        Place::Forward(records) => Destination::Relative(*records),
+        Place::Time(moment) => Destination::Time(moment.resolve(now)),
+    }
 }
 
 /// The selected partitions; without selection, those with committed offsets.

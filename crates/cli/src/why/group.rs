@@ -5,18 +5,24 @@ use std::time::Duration;
 use chronik_admin::{
     findings::{
         CONSUMER_CHECKS, QUEUE_CHECKS, Trend, can_read_without_members, checks_of_group,
-        findings_of_group, findings_of_topics, is_behind,
+        findings_of_group, findings_of_topics, findings_of_unread, is_behind,
     },
     groups::{self, Description},
     history::Scope,
+    lookup::{Lookup, Unchecked},
     retention::{self, Retention},
 };
 use chronik_client::{Client, GroupType};
 use clap::Args;
 
-use super::{Diagnosis, history::Period, observe, was_checked};
+use super::{Diagnosis, connector, history::Period, observe, was_checked};
 use crate::{
-    console_api, context::Context, failure::Result, group::summary, units::parse_duration,
+    console_api,
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    group::summary,
+    units::parse_duration,
 };
 
 /// Arguments of `why group`.
@@ -37,10 +43,42 @@ pub struct GroupArgs {
 }
 
 pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diagnosis> {
+    let mut unchecked = Unchecked::default();
+    let of_sink = connector::of_group(context, &args.group, &mut unchecked).await;
+    let of_sink = of_sink
+        .map_or_else(Failure::into_lookup, Lookup::Known)
+        .or_note("its connector", &mut unchecked)
+        .flatten();
+    let of_group = diagnose_group(context, args, of_sink.is_some()).await;
+
+    let mut diagnosis = match (of_group, of_sink) {
+        // A task that fails at its first record commits nothing, and so leaves no group.
+        (Err(failure), Some(of_sink)) if failure.exit == Exit::NotFound => of_sink,
+        (Err(failure), _) => return Err(failure),
+        (Ok(mut diagnosis), Some(of_sink)) => {
+            diagnosis.findings.retain(|finding| !of_sink.findings.contains(finding));
+            diagnosis.findings.splice(..0, of_sink.findings);
+            diagnosis.unchecked.include(&of_sink.unchecked);
+            diagnosis
+        }
+        (Ok(diagnosis), None) => diagnosis,
+    };
+    if args.console.is_none() {
+        diagnosis
+            .findings
+            .splice(..0, connector::hint_without_cluster(context, &args.group).await?);
+    }
+    diagnosis.unchecked.include(&unchecked);
+    Ok(diagnosis)
+}
+
+/// `has_cause` says that its connector explains why it stands still, so that its members and its trend would only mislead.
+async fn diagnose_group(context: &Context, args: &GroupArgs, has_cause: bool) -> Result<Diagnosis> {
     let client = context.client().await?;
     let mut group = describe(context, &client, &args.group).await?;
     let mut trend = None;
-    if (is_behind(&group) || can_read_without_members(&group)) && !args.time.is_zero() {
+    if (is_behind(&group) || can_read_without_members(&group)) && !args.time.is_zero() && !has_cause
+    {
         let (begin, before) = (context.env.clock.monotonic(), group);
         observe(context, args.time).await;
         group = describe(context, &client, &args.group).await?;
@@ -55,7 +93,11 @@ pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diag
         retention.get(topics.iter().position(|topic| *topic == name)?)
     };
     let mut findings = findings_of_topics(&client, &group, &mut unchecked).await?;
-    findings.extend(findings_of_group(&group, of_topic, trend));
+    findings.extend(if has_cause {
+        findings_of_unread(&group, of_topic)
+    } else {
+        findings_of_group(&group, of_topic, trend)
+    });
     let mut checks = checks_of_group(group.group_type());
     checks.retain(|check| was_checked(check, &unchecked));
     if let Some(url) = &args.console {
