@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from nodes import FAILED, PASSWORD, UNREACHABLE
+from nodes import FAILED, PASSWORD, UNREACHABLE, wait_for
 from runner.http_server import Handler, Server
 
 LIST = "GET /connectors?expand=status&expand=info"
@@ -141,3 +141,15 @@ def test_control_characters_do_not_reach_the_terminal(nodes, worker, command):
     assert "before" in output
     assert "after" in output
     assert output.replace("\n", "").isprintable()
+
+
+def test_a_running_task_of_a_worker_that_has_left_is_outdated(cluster, worker):
+    """A real worker gives this state only with Connect's default delay of five minutes."""
+    status = status_of("RUNNING", worker_id="gone:8083")
+    status["connector"]["worker_id"] = cluster.workers[0].address
+    worker.add_connector(status)
+
+    def why():
+        return cluster.chronik("why", "connector", "old", connect=worker.url)
+
+    wait_for("the finding", lambda: "the state of task 0 on gone:8083 is outdated" in why())

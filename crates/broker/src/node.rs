@@ -9,6 +9,7 @@
 
 pub(crate) mod background;
 pub(crate) mod broker_lifecycle;
+mod connect;
 pub(crate) mod cordon;
 mod directory_list;
 mod dynamic_config;

@@ -3,6 +3,7 @@
 pub(crate) mod acls;
 mod change;
 pub(crate) mod clients;
+pub(crate) mod connectors;
 pub(crate) mod deleted_topics;
 pub(crate) mod events;
 pub(crate) mod groups;
@@ -69,6 +70,7 @@ pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
         ("groups", groups::routes()),
         ("transactions", transactions::routes()),
         ("mirrors", mirrors::routes()),
+        ("connectors", connectors::routes()),
         ("nodes", nodes::routes()),
         ("rebalance", rebalance::routes()),
         ("settings", settings::routes()),

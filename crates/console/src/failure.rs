@@ -1,11 +1,14 @@
 //! Errors of the API: what failed and why, the next step, and a command that helps.
 
+use std::collections::BTreeMap;
+
 use axum::{
     Extension, Json,
     http::StatusCode,
     response::{IntoResponse, Response},
 };
 use chronik_admin::{
+    connect,
     explanation::{Cause, Explanation, explain},
     lookup::Lookup,
     rights::Right,
@@ -29,6 +32,10 @@ pub struct ApiError {
     command: Option<String>,
     /// Whether the cluster has refused the request, so that each repetition would be another denial in its audit log.
     is_denial: bool,
+    /// The reason for each key of a connector that is invalid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    invalid_keys: Option<Box<BTreeMap<String, String>>>,
 }
 
 /// Part of a response whose request must not be repeated without the user.
@@ -42,7 +49,14 @@ impl ApiError {
     #[must_use]
     pub fn new(status: StatusCode, error: impl Into<String>) -> Self {
         let is_denial = status == StatusCode::FORBIDDEN;
-        Self { status, error: error.into(), hint: None, command: None, is_denial }
+        Self {
+            status,
+            error: error.into(),
+            hint: None,
+            command: None,
+            is_denial,
+            invalid_keys: None,
+        }
     }
 
     /// An invalid request.
@@ -108,6 +122,25 @@ impl From<schemas::Error> for ApiError {
             Cause::Other => StatusCode::UNPROCESSABLE_ENTITY,
         };
         Self::new(status, error.message)
+    }
+}
+
+impl From<connect::Error> for ApiError {
+    fn from(error: connect::Error) -> Self {
+        let status = match error.cause {
+            // These are about the login of the console, and not about the rights of its user.
+            Cause::Unreachable | Cause::WrongLogin | Cause::NotAuthorized => {
+                StatusCode::BAD_GATEWAY
+            }
+            Cause::NotFound => StatusCode::NOT_FOUND,
+            Cause::Other => StatusCode::UNPROCESSABLE_ENTITY,
+        };
+        let invalid_keys = (!error.invalid_keys.is_empty()).then(|| Box::new(error.invalid_keys));
+        let converted = Self { invalid_keys, ..Self::new(status, error.message) };
+        match error.help {
+            Some(help) => converted.hint(help),
+            None => converted,
+        }
     }
 }
 

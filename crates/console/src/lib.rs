@@ -21,6 +21,7 @@ mod api;
 mod assets;
 mod bundle;
 mod catch_up;
+mod connect;
 mod event_log;
 mod events;
 mod failure;
@@ -60,6 +61,7 @@ pub use chronik_admin::{
     groups::{QueueCounts, QueuePartition},
     measurements,
 };
+pub use connect::ConnectClusters;
 pub use failure::ApiError;
 pub use own_node::{Access, ListenerLogin, NodeResponse, OwnNode};
 pub use provider::IdentityProvider;
@@ -86,6 +88,8 @@ pub struct Options {
     pub sessions: Option<Arc<dyn SessionStore>>,
     /// The schema registry of another cluster.
     pub registry: Option<Registry>,
+    /// The Kafka Connect clusters.
+    pub connect: ConnectClusters,
 }
 
 /// A console. Clones share their state.

@@ -12,6 +12,7 @@ use chronik_admin::{
 use chronik_registry::{Request, Response};
 use chronik_security::{
     Caller, Principal,
+    acl::Operation,
     sasl::{ClientCredentials, SaltedPassword},
 };
 
@@ -67,6 +68,16 @@ pub trait OwnNode: Send + Sync {
         address: IpAddr,
         request: Request,
     ) -> NodeResponse<'_, Response>;
+    /// Records the change of a connector. `is_done` is `None` if Connect has not confirmed it.
+    fn audit_connector(
+        &self,
+        caller: Caller,
+        verb: &'static str,
+        object: String,
+        is_done: Option<bool>,
+    ) -> NodeResponse<'_, ()>;
+    /// Records that a user lacks this right on the cluster for such a change.
+    fn audit_connect_denial(&self, caller: Caller, operation: Operation) -> NodeResponse<'_, ()>;
 }
 
 impl fmt::Debug for dyn OwnNode {

@@ -89,6 +89,9 @@ impl Problem {
         let mirror = problem.objects.iter().find_map(|object| object.strip_prefix("mirror/"));
         let page = match (mirror, topics.as_slice()) {
             (Some(name), _) => format!("/mirrors/{}", encode(name)),
+            _ if problem.objects.iter().any(|object| object.starts_with("connect/")) => {
+                "/connectors".to_owned()
+            }
             (_, []) => "/nodes".to_owned(),
             (_, [name]) => format!("/topics/{}", encode(name)),
             _ => "/topics".to_owned(),

@@ -392,6 +392,7 @@ pub(crate) mod tests {
             own_node: None,
             sessions: None,
             registry: None,
+            connect: crate::ConnectClusters::default(),
         };
         Sessions::new(Env::real(), options)
     }

@@ -10,13 +10,13 @@ use axum::{Extension, http::StatusCode};
 use chronik_admin::{schemas::Decoder, tables::ReaderLogin};
 use chronik_client::{Client, Topics};
 use chronik_env::Env;
-use chronik_security::Credential;
+use chronik_security::{Caller, Credential};
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OnceCell, Semaphore, watch};
 
 use crate::{
-    Options,
+    ConnectClusters, Options,
     catch_up::CatchUp,
     event_log::EventLog,
     events::Events,
@@ -161,6 +161,14 @@ impl View {
     /// Findings about the configuration.
     pub fn warnings(&self) -> &[String] {
         &self.options.warnings
+    }
+
+    pub fn caller(&self) -> Caller {
+        self.access.borrow().caller.clone()
+    }
+
+    pub fn connect(&self) -> &ConnectClusters {
+        &self.options.connect
     }
 
     /// The node that serves the console, if there is one.

@@ -20,7 +20,11 @@ command: string | null,
 /**
  * Whether the cluster has refused the request, so that each repetition would be another denial in its audit log.
  */
-is_denial: boolean, };
+is_denial: boolean, 
+/**
+ * The reason for each key of a connector that is invalid.
+ */
+invalid_keys?: { [key in string]: string }, };
 
 /**
  * What a tool could not check, in the order of its lookups.
@@ -1406,6 +1410,295 @@ text: string,
  * What to do.
  */
 remedy: string, };
+
+/**
+ * The connectors of all Connect clusters.
+ */
+export type Connectors = { 
+/**
+ * The time of this response, by the clock that has set `read_ms`.
+ */
+time_ms: number, clusters: Array<ConnectClusterState>, connectors: Array<ConnectorSummary>, 
+/**
+ * Without a configured cluster: the URLs that workers announce in their groups. The console does not call them.
+ */
+announced_workers: Array<string>, };
+
+/**
+ * How current the connectors of a cluster are.
+ */
+export type ConnectClusterState = { name: string, 
+/**
+ * The time of their states; null before the first response.
+ */
+read_ms: number | null, 
+/**
+ * Why the last request has failed.
+ */
+error: string | null, hint: string | null, };
+
+/**
+ * The connectors that write or read a topic.
+ */
+export type TopicConnectors = { connectors: Array<ConnectorSummary>, unchecked: Unchecked, };
+
+/**
+ * The response to a change of a connector.
+ */
+export type ConnectorChange = { 
+/**
+ * The keys that change.
+ */
+differences: Array<ConnectorDifference>, 
+/**
+ * The state a few seconds after the change; null in a dry run, and if no worker has told it.
+ */
+connector: ConnectorSummary | null, 
+/**
+ * Whether the request was only checked.
+ */
+dry_run: boolean, 
+/**
+ * In the dry run of a deletion or move: what it would affect.
+ */
+effect: string | null, 
+/**
+ * Ignored fields, and effects that the sender probably does not expect.
+ */
+warnings: Array<string>, };
+
+/**
+ * A connector in a list.
+ */
+export type ConnectorSummary = { 
+/**
+ * The name of its Connect cluster.
+ */
+cluster: string, 
+/**
+ * Its name.
+ */
+name: string, 
+/**
+ * `source` or `sink`.
+ */
+type: string, 
+/**
+ * Its plugin.
+ */
+class: string | null, 
+/**
+ * The worst state of the connector and its tasks. Connect can add states.
+ */
+state: string, 
+/**
+ * What that state means.
+ */
+health: ConnectorHealth, 
+/**
+ * The number of its tasks.
+ */
+tasks: number, 
+/**
+ * The number of those that run.
+ */
+running_tasks: number, 
+/**
+ * The number of those that have failed.
+ */
+failed_tasks: number, 
+/**
+ * The consumer group of a sink.
+ */
+group: string | null, };
+
+/**
+ * The meaning of a state.
+ */
+export type ConnectorHealth = "good" | "idle" | "warn" | "bad";
+
+/**
+ * A connector with its tasks.
+ */
+export type ConnectorDescription = { 
+/**
+ * The connector itself, and then its tasks.
+ */
+parts: Array<ConnectorPart>, 
+/**
+ * With masks in the place of secrets; null without the right to see it.
+ */
+config: { [key in string]: string } | null, 
+/**
+ * The topics that it has used; null if the workers do not track them.
+ */
+topics: Array<string> | null, 
+/**
+ * What could not be read.
+ */
+unchecked: Unchecked, 
+/**
+ * The name of its Connect cluster.
+ */
+cluster: string, 
+/**
+ * Its name.
+ */
+name: string, 
+/**
+ * `source` or `sink`.
+ */
+type: string, 
+/**
+ * Its plugin.
+ */
+class: string | null, 
+/**
+ * The worst state of the connector and its tasks. Connect can add states.
+ */
+state: string, 
+/**
+ * What that state means.
+ */
+health: ConnectorHealth, 
+/**
+ * The number of its tasks.
+ */
+tasks: number, 
+/**
+ * The number of those that run.
+ */
+running_tasks: number, 
+/**
+ * The number of those that have failed.
+ */
+failed_tasks: number, 
+/**
+ * The consumer group of a sink.
+ */
+group: string | null, };
+
+/**
+ * A connector without its tasks, or one task.
+ */
+export type ConnectorPart = { 
+/**
+ * The number of the task; null for the connector.
+ */
+task: number | null, 
+/**
+ * Its own state.
+ */
+state: string, 
+/**
+ * What that state means.
+ */
+health: ConnectorHealth, 
+/**
+ * The worker that has it.
+ */
+worker: string | null, 
+/**
+ * The innermost error of the trace.
+ */
+cause: string | null, 
+/**
+ * Java's stack trace after a failure; null without the right to see it.
+ */
+trace: string | null, };
+
+/**
+ * The reasons for the state of a connector.
+ */
+export type ConnectorDiagnosis = { 
+/**
+ * A sentence about its state.
+ */
+state: string, 
+/**
+ * The records that a sink has not committed; null for a source, and if they are unknown.
+ */
+lag: number | null, 
+/**
+ * The most urgent ones first.
+ */
+findings: Array<Finding>, 
+/**
+ * What could not be checked.
+ */
+unchecked: Unchecked, };
+
+/**
+ * A key that changes, with masks in the place of secrets. So both values can look the same.
+ */
+export type ConnectorDifference = { 
+/**
+ * The key.
+ */
+key: string, 
+/**
+ * Null if it is not set.
+ */
+old: string | null, 
+/**
+ * Null if it is removed.
+ */
+new: string | null, };
+
+/**
+ * A position in a partition of Kafka or of the source. Both are the text of JSON, whose numbers a browser would round.
+ */
+export type ConnectorOffset = { 
+/**
+ * The partition.
+ */
+partition: string, 
+/**
+ * The position.
+ */
+offset: string, };
+
+/**
+ * A class of connectors.
+ */
+export type Plugin = { 
+/**
+ * The value of `connector.class`.
+ */
+class: string, 
+/**
+ * `source` or `sink`.
+ */
+type: string, 
+/**
+ * The version that the plugin reports.
+ */
+version: string | null, };
+
+/**
+ * A key in the configuration of a plugin.
+ */
+export type PluginKey = { 
+/**
+ * The key.
+ */
+name: string, 
+/**
+ * Such as `STRING`, `INT` or `PASSWORD`.
+ */
+type: string, 
+/**
+ * Whether it has no default.
+ */
+required: boolean, 
+/**
+ * The default.
+ */
+default_value: string | null, 
+/**
+ * The description of the plugin's authors.
+ */
+documentation: string | null, };
 
 /**
  * The origin of the events that a user gets.

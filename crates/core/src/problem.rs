@@ -129,17 +129,18 @@ impl Problem {
     }
 }
 
-/// The problems of the listeners of a node, which are above monitoring and so cannot be asked. By the name of the listener.
+/// The problems of the parts of a node that are above monitoring, and so cannot be asked: its listeners, and the watch of
+/// Connect clusters. By the name of the part.
 #[derive(Default)]
-pub struct ListenerProblems(Mutex<BTreeMap<String, Problem>>);
+pub struct ReportedProblems(Mutex<BTreeMap<String, Problem>>);
 
-impl ListenerProblems {
-    /// Replaces or ends the problem of a listener.
-    pub fn set(&self, listener: &str, problem: Option<Problem>) {
+impl ReportedProblems {
+    /// Replaces or ends the problem of a part.
+    pub fn set(&self, part: &str, problem: Option<Problem>) {
         let mut problems = self.0.lock();
         match problem {
-            Some(problem) => problems.insert(listener.to_owned(), problem),
-            None => problems.remove(listener),
+            Some(problem) => problems.insert(part.to_owned(), problem),
+            None => problems.remove(part),
         };
     }
 

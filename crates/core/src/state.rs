@@ -33,7 +33,7 @@ use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
 use crate::partition::table::Partitions;
 use crate::partition::topic_settings::SettingsSource;
-use crate::problem::ListenerProblems;
+use crate::problem::ReportedProblems;
 use crate::reader::LogReader;
 use crate::replication::Replication;
 use crate::replication::quota::ReplicationQuotas;
@@ -61,7 +61,7 @@ pub struct Core {
     pub detours: Detours,
     pub features: FeatureList,
     pub failures: Failures,
-    pub listener_problems: ListenerProblems,
+    pub reported_problems: ReportedProblems,
     pub metrics: CoreMetrics,
     pub events: Arc<dyn EventSink>,
     pub audit_log: AuditLog,
@@ -110,7 +110,7 @@ impl Core {
             volume_list: VolumeListLock::default(),
             detours: Detours::default(),
             failures: Failures::default(),
-            listener_problems: ListenerProblems::default(),
+            reported_problems: ReportedProblems::default(),
             audit_log: AuditLog::default(),
             client_log: LogLimit::default(),
             features,

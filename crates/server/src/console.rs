@@ -10,11 +10,12 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use chronik_admin::connect::Cluster;
 use chronik_broker::Node;
 use chronik_cli::{ConsoleArgs, Failure, Global};
 use chronik_config::{AdminUsers, ConsoleMode, HttpAddress, Listener, NodeConfig, OidcClient};
+use chronik_console::{ConnectClusters, IdentityProvider, Options};
 pub(crate) use chronik_console::{Console, run_filter_process};
-use chronik_console::{IdentityProvider, Options};
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::ListenerInfo;
 use chronik_security::{Caller, sasl::Mechanism};
@@ -38,6 +39,7 @@ pub(crate) fn of_node(
     bound: &[Arc<ListenerInfo>],
     node: &Arc<RwLock<Option<Node>>>,
     decompression: &Arc<DecompressionBudget>,
+    connect: &[Cluster],
 ) -> Option<Console> {
     if config.console == ConsoleMode::Off {
         return None;
@@ -79,6 +81,7 @@ pub(crate) fn of_node(
         own_node: Some(Arc::new(NodeData { node, clients })),
         sessions: Some(Arc::new(sessions)),
         registry: None,
+        connect: ConnectClusters::new(env, connect.to_vec()),
     };
     Some(Console::new(env.clone(), options))
 }
@@ -166,6 +169,7 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
         own_node: None,
         sessions: None,
         registry: cluster.registry,
+        connect: ConnectClusters::new(&cluster.env, cluster.connect),
     };
     let routes = Console::new(cluster.env, options).router();
     let url = format!("http://{}:{}/", address.host, listener.port);

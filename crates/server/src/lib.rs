@@ -22,6 +22,8 @@ mod access;
 mod cgroup;
 #[cfg(feature = "cli")]
 mod config_command;
+#[cfg(feature = "cli")]
+mod connect;
 #[cfg_attr(not(feature = "console"), path = "no_console.rs")]
 mod console;
 #[cfg(feature = "cli")]

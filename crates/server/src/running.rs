@@ -14,6 +14,12 @@ use tokio::{
     task::JoinHandle,
 };
 
+#[cfg(feature = "cli")]
+use crate::{
+    connect,
+    node_client::NodeHandle,
+    proxy::{self, RunningProxy},
+};
 use crate::{
     console,
     http::{self, Admin},
@@ -26,11 +32,6 @@ use crate::{
     quorum_discovery,
     readiness::Readiness,
     registry::{Prepared, RunningRegistry},
-};
-#[cfg(feature = "cli")]
-use crate::{
-    node_client::NodeHandle,
-    proxy::{self, RunningProxy},
 };
 
 /// Error of a node start.
@@ -45,6 +46,9 @@ pub enum StartError {
     /// The client of the object store cannot be prepared.
     #[error("cannot use remote.log.storage.url: {0}")]
     Store(StoreError),
+    /// The client of a Connect cluster cannot be prepared.
+    #[error("{0}")]
+    Connect(String),
     /// The node itself cannot be started.
     #[error(transparent)]
     Node(#[from] chronik_broker::StartError),
@@ -97,6 +101,8 @@ impl Running {
         reserved_topics: Vec<String>,
         store: Option<Arc<dyn ObjectStore>>,
     ) -> Result<Self, StartError> {
+        #[cfg(feature = "cli")]
+        let connect = connect::clusters(&env, config).map_err(StartError::Connect)?;
         let server = Server::bind(options::net(config, open_files), &env).await?;
         let node = Arc::new(RwLock::new(None));
         let readiness = Readiness::new(&node, config.setup_file.is_some());
@@ -110,8 +116,15 @@ impl Running {
         if let (Some(admin), Some(level)) = (&config.admin_listener, level.clone()) {
             let listener =
                 HttpListener::bind(&env, &admin.address, &config.trusted_proxies).await?;
-            let console =
-                console::of_node(&env, config, &server.listeners(), &node, &decompression);
+            let console = console::of_node(
+                &env,
+                config,
+                &server.listeners(),
+                &node,
+                &decompression,
+                #[cfg(feature = "console")]
+                &connect,
+            );
             console_url = console.as_ref().and(options::console_url(config, Some(listener.port)));
             let state = Admin {
                 node: Arc::clone(&node),
@@ -192,6 +205,10 @@ impl Running {
         let proxy = proxy.map(|prepared| prepared.start(&env, &started, connections_max));
         *slot = Some(started);
         drop(slot);
+        #[cfg(feature = "cli")]
+        for cluster in connect {
+            tokio::spawn(connect::watch(NodeHandle::new(&node), cluster));
+        }
         Ok(Self {
             node,
             listeners,

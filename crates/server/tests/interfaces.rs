@@ -8,6 +8,7 @@ mod keys;
 mod metrics;
 mod quoted;
 mod routes;
+mod worker;
 
 use std::{
     collections::BTreeSet,

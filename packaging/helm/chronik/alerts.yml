@@ -528,6 +528,24 @@ groups:
           description: >-
             Stop members that are not needed, or increase group.share.max.share.sessions and restart the broker.
 
+      - alert: ChronikConnectorFailed
+        expr: max by (job) (chronik_problems{kind="connector_failed"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a connector of Kafka Connect has failed"
+          description: >-
+            Connect does not restart it. `chronik cluster health` names it, and `chronik why connector NAME` the cause.
+
+      - alert: ChronikConnectUnreachable
+        expr: max by (job) (chronik_problems{kind="connect_unreachable"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: no worker of a Connect cluster answers"
+          description: >-
+            Its connectors can be down. `chronik cluster health` names the cluster and the error.
+
       - alert: ChronikUnsupportedClient
         expr: max by (job) (chronik_problems{kind="unsupported_client"}) > 0
         for: 15m

@@ -62,6 +62,7 @@ pub const SUITES: &[Stage] = &[
         &["programs", "clients", "readers", "faketime"],
     ),
     suite("languages", "tests/packages/run languages", &["languages"]),
+    suite("connect", "tests/connect/run", &["connect"]),
     suite("http", "tests/http/run", &["programs", "http"]),
     suite("differential", "tests/differential/run", &["kafka"]),
     suite("histories", "tests/histories/run", &["clients"]),

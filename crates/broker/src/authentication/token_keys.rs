@@ -112,7 +112,7 @@ impl ProviderKeys {
                 Err(error) => self.missing_keys(core.options.node_id, error),
                 Ok(()) => None,
             };
-            core.listener_problems.set(&self.listener, problem);
+            core.reported_problems.set(&self.listener, problem);
             retry.wait(result, self.provider.refresh_interval).await;
         }
     }

@@ -26,7 +26,7 @@ use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
-    Caller, Change, Done,
+    Caller, Change, Done, connectors,
     list::{ListQuery, Order, Page},
     settings::Changes,
 };
@@ -172,6 +172,7 @@ async fn describe(
     ));
     let queue = read_queue(&view, &description).await?;
     findings.extend(diagnose_consumers(&view, &description, queue.as_ref()).await?);
+    findings.splice(..0, connectors::hint_for_group(&view, &description.group).await?);
     Ok(Json(GroupDetail {
         coordinator: snapshot.nodes.iter().find(is_coordinator).map(|node| node.id),
         lag_history: figure.series,
@@ -190,7 +191,11 @@ async fn describe_consumers(
 ) -> Result<Json<Vec<Finding>>> {
     let group = groups::read(view.client().await?, &id, None, view.env().clock.wall()).await?;
 
-    Ok(Json(diagnose_consumers(&view, &group, read_queue(&view, &group).await?.as_ref()).await?))
+    let mut findings = connectors::findings_for_group(&view, &id).await?;
+    findings.extend(
+        diagnose_consumers(&view, &group, read_queue(&view, &group).await?.as_ref()).await?,
+    );
+    Ok(Json(findings))
 }
 
 /// The records of a share group by state.

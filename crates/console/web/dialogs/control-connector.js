@@ -35,7 +35,7 @@ export function ControlConnector({ connector, action, saved }) {
   return use(Dialog, {
     title: `${action} connector ${connector.name}`,
     action,
-    command: command(verb, connector.name, all ? "--all" : null),
+    command: command("connector", verb, connector.name, all ? "--all" : null),
     run,
     children: [
       el("p", null, all ? "The connector and all its tasks start again at their offsets." : ACTIONS[action].effect),

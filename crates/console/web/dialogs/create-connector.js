@@ -47,7 +47,7 @@ export function CreateConnector({ clusters }) {
     action: plan ? "Create" : "Check",
     wide: true,
     ready: !isEmpty,
-    command: command("create", fileName, ...(name ? ["--name", name] : [])),
+    command: command("connector", "create", fileName, ...(name ? ["--name", name] : [])),
     run,
     children: [
       el(

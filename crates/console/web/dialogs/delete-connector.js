@@ -27,7 +27,7 @@ export function DeleteConnector({ connector }) {
     action: "Delete connector",
     danger: true,
     ready: name === connector.name && dryRun.value !== null,
-    command: command("delete", connector.name),
+    command: command("connector", "delete", connector.name),
     run,
     children: [
       use(Consequences, dryRun),
@@ -53,7 +53,7 @@ export function ResetConnector({ connector, saved }) {
     action: "Reset offsets",
     danger: true,
     ready: name === connector.name && dryRun.value !== null,
-    command: command("reset", connector.name),
+    command: command("connector", "reset", connector.name),
     run,
     children: [
       use(Consequences, dryRun),

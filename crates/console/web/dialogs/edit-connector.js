@@ -61,7 +61,7 @@ export function EditConnector({ connector, saved }) {
     action: plan ? "Save" : "Check",
     wide: true,
     ready: changes.length > 0 && masked.length === 0,
-    command: command("alter", connector.name, ...assignments(plan)),
+    command: command("connector", "alter", connector.name, ...assignments(plan)),
     run,
     children: [
       el("p", null, "A change restarts the tasks. All other keys keep their values, also the secret ones."),

@@ -26,7 +26,7 @@ export const shortClass = (plugin) => plugin.slice(plugin.lastIndexOf(".") + 1);
 
 /** A state with the tasks, as in the command line: `FAILED, 1 of 2 tasks running`. @param {ConnectorSummary} connector */
 export function stateText({ state, health, tasks, running_tasks: running }) {
-  if (tasks === 0) return state === "STOPPED" ? state : `${state}, no tasks`;
+  if (tasks === 0) return health === "idle" ? state : `${state}, no tasks`;
   if (running === tasks || health === "idle") return `${state}, ${plural(tasks, "task")}`;
   return `${state}, ${running} of ${plural(tasks, "task")} running`;
 }
@@ -54,5 +54,5 @@ export function useStates(source) {
 export function useConnectorCommand(cluster) {
   const { value } = /** @type {import("./data.js").Data<import("../api").Connectors>} */ (useOnce("/connectors"));
   const choice = value?.clusters.length === 1 ? [] : ["--connect", cluster];
-  return (...words) => command("connector", ...words, ...choice);
+  return (...words) => command(...words, ...choice);
 }

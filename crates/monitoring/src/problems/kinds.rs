@@ -89,6 +89,13 @@ kinds! {
     PROVIDER_KEYS_MISSING: "provider_keys_missing", Bad,
         "Make the identity provider reachable from this node, or correct sasl.oauthbearer.jwks.endpoint.url. The node \
          keeps trying, and so do its clients (docs/security.md#while-the-provider-is-down).";
+    CONNECTOR_FAILED: "connector_failed", Notice,
+        "`chronik why connector NAME` names the cause. Remove it, and run `chronik connector restart NAME` \
+         (docs/connect.md#find-the-cause-of-a-failure).",
+        "chronik connector list";
+    CONNECT_UNREACHABLE: "connect_unreachable", Notice,
+        "Start the workers, or correct the keys connect.cluster.* of the nodes. Until then, the states of these connectors are \
+         unknown.";
     UNEVEN: "uneven", Notice,
         "Rebalance the cluster (docs/operations.md#balance-the-cluster), or remove the node if it was drained.",
         "chronik cluster rebalance";

@@ -41,7 +41,7 @@ pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
     faults.extend(foreign_metadata(monitoring));
     faults.extend(file_limit(monitoring));
     faults.extend(unsupported_clients(monitoring));
-    faults.extend(monitoring.core.listener_problems.all());
+    faults.extend(monitoring.core.reported_problems.all());
     let certificates = monitoring.core.options.certificates.validities();
     faults.extend(certificates.filter_map(|(name, valid)| certificate(node, name, &valid, now)));
     faults

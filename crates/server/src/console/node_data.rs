@@ -10,7 +10,7 @@ use chronik_console::{
     measurements::{ApiLatency, ClientUsage, DiskTimes, Latency, SlowRequest},
 };
 use chronik_registry::{Request, Response};
-use chronik_security::{Caller, Principal};
+use chronik_security::{Caller, Principal, acl::Operation};
 
 use super::clients::ConsoleClients;
 use crate::node_client::{NodeHandle, NotRunning};
@@ -82,6 +82,26 @@ impl OwnNode for NodeData {
             let registry = node.schema_registry();
             async move { registry.call(&principal, address, request).await }
         }))
+    }
+
+    fn audit_connector(
+        &self,
+        caller: Caller,
+        verb: &'static str,
+        object: String,
+        is_done: Option<bool>,
+    ) -> NodeResponse<'_, ()> {
+        let audit = move |node: &Node| {
+            node.audit_connector(&caller.principal, caller.address, verb, &object, is_done)
+        };
+        Box::pin(async move { Ok(self.node.read(audit).await?) })
+    }
+
+    fn audit_connect_denial(&self, caller: Caller, operation: Operation) -> NodeResponse<'_, ()> {
+        let audit = move |node: &Node| {
+            node.audit_connect_denial(&caller.principal, caller.address, operation)
+        };
+        Box::pin(async move { Ok(self.node.read(audit).await?) })
     }
 
     fn metadata_entries(&self, end: i64) -> NodeResponse<'_, Vec<MetadataEntry>> {

@@ -43,6 +43,8 @@ fn reads_key(code: &str, key: &ConfigKey) -> bool {
     let is_default_of = |topic: &&ConfigKey| topic.synonyms.iter().any(|one| one.name == key.name);
     // The keys of quota windows are read by their common prefix.
     let name = key.name.find("window.").map_or(key.name, |at| &key.name[..at + "window.".len()]);
+    // The keys of a Connect cluster are read without their prefix.
+    let name = chronik_config_keys::connect_key(name).map_or(name, |(_, key)| key);
     topic_keys().chain(group_keys()).filter(is_default_of).any(ConfigKey::has_effect)
         || [key.name, name].iter().any(|name| code.contains(&format!("\"{name}\"")))
 }
@@ -53,12 +55,14 @@ fn names(keys: impl Iterator<Item = &'static ConfigKey>) -> Vec<&'static str> {
 
 const NONE: [&str; 0] = [];
 const SETUP: &str = "server/src/setup.rs";
+const CONNECT: &str = "cli/src/connect.rs";
 /// The typed values of groups.
 const GROUP_CONFIG: &str = "config-keys/src/group_config.rs";
 
 #[test]
 fn a_node_key_is_used_exactly_if_code_reads_it() {
-    let code = code(&["config/src", "controller/src", BROKER, GROUP_CONFIG, SETUP]) + &bounds();
+    let code =
+        code(&["config/src", "controller/src", BROKER, GROUP_CONFIG, SETUP, CONNECT]) + &bounds();
     let wrong = broker_keys().filter(|key| match key.has_effect() {
         true => !reads_key(&code, key),
         false if key.config_type == ConfigType::Class => false,

@@ -148,6 +148,14 @@ const WITH_STORE: &[Sample] = &[
     ("topic restore events --dry-run -P tiered", "has_final_positions"),
 ];
 
+const WITH_CONNECT: &[Sample] = &[
+    ("connector list -P connect", "failed_tasks"),
+    ("connector describe a -P connect", "trace"),
+    ("connector plugins -P connect", "class"),
+    ("connector plugins Sink -P connect", "required"),
+    ("connector pause a -P connect", "running_tasks"),
+];
+
 const AFTER_FAILURE: &[Sample] = &[
     ("cluster status", "\"isr\""),
     ("events", "severity"),
@@ -159,10 +167,12 @@ const AFTER_FAILURE: &[Sample] = &[
 /// Commands whose subcommands have the same fields.
 const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
 
-/// Commands that are not run: they print no JSON or only the `message` of `topic delete`, except `dev`, `table give-up`, `tier give-up`, `tier restore` and `transaction describe`.
+/// Commands that are not run: they print no JSON or only the fields of `topic delete` or `connector pause`, except `dev`, `table give-up`, `tier give-up`, `tier restore` and `transaction describe`.
 const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
+    connector alter, connector create, connector delete, connector reset, connector restart, \
+    connector resume, connector seek, connector stop, \
     dev, group delete, group forget, healthcheck, journal inspect, journal skip, login, logout, manual, \
     mirror delete, mirror follow, mirror resume, mirror resync, partition elect, \
     partition drain-dir, partition move-dir, quorum inspect, quorum recover, \
@@ -172,7 +182,7 @@ const NOT_RUN: &str = "\
     transaction abort, transaction describe, user block, user delete, user password, user unblock, version";
 
 /// Objects whose keys are data.
-const MAPS: [&str; 2] = [".summaries", ".phases"];
+const MAPS: [&str; 3] = [".summaries", ".phases", "connector describe .config"];
 
 pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
     for (name, text) in FILES {
@@ -192,6 +202,11 @@ pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
     }
     entries.extend(of_mirror(cluster));
     entries.extend(of_tier(cluster));
+    cluster.run(&format!(
+        "profile set connect -b unused.example --connect {}",
+        super::worker::start()
+    ));
+    entries.extend(run(cluster, WITH_CONNECT));
     // `dev` would take the default ports, and the first summary of a cluster exists only after minutes.
     add_fields("json dev ", &json!([chronik_cli::DevNode::default()]), &mut entries);
     // No command begins a transaction.
@@ -264,7 +279,8 @@ fn command_of(arguments: &str) -> String {
 
 /// The commands that are in no list of this module.
 fn without_sample() -> Vec<String> {
-    let samples = [HEALTHY, WITH_MIRROR, WITH_STORE, AFTER_FAILURE].into_iter().flatten();
+    let samples =
+        [HEALTHY, WITH_MIRROR, WITH_STORE, WITH_CONNECT, AFTER_FAILURE].into_iter().flatten();
     let samples = samples.map(|(arguments, _)| *arguments);
     let known: Vec<_> = samples.chain(NOT_RUN.split(", ")).map(command_of).collect();
     let leaves = commands::all().into_iter().filter(|(_, command)| !command.has_subcommands());
