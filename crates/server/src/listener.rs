@@ -8,6 +8,7 @@
 //! - Each listener has its own threads, so that it delays neither the clients of the node nor the other listeners.
 //! - A connection that is not admitted within [`ADMISSION_TIMEOUT`] is closed.
 //! - No connection receives requests for longer than [`AGE_MAX`], so that a removed certificate authority takes effect.
+//!   After such a removal, the endless responses to clients with certificates end within the same time.
 
 mod connections;
 mod forwarded;
@@ -272,10 +273,14 @@ impl Context {
         configure(&stream, KEEPALIVE);
         let serving = async {
             let Some(tls) = &self.tls else { return self.serve(stream, peer, stop).await };
+            let revocation = tls.next_revocation(AGE_MAX);
             match tls.accept(stream).await {
                 Ok((stream, principal)) => {
-                    peer.certificate.get_or_init(|| principal);
-                    self.serve(stream, peer, stop).await;
+                    let has_certificate = peer.certificate.get_or_init(|| principal).is_some();
+                    tokio::select! {
+                        () = self.serve(stream, peer, stop) => {}
+                        () = revocation, if has_certificate => self.warn(peer, "an authority has left the trust store"),
+                    }
                 }
                 // Probes of load balancers only open and close a connection.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {}

@@ -1,6 +1,6 @@
 //! TLS for a listener with another protocol than Kafka's, with the same stores and the same reload.
 
-use std::{io, sync::Arc};
+use std::{io, sync::Arc, time::Duration};
 
 use chronik_config::Tls;
 use chronik_env::Disk;
@@ -35,6 +35,16 @@ impl TlsAcceptor {
         let stream = tokio_rustls::TlsAcceptor::from(self.0.config()).accept(stream).await?;
         let principal = self.0.client_of(&stream).map_err(io::Error::other)?;
         Ok((stream, principal))
+    }
+
+    /// Completes at the first check that misses one of the certificates that are trusted at this call.
+    pub fn next_revocation(&self, interval: Duration) -> impl Future<Output = ()> + use<'_> {
+        let before = self.0.active();
+        async move {
+            while before.trusted.is_subset(&self.0.active().trusted) {
+                tokio::time::sleep(interval).await;
+            }
+        }
     }
 
     /// Activates changed stores forever. `listener` is the name in log lines.

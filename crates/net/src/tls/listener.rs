@@ -129,6 +129,11 @@ impl TlsListener {
         Arc::clone(&self.state.lock().active.config)
     }
 
+    /// The active stores.
+    pub(super) fn active(&self) -> Arc<LoadedTls> {
+        Arc::clone(&self.state.lock().active)
+    }
+
     /// The validity of the active certificate.
     pub(crate) fn validity(&self) -> Option<Range<Timestamp>> {
         self.state.lock().active.validity.clone()

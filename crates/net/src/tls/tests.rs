@@ -368,3 +368,17 @@ async fn clients_of_a_removed_authority_are_disconnected_over_time() {
         () = test => {}
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_acceptor_reports_a_removed_authority_and_no_added_one() {
+    let env = env();
+    let tls = Arc::new(settings("server.pem", "ca.pem", ClientAuth::Required));
+    let acceptor = TlsAcceptor::load(tls, Arc::clone(&env.disk)).unwrap();
+    tokio::spawn(acceptor.clone().watch("test"));
+    let mut revocation = std::pin::pin!(acceptor.next_revocation(Duration::from_secs(20)));
+
+    replace(&env, "ca.pem", &[bytes("ca.pem"), bytes("other-ca.pem")].concat());
+    assert!(timeout(Duration::from_secs(60), &mut revocation).await.is_err());
+    replace(&env, "ca.pem", bytes("other-ca.pem"));
+    timeout(Duration::from_secs(60), revocation).await.unwrap();
+}
