@@ -15,6 +15,16 @@ fn the_proxy_is_off_unless_it_has_an_address() {
 }
 
 #[test]
+fn a_certificate_has_the_same_name_at_the_proxy() {
+    let file = "listeners=SSL://localhost:9092\nhttp.proxy.listener=https://:8082\nssl.keystore.location=/key.pem\n\
+                ssl.truststore.location=/ca.pem\nssl.client.auth=required\n\
+                listener.name.ssl.ssl.principal.mapping.rules=RULE:CN=(.*)/$1/\n";
+    let remedy = "listener.name.http_proxy.ssl.principal.mapping.rules";
+    assert!(errors_of(file).contains(remedy));
+    assert!(from_file(&format!("{file}{remedy}=RULE:CN=(.*)/$1/")).http_proxy.is_some());
+}
+
+#[test]
 fn a_connect_cluster_has_urls_without_a_login() {
     let config = from_file(
         "connect.cluster.a.urls=http://b\nconnect.cluster.a.basic.auth.user.info=ann:hunter2",
