@@ -96,7 +96,7 @@ impl<T> Batch<T> {
         let Content::Built(bytes) = &self.content else { return Vec::new() };
         let partition = PartitionName::new("", 0);
         let mut unlimited = usize::MAX;
-        let extracted = extract(&partition, 0, bytes, &[], &mut unlimited, usize::MAX)
+        let extracted = extract(&partition, 0, bytes, &[], &mut unlimited, 0, usize::MAX)
             .map(|extracted| extracted.records);
         let records: Vec<Record> =
             extracted.unwrap_or_default().into_iter().map(|found| found.record).collect();

@@ -36,6 +36,8 @@ pub struct FetchPlan {
     pub options: ReadOptions,
     /// Size limit of the response, except for a single larger batch.
     pub response_bytes: i32,
+    /// The memory of records after which no further batch is decompressed.
+    pub extracted_bytes: usize,
     /// How long the leader waits for records. This delays the later requests on its connection.
     pub wait: Duration,
 }
@@ -101,6 +103,7 @@ async fn fetch(
     let budget = client.decompression();
     let mut bytes_left =
         if budget.is_some() { SHARED_EXTRACTED_BYTES_MAX } else { EXTRACTED_BYTES_MAX };
+    let bytes_spared = bytes_left.saturating_sub(plan.extracted_bytes);
     let mut fetched = Vec::new();
     for topic in &response.responses {
         let with_id = topic_ids.iter().find(|(_, id)| **id == topic.topic_id);
@@ -117,6 +120,7 @@ async fn fetch(
                         data,
                         options.isolation,
                         &mut bytes_left,
+                        bytes_spared,
                         budget.as_deref(),
                     )
                     .await?
@@ -133,7 +137,7 @@ async fn fetch(
 }
 
 fn request(plan: &FetchPlan) -> FetchRequest<'_> {
-    let FetchPlan { offsets, topic_ids, options, response_bytes, wait } = plan;
+    let FetchPlan { offsets, topic_ids, options, response_bytes, wait, .. } = plan;
     let share = response_bytes / i32::try_from(offsets.len()).unwrap_or(i32::MAX).max(1);
     let mut topics: Vec<FetchTopic<'_>> = Vec::new();
     for (name, offset) in offsets {
@@ -168,6 +172,7 @@ async fn read(
     data: &FetchPartitionData<'_>,
     isolation: Isolation,
     bytes_left: &mut usize,
+    bytes_spared: usize,
     budget: Option<&DecompressionBudget>,
 ) -> Result<Found, Error> {
     let aborted = data.aborted_transactions.as_deref().unwrap_or_default();
@@ -179,14 +184,22 @@ async fn read(
         });
     };
     let is_compressed = || batches(bytes).flatten().any(|(header, _)| header.is_compressed());
-    let extracted = match budget.filter(|_| *bytes_left > 0 && is_compressed()) {
-        None => extract(partition, from, bytes, aborted, bytes_left, DECOMPRESSED_BYTES_MAX),
+    let extracted = match budget.filter(|_| *bytes_left > bytes_spared && is_compressed()) {
+        None => extract(
+            partition,
+            from,
+            bytes,
+            aborted,
+            bytes_left,
+            bytes_spared,
+            DECOMPRESSED_BYTES_MAX,
+        ),
         Some(budget) => {
             let (name, copy, aborted, left) =
                 (partition.clone(), bytes.to_vec(), aborted.to_vec(), *bytes_left);
             let work = move |limit| {
                 let mut left = left;
-                Ok((extract(&name, from, &copy, &aborted, &mut left, limit)?, left))
+                Ok((extract(&name, from, &copy, &aborted, &mut left, bytes_spared, limit)?, left))
             };
             let is_over_limit =
                 |result: &Result<_, _>| result.as_ref().is_err_and(BatchError::is_over_limit);

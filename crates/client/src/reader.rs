@@ -238,6 +238,7 @@ impl Reader {
                 topic_ids: BTreeMap::new(),
                 options: self.options,
                 response_bytes: RESPONSE_BYTES,
+                extracted_bytes: usize::MAX,
                 wait: MAX_WAIT,
             };
             let client = self.client.clone();

@@ -85,13 +85,15 @@ pub(crate) struct Extracted {
 
 /// Extracts the records from `from` on. Control records are skipped, and also the records of aborted
 /// transactions, which the broker lists for readers of committed records. The memory of the records is
-/// subtracted from `bytes_left`, and the extraction ends when that is 0. `batch_bytes_max` limits the decompression of each batch.
+/// subtracted from `bytes_left`, and the extraction ends when that is 0. No further batch begins when only `bytes_spared` are left.
+/// `batch_bytes_max` limits the decompression of each batch.
 pub(crate) fn extract(
     partition: &PartitionName,
     from: i64,
     bytes: &[u8],
     aborted: &[AbortedTransaction],
     bytes_left: &mut usize,
+    bytes_spared: usize,
     batch_bytes_max: usize,
 ) -> Result<Extracted, BatchError> {
     let mut aborted: Vec<_> = aborted.iter().collect();
@@ -99,7 +101,7 @@ pub(crate) fn extract(
     let mut aborted_producers = HashSet::new();
     let mut extracted = Extracted { records: Vec::new(), next_offset: from };
     for batch in batches(bytes) {
-        if *bytes_left == 0 {
+        if *bytes_left <= bytes_spared {
             break;
         }
         let (header, batch) = batch?;
@@ -255,7 +257,7 @@ mod tests {
         let aborted = [AbortedTransaction { producer_id: 1, first_offset: 0 }];
         let partition = PartitionName::new("t", 0);
         let extracted =
-            extract(&partition, 0, &bytes.concat(), &aborted, &mut 9_999, usize::MAX).unwrap();
+            extract(&partition, 0, &bytes.concat(), &aborted, &mut 9_999, 0, usize::MAX).unwrap();
         let expected = ["committed", "without transaction", "committed later"];
         assert_eq!(values(&extracted), expected.map(str::as_bytes));
         assert_eq!(extracted.next_offset, 7);
@@ -265,14 +267,14 @@ mod tests {
     fn records_before_the_fetch_offset_are_skipped() {
         let bytes = [batch(10, -1, false, &["a", "b", "c"]), batch(13, -1, false, &["d"])].concat();
         let partition = PartitionName::new("t", 0);
-        let extracted = extract(&partition, 12, &bytes, &[], &mut 9_999, usize::MAX).unwrap();
+        let extracted = extract(&partition, 12, &bytes, &[], &mut 9_999, 0, usize::MAX).unwrap();
         assert_eq!(values(&extracted), [b"c", b"d"]);
         assert_eq!(extracted.next_offset, 14);
         let partial =
-            extract(&partition, 12, &bytes[..bytes.len() - 1], &[], &mut 9_999, usize::MAX)
+            extract(&partition, 12, &bytes[..bytes.len() - 1], &[], &mut 9_999, 0, usize::MAX)
                 .unwrap();
         assert_eq!((values(&partial), partial.next_offset), (vec![&b"c"[..]], 13));
-        let nothing = extract(&partition, 12, &[], &[], &mut 9_999, usize::MAX).unwrap();
+        let nothing = extract(&partition, 12, &[], &[], &mut 9_999, 0, usize::MAX).unwrap();
         assert_eq!((nothing.records.len(), nothing.next_offset), (0, 12));
     }
 
@@ -282,9 +284,9 @@ mod tests {
         let partition = PartitionName::new("t", 0);
         for from in 0..2 {
             let mut left = 1;
-            let one = extract(&partition, from, &bytes, &[], &mut left, usize::MAX).unwrap();
+            let one = extract(&partition, from, &bytes, &[], &mut left, 0, usize::MAX).unwrap();
             assert_eq!((one.records.len(), one.next_offset), (1, from + 1));
-            let nothing = extract(&partition, from, &bytes, &[], &mut left, usize::MAX).unwrap();
+            let nothing = extract(&partition, from, &bytes, &[], &mut left, 0, usize::MAX).unwrap();
             assert_eq!((nothing.records.len(), nothing.next_offset), (0, from));
         }
     }

@@ -118,6 +118,8 @@ impl Watched {
             topic_ids: topic_ids.collect(),
             options: ReadOptions { isolation: Isolation::ReadCommitted, partition_bytes: bytes },
             response_bytes: bytes,
+            // Compressed batches of this size can have a hundred times as many bytes of records.
+            extracted_bytes: usize::try_from(bytes).unwrap_or(0),
             wait,
         }
     }

@@ -67,7 +67,7 @@ pub(crate) struct Follower {
     proxy: Arc<Proxy>,
     session: Session,
     cursors: BTreeMap<PartitionName, Cursor>,
-    /// Limit of the stored batches that the leaders return together.
+    /// Limit of the records that the leaders return together, except for the last batch of each.
     bytes_max: usize,
     leaders: BTreeMap<i32, Leader>,
     tasks: JoinSet<(Watched, Event)>,

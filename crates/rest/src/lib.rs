@@ -42,7 +42,7 @@ use axum::{
     Router,
     http::{StatusCode, header::CONTENT_TYPE},
     middleware,
-    routing::{get, post},
+    routing::get,
 };
 use chronik_env::Env;
 use chronik_security::Caller;
@@ -199,14 +199,7 @@ impl Proxy {
             )
             .route("/topics/{topic}/partitions/{partition}/offsets", get(metadata::offsets))
             .route("/topics/{topic}/partitions/{partition}/records", get(read::records))
-            .route("/v3/clusters", get(v3::topics::clusters))
-            .route("/v3/clusters/{cluster}/topics", post(v3::topics::create))
-            .route(
-                "/v3/clusters/{cluster}/topics/{topic}",
-                get(v3::topics::describe).delete(v3::topics::delete),
-            )
-            .route("/v3/clusters/{cluster}/topics/{topic}/configs:alter", post(v3::topics::alter))
-            .route("/v3/clusters/{cluster}/topics/{topic}/records", post(v3::records::write))
+            .merge(v3::routes())
             .merge(instances::routes(self))
             .merge(queues::routes())
             .fallback(unknown)
@@ -234,7 +227,7 @@ impl Proxy {
                         tasks.spawn(leaving);
                     }
                 }
-                // Other nodes have told the clients that these instances have ended, and can have new ones of their names.
+                // Other nodes have notified the clients that these instances have ended, and can have new ones of their names.
                 () = &mut fencing => {
                     for leaving in self.instances.close_all() {
                         tasks.spawn(leaving);

@@ -63,6 +63,11 @@ impl Sessions {
     }
 
     async fn of_caller(&self, proxy: &Proxy, caller: &Caller) -> Result<Session> {
+        // The login allows for the skew of clocks, but a broker serves no expired token. Clients get a new one after the status 401.
+        if token_expiry(caller).is_some_and(|expiry| expiry <= proxy.env.clock.wall()) {
+            return Err(ApiError::new(code::UNAUTHENTICATED, "The token has expired."));
+        }
+
         let now = proxy.env.clock.monotonic();
         let is_young = |session: &Session| now.since(session.began) < AGE_MAX;
         let key = ((caller.principal.clone(), caller.address), token_expiry(caller));

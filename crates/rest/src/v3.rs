@@ -3,16 +3,45 @@
 mod objects;
 mod parts;
 pub(crate) mod records;
-pub(crate) mod topics;
+mod topics;
 
-use axum::http::{HeaderMap, header::CONTENT_TYPE};
+use std::sync::Arc;
+
+use axum::{
+    Router,
+    extract::Request,
+    http::{HeaderMap, Method, header::CONTENT_TYPE},
+    middleware,
+    routing::{get, post},
+};
 use chronik_client::Topics;
 
 use crate::{
-    body,
+    Proxy, body,
     error::{ApiError, Result, code},
     sessions::Session,
 };
+
+pub(crate) fn routes() -> Router<Arc<Proxy>> {
+    const TOPIC: &str = "/v3/clusters/{cluster}/topics/{topic}";
+    Router::new()
+        .route("/v3/clusters", get(topics::clusters))
+        .route("/v3/clusters/{cluster}/topics", post(topics::create))
+        .route(TOPIC, get(topics::describe).delete(topics::delete))
+        .route(&format!("{TOPIC}/configs:alter"), post(topics::alter))
+        .route(&format!("{TOPIC}/records"), post(records::write))
+        .route_layer(middleware::map_request(refuse_parameters))
+}
+
+/// A client that sends `?validate_only=true` must not get a real change.
+async fn refuse_parameters(request: Request) -> Result<Request> {
+    let has_parameters = request.uri().query().is_some_and(|query| !query.is_empty());
+    if has_parameters && request.method() != Method::GET {
+        let text = "A change has no parameters. To only check a new topic or settings, put validate_only into the body.";
+        return Err(ApiError::bad_request(text));
+    }
+    Ok(request)
+}
 
 async fn cluster_id(session: &Session) -> Result<String> {
     Ok(session.client.metadata(Topics::None).await?.cluster_id.unwrap_or_default())

@@ -29,7 +29,7 @@ impl Acquired<'_> {
         let Self { key, name, ranges, bytes } = *self;
         let Some(from) = ranges.iter().map(|range| range.first_offset).min() else { return Ok(()) };
 
-        let extracted = extract(name, from, bytes, &[], bytes_left, DECOMPRESSED_BYTES_MAX);
+        let extracted = extract(name, from, bytes, &[], bytes_left, 0, DECOMPRESSED_BYTES_MAX);
         let extracted = extracted.map_err(|error| Error::Corrupt {
             partition: name.clone(),
             offset: from,

@@ -114,6 +114,12 @@ impl State {
     /// Leaves the group, and forgets the partitions with their positions.
     pub async fn clear(&mut self) {
         self.positions = Positions::default();
+        self.leave().await;
+    }
+
+    /// Leaves the group, in order to join it with other topics.
+    pub async fn leave(&mut self) {
+        self.positions.forget_cursors();
         if let Source::Subscribed(membership) = std::mem::replace(&mut self.source, Source::None) {
             membership.leave().await;
         }

@@ -6,9 +6,7 @@ use std::{
 };
 
 use chronik_admin::extent;
-use chronik_client::{
-    Client, GroupOffsets, Isolation, Metadata, PartitionName, Position as Wanted, Topics,
-};
+use chronik_client::{Client, GroupOffsets, Isolation, Metadata, PartitionName, Topics};
 use chronik_types::Uuid;
 use tokio::time::timeout;
 
@@ -39,7 +37,7 @@ struct Position {
 }
 
 impl Positions {
-    /// Notes where these topics end now, and returns the known ends.
+    /// Notes where these topics end now, and returns the known first ends.
     pub async fn note_ends(
         &mut self,
         client: &Client,
@@ -49,14 +47,19 @@ impl Positions {
         let partitions = Vec::from_iter(metadata.topics.iter().flat_map(extent::partitions));
         let ends = current_ends(client, &partitions).await;
 
+        // A topic that was subscribed before keeps its first end.
+        self.first_ends.retain(|(id, _), _| metadata.topics.iter().any(|topic| topic.id == *id));
+        let mut first_ends = HashMap::new();
         for topic in &metadata.topics {
             for name in extent::partitions(topic) {
-                self.first_ends
+                let end = self
+                    .first_ends
                     .entry((topic.id, name.partition))
                     .or_insert(ends.get(&name).copied());
+                first_ends.extend(end.map(|end| (name, end)));
             }
         }
-        Ok(ends)
+        Ok(first_ends)
     }
 
     /// The cursors of the assigned partitions. A new one gets its committed offset, or else that of `auto.offset.reset`.
@@ -111,6 +114,11 @@ impl Positions {
                 Ok(current_ends(client, std::slice::from_ref(name)).await.remove(name))
             }
         }
+    }
+
+    /// For the next subscription, whose partitions begin at their committed offsets or their first ends.
+    pub fn forget_cursors(&mut self) {
+        self.known.clear();
     }
 
     /// `since` is that of the assignment.
@@ -204,7 +212,8 @@ async fn current_ends(
     client: &Client,
     partitions: &[PartitionName],
 ) -> HashMap<PartitionName, i64> {
-    let request = partitions.iter().map(|name| (name.clone(), Wanted::End)).collect();
+    let request =
+        partitions.iter().map(|name| (name.clone(), chronik_client::Position::End)).collect();
     let Ok(Ok(found)) =
         timeout(ENDS_TIMEOUT, client.list_offsets(request, Isolation::ReadCommitted)).await
     else {

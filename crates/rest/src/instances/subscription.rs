@@ -57,7 +57,7 @@ pub(super) async fn subscribe(mut turn: Turn, body: Body) -> Result<StatusCode> 
     let client = LastingClient::connect(&turn.proxy, &turn.session.caller).await?;
 
     commits::before_leaving(&mut turn).await;
-    turn.state.clear().await;
+    turn.state.leave().await;
     let ends = note_ends(&mut turn, &names).await?;
     commits::first_offsets(&mut turn, ends).await;
     turn.state.source =
@@ -99,7 +99,9 @@ pub(super) async fn assign(mut turn: Turn, body: Body) -> Result<StatusCode> {
     require_reading(&turn, &topics).await?;
 
     commits::before_leaving(&mut turn).await;
-    note_ends(&mut turn, &topics).await?;
+    let mut ends = note_ends(&mut turn, &topics).await?;
+    ends.retain(|name, _| partitions.contains(name));
+    commits::first_offsets(&mut turn, ends).await;
     let generation = Generation::default();
     let partitions = partitions.into_iter().map(|name| (name, generation.id)).collect();
     turn.state.source = Source::Assigned(Assignment { generation, partitions });

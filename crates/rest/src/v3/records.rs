@@ -1,6 +1,6 @@
 //! Writes of version 3: a body has any number of records, and each gets a line as soon as it is stored.
 
-use std::{convert::Infallible, sync::Arc};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use axum::{
     Json,
@@ -16,7 +16,9 @@ use bytes::Bytes;
 use chronik_admin::schemas::Part;
 use chronik_client::Record;
 use chronik_types::Timestamp;
+use futures_util::stream::{self, StreamExt as _};
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 
 use super::{
     check_cluster, in_v3,
@@ -32,6 +34,9 @@ use crate::{
     sessions::Session,
     write::{Decoded, Destination, decode_headers},
 };
+
+/// A body that pauses for this time is a stream, whose client waits for the response.
+const STREAM_PAUSE: Duration = Duration::from_millis(500);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -72,8 +77,6 @@ struct Upload {
     cluster_id: String,
     topic: String,
     objects: Objects,
-    /// The record that was read to find out whether it is the only one.
-    first: Option<Received>,
     has_ended: bool,
 }
 
@@ -86,26 +89,39 @@ pub(crate) async fn write(
 ) -> Result<Response> {
     require_json(&headers)?;
     check_cluster(&session, &cluster_id).await?;
+    let body = if headers.contains_key(CONTENT_LENGTH) { whole(&proxy, body).await? } else { body };
     let objects = Objects::new(body);
-    let mut upload =
-        Upload { proxy, session, cluster_id, topic, objects, first: None, has_ended: false };
+    let mut upload = Upload { proxy, session, cluster_id, topic, objects, has_ended: false };
 
     // A client that sends one record usually checks only the status.
-    if headers.contains_key(CONTENT_LENGTH) {
-        let first = upload
-            .receive()
-            .await?
-            .ok_or_else(|| ApiError::bad_request("The request has no record."))?;
-        if !upload.objects.has_more().await? {
-            return Ok(Json(upload.store(first).await?).into_response());
+    let mut first_line = None;
+    if let Ok(has_record) = timeout(STREAM_PAUSE, upload.objects.has_more()).await {
+        has_record?;
+        let no_record = || ApiError::bad_request("The request has no record.");
+        let first = upload.receive().await?.ok_or_else(no_record)?;
+        let result = upload.store(first).await;
+        if let Ok(Ok(false)) = timeout(STREAM_PAUSE, upload.objects.has_more()).await {
+            return Ok(Json(result?).into_response());
         }
-        upload.first = Some(first);
+        first_line = Some(line(result));
     }
 
-    let lines = futures_util::stream::unfold(upload, async |mut upload| {
-        Some((Ok::<_, Infallible>(upload.next_line().await?), upload))
-    });
+    let later_lines =
+        stream::unfold(upload, async |mut upload| Some((upload.next_line().await?, upload)));
+    let lines = stream::iter(first_line).chain(later_lines).map(Ok::<_, Infallible>);
     Ok(([(CONTENT_TYPE, "application/json")], Body::from_stream(lines)).into_response())
+}
+
+/// Reads a body before the response begins. nginx sends no more of it after that.
+async fn whole(proxy: &Proxy, body: Body) -> Result<Body> {
+    let mut reservation = proxy.memory.reservation();
+    let bytes = body::read(body, &mut reservation).await?;
+    Ok(reservation.attach(bytes).into())
+}
+
+fn line(result: Result<Stored>) -> Bytes {
+    let text = result.map_or_else(|error| body::to_json(&error), |stored| body::to_json(&stored));
+    [&text[..], b"\r\n"].concat().into()
 }
 
 impl Upload {
@@ -123,15 +139,10 @@ impl Upload {
                 Err(error)
             }
         };
-        let line =
-            result.map_or_else(|error| body::to_json(&error), |stored| body::to_json(&stored));
-        Some([&line[..], b"\r\n"].concat().into())
+        Some(line(result))
     }
 
     async fn receive(&mut self) -> Result<Option<Received>> {
-        if let Some(first) = self.first.take() {
-            return Ok(Some(first));
-        }
         let has_more = tokio::select! {
             biased;
             () = self.proxy.stopping() => {

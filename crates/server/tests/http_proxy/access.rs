@@ -4,6 +4,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::json;
 
 use super::{Http, start};
+use crate::{identity_provider::IdentityProvider, wait::wait_for};
 
 const RECORD: &str = r#"{"records": [{"value": 1}]}"#;
 
@@ -101,4 +102,23 @@ fn only_the_pages_of_listed_origins_can_write() {
     assert!(preflight.status == 204 && preflight.head.contains(CONSENT), "{}", preflight.head);
     assert!(shop.send("POST /topics/t", RECORD).head.contains(CONSENT));
     assert_eq!(shell.run("chronik consume t --all"), "1\n");
+}
+
+#[test]
+fn a_token_that_has_just_expired_needs_a_new_login() {
+    let provider = IdentityProvider::start();
+    let mut settings = provider.settings();
+    settings.retain(|setting| !setting.starts_with("console."));
+    settings.push("listeners=SASL_PLAINTEXT://127.0.0.1:0".to_owned());
+    let (_shell, http) = start("tokens", &Vec::from_iter(settings.iter().map(String::as_str)));
+    let with_new_token =
+        || http.with(&format!("Authorization: Bearer {}", provider.sign("kafka", "")));
+    wait_for(
+        "the keys of the provider",
+        || with_new_token().send("GET /topics", "").status,
+        |status| *status == 200,
+    );
+
+    provider.change(|behavior| behavior.lifetime = std::time::Duration::ZERO);
+    with_new_token().refused("GET /topics", "", 40101, "expired");
 }

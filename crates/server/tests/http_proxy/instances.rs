@@ -306,3 +306,30 @@ fn a_later_member_begins_where_the_first_has_subscribed() {
     first.expect("DELETE ", "", 204);
     assert_eq!(second.poll("timeout=30000"), json!([1]));
 }
+
+#[test]
+fn a_wider_subscription_skips_no_record_of_its_earlier_topics() {
+    let (_shell, http) = start("wider", &[]);
+    http.write("t", 0..1, 1);
+    let instance = Instance::create(&http, "a", json!({"auto.commit.enable": false}));
+    instance.expect("POST /subscription", r#"{"topics": ["t"]}"#, 204);
+    http.write("t", 1..2, 1);
+    http.write("u", 2..3, 1);
+
+    instance.expect("POST /subscription", r#"{"topics": ["t", "u"]}"#, 204);
+    assert_eq!(instance.poll("timeout=30000"), json!([1]));
+}
+
+#[test]
+fn a_later_instance_begins_where_the_first_has_got_its_assignment() {
+    let (_shell, http) = start("assigned-again", &[]);
+    http.write("t", 0..1, 1);
+    let assignment = r#"{"partitions": [{"topic": "t", "partition": 0}]}"#;
+    let first = Instance::create(&http, "a", json!({}));
+    first.expect("POST /assignments", assignment, 204);
+    http.write("t", 1..2, 1);
+
+    let later = Instance::create(&http, "b", json!({}));
+    later.expect("POST /assignments", assignment, 204);
+    assert_eq!(later.poll("timeout=30000"), json!([1]));
+}

@@ -49,3 +49,16 @@ fn requests_need_a_finished_upgrade() {
         |status| *status == 200,
     );
 }
+
+#[test]
+fn a_slow_stream_of_compressed_records_leaves_memory_for_others() {
+    let (shell, http) = start("compressed", &["memory.http.bytes=16777216"]);
+    let line = format!("\"{}\"", "x".repeat(1_000));
+    shell.run(&format!("yes '{line}' | head -n 30000 | chronik produce t -z zstd"));
+
+    let mut slow = http.send("GET /topics/t/events?from=start", "");
+    assert_eq!(slow.event().unwrap().name, "start");
+    assert_eq!(slow.event().unwrap().data["offset"], 0);
+    let read = http.expect("GET /topics/t/partitions/0/records?offset=0", "", 200);
+    assert!(read.as_array().unwrap().len() > 100);
+}

@@ -1,6 +1,6 @@
 //! Writes, metadata and topics.
 
-use std::io::{BufRead as _, Write as _};
+use std::io::{BufRead as _, Read as _, Write as _};
 
 use serde_json::{Value, json};
 
@@ -134,6 +134,7 @@ fn topics_are_managed_with_version_3() {
     // The producer of the first write has sequences that the new topic does not know.
     http.expect("POST /topics/t", record, 200);
     http.refused("DELETE /v3/clusters/other/topics/t", "", 404, "The ID of this cluster");
+    http.refused(&format!("DELETE {topics}/t?validate_only=true"), "", 400, "no parameters");
     http.expect(&format!("DELETE {topics}/t"), "", 204);
     assert_eq!(http.expect("POST /topics/t", record, 200)["offsets"][0]["offset"], 0);
 }
@@ -171,4 +172,30 @@ fn each_record_of_a_stream_is_answered_before_the_next() {
         assert_eq!(serde_json::from_str::<Value>(&line).unwrap()["error_code"], code, "{line}");
     }
     assert_eq!(shell.run("chronik consume t --all | sort"), "[1,2]\n}\n}\n");
+}
+
+#[test]
+fn the_status_of_version_3_waits_for_the_end_of_a_finite_body() {
+    let (_shell, http) = start("v3-finite", &[]);
+    let head = format!(
+        "POST {}/topics/t/records HTTP/1.1\r\nHost: localhost\r\n{JSON}",
+        cluster_path(&http)
+    );
+    let refused = r#"{"partition_id": 1}"#;
+
+    let mut stream = http.connect();
+    let chunks = format!("{:x}\r\n{refused}\r\n0\r\n\r\n", refused.len());
+    stream
+        .write_all(format!("{head}Transfer-Encoding: chunked\r\n\r\n{chunks}").as_bytes())
+        .unwrap();
+    assert_eq!(Response::read(stream).status, 404);
+
+    // The rest of this body never comes.
+    let mut stream = http.connect();
+    write!(stream, "{head}Content-Length: 100\r\n\r\n{{}}{{}}").unwrap();
+    stream.shutdown(std::net::Shutdown::Write).unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    assert!(!response.contains("200 OK"), "{response}");
+    assert_eq!(http.expect("GET /topics/t/partitions/0/offsets", "", 200)["end_offset"], 0);
 }
