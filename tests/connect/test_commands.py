@@ -4,7 +4,7 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 from connectors import Sink
-from nodes import FAILED, INVALID, MASK, NOT_FOUND, PASSWORD, USAGE
+from nodes import FAILED, INVALID, MASK, NOT_FOUND, PASSWORD, UNEXPECTED_STATE, USAGE
 from workers import SINK, SOURCE
 
 
@@ -156,6 +156,23 @@ def test_a_setup_file_converges_and_prunes_only_on_request(cluster, tmp_path):
     assert "No differences" in cluster.chronik("apply", setup, "--prune", "--yes")
 
 
+def test_a_setup_file_keeps_spellings_and_hides_passwords(cluster, tmp_path):
+    sink = Sink(cluster, "spelled")
+    (tmp_path / "sink.json").write_text(sink.flat_json())
+    setup = tmp_path / "setup.yaml"
+    setup.write_text(f"connectors:\n- file: sink.json\n  config:\n    door.code: {PASSWORD}\n   topics: t\n")
+    assert "line 5" in cluster.chronik("apply", setup, code=INVALID)
+
+    sink.folder.rmdir()
+    connectors = "connectors: [{file: sink.json, config: {a: 012345, b: off, c: 1.10}}]\n"
+    setup.write_text(connectors)
+    assert "connector spelled is FAILED" in cluster.chronik("apply", setup, code=UNEXPECTED_STATE)
+    assert sink.stored() == sink.config | {"a": "012345", "b": "off", "c": "1.10"}
+
+    setup.write_text(connectors + "topics: [{name: other}]")
+    assert "connector spelled uses topic spelled" in cluster.chronik("apply", setup, "--prune", "--dry-run")
+
+
 def test_workers_are_suggested_without_a_cluster(cluster):
     urls = sorted(worker.url for worker in cluster.workers)
     # A group has the metadata of its members only between rebalances.
@@ -165,4 +182,4 @@ def test_workers_are_suggested_without_a_cluster(cluster):
     listed = cluster.console(node=3).get("/connectors")
 
     assert f"announce {', '.join(urls)}." in output
-    assert listed == {"clusters": [], "connectors": [], "announced_workers": urls}
+    assert (listed["clusters"], listed["connectors"], listed["announced_workers"]) == ([], [], urls)

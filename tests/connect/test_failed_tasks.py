@@ -66,3 +66,22 @@ def test_the_remedy_for_a_bad_record_loses_no_other(cluster):
     sink.await_commit(5)
     assert sink.lines() == ["0", "1", "2", "4"]
     assert cluster.values("dlq.orders") == ["oops"]
+
+
+def test_the_remedy_for_a_missing_envelope_fits_the_other_records(cluster):
+    converter = "org.apache.kafka.connect.json.JsonConverter"
+    mixed = Sink(cluster, "mixed", {"value.converter": converter})
+    mixed.produce('{"test": 1}', '{"schema": {"type": "string"}, "payload": "a"}')
+    mixed.create("FAILED")
+    _, remedy = commands_in(cluster.chronik("why", "connector", "mixed"))
+    cluster.chronik(*remedy)
+    assert mixed.written(1) == ["a"]
+
+    keys = {"key.converter": converter, "value.converter": converter, "value.converter.schemas.enable": "false"}
+    keyed = Sink(cluster, "keyed", keys)
+    cluster.chronik("produce", "keyed", "--key", '{"id": 1}', "7")
+    keyed.create("FAILED")
+    output = cluster.chronik("why", "connector", "keyed")
+    assert "The key at keyed-0 offset 0" in output
+    cluster.chronik(*commands_in(output)[1])
+    assert keyed.written(1) == ["7"]

@@ -1,13 +1,17 @@
 """Responses that a real worker does not give on demand."""
 
 import json
+import signal
+import subprocess
 
 import pytest
 from nodes import FAILED, PASSWORD, UNREACHABLE, wait_for
 from runner.http_server import Handler, Server
+from runner.process import chronik_command
+from workers import TIMEOUT_S
 
 LIST = "GET /connectors?expand=status&expand=info"
-CONFIG = {"name": "old", "connector.class": "Sink", "topics": "orders", "password": PASSWORD}
+CONFIG = {"name": "old", "connector.class": "Sink", "topics": "mocked", "password": PASSWORD}
 REBALANCE = {
     409: "Cannot complete request because of a conflicting operation (e.g. worker rebalance)",
     500: "Request cannot be completed because a rebalance is expected",
@@ -19,13 +23,14 @@ class WorkerHandler(Handler):
 
 
 class MockWorker(Server):
-    """`routes` has the responses to each request in their sequence; the last one repeats."""
+    """`routes` has the responses to each request in their sequence; the last one repeats. A request in `effects` replaces routes."""
 
     def __init__(self):
         super().__init__()
         self.RequestHandlerClass = WorkerHandler
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.routes = {}
+        self.effects = {}
         self.requests = []
         self.bodies = {}
 
@@ -33,6 +38,7 @@ class MockWorker(Server):
         route = f"{request.command} {request.path}"
         self.requests.append(route)
         self.bodies[route] = json.loads(body or "null")
+        self.routes |= self.effects.get(route, {})
 
         responses = self.routes.get(route, [refusal(404, "not found")])
         return responses.pop(0) if len(responses) > 1 else responses[0]
@@ -153,3 +159,51 @@ def test_a_running_task_of_a_worker_that_has_left_is_outdated(cluster, worker):
         return cluster.chronik("why", "connector", "old", connect=worker.url)
 
     wait_for("the finding", lambda: "the state of task 0 on gone:8083 is outdated" in why())
+
+
+def offsets(offset):
+    partition = {"kafka_topic": "mocked", "kafka_partition": 0}
+    return {"offsets": [{"partition": partition, "offset": {"kafka_offset": offset}}]}
+
+
+def test_a_seek_begins_at_what_the_sink_commits_when_it_stops(nodes, worker):
+    nodes.chronik("topic", "create", "mocked", "-p", 1)
+    nodes.chronik("produce", "mocked", stdin="1\n" * 10)
+    path = "/connectors/old"
+    worker.add_connector(status_of("PAUSED"))
+    worker.routes |= {route: [ok({})] for route in ("GET /", f"PUT {path}/stop", f"PUT {path}/pause")}
+    worker.routes |= {f"GET {path}/offsets": [ok(offsets(0))], f"PATCH {path}/offsets": [ok({})]}
+    worker.effects = {
+        f"PUT {path}/stop": {
+            f"GET {path}/status": [ok({"connector": {"state": "STOPPED"}})],
+            f"GET {path}/offsets": [ok(offsets(5))],
+        },
+        f"PUT {path}/pause": {f"GET {path}/status": [ok(status_of("PAUSED"))]},
+    }
+
+    nodes.chronik("connector", "seek", "old", "--to", "+1", "--yes", connect=worker.url)
+
+    assert worker.bodies[f"PATCH {path}/offsets"] == offsets(6)
+
+
+def test_a_connector_without_a_worker_is_not_resumed(nodes, worker):
+    worker.add_connector(status_of("UNASSIGNED"))
+
+    output = nodes.chronik("connector", "reset", "old", "--yes", connect=worker.url, code=FAILED)
+
+    assert "nothing was changed" in output
+    assert all(request.startswith("GET ") for request in worker.requests)
+
+
+def test_an_interrupted_reset_restores_the_state(nodes, worker):
+    stop, resume = "PUT /connectors/old/stop", "PUT /connectors/old/resume"
+    worker.add_connector(status_of("RUNNING"))
+    worker.routes |= {stop: [ok({})], resume: [ok({})]}
+    command = [chronik_command("", {})[0], "connector", "reset", "old", "--yes", "--connect", worker.url]
+
+    with subprocess.Popen(command, env={"HOME": nodes.dir, "CHRONIK_BOOTSTRAP": nodes.bootstrap}) as reset:
+        wait_for("the stop", lambda: stop in worker.requests)
+        reset.send_signal(signal.SIGTERM)
+        assert reset.wait(TIMEOUT_S) != 0
+
+    assert [request for request in worker.requests if not request.startswith("GET ")] == [stop, resume]

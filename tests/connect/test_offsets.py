@@ -1,7 +1,7 @@
 """`seek` and `reset` stop a connector, and give it its previous state."""
 
 from connectors import Sink, Source
-from nodes import USAGE
+from nodes import FAILED, MASK, NOT_FOUND, USAGE
 
 
 def test_a_sink_repeats_records(cluster):
@@ -10,7 +10,9 @@ def test_a_sink_repeats_records(cluster):
     sink.await_commit(3)
 
     assert "--yes" in sink.command("seek", "--to", "start", code=USAGE)
-    assert "It repeats 3 records." in sink.command("reset", "--dry-run")
+    effect = sink.command("reset", "--dry-run")
+    assert "It repeats 3 records, as of its last commit." in effect
+    assert "if its workers have consumer.auto.offset.reset=latest, it skips" in effect
     assert sink.offsets() == [{"kafka_offset": 3}]
 
     assert "Its state is RUNNING" in sink.command("seek", "--to", "-1", "--yes")
@@ -31,6 +33,8 @@ def test_a_source_repeats_its_data(cluster):
     source.await_offset({"next": 3})
     assert f'{Source.PARTITION} {{"next":3}}' in source.command("describe")
     assert "is a source" in source.command("seek", "--to", "start", "--yes", code=USAGE)
+    masked = f'{{"file": "{MASK}"}}'
+    assert "stands for a secret" in source.command("seek", "--partition", masked, "--offset", "{}", code=USAGE)
 
     source.command("stop")
     output = source.command("seek", "--partition", Source.PARTITION, "--offset", '{"next": 2}', "--yes")
@@ -43,3 +47,13 @@ def test_a_source_repeats_its_data(cluster):
 
     assert "Its state is RUNNING" in source.command("reset", "--yes")
     assert source.written(7) == list("abccabc")
+
+
+def test_a_seek_does_not_guess_the_topics_of_a_sink(cluster):
+    sink = Sink(cluster, "partial", {"topics": "partial,absent"}).create()
+    assert "may not see them: absent" in sink.command("seek", "--to", "end", "--yes", code=NOT_FOUND)
+    assert "partial" in sink.command("seek", "--to", "end", "--topic", "partial", "--dry-run")
+
+    sink.command("stop")
+    sink.command("alter", "consumer.override.bootstrap.servers=127.0.0.1:1")
+    assert "names no broker of this Kafka cluster" in sink.command("seek", "--to", "end", "--yes", code=FAILED)

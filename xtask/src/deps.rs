@@ -32,6 +32,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "admin",
         &[
             "types",
+            "java-regex",
             "protocol",
             "security",
             "planner",

@@ -26,6 +26,7 @@ mod plan;
 mod plugins;
 mod secrets;
 mod state;
+mod subscription;
 mod workers;
 
 use std::collections::BTreeMap;
@@ -36,11 +37,12 @@ pub use self::{
     diagnosis::{CHECKS, ConnectorDiagnosis, Kafka},
     error::{Error, Result},
     file::{ConnectorFile, FILE_BYTES_MAX},
-    offsets::{ConnectorOffset, OffsetChange},
+    offsets::{ChangedOffsets, ConnectorOffset, OffsetChange, SinkSeek},
     plan::{ConnectorDifference, Plan},
     plugins::{Plugin, PluginKey},
     secrets::{MASK, mask_patterns},
     state::{ConnectorDescription, ConnectorHealth, ConnectorPart, ConnectorSummary},
+    subscription::SinkPartitions,
     workers::announced_workers,
 };
 

@@ -132,6 +132,11 @@ impl Change {
         change.entries()
     }
 
+    fn connector(&self) -> Option<std::sync::Arc<chronik_admin::connect::Plan>> {
+        let Self::Other(change) = self else { return None };
+        change.connector()
+    }
+
     fn into_other(self) -> Option<change::Change> {
         let Self::Other(change) = self else { return None };
         Some(change)

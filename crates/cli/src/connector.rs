@@ -10,7 +10,7 @@ use chronik_admin::connect::Action;
 use clap::Subcommand;
 
 pub(crate) use self::change::read_file;
-use crate::{config::ChangeArgs, context::Context, failure::Result, settings::parse_assignment};
+use crate::{config::ChangeArgs, context::Context, failure::Result};
 
 const CREATE_HELP: &str = "\
 The file is JSON as Connect's API takes it, JSON with only the keys, or Java's properties:
@@ -56,8 +56,8 @@ pub enum ConnectorCommand {
         /// The connector
         name: String,
         /// The keys with their new values
-        #[arg(value_name = "KEY=VALUE", value_parser = parse_assignment, required_unless_present = "unset")]
-        keys: Vec<(String, String)>,
+        #[arg(value_name = "KEY=VALUE", required_unless_present = "unset")]
+        keys: Vec<String>,
         /// Remove this key; can be repeated
         #[arg(long, value_name = "KEY")]
         unset: Vec<String>,

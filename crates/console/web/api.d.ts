@@ -1451,7 +1451,7 @@ export type ConnectorChange = {
  */
 differences: Array<ConnectorDifference>, 
 /**
- * The state a few seconds after the change; null in a dry run, and if no worker has told it.
+ * The state a few seconds after the change; null in a dry run, and if no worker has sent it.
  */
 connector: ConnectorSummary | null, 
 /**

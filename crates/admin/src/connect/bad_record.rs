@@ -41,6 +41,8 @@ pub(super) struct BadRecord {
     pub offset: i64,
     pub part: Part,
     pub reason: String,
+    /// Whether it lacks an envelope, which another record of its fetch has.
+    pub is_among_envelopes: bool,
 }
 
 /// The first such record of each partition.
@@ -98,8 +100,13 @@ impl Converter {
     ) -> Result<Search> {
         let family = self.class.trim_end_matches("Converter").trim_end_matches("Deserializer");
         let may_convert = |part: &Part| {
-            let own = config.get(&format!("{}.converter", part.name()));
-            own.is_none_or(|class| class.trim().ends_with(&format!("{family}Converter")))
+            let key = format!("{}.converter", part.name());
+            let Some(class) = config.get(&key) else { return true };
+            let envelopes = config.get(&format!("{key}.schemas.enable"));
+            let takes_plain_json =
+                envelopes.is_some_and(|flag| flag.trim().eq_ignore_ascii_case("false"));
+            class.trim().ends_with(&format!("{family}Converter"))
+                && !(self.needs_envelope() && takes_plain_json)
         };
 
         let mut first_by_partition = BTreeMap::new();
@@ -140,6 +147,11 @@ impl Converter {
                             offset: consumed.offset,
                             part,
                             reason,
+                            is_among_envelopes: self.needs_envelope()
+                                && records
+                                    .iter()
+                                    .filter_map(|other| part.of(&other.record))
+                                    .any(|bytes| is_envelope(bytes)),
                         },
                     );
                     break;

@@ -17,7 +17,7 @@ use crate::{
     findings::Finding,
     groups,
     lookup::{Lookup, Unchecked},
-    schemas::Decoder,
+    schemas::{Decoder, Part},
     units::{count, plural},
 };
 
@@ -28,7 +28,7 @@ const RECORDS_MAX: usize = 3;
 /// Limit of the tasks in a sentence.
 const PARTS_MAX: usize = 4;
 const WAIT_FOR_WORKER: &str = "Connect waits for the return of a worker for scheduled.rebalance.max.delay.ms, which is five minutes \
-                               by default, and then moves its tasks. Start that worker again.";
+                               by default. It then assigns the tasks again, and can wait that long also if the worker is back.";
 
 /// The cluster whose topics a sink reads, with the rights of the user who asks.
 #[derive(Clone, Copy)]
@@ -103,7 +103,7 @@ impl Cluster {
 
     /// The offsets that a sink has not committed, in each of its partitions.
     async fn unread(&self, client: &Client, sink: &ConnectorDescription) -> Result<Vec<Range>> {
-        let partitions = self.sink_partitions(client, &sink.summary).await?;
+        let partitions = self.sink_partitions(client, &sink.summary).await?.known;
         let group = sink.summary.group.as_deref().unwrap_or_default();
         let (_, committed) = groups::find(client, group, GroupType::Classic).await?;
         if partitions.is_empty() {
@@ -261,12 +261,18 @@ async fn search(
             .take(RECORDS_MAX)
             .map(|bad| bad_record(bad, converter, starts.get(&bad.partition).copied())),
     );
-    findings.push(remedy(&connector.summary.name, converter, first));
+
+    // Without the check of the envelope, the sink would take each envelope for the content of its record.
+    let name = &connector.summary.name;
+    if converter.needs_envelope() && !search.found.iter().any(|bad| bad.is_among_envelopes) {
+        findings.push(remedy_for_plain_json(name, first.part));
+    }
+    findings.push(remedy_for_some_records(name, first.part));
     Ok(findings)
 }
 
 fn bad_record(bad: &BadRecord, converter: &Converter, first_unread: Option<i64>) -> Finding {
-    let BadRecord { partition, offset, part, reason } = bad;
+    let BadRecord { partition, offset, part, reason, .. } = bad;
     let text = format!(
         "The {} at {partition} offset {offset} does not decode with {}: {reason}.",
         part.name(),
@@ -289,22 +295,23 @@ fn bad_record(bad: &BadRecord, converter: &Converter, first_unread: Option<i64>)
     ])
 }
 
-fn remedy(name: &str, converter: &Converter, first: &BadRecord) -> Finding {
-    if converter.needs_envelope() {
-        let part = first.part.name();
-        let class = format!("{part}.converter=org.apache.kafka.connect.json.JsonConverter");
-        let setting = format!("{part}.converter.schemas.enable=false");
-        let text = "If the records are plain JSON, tell the converter that they have no envelope."
-            .to_owned();
-        return Finding::new(text).command(&["connector", "alter", name, &class, &setting]);
-    }
+fn remedy_for_plain_json(name: &str, part: Part) -> Finding {
+    let part = part.name();
+    let class = format!("{part}.converter=org.apache.kafka.connect.json.JsonConverter");
+    let setting = format!("{part}.converter.schemas.enable=false");
+    let text = format!(
+        "If no {part} in the topic has an envelope, tell the converter that they are plain JSON."
+    );
+    Finding::new(text).command(&["connector", "alter", name, &class, &setting])
+}
 
+fn remedy_for_some_records(name: &str, part: Part) -> Finding {
     let legal = name
         .replace(|letter: char| !letter.is_ascii_alphanumeric() && !"._-".contains(letter), "-");
     let topic = format!("errors.deadletterqueue.topic.name=dlq.{legal}");
     let text = format!(
         "If the topic has another format, set {}.converter. If only some records are wrong, let the sink move those to a dead-letter topic.",
-        first.part.name()
+        part.name()
     );
     // Connect's default is three replicas, and -1 selects that of the cluster.
     let keys = [

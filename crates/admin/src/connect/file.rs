@@ -44,6 +44,12 @@ impl ConnectorFile {
             let entry = entry.map_err(|error| {
                 Error::invalid(format!("line {}: {}", error.line, error.reason))
             })?;
+            // The lines of a private key would become keys, which are not masked.
+            if entry.key.starts_with("-----") {
+                return Err(Error::invalid(
+                    "a value in PEM format has several lines; end each but the last with a backslash",
+                ));
+            }
             config.insert(entry.key, entry.value);
         }
         Ok(Self { config, initial_state: None })
@@ -153,6 +159,7 @@ mod tests {
             (r#"{"topics": ["a"]}"#, "commas"),
             (r#"[{"name": "a"}]"#, "one connector"),
             (r#"{"password": hunter2}"#, "invalid JSON"),
+            ("key=-----BEGIN KEY-----\nhunter2\n-----END KEY-----", "backslash"),
         ] {
             let message = ConnectorFile::parse(text).err().unwrap().message;
             assert!(message.contains(cause) && !message.contains("hunter2"), "{message}");

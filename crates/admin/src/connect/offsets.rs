@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chronik_client::{Client, GroupPosition, GroupPositions, PartitionName, Topics};
+use chronik_client::{Client, GroupPosition, GroupPositions, PartitionName};
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -12,10 +12,10 @@ use super::{
     Action, Cluster, ConnectorSummary, Error, Result,
     client::connector_path,
     secrets::Secrets,
-    state::{PAUSED, STOPPED},
+    state::{FAILED, PAUSED, RUNNING, STOPPED},
 };
 use crate::{
-    extent,
+    command_line::command,
     groups::{self, Destination, Move},
     lookup::Lookup,
     units::count,
@@ -40,7 +40,7 @@ pub enum OffsetChange {
     /// It has none, as a new connector.
     Reset,
     /// Of the partitions that a sink reads.
-    OfSink(Vec<Move>),
+    OfSink(SinkSeek),
     /// Of one partition of a source, in the form that its plugin defines.
     OfSource {
         /// The partition.
@@ -48,6 +48,24 @@ pub enum OffsetChange {
         /// The position.
         offset: Value,
     },
+}
+
+/// The new position of a sink. Its offsets are found after the stop, at which it commits what it has processed.
+pub struct SinkSeek {
+    /// Reads the offsets of the partitions.
+    pub client: Client,
+    /// The position.
+    pub to: Destination,
+    /// The other partitions keep their offsets.
+    pub partitions: Vec<PartitionName>,
+}
+
+/// The result of an [`OffsetChange`].
+pub struct ChangedOffsets {
+    /// The state to which the connector returns.
+    pub state: &'static str,
+    /// What a [`SinkSeek`] has changed.
+    pub moves: Vec<Move>,
 }
 
 #[derive(Deserialize)]
@@ -72,11 +90,6 @@ struct SinkOffset {
     kafka_offset: i64,
 }
 
-#[derive(Deserialize)]
-struct Root {
-    kafka_cluster_id: Option<String>,
-}
-
 impl Cluster {
     /// The offsets that a connector has committed.
     ///
@@ -89,8 +102,8 @@ impl Cluster {
             self.get(&connector_path(name, "/offsets")?, &secrets).await?;
 
         let shown = |one: Offset<Value, Value>| ConnectorOffset {
-            partition: secrets.mask_text(&one.partition.to_string()),
-            offset: secrets.mask_text(&one.offset.unwrap_or_default().to_string()),
+            partition: secrets.mask_json(one.partition).to_string(),
+            offset: secrets.mask_json(one.offset.unwrap_or_default()).to_string(),
         };
         let mut offsets = Vec::from_iter(found.offsets.into_iter().map(shown));
         offsets.sort_by(|a, b| a.partition.cmp(&b.partition));
@@ -98,10 +111,7 @@ impl Cluster {
     }
 
     /// The committed offsets of a sink.
-    ///
-    /// # Errors
-    /// As [`Self::offsets`].
-    pub async fn sink_positions(&self, name: &str) -> Result<GroupPositions> {
+    async fn sink_positions(&self, name: &str) -> Result<GroupPositions> {
         let found: Offsets<SinkPartition, SinkOffset> =
             self.get(&connector_path(name, "/offsets")?, &Secrets::default()).await?;
         let position = |Offset { partition, offset }: Offset<SinkPartition, SinkOffset>| {
@@ -111,36 +121,14 @@ impl Cluster {
         Ok(found.offsets.into_iter().filter_map(position).collect())
     }
 
-    /// The partitions of the topics to which a sink subscribes, as far as the client may see them.
+    /// The changes of a seek, from the offsets that the sink has committed by now.
     ///
     /// # Errors
-    /// The workers use another Kafka cluster, whose topics of the same name would give wrong offsets.
-    pub async fn sink_partitions(
-        &self,
-        client: &Client,
-        sink: &ConnectorSummary,
-    ) -> Result<Vec<PartitionName>> {
-        let root: Root = self.get("/", &Secrets::default()).await?;
-        let metadata = client.metadata(Topics::All).await?;
-        if root
-            .kafka_cluster_id
-            .zip(metadata.cluster_id.as_ref())
-            .is_some_and(|(of_workers, own)| of_workers != *own)
-        {
-            let text =
-                format!("the workers of Connect cluster {} use another Kafka cluster", self.name());
-            return Err(
-                Error::invalid(text).help("Select that cluster with `--bootstrap` or a profile.")
-            );
-        }
-
-        let is_read = sink.subscription();
-        Ok(metadata
-            .topics
-            .iter()
-            .filter(|topic| is_read(&topic.name))
-            .flat_map(extent::partitions)
-            .collect())
+    /// A partition does not have the position.
+    pub async fn sink_moves(&self, name: &str, seek: &SinkSeek) -> Result<Vec<Move>> {
+        let committed = self.sink_positions(name).await?;
+        let moves = groups::plan_seek(&seek.client, seek.to, &seek.partitions, &committed).await?;
+        moves.map_err(|refusal| Error::invalid(refusal.message))
     }
 
     /// What a connector repeats or skips after a reset. Without a client, the records of a sink are not counted.
@@ -150,7 +138,7 @@ impl Cluster {
     pub async fn effect_of_reset(&self, name: &str, client: Option<&Client>) -> Result<String> {
         let entry = self.entry(name).await?;
         let summary = entry.summary(self, name);
-        if summary.group.is_none() {
+        if !summary.is_sink()? {
             return Ok(format!(
                 "Connector {name} will lose its offsets, and begin as a new one. It usually writes all data of its source again; \
                  Debezium repeats its snapshot."
@@ -168,12 +156,24 @@ impl Cluster {
         };
         let records = match records {
             Lookup::Known(records) => {
-                format!("{} {}", count(records), if records == 1 { "record" } else { "records" })
+                let noun = if records == 1 { "record" } else { "records" };
+                let later = if summary.has_live_tasks() { ", as of its last commit" } else { "" };
+                format!("{} {noun}{later}", count(records))
             }
             _ => "an unknown number of records".to_owned(),
         };
-        Ok(format!(
+        let effect = format!(
             "Connector {name} will lose its offsets, and begin at {place} of its topics. It {verb} {records}."
+        );
+        if reset.is_some() {
+            return Ok(effect);
+        }
+
+        // The API does not report the settings of the workers.
+        let seek = command(&["connector", "seek", name, "--to", "start"]);
+        Ok(format!(
+            "{effect} But if its workers have consumer.auto.offset.reset=latest, it skips all unread records. \
+             `{seek}` does not depend on that key."
         ))
     }
 
@@ -183,34 +183,54 @@ impl Cluster {
         sink: &ConnectorSummary,
         to: Destination,
     ) -> Result<i64> {
-        self.sink_partitions(client, sink).await?;
-        let committed = self.sink_positions(&sink.name).await?;
-        let partitions = Vec::from_iter(committed.keys().cloned());
-        let moves = groups::plan_seek(client, to, &partitions, &committed).await?;
-        let moves = moves.map_err(|refusal| Error::invalid(refusal.message))?;
+        let partitions = self.sink_partitions(client, sink).await?;
+        if !partitions.unknown_topics.is_empty() {
+            return Err(Error::invalid("some of its topics are unknown"));
+        }
+        let seek = SinkSeek { client: client.clone(), to, partitions: partitions.known };
+        let moves = self.sink_moves(&sink.name, &seek).await?;
         Ok(moves.iter().filter_map(|one| one.difference).map(i64::abs).sum())
     }
 
-    /// Stops a connector, changes its offsets, and gives it its state again, also after a failure. Returns that state.
+    /// Stops a connector, changes its offsets, and gives it its state again, also after a failure.
+    /// `interruption` ends the wait for the stop, which is the only long step.
     ///
     /// # Errors
     /// Connect or the plugin refuses the offsets. The message says if the connector has remained stopped.
-    pub async fn change_offsets(&self, name: &str, change: &OffsetChange) -> Result<&'static str> {
+    pub async fn change_offsets(
+        &self,
+        name: &str,
+        change: &OffsetChange,
+        interruption: impl Future<Output = ()>,
+    ) -> Result<ChangedOffsets> {
         let entry = self.entry(name).await?;
         let secrets = self.secrets(&[&entry.config()]).await;
         let way_back = match entry.own_state() {
-            STOPPED => return self.store_offsets(name, change, &secrets).await.map(|()| STOPPED),
+            STOPPED => {
+                let moves = self.store_offsets(name, change, &secrets).await?;
+                return Ok(ChangedOffsets { state: STOPPED, moves });
+            }
             PAUSED => Action::Pause,
-            _ => Action::Resume,
+            RUNNING | FAILED => Action::Resume,
+            other => {
+                let text = format!(
+                    "connector {name} is {other}, which hides whether it is paused; nothing was changed"
+                );
+                return Err(Error::invalid(text).help("Try again when a worker has it."));
+            }
         };
 
         let changed = async {
             self.act(name, Action::Stop).await?;
-            self.settled(name, STOPPED).await?;
+            tokio::select! {
+                biased;
+                () = interruption => return Err(Error::invalid("interrupted; the offsets are unchanged")),
+                stopped = self.settled(name, STOPPED) => stopped?,
+            };
             self.store_offsets(name, change, &secrets).await
         };
         match (changed.await, self.act(name, way_back).await) {
-            (Ok(()), Ok(state)) => Ok(state),
+            (Ok(moves), Ok(state)) => Ok(ChangedOffsets { state, moves }),
             (Err(error), Ok(_)) => Err(error),
             (changed, Err(error)) => {
                 let result = if changed.is_ok() {
@@ -218,7 +238,7 @@ impl Cluster {
                 } else {
                     "The offsets may be unchanged"
                 };
-                let command = crate::command_line::command(&["connector", way_back.verb(), name]);
+                let command = command(&["connector", way_back.verb(), name]);
                 Err(changed
                     .err()
                     .unwrap_or(error)
@@ -232,11 +252,13 @@ impl Cluster {
         name: &str,
         change: &OffsetChange,
         secrets: &Secrets,
-    ) -> Result<()> {
+    ) -> Result<Vec<Move>> {
+        let mut moves = Vec::new();
         let of_move = |one: &Move| json!({"partition": {"kafka_topic": one.topic, "kafka_partition": one.partition}, "offset": {"kafka_offset": one.new}});
         let (method, body) = match change {
             OffsetChange::Reset => ("DELETE", None),
-            OffsetChange::OfSink(moves) => {
+            OffsetChange::OfSink(seek) => {
+                moves = self.sink_moves(name, seek).await?;
                 ("PATCH", Some(json!({"offsets": Vec::from_iter(moves.iter().map(of_move))})))
             }
             OffsetChange::OfSource { partition, offset } => {
@@ -250,7 +272,7 @@ impl Cluster {
         loop {
             match self.send::<IgnoredAny>(method, &target, body.as_ref(), secrets).await {
                 Err(error) if error.status == Some(500) && attempts < ATTEMPTS_MAX => attempts += 1,
-                result => return result.map(drop),
+                result => return result.map(|_| moves),
             }
             sleep(ATTEMPT_PAUSE).await;
         }

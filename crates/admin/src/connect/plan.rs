@@ -13,6 +13,7 @@ use super::{
     plugins::PLUGINS,
     secrets::Secrets,
     state::{PAUSED, RUNNING, STOPPED},
+    subscription::Subscription,
 };
 use crate::explanation::Cause;
 
@@ -174,6 +175,24 @@ impl Plan {
             ConnectorDifference { old: old.map(masked), new: new.as_ref().map(masked), key }
         };
         self.changes().into_iter().map(difference).collect()
+    }
+
+    /// Those of `topics` that the connector has used so far, or that its new configuration names.
+    pub async fn used_among<'t>(&self, topics: &[&'t str]) -> Vec<&'t str> {
+        if topics.is_empty() {
+            return Vec::new();
+        }
+        let value = |key: &str| self.new.get(key).map(|text| text.trim());
+        let subscription = Subscription::new(value);
+        let is_read = subscription.matcher();
+        let active = self.cluster.active_topics(&self.name).await.unwrap_or_default();
+
+        let is_used = |topic: &&str| {
+            is_read(topic)
+                || active.iter().any(|own| own == topic)
+                || value("errors.deadletterqueue.topic.name") == Some(topic)
+        };
+        topics.iter().copied().filter(is_used).collect()
     }
 
     /// Stores the configuration.

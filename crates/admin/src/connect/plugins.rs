@@ -1,5 +1,7 @@
 //! The connector plugins that the workers have, and their keys.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -73,8 +75,31 @@ impl Cluster {
             else {
                 return Secrets::new(None, configs);
             };
-            known.extend(keys.into_iter().filter(|key| key.kind == "PASSWORD").map(|key| key.name));
+            known.extend(passwords(keys));
+        }
+
+        // A transform or converter need not define its keys. Only their names can then mark its secrets.
+        let parts = BTreeSet::from_iter(configs.iter().copied().flatten().filter_map(part_of));
+        for (prefix, class) in parts {
+            let keys = self.plugin_keys(class).await.unwrap_or_default();
+            if let Some(known) = &mut password_keys {
+                known.extend(passwords(keys).map(|name| format!("{prefix}.{name}")));
+            }
         }
         Secrets::new(password_keys, configs)
     }
+}
+
+fn passwords(keys: Vec<PluginKey>) -> impl Iterator<Item = String> {
+    keys.into_iter().filter(|key| key.kind == "PASSWORD").map(|key| key.name)
+}
+
+/// The prefix of the keys and the class, if this key selects a transform, a predicate or a converter.
+fn part_of<'c>((key, class): (&'c String, &'c String)) -> Option<(&'c str, &'c str)> {
+    let prefix = match Vec::from_iter(key.split('.'))[..] {
+        ["key" | "value" | "header", "converter"] => key,
+        ["transforms" | "predicates", _, "type"] => key.strip_suffix(".type")?,
+        _ => return None,
+    };
+    Some((prefix, class.trim()))
 }

@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, ops::Range, sync::LazyLock};
 
 use percent_encoding::percent_decode_str;
 use regex::Regex;
+use serde_json::Value;
 
 use super::{CLASS, Config, NAME};
 
@@ -33,7 +34,14 @@ const SECRET_NAMES: &[&str] = &[
     "saskey",
     "keyfile",
     "licensekey",
+    "masterkey",
+    "encryptionkey",
+    "authkey",
+    "datakey",
+    "cookie",
 ];
+/// Last words of secret keys, which are too short to be searched within other words.
+const SECRET_ENDINGS: &[&str] = &["pass", "pw"];
 /// Last words of keys that only say where a secret is, as `basic.auth.credentials.source` does.
 const PUBLIC_ENDINGS: &[&str] =
     &["url", "uri", "endpoint", "class", "source", "type", "provider", "location", "ms"];
@@ -54,10 +62,19 @@ const DISTINCT_BYTES_MIN: usize = 12;
 
 /// Passwords within a text. Each is in the group `secret`.
 static PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
+    let name = r"(?i-u:password|passwd|pwd|passphrase|secret|token|signature|cookie|\bpass|(?:account|access|api|auth|secret|private|pvt|master|encryption)[-_.]?key(?:_base64)?)";
+    let quoted = r#""(?:[^"\\]|\\.)*"|\\".*?\\"|'[^']*'|\{(?:[^}]|\}\})*\}"#;
     let patterns = [
+        // Logins in URLs. The second one has a slash or a space, and does not begin as a port.
         r"://[^\s/:@]*:(?<secret>[^\s/]+)@",
-        r"(?i-u:jdbc:oracle:[a-z]+):[^\s/@]+/(?<secret>[^\s@]+)@",
-        r#"(?i-u:password|passwd|pwd|secret|token|accountkey|accesskey|api[-_.]?key|signature|[?&]sig)["']?[ \t]*[=:][ \t]*(?<secret>"(?:[^"\\]|\\.)*"|'[^']*'|\{[^}]*\}|[^\s;&]+)"#,
+        r"://[^\s/:@]*:(?<secret>[0-9]*[^\s0-9/:@,;?][^\n:@]*)@",
+        r"https?://(?<secret>[^\s/:@]+)@",
+        r#"(?i-u:jdbc:oracle:[a-z]+):[^\s/@]+/(?<secret>"[^"]*"|[^\s@]+)@"#,
+        // A name with a value. In a query, and in a list with semicolons, only the next separator ends that value.
+        &format!(r#"{name}\\?["']?[ \t]*[=:][ \t]*(?<secret>{quoted}|[^\s;&]+)"#),
+        &format!(r"[?&](?:[A-Za-z_]*{name}|key|sig)=(?<secret>[^\s&]+)"),
+        &format!(r";[A-Za-z ]*{name}=(?<secret>[^\n;]+)"),
+        &format!(r"{name}>(?<secret>[^<]+)</"),
         r#"(?i-u:authorization)["']?[ \t]*[=:][ \t]*["']?(?:[A-Za-z]+ )?(?<secret>[^\s,;"']+)"#,
     ];
     patterns.into_iter().filter_map(|pattern| Regex::new(pattern).ok()).collect()
@@ -66,7 +83,7 @@ static PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
 static REFERENCE: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r"\$\{[A-Za-z0-9_.-]+:[^}]*\}").ok());
 
-/// The keys that a plugin defines with the type `PASSWORD`; `None` if the worker has not told them.
+/// The keys that a plugin defines with the type `PASSWORD`; `None` if the worker has not sent them.
 pub(super) type PasswordKeys = Option<BTreeSet<String>>;
 
 /// The default knows no connector, and masks only what looks like a password.
@@ -115,7 +132,22 @@ impl Secrets {
         if may_be_secret && !value.is_empty() && !is_reference(value) {
             return MASK.to_owned();
         }
+        self.mask_within(value)
+    }
 
+    /// For the offsets of a source, which users copy. Their fields can have names such as `resume_token`, and are no secrets.
+    pub fn mask_json(&self, value: Value) -> Value {
+        match value {
+            Value::String(text) => self.mask_within(&text).into(),
+            Value::Array(values) => values.into_iter().map(|inner| self.mask_json(inner)).collect(),
+            Value::Object(fields) => {
+                fields.into_iter().map(|(name, inner)| (name, self.mask_json(inner))).collect()
+            }
+            other => other,
+        }
+    }
+
+    fn mask_within(&self, value: &str) -> String {
         let distinct = self.values.iter().filter(|secret| secret.len() >= DISTINCT_BYTES_MIN);
         distinct.fold(mask_patterns(value), |text, secret| text.replace(secret, MASK))
     }
@@ -135,7 +167,12 @@ impl Secrets {
         let joined = lower.replace(['.', '_', '-'], "");
         let has_secret_name = SECRET_NAMES.iter().any(|name| joined.contains(name))
             && !PUBLIC_ENDINGS.contains(&last_word);
-        has_secret_name || self.password_keys.as_ref().is_some_and(|keys| keys.contains(key))
+        // The address of a webhook is its password.
+        let is_webhook = joined.contains("webhook");
+        has_secret_name
+            || is_webhook
+            || SECRET_ENDINGS.contains(&last_word)
+            || self.password_keys.as_ref().is_some_and(|keys| keys.contains(key))
     }
 }
 
@@ -255,10 +292,45 @@ mod tests {
     }
 
     #[test]
+    fn no_part_of_a_password_is_left() {
+        for (key, value) in [
+            ("rabbitmq.pass", "LEAK"),
+            ("cosmos.master.key", "LEAK"),
+            ("slack.webhookUrl", "https://a/LEAK"),
+            ("a", "mongodb://ann:LEAK/LEAK@db/shop"),
+            ("a", "amqp://ann:1LEAK LEAK@mq"),
+            ("a", "https://LEAK@example.com/a"),
+            ("a", "jdbc:sqlserver://db;password=LEAK LEAK;x=1"),
+            ("a", "jdbc:sqlserver://db;password={LEAK}};LEAK};x=1"),
+            ("a", "jdbc:postgresql://db/shop?password=LEAK;LEAK&ssl=true"),
+            ("a", "jdbc:bigquery://a;OAuthPvtKey=LEAK"),
+            ("a", r#"jdbc:oracle:thin:ann/"LEAK@LEAK"@//db"#),
+            (
+                "a",
+                "https://a/?key=LEAK&secret_key=LEAK&passphrase=LEAK&pass=LEAK&private_key_base64=LEAK",
+            ),
+            ("a", "X-Auth-Key: LEAK"),
+            ("a", "<password>LEAK</password>"),
+            ("a", r#"{"private_key": "LEAK LEAK"}"#),
+            ("a", r#"{\"password\":\"LEAK LEAK\"}"#),
+        ] {
+            let shown = secrets_of(key, value).mask_value(key, value);
+            assert!(!shown.contains("LEAK"), "{shown}");
+        }
+    }
+
+    #[test]
+    fn an_offset_loses_only_its_logins() {
+        let offset = |login: &str| serde_json::json!({"server": "shop", "resume_token": "82", "url": [format!("a://ann:{login}@b")]});
+        assert_eq!(secrets_of("pin", "shop").mask_json(offset("x")), offset(MASK));
+    }
+
+    #[test]
     fn references_and_other_values_are_shown() {
         for (key, value) in [
             ("database.password", "${file:/etc/secret:password}"),
             ("database.password", ""),
+            ("connection.url", "http://a:9200/users?mail=ann@example.com"),
             ("connection.url", "jdbc:postgresql://a:5432/db?password=${env:PASSWORD}"),
             ("value.converter.basic.auth.credentials.source", "USER_INFO"),
             ("key.converter", "org.apache.kafka.connect.json.JsonConverter"),

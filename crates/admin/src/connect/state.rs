@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use regex::Regex;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{
-    CLASS, Cluster, Config, Error, Result, client::connector_path, error::excerpt, secrets::Secrets,
+    CLASS, Cluster, Config, Error, Result, client::connector_path, error::excerpt,
+    secrets::Secrets, subscription::Subscription,
 };
 use crate::{
     explanation::Cause,
@@ -50,7 +50,7 @@ pub struct ConnectorSummary {
     #[serde(skip)]
     pub(super) workers: Vec<String>,
     #[serde(skip)]
-    subscription: Subscription,
+    pub(super) subscription: Subscription,
 }
 
 /// The meaning of a state.
@@ -66,13 +66,6 @@ pub enum ConnectorHealth {
     Warn,
     /// It has failed, or a task has. Connect does not restart it.
     Bad,
-}
-
-/// `topics` and `topics.regex` of a sink.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Subscription {
-    topics: Vec<String>,
-    pattern: Option<String>,
 }
 
 /// A connector with its tasks.
@@ -274,8 +267,6 @@ impl Entry {
         let kind = self.info.kind.clone().unwrap_or_else(|| "unknown".to_owned());
         let is_sink = kind == "sink";
         let own_group = value("consumer.override.group.id").map(str::to_owned);
-        let topics =
-            value("topics").filter(|_| is_sink).into_iter().flat_map(|list| list.split(','));
         ConnectorSummary {
             cluster: cluster.name().to_owned(),
             name: name.to_owned(),
@@ -294,10 +285,7 @@ impl Entry {
                 .chain(tasks)
                 .filter_map(|part| part.worker_id.clone())
                 .collect(),
-            subscription: Subscription {
-                topics: topics.map(|topic| topic.trim().to_owned()).collect(),
-                pattern: value("topics.regex").filter(|_| is_sink).map(str::to_owned),
-            },
+            subscription: if is_sink { Subscription::new(value) } else { Subscription::default() },
         }
     }
 }
@@ -314,15 +302,26 @@ impl ConnectorHealth {
 }
 
 impl ConnectorSummary {
-    /// The test whether a sink subscribes to a topic.
-    pub fn subscription(&self) -> impl Fn(&str) -> bool + use<'_> {
-        let Subscription { topics, pattern } = &self.subscription;
-        let pattern =
-            pattern.as_ref().and_then(|pattern| Regex::new(&format!("^(?:{pattern})$")).ok());
-        move |topic| {
-            topics.iter().any(|own| own == topic)
-                || pattern.as_ref().is_some_and(|pattern| pattern.is_match(topic))
+    /// Whether it is a sink, and not a source.
+    ///
+    /// # Errors
+    /// The workers lack its plugin, and so do not know.
+    pub fn is_sink(&self) -> Result<bool> {
+        if self.group.is_none() && self.kind != "source" {
+            let text = format!(
+                "the workers do not know whether connector {} is a source or a sink",
+                self.name
+            );
+            return Err(Error::invalid(text)
+                .help("Check with `chronik connector plugins` that they have its plugin."));
         }
+        Ok(self.group.is_some())
+    }
+
+    /// Whether a task can have processed more than it has committed.
+    #[must_use]
+    pub fn has_live_tasks(&self) -> bool {
+        self.tasks > self.failed_tasks
     }
 
     /// Its state with its tasks, such as `FAILED, 1 of 2 tasks running`.

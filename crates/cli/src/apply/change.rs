@@ -102,7 +102,7 @@ pub(super) enum Action {
     SetLevel(Registry, String, Level),
     DeleteSubject(Registry, String),
     /// One request makes all differences of a connector, so only one of their lines has it.
-    Connector(Option<Box<connect::Plan>>),
+    Connector(Option<Arc<connect::Plan>>),
     DeleteConnector(connect::Cluster, String),
 }
 
@@ -127,6 +127,11 @@ impl Change {
             || self
                 .settings()
                 .is_some_and(|(_, keys)| keys.iter().any(|(_, value)| value.is_none()))
+    }
+
+    pub fn connector(&self) -> Option<Arc<connect::Plan>> {
+        let Action::Connector(plan) = &self.action else { return None };
+        plan.clone()
     }
 
     /// Whether the request of another change makes this one.

@@ -4,7 +4,7 @@ use chronik_admin::losses::{self, LOOKUPS_AT_ONCE};
 use chronik_client::Client;
 use futures_util::future::join_all;
 
-use super::{ApplyArgs, Change, Mode, Plan, Setup, change::Keys};
+use super::{ApplyArgs, Change, Mode, Plan, Setup, change::Keys, connectors};
 use crate::{
     connect,
     context::Context,
@@ -75,11 +75,12 @@ async fn run_with(
         }
     }
 
+    let changed_connectors = Vec::from_iter(plan.changes.iter().filter_map(Change::connector));
     setup.execute(Some(context), &client, plan).await?;
     if has_changes {
         context.output.note("Applied.");
     }
-    Ok(())
+    connectors::check_states(&changed_connectors).await
 }
 
 async fn show(context: &Context, client: &Client, plan: &Plan) -> Result<()> {

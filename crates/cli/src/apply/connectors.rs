@@ -1,9 +1,15 @@
 //! The connectors of a file. Connect validates each changed one before anything is changed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use chronik_admin::connect::{Cluster, ConnectorFile, Plan};
+use chronik_admin::connect::{
+    CONCURRENCY, Cluster, ConnectorFile, ConnectorHealth, Plan, mask_patterns,
+};
 use chronik_env::Env;
+use futures_util::{StreamExt as _, stream};
 
 use super::{
     Mode, Planner,
@@ -11,7 +17,12 @@ use super::{
     file::{WantedConnector, WantedFile},
     values::Difference,
 };
-use crate::{connector::read_file, failure::Result, output::plain};
+use crate::{
+    connector::read_file,
+    exit::Exit,
+    failure::{Failure, Result},
+    output::plain,
+};
 
 impl Planner<'_> {
     pub(super) async fn connectors(
@@ -44,7 +55,9 @@ impl Planner<'_> {
             if !named.entry(cluster.name()).or_default().insert(name.clone()) {
                 return Err(file.invalid(format!("connector {name}"), "it occurs twice"));
             }
-            self.connector(cluster.plan_file(connector, self.mode == Mode::Prune).await?);
+            let plan = cluster.plan_file(connector, self.mode == Mode::Prune).await?;
+            self.check_deleted_topics(&plan).await;
+            self.connector(Arc::new(plan));
         }
 
         if self.mode != Mode::Prune {
@@ -69,20 +82,28 @@ impl Planner<'_> {
         Ok(())
     }
 
-    fn connector(&mut self, plan: Plan) {
+    /// A file often lacks the topics that Connect has created.
+    async fn check_deleted_topics(&mut self, connector: &Plan) {
+        let deleted = Vec::from_iter(self.plan.deleted_topics.iter().map(|topic| &*topic.name));
+        for topic in connector.used_among(&deleted).await {
+            let text = format!(
+                "connector {} uses topic {topic}; add that topic to the file to keep it",
+                connector.name()
+            );
+            self.plan.warnings.push(plain(&text));
+        }
+    }
+
+    fn connector(&mut self, plan: Arc<Plan>) {
         let object = format!("connector {}", plan.name());
         if plan.is_creation() {
-            return self.add(Change::new(
-                Kind::Create,
-                object,
-                Action::Connector(Some(Box::new(plan))),
-            ));
+            return self.add(Change::new(Kind::Create, object, Action::Connector(Some(plan))));
         }
 
         // The removal of a key is skipped after a failure, so such a line has the request if there is one.
         let mut differences = plan.differences();
         differences.sort_by_key(|difference| difference.new.is_some());
-        let mut request = Some(Box::new(plan));
+        let mut request = Some(plan);
         for one in differences {
             let shown = |value: Option<String>| value.as_deref().map(plain);
             let difference =
@@ -92,21 +113,38 @@ impl Planner<'_> {
     }
 }
 
-fn read(env: &Env, file: &WantedFile, wanted: &WantedConnector) -> Result<ConnectorFile> {
-    if let Some(key) = wanted.config.key_without_text() {
-        return Err(file.invalid(
-            "connectors",
-            format!("{key} has no text as its value; write \"\" for an empty one"),
-        ));
-    }
+/// Fails if a changed connector does not reach its state, as `connector create` does.
+pub(super) async fn check_states(changed: &[Arc<Plan>]) -> Result<()> {
+    let fault = async |plan: &Arc<Plan>| match plan.outcome().await {
+        Ok(connector) if connector.health < ConnectorHealth::Warn => None,
+        Ok(connector) => Some(format!("connector {} is {}", plan.name(), connector.state_text())),
+        Err(error) => Some(format!("the state of connector {} is unknown: {error}", plan.name())),
+    };
+    let outcomes: Vec<_> = stream::iter(changed).map(fault).buffered(CONCURRENCY).collect().await;
 
+    let faults = Vec::from_iter(outcomes.into_iter().flatten());
+    if faults.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::new(Exit::ConditionNotMet, plain(&faults.join("; ")))
+        .help("`chronik why connector NAME` shows the cause."))
+}
+
+fn read(env: &Env, file: &WantedFile, wanted: &WantedConnector) -> Result<ConnectorFile> {
     let mut connector = wanted
         .file
         .as_ref()
         .map(|path| read_file(env, &file.resolve(path)))
         .transpose()?
         .unwrap_or_default();
-    connector.config.extend(wanted.config.pairs());
+    for (key, value) in &wanted.config {
+        let no_value = || {
+            let reason =
+                format!("{} has no value; write \"\" for an empty one", mask_patterns(key));
+            file.invalid("connectors", reason)
+        };
+        connector.config.insert(key.clone(), value.clone().ok_or_else(no_value)?);
+    }
     if let Some(name) = &wanted.name {
         connector.set_name(name);
     }

@@ -112,9 +112,9 @@ pub(super) struct WantedConnector {
     /// The name of its Connect cluster, if the profile has several.
     pub cluster: Option<String>,
     pub file: Option<PathBuf>,
-    /// These keys replace those of the file.
+    /// These keys replace those of the file. A value keeps its spelling, because `012345` can be a password.
     #[serde(default, deserialize_with = "or_empty")]
-    pub config: Config,
+    pub config: BTreeMap<String, Option<String>>,
 }
 
 fn invalid(path: &Path, reason: impl Display) -> Failure {
@@ -122,10 +122,11 @@ fn invalid(path: &Path, reason: impl Display) -> Failure {
 }
 
 /// The defaults of the parser refuse a file in which 100 topics share one anchor. The size after the expansion is limit enough.
-fn yaml_options() -> serde_saphyr::Options {
+fn yaml_options(shows_lines: bool) -> serde_saphyr::Options {
     // A map or list has one event at its start and one at its end.
     let events_max = 2 * NODES_MAX;
     serde_saphyr::options! {
+        with_snippet: shows_lines,
         budget: serde_saphyr::budget! {
             enforce_alias_anchor_ratio: false,
             max_nodes: NODES_MAX,
@@ -142,11 +143,11 @@ impl WantedFile {
         let text =
             files::read_text(env, path, FILE_BYTES_MAX).map_err(|error| invalid(path, error))?;
 
+        // The lines around an error can have the passwords of a connector.
+        let options = yaml_options(!text.contains("connectors"));
         // Empty documents, such as the one after a final `---`, are skipped.
-        let mut documents: Vec<Self> =
-            serde_saphyr::from_multiple_with_options(&text, yaml_options())
-                // The error shows the lines around its place, which can have the password of a connector.
-                .map_err(|error| invalid(path, mask_patterns(&error.to_string())))?;
+        let mut documents: Vec<Self> = serde_saphyr::from_multiple_with_options(&text, options)
+            .map_err(|error| invalid(path, mask_patterns(&error.to_string())))?;
         if documents.len() > 1 {
             return Err(invalid(path, "it has several YAML documents; join their sections in one"));
         }

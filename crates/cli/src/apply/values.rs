@@ -25,14 +25,6 @@ impl Config {
         self.0.iter().map(|(key, value)| (key.clone(), text(value))).collect()
     }
 
-    /// The first key that has nothing after it, or has further keys.
-    pub fn key_without_text(&self) -> Option<&str> {
-        self.0
-            .iter()
-            .find(|(_, value)| value.is_null() || value.is_object())
-            .map(|(key, _)| key.as_str())
-    }
-
     /// Converts values such as `7d` to the numbers that the cluster reports.
     pub fn remove_units(&mut self) -> Result<(), String> {
         for (key, value) in &mut self.0 {

@@ -19,12 +19,19 @@ use crate::{
     exit::Exit,
     failure::{Failure, Result},
     files,
+    settings::parse_assignment,
 };
 
 pub(crate) fn read_file(env: &Env, path: &Path) -> Result<ConnectorFile> {
     let invalid = |reason: &dyn std::fmt::Display| {
         Failure::new(Exit::Configuration, line(&format!("{}: {reason}", path.display())))
     };
+    // As properties, most of such a file would be valid, with wrong values.
+    if path.extension().is_some_and(|extension| extension == "yaml" || extension == "yml") {
+        return Err(invalid(
+            &"the file of a connector is JSON or properties; in a setup file, its keys belong in `config`",
+        ));
+    }
     let text = files::read_text(env, path, FILE_BYTES_MAX).map_err(|error| invalid(&error))?;
     ConnectorFile::parse(&text).map_err(|error| invalid(&error))
 }
@@ -53,12 +60,18 @@ pub(super) async fn create(
 pub(super) async fn alter(
     context: &Context,
     name: &str,
-    keys: &[(String, String)],
+    assignments: &[String],
     unset: &[String],
     options: &ChangeArgs,
 ) -> Result<()> {
-    let mut changes: BTreeMap<String, Option<String>> =
-        keys.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
+    // The parser of arguments would repeat a wrong one, which can be a password.
+    let mut changes = BTreeMap::new();
+    for (number, assignment) in (1..).zip(assignments) {
+        let (key, value) = parse_assignment(assignment).map_err(|reason| {
+            Failure::usage(format!("argument {number} after the connector: {reason}"))
+        })?;
+        changes.insert(key, Some(value));
+    }
     for key in unset {
         if changes.insert(key.clone(), None).flatten().is_some() {
             return Err(Failure::usage(format!("{key} is both set and removed")));

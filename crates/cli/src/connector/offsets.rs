@@ -1,9 +1,6 @@
 //! `chronik connector seek` and `reset`.
 
-use chronik_admin::{
-    connect::{Cluster, ConnectorSummary, OffsetChange},
-    groups,
-};
+use chronik_admin::connect::{Cluster, ConnectorSummary, MASK, OffsetChange, SinkSeek};
 use clap::Args;
 use serde_json::{Map, Value};
 
@@ -52,6 +49,9 @@ pub struct SeekArgs {
 }
 
 fn parse_object(text: &str) -> Result<Value, String> {
+    if text.contains(MASK) {
+        return Err(format!("{MASK} only stands for a secret; enter the whole value"));
+    }
     serde_json::from_str::<Map<String, Value>>(text)
         .map(Value::Object)
         .map_err(|error| format!("expected a JSON object: {error}"))
@@ -62,26 +62,28 @@ pub(super) async fn seek(context: &Context, args: &SeekArgs) -> Result<()> {
     let cluster = connect::of_connector(context, name).await?;
     let connector = cluster.summary(name).await?;
 
-    let (effect, change) = match (
-        &args.to,
-        args.partition.clone().zip(args.offset.clone()),
-        connector.group.is_some(),
-    ) {
-        (Some(place), _, true) => {
-            plan_for_sink(context, &cluster, &connector, place, &args.topics).await?
-        }
-        (_, Some((partition, offset)), false) => {
-            plan_for_source(&cluster, name, partition, offset).await?
-        }
-        (.., true) => {
-            return Err(Failure::usage(format!("connector {name} is a sink, which takes `--to`")));
-        }
-        (.., false) => {
-            return Err(Failure::usage(format!(
-                "connector {name} is a source, which takes `--partition` and `--offset`"
-            )));
-        }
-    };
+    let (mut effect, change) =
+        match (&args.to, args.partition.clone().zip(args.offset.clone()), connector.is_sink()?) {
+            (Some(place), _, true) => {
+                plan_for_sink(context, &cluster, &connector, place, &args.topics).await?
+            }
+            (_, Some((partition, offset)), false) => {
+                plan_for_source(&cluster, name, partition, offset).await?
+            }
+            (.., true) => {
+                return Err(Failure::usage(format!(
+                    "connector {name} is a sink, which takes `--to`"
+                )));
+            }
+            (.., false) => {
+                return Err(Failure::usage(format!(
+                    "connector {name} is a source, which takes `--partition` and `--offset`"
+                )));
+            }
+        };
+    if connector.has_live_tasks() {
+        effect += "\nThese are its last committed offsets. It commits later ones when it stops, and the change begins at those.";
+    }
     carry_out(context, &cluster, &args.connector, &effect, &change).await
 }
 
@@ -93,7 +95,19 @@ async fn plan_for_sink(
     topics: &[TopicPart],
 ) -> Result<(String, OffsetChange)> {
     let client = context.client().await?;
-    let mut partitions = cluster.sink_partitions(&client, sink).await?;
+    let of_sink = cluster.sink_partitions(&client, sink).await?;
+    if topics.is_empty() && !of_sink.unknown_topics.is_empty() {
+        let names = Vec::from_iter(of_sink.unknown_topics).join(", ");
+        let text = format!(
+            "these topics of connector {} do not exist, or this user may not see them: {names}",
+            sink.name
+        );
+        return Err(
+            Failure::new(Exit::NotFound, line(&text)).help("Select the others with `--topic`.")
+        );
+    }
+
+    let mut partitions = of_sink.known;
     if !topics.is_empty() {
         let selected =
             Vec::from_iter(find(&client, topics).await?.into_iter().map(|(name, _)| name));
@@ -108,16 +122,14 @@ async fn plan_for_sink(
     if partitions.is_empty() {
         return Err(Failure::new(
             Exit::NotFound,
-            format!("no topic of connector {} exists", sink.name),
+            format!("no topic of connector {} is known", sink.name),
         ));
     }
 
-    let committed = cluster.sink_positions(&sink.name).await?;
-    let moves =
-        groups::plan_seek(&client, destination(place, context.now()), &partitions, &committed)
-            .await??;
+    let seek = SinkSeek { client, to: destination(place, context.now()), partitions };
+    let moves = cluster.sink_moves(&sink.name, &seek).await?;
     let effect = table(&COLUMNS, &moves, context.output.width()).trim_end().to_owned();
-    Ok((effect, OffsetChange::OfSink(moves)))
+    Ok((effect, OffsetChange::OfSink(seek)))
 }
 
 async fn plan_for_source(
@@ -163,19 +175,16 @@ async fn carry_out(
         return context.show_dry_run(effect);
     }
     context.confirm_loss(effect, "yes", options.yes)?;
-    if options.yes {
+    if options.yes && !matches!(change, OffsetChange::OfSink(_)) {
         context.output.note(effect);
     }
 
-    // Ctrl-C must not leave the connector stopped, so the first one only asks for patience.
-    let mut changing = std::pin::pin!(cluster.change_offsets(name, change));
-    let state = tokio::select! {
-        state = &mut changing => state,
-        () = crate::interrupted() => {
-            context.output.note("Finishing the change, so that the connector does not stay stopped.");
-            changing.await
-        }
-    }?;
+    // Ctrl-C must not leave the connector stopped.
+    let changed = cluster.change_offsets(name, change, crate::interrupted()).await?;
+    if !changed.moves.is_empty() {
+        context.output.note(table(&COLUMNS, &changed.moves, context.output.width()).trim_end());
+    }
+    let state = changed.state;
     report(
         context,
         &format!("Changed the offsets of connector {name}."),

@@ -150,7 +150,7 @@ async fn of_topic(
     for (watched, listing) in view.connect().listings(LIST_WAIT).await {
         let (writers, is_complete) = watched.writers_of(&topic, &listing).await;
         let uses_topic = |connector: &&ConnectorSummary| {
-            writers.contains(&connector.name) || connector.subscription()(&topic)
+            writers.contains(&connector.name) || connector.subscribes_to(&topic)
         };
         found.connectors.extend(listing.connectors.iter().filter(uses_topic).cloned());
 

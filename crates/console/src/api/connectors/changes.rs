@@ -53,7 +53,7 @@ pub(crate) struct ConnectorChange {
     done: Done,
     /// The keys that change.
     differences: Vec<ConnectorDifference>,
-    /// The state a few seconds after the change; null in a dry run, and if no worker has told it.
+    /// The state a few seconds after the change; null in a dry run, and if no worker has sent it.
     connector: Option<ConnectorSummary>,
 }
 
@@ -220,9 +220,11 @@ pub(super) async fn reset(
     }
 
     let own_name = name.clone();
-    let change = async move { cluster.change_offsets(&own_name, &OffsetChange::Reset).await };
-    let state = target.run("reset", name.clone(), change).await?;
-    Ok(target.outcome(intent, &name, state).await)
+    let change = async move {
+        cluster.change_offsets(&own_name, &OffsetChange::Reset, std::future::pending()).await
+    };
+    let changed = target.run("reset", name.clone(), change).await?;
+    Ok(target.outcome(intent, &name, changed.state).await)
 }
 
 /// Pauses, resumes, stops or restarts a connector: `action` is `pause`, `resume`, `stop` or `restart`.
