@@ -4,11 +4,21 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::{console::Browser, program::SETTINGS, transactions::transact};
+use crate::{
+    connect_worker::{NEW_CONNECTOR, Worker},
+    console::Browser,
+    program::SETTINGS,
+    transactions::transact,
+};
 
 /// A node with one object of each kind.
 fn start(name: &str) -> Browser {
-    let browser = Browser::start(name, &[&SETTINGS[..], &["schema.registry.listener="]].concat());
+    start_with(name, &[])
+}
+
+fn start_with(name: &str, settings: &[&str]) -> Browser {
+    let browser =
+        Browser::start(name, &[&SETTINGS[..], &["schema.registry.listener="], settings].concat());
     for (path, body) in [
         ("/topics", json!({"topic": "t", "partitions": 2})),
         ("/topics/t/records", json!({"key": "a", "value": "first", "partition": 0})),
@@ -93,12 +103,18 @@ fn changes(entry: Value) -> Vec<(&'static str, Value, u16)> {
         ("PATCH /quotas", json!({"entity": "user/ann", "set": {"producer_byte_rate": "1"}}), 200),
         ("POST /metadata/voters/{node}", json!({"endpoint": "CONTROLLER://127.0.0.1:1"}), 400),
         ("DELETE /metadata/voters/{node}", json!({}), 400),
+        ("POST /connect/{cluster}/connectors", json!({"file": NEW_CONNECTOR}), 200),
+        ("PATCH /connect/{cluster}/connectors/{name}", json!({"config": {"file": "x"}}), 200),
+        ("POST /connect/{cluster}/connectors/{name}/{action}", json!({}), 200),
+        ("DELETE /connect/{cluster}/connectors/{name}/offsets", json!({}), 200),
+        ("DELETE /connect/{cluster}/connectors/{name}", json!({}), 200),
     ]
 }
 
 #[test]
 fn each_changing_route_honors_a_dry_run() {
-    let browser = start("console-dry-runs");
+    let worker = Worker::start();
+    let browser = start_with("console-dry-runs", &[&worker.setting()]);
     let before = state(&browser);
 
     let mut untested = BTreeSet::new();
@@ -117,6 +133,9 @@ fn each_changing_route_honors_a_dry_run() {
             ("{node}", "1"),
             ("{user}", "ann"),
             ("{role}", "shop"),
+            ("{cluster}", "main"),
+            ("{name}", "a"),
+            ("{action}", "resume"),
         ];
         let request =
             names.iter().fold(route.to_owned(), |text, (from, to)| text.replace(from, to));
@@ -131,6 +150,7 @@ fn each_changing_route_honors_a_dry_run() {
     }
 
     assert_eq!(untested, BTreeSet::new());
+    assert_eq!(worker.changes.try_recv().ok(), None);
     assert_eq!(state(&browser), before);
 }
 

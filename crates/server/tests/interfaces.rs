@@ -8,7 +8,6 @@ mod keys;
 mod metrics;
 mod quoted;
 mod routes;
-mod worker;
 
 use std::{
     collections::BTreeSet,

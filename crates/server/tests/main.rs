@@ -16,6 +16,7 @@ mod client;
 mod cluster;
 mod command_line;
 mod compatibility;
+mod connect_worker;
 mod console;
 mod console_changes;
 mod containers;

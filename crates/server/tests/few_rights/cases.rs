@@ -10,7 +10,12 @@ use super::{
     answers::{Answer, Outcome},
 };
 use crate::{
-    interfaces::commands, program::Node, terminal::Terminal, tier::Store, wait::wait_for_text,
+    connect_worker::{NEW_CONNECTOR, Worker},
+    interfaces::commands,
+    program::Node,
+    terminal::Terminal,
+    tier::Store,
+    wait::wait_for_text,
 };
 
 const CASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/few_rights/cases.txt");
@@ -20,7 +25,8 @@ const REPETITIONS: usize = 2;
 /// These commands run a node, and use no login. `console` serves the routes, and `top` has a check of its own.
 const WITHOUT_CASE: [&str; 4] = ["start", "dev", "console", "top"];
 
-const FILES: [(&str, &str); 5] = [
+const FILES: [(&str, &str); 6] = [
+    ("sink.properties", NEW_CONNECTOR),
     ("order.avsc", r#""string""#),
     ("next.avsc", r#"["string", "int"]"#),
     ("topics.yaml", "topics: [{name: team.orders, partitions: 2}, {name: team.new}]"),
@@ -59,11 +65,12 @@ impl Case {
     }
 }
 
-/// The node, with a mirror of another one.
+/// The node, with a mirror of another one, and a worker of Kafka Connect.
 struct Fixture {
     node: SharedNode,
     /// The cookie of each user.
     sessions: Vec<String>,
+    worker: Worker,
     _source: Node,
     _store: Store,
 }
@@ -71,7 +78,8 @@ struct Fixture {
 impl Fixture {
     fn start() -> Self {
         let store = Store::new("few-rights");
-        let node = SharedNode::with_teams(&[&store.settings()[0]]);
+        let worker = Worker::start();
+        let node = SharedNode::with_teams(&[&store.settings()[0], &worker.setting()]);
         let source = Node::start_with_registry(&node.0.directory.0.join("source"));
         for (name, text) in FILES {
             node.write(name, text);
@@ -103,7 +111,7 @@ impl Fixture {
             cookie.unwrap().split_once(';').unwrap().0.to_owned()
         };
         let sessions = USERS.map(log_in).to_vec();
-        Self { node, sessions, _source: source, _store: store }
+        Self { node, sessions, worker, _source: source, _store: store }
     }
 
     fn ask(&self, user: &str, case: &Case) -> Answer {
@@ -116,7 +124,8 @@ impl Fixture {
             return answer;
         }
 
-        let arguments = case.request.replace("CONSOLE", &self.node.0.url());
+        let arguments =
+            case.request.replace("CONSOLE", &self.node.0.url()).replace("WORKER", &self.worker.url);
         let output =
             self.node.command(user, &arguments).env("CHRONIK_FORMAT", "json").output().unwrap();
         let code = output.status.code().unwrap();

@@ -204,7 +204,7 @@ pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
     entries.extend(of_tier(cluster));
     cluster.run(&format!(
         "profile set connect -b unused.example --connect {}",
-        super::worker::start()
+        crate::connect_worker::Worker::start().url
     ));
     entries.extend(run(cluster, WITH_CONNECT));
     // `dev` would take the default ports, and the first summary of a cluster exists only after minutes.
