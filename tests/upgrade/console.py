@@ -1,6 +1,8 @@
 """Sessions of the console, which are in the metadata."""
 
+import http.client
 import json
+import urllib.error
 import urllib.request
 from typing import Any
 
@@ -8,6 +10,10 @@ from acknowledged import Acknowledged
 from compare import expect
 from nodes import TIMEOUT_S, Node, ReleaseCluster
 from runner.cluster import DIRECT
+from runner.common import Failure
+
+# What the first pages of the console request, in each release that stores sessions.
+PAGES = ("overview", "topics", "groups")
 
 
 def log_in(node: Node, state: Acknowledged, user: str) -> None:
@@ -28,6 +34,24 @@ def check_sessions(cluster: ReleaseCluster, state: Acknowledged) -> None:
             topics = sorted(row["topic"] for row in get(node, "topics", cookie)["rows"])
             if user in state.logins:
                 expect(f"topics in the session of {user} on node {node.number}", topics, state.readable_topics(user))
+
+
+def browse(node: Node, state: Acknowledged, user: str) -> bool:
+    """Loads the pages with the session of `user`. The result is false while the node starts or stops."""
+    cookie = state.cookies[user]
+    try:
+        session = get(node, "session", cookie)
+        for page in PAGES:
+            get(node, page, cookie)
+    except urllib.error.HTTPError as refusal:
+        if refusal.code == http.HTTPStatus.SERVICE_UNAVAILABLE:
+            return False
+        raise Failure(f"{refusal.url} of {node.program}: {refusal.code} {refusal.read().decode()}") from None
+    except (urllib.error.URLError, ConnectionError, http.client.IncompleteRead):
+        return False
+
+    expect(f"the user of the open console on node {node.number}", session.get("user"), user)
+    return True
 
 
 def get(node: Node, route: str, cookie: str) -> dict[str, Any]:

@@ -1,7 +1,6 @@
 """A program runs on a copy of a fixture."""
 
 import re
-import shutil
 from pathlib import Path
 
 import admin
@@ -14,8 +13,6 @@ import groups
 import journal
 import mirror
 import promotion
-import releases
-import roles
 import schemas
 import setup_file
 import tables
@@ -23,16 +20,11 @@ import tier
 import versions
 import volumes
 from acknowledged import Acknowledged, offset_of
-from compare import (
-    compare,
-    compare_committed_records,
-    compare_group_offsets,
-    compare_tables,
-    expect,
-)
+from compare import compare, compare_tables
 from fixture import Fixture
 from nodes import Node, ReleaseCluster
-from runner.common import Failure, command, eventually
+from restore import check_restore
+from runner.common import Failure, eventually
 from writer import TransactionWriter, Writer
 
 # While the nodes start one after the other, the first ones report the problems of an incomplete cluster.
@@ -64,7 +56,7 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
             setup_file.select(cluster, state.setup_files[-1])
         if state.restorable:
             tier.check_only_in_store(cluster)
-            check_restore(fixture, state, program, folder)
+            check_restore(cluster, state, fixture.has_backup)
             tier.connect(cluster, fixture.has_backup)
 
         node = cluster.nodes[0]
@@ -147,34 +139,6 @@ def check_before_expiry(fixture: Fixture, program: Path, folder: Path, finish: b
         if finish:
             versions.finish(cluster)
             eventually(lambda: console.check_sessions(cluster, state))
-
-
-def check_restore(fixture: Fixture, state: Acknowledged, program: Path, folder: Path) -> None:
-    """An empty node gets the records, and with a backup the offsets of groups, the tables and the roles, from a copy of the store."""
-    with ReleaseCluster(folder / "restored", fixture.host, 1, program) as cluster:
-        shutil.copytree(folder / tier.FOLDER, cluster.folder / tier.FOLDER)
-        tier.connect(cluster, has_backup=False)
-        cluster.start()
-        command(
-            [
-                releases.program_under_test().with_name("chronik"),
-                "-b",
-                cluster.bootstrap,
-                "tier",
-                "restore",
-                "--yes",
-                "--",
-                state.cluster_id,
-            ]
-        )
-        restored = Acknowledged(state.settings, records={topic: state.records[topic] for topic in state.restorable})
-        compare_committed_records(cluster, restored)
-        if fixture.has_backup:
-            restored.group_offsets = {"readers": state.group_offsets["readers"]}
-            compare_group_offsets(cluster, restored)
-            compare_tables(cluster.nodes[0], state)
-        if fixture.has_backup and state.roles:
-            expect("restored roles", roles.members(cluster.nodes[0]), state.roles)
 
 
 def check_new_producer_id(cluster: ReleaseCluster, state: Acknowledged, name: str) -> None:

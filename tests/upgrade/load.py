@@ -1,4 +1,4 @@
-"""Continuous writes, transactions and admin requests."""
+"""Continuous writes, transactions and admin requests, and an open console."""
 
 import functools
 import itertools
@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Self
 
 import admin
+import console
 import mirror
 import tier
 from acknowledged import Acknowledged
@@ -17,6 +18,7 @@ from runner.common import await_state
 from writer import COMPACTED, TransactionWriter, Writer
 
 PAUSE_S = 0.1
+CONSOLE_USER = "admin"
 # A new segment after about 1,000 records of the load.
 SEGMENTS = {"segment.ms": "1000000"}
 TOPICS = {"records": SEGMENTS, "transactions": SEGMENTS, "compacted": {**COMPACTED, **SEGMENTS}}
@@ -40,7 +42,9 @@ class Load:
             state.add_topic(topic, 3, settings)
         self.writer, self.source_writer = Writer(cluster, state), Writer(source, state)
         self.transactions = TransactionWriter(cluster, state, "load")
-        self.rounds = dict.fromkeys([self.write, self.transact, self.administer], 0)
+        console.log_in(cluster.brokers[0], state, CONSOLE_USER)
+        self.balancer = itertools.cycle(cluster.brokers)
+        self.rounds = dict.fromkeys([self.write, self.transact, self.administer, self.browse], 0)
         self.stopped = threading.Event()
         self.threads = ThreadPoolExecutor(len(self.rounds))
 
@@ -92,6 +96,14 @@ class Load:
             self.request(admin.revoke, "alice", previous)
             self.request(admin.delete_topic, previous)
             self.state.remove_topic(previous)
+
+    def browse(self, _: int) -> None:
+        """One session stays valid on all nodes, whichever program they run."""
+
+        def is_loaded() -> bool:
+            return console.browse(next(self.balancer), self.state, CONSOLE_USER)
+
+        await_state("the pages of the console", is_loaded, TIMEOUT_S, POLL_S)
 
     def request(self, send: Callable[..., None], *arguments: object) -> None:
         """Sends a request to the next node, and repeats it on the others if that node or the controller is restarting."""

@@ -2,9 +2,11 @@
 
 from pathlib import Path
 
+import console
 import groups
 import mirror
 import releases
+import restore
 import schemas
 import tier
 import versions
@@ -13,7 +15,7 @@ from compare import compare
 from fixture_contents import Contents
 from load import Load
 from nodes import ReleaseCluster
-from runner.common import Failure
+from runner.common import Failure, eventually
 from writer import Writer
 
 ELECTIONS_MAX = 10
@@ -42,13 +44,16 @@ def rolling(folder: Path, host: str, secret: bool) -> None:
         compare(cluster, state)
         tier.await_catalog(cluster, state)
         cluster.stop()
+        restore.check_restore(cluster, state, has_backup=secret)
         cluster.start()
         compare(cluster, state)
+        eventually(lambda: console.check_sessions(cluster, state))
 
 
 def use_all_features(contents: Contents) -> Acknowledged:
     contents.create_topic(groups.TOPIC, 1)
     Writer(contents.cluster, contents.state).write(groups.TOPIC, 10)
+    contents.commit_offset(restore.GROUP, groups.TOPIC, 5)
     contents.add_groups()
     contents.add_mirror_and_tier()
     schemas.write_contents(contents.node, contents.state)
