@@ -26,6 +26,9 @@ const READERS_OF_CALLER_MAX: usize = 1_000;
 const TOPIC_NAME_BYTES_MAX: usize = 249;
 const GROUP_NAME_BYTES_MAX: usize = 1_024;
 
+/// A token with less time would end during its request.
+const TOKEN_MS_MIN: i64 = 500;
+
 /// A user at an address. Rights can depend on both.
 type CallerKey = (Principal, IpAddr);
 
@@ -64,7 +67,9 @@ impl Sessions {
 
     async fn of_caller(&self, proxy: &Proxy, caller: &Caller) -> Result<Session> {
         // The login allows for the skew of clocks, but a broker serves no expired token. Clients get a new one after the status 401.
-        if token_expiry(caller).is_some_and(|expiry| expiry <= proxy.env.clock.wall()) {
+        let token_ms =
+            token_expiry(caller).map(|expiry| expiry.millis_since(proxy.env.clock.wall()));
+        if token_ms.is_some_and(|left| left < TOKEN_MS_MIN) {
             return Err(ApiError::new(code::UNAUTHENTICATED, "The token has expired."));
         }
 
