@@ -64,7 +64,9 @@ mod tests {
     fn a_receipt_is_read_exactly_or_refused() {
         let text = "2.OhJd1sQXTluo-c98ZXHNwg.0.17.5";
         assert_eq!(Receipt::try_from(text.to_owned()).unwrap().to_string(), text);
-        for invalid in ["", &text[..text.len() - 2], &format!("{text}.1"), &format!("+{text}")] {
+        for invalid in
+            ["", text.rsplit_once('.').unwrap().0, &format!("{text}.1"), &format!("+{text}")]
+        {
             assert!(Receipt::try_from(invalid.to_owned()).is_err(), "{invalid}");
         }
     }
