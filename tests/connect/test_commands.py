@@ -4,7 +4,7 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 from connectors import Sink
-from nodes import FAILED, INVALID, MASK, NOT_FOUND, PASSWORD, UNEXPECTED_STATE, USAGE
+from nodes import FAILED, INVALID, MASK, NOT_FOUND, PARTIAL, PASSWORD, UNEXPECTED_STATE, USAGE
 from workers import SINK, SOURCE
 
 
@@ -166,11 +166,22 @@ def test_a_setup_file_keeps_spellings_and_hides_passwords(cluster, tmp_path):
     sink.folder.rmdir()
     connectors = "connectors: [{file: sink.json, config: {a: 012345, b: off, c: 1.10}}]\n"
     setup.write_text(connectors)
-    assert "connector spelled is FAILED" in cluster.chronik("apply", setup, code=UNEXPECTED_STATE)
+    assert "connector spelled is stored, but FAILED" in cluster.chronik("apply", setup, code=UNEXPECTED_STATE)
     assert sink.stored() == sink.config | {"a": "012345", "b": "off", "c": "1.10"}
 
     setup.write_text(connectors + "topics: [{name: other}]")
     assert "connector spelled uses topic spelled" in cluster.chronik("apply", setup, "--prune", "--dry-run")
+
+
+def test_a_connector_is_not_pruned_for_one_that_fails(cluster, tmp_path):
+    old = Sink(cluster, "working").create()
+    new = Sink(cluster, "successor")
+    new.folder.rmdir()
+    setup = tmp_path / "setup.yaml"
+    setup.write_text(f"connectors: [{{config: {new.flat_json()}}}]")
+
+    assert "working: skipped" in cluster.chronik("apply", setup, "--prune", "--yes", code=PARTIAL)
+    assert old.stored()
 
 
 def test_workers_are_suggested_without_a_cluster(cluster):

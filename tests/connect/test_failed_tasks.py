@@ -70,12 +70,16 @@ def test_the_remedy_for_a_bad_record_loses_no_other(cluster):
 
 def test_the_remedy_for_a_missing_envelope_fits_the_other_records(cluster):
     converter = "org.apache.kafka.connect.json.JsonConverter"
-    mixed = Sink(cluster, "mixed", {"value.converter": converter})
-    mixed.produce('{"test": 1}', '{"schema": {"type": "string"}, "payload": "a"}')
-    mixed.create("FAILED")
+    envelope = '{"schema": {"type": "string"}, "payload": "a"}'
+    mixed = Sink(cluster, "mixed", {"value.converter": converter}).create()
+    mixed.produce(envelope)
+    mixed.await_commit(1)
+    mixed.produce('{"test": 1}')
+    mixed.await_states("RUNNING", "FAILED")
     _, remedy = commands_in(cluster.chronik("why", "connector", "mixed"))
     cluster.chronik(*remedy)
-    assert mixed.written(1) == ["a"]
+    mixed.produce(envelope)
+    assert mixed.written(2) == ["a", "a"]
 
     keys = {"key.converter": converter, "value.converter": converter, "value.converter.schemas.enable": "false"}
     keyed = Sink(cluster, "keyed", keys)

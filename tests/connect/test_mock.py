@@ -91,6 +91,24 @@ def test_a_redirect_is_not_followed(nodes, worker):
         assert other.requests == []
 
 
+@pytest.mark.parametrize("status", [404, 503])
+def test_a_worker_that_starts_is_passed_over(nodes, worker, status):
+    worker.add_connector(status_of("RUNNING"))
+    with MockWorker() as starting:
+        starting.routes[LIST] = [(status, {}, b"<html>Not ready</html>")]
+
+        assert "old" in nodes.chronik("connector", "list", connect=f"{starting.url},{worker.url}")
+
+
+def test_the_sink_of_another_kafka_cluster_does_not_explain_a_group(nodes, worker):
+    nodes.chronik("topic", "create", "namesake")
+    nodes.chronik("group", "seek", "connect-old", "--topic", "namesake", "--to", "start", "--yes")
+    worker.add_connector(status_of("FAILED"))
+    worker.routes["GET /"] = [ok({"kafka_cluster_id": "other"})]
+
+    assert "has failed" not in nodes.chronik("why", "group", "connect-old", "--for", "0s", connect=worker.url)
+
+
 def test_another_program_is_recognized(nodes, worker):
     worker.routes[LIST] = [(200, {}, b"<html>Welcome</html>")]
 
@@ -186,8 +204,9 @@ def test_a_seek_begins_at_what_the_sink_commits_when_it_stops(nodes, worker):
     assert worker.bodies[f"PATCH {path}/offsets"] == offsets(6)
 
 
-def test_a_connector_without_a_worker_is_not_resumed(nodes, worker):
-    worker.add_connector(status_of("UNASSIGNED"))
+@pytest.mark.parametrize("state", ["UNASSIGNED", "FAILED"])
+def test_a_connector_that_can_be_paused_is_not_resumed(nodes, worker, state):
+    worker.add_connector(status_of(state))
 
     output = nodes.chronik("connector", "reset", "old", "--yes", connect=worker.url, code=FAILED)
 

@@ -23,10 +23,16 @@ mod values;
 
 use std::{
     fmt,
+    mem::take,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
-use chronik_admin::{connect::Cluster, lookup::Unchecked, schemas::Registry};
+use chronik_admin::{
+    connect::{self, Cluster},
+    lookup::Unchecked,
+    schemas::Registry,
+};
 use chronik_client::{Client, ConnectionOptions, Topic};
 use chronik_env::Env;
 use chronik_security::acl::{Acl, Roles};
@@ -132,7 +138,7 @@ impl Change {
         change.entries()
     }
 
-    fn connector(&self) -> Option<std::sync::Arc<chronik_admin::connect::Plan>> {
+    fn connector(&self) -> Option<Arc<connect::Plan>> {
         let Self::Other(change) = self else { return None };
         change.connector()
     }
@@ -397,14 +403,25 @@ impl Setup {
 
     async fn execute(&self, context: Option<&Context>, client: &Client, plan: Plan) -> Result<()> {
         let changes = requests(plan.passwords.into_iter().map(Change::Other).chain(plan.changes));
-        let total = changes.len();
+        let mut total = changes.len();
         let wanted = self.file.topics.as_deref().unwrap_or_default();
         let mut failures = Vec::new();
         let mut may_remove = true;
         let mut may_widen = true;
+        let mut started_connectors = Vec::new();
 
         for change in changes {
             let is_removal = change.is_removal();
+            // A new connector that fails does not replace the one that is to be deleted.
+            if is_removal
+                && let Err(failure) = connectors::check_states(take(&mut started_connectors)).await
+            {
+                failures.push(failure);
+                total += 1;
+                may_remove = false;
+            }
+
+            let connector = change.connector();
             let effect = change.rights_effect();
             let widens = matches!(effect, Some(RightsEffect::Widens | RightsEffect::Mixed));
             let is_skipped = (is_removal && !may_remove)
@@ -418,7 +435,10 @@ impl Setup {
                 Change::Other(change) => change.apply(client).await,
             };
 
-            let Err(failure) = result else { continue };
+            let Err(failure) = result else {
+                started_connectors.extend(connector);
+                continue;
+            };
             failures.push(failure);
             // An entry that allows can rely on a denial that is missing now.
             if matches!(effect, Some(RightsEffect::Narrows | RightsEffect::Mixed)) {
@@ -429,6 +449,7 @@ impl Setup {
                 may_remove = false;
             }
         }
-        Failure::summary(failures, total)
+        Failure::summary(failures, total)?;
+        connectors::check_states(started_connectors).await
     }
 }

@@ -35,7 +35,7 @@ pub struct ApiError {
     /// The reason for each key of a connector that is invalid.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, ts(optional))]
-    invalid_keys: Option<Box<BTreeMap<String, String>>>,
+    invalid_keys: Option<BTreeMap<String, String>>,
 }
 
 /// Part of a response whose request must not be repeated without the user.
@@ -135,7 +135,7 @@ impl From<connect::Error> for ApiError {
             Cause::NotFound => StatusCode::NOT_FOUND,
             Cause::Other => StatusCode::UNPROCESSABLE_ENTITY,
         };
-        let invalid_keys = (!error.invalid_keys.is_empty()).then(|| Box::new(error.invalid_keys));
+        let invalid_keys = (!error.invalid_keys.is_empty()).then_some(error.invalid_keys);
         let converted = Self { invalid_keys, ..Self::new(status, error.message) };
         match error.help {
             Some(help) => converted.hint(help),

@@ -18,11 +18,19 @@ pub(super) const OFFSETS_MAX: i64 = 10_000;
 /// A command that asks the console waits for five seconds.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The offsets before and after a record in which other records show the format of its topic.
+const NEIGHBORS: i64 = 100;
+/// Parts of a trace that mean that a converter could not ask its registry, so that no record is at fault.
+const REGISTRY_FAULTS: [&str; 4] =
+    ["java.net.", "javax.net.ssl.", "error code: 401", "error code: 403"];
+
 /// The converter in a trace, and what it demands of a key or value.
 pub(super) struct Converter {
     /// Without its package.
     pub class: &'static str,
     demand: Demand,
+    /// Whether the trace has the very fault that `demand` finds. If no value has that fault, a key does.
+    is_exact: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -30,6 +38,8 @@ enum Demand {
     Json,
     /// An object with only `schema` and `payload`.
     JsonEnvelope,
+    /// The header with a schema ID, whatever follows it.
+    SchemaId,
     Schema(Format),
     /// A number with this many bytes.
     Length(usize),
@@ -41,8 +51,6 @@ pub(super) struct BadRecord {
     pub offset: i64,
     pub part: Part,
     pub reason: String,
-    /// Whether it lacks an envelope, which another record of its fetch has.
-    pub is_among_envelopes: bool,
 }
 
 /// The first such record of each partition.
@@ -68,7 +76,9 @@ const CONVERTERS: [(&str, Demand); 9] = [
 impl Converter {
     /// The trace is the only source, because the default converters are settings of the worker.
     pub fn of_trace(trace: &str) -> Option<Self> {
-        if !trace.contains(".toConnectData(") {
+        if !trace.contains(".toConnectData(")
+            || REGISTRY_FAULTS.iter().any(|fault| trace.contains(fault))
+        {
             return None;
         }
         // Other vendors have converters of the same names, with other bytes.
@@ -81,8 +91,14 @@ impl Converter {
             |class: &str| frames.iter().any(|frame| frame.contains(&format!(".{class}.")));
 
         let (class, demand) = CONVERTERS.into_iter().find(|(class, _)| is_in_trace(class))?;
-        let needs_envelope = matches!(demand, Demand::Json) && trace.contains("schemas.enable");
-        Some(Self { class, demand: if needs_envelope { Demand::JsonEnvelope } else { demand } })
+        let (demand, is_exact) = match demand {
+            Demand::Json if trace.contains("schemas.enable") => (Demand::JsonEnvelope, true),
+            Demand::Json => (demand, trace.contains("com.fasterxml.jackson.")),
+            Demand::Schema(_) if trace.contains("magic byte") => (Demand::SchemaId, true),
+            Demand::Length(_) => (demand, true),
+            _ => (demand, false),
+        };
+        Some(Self { class, demand, is_exact })
     }
 
     /// Whether the records lack the envelope that the converter expects by default.
@@ -101,7 +117,9 @@ impl Converter {
         let family = self.class.trim_end_matches("Converter").trim_end_matches("Deserializer");
         let may_convert = |part: &Part| {
             let key = format!("{}.converter", part.name());
-            let Some(class) = config.get(&key) else { return true };
+            let Some(class) = config.get(&key) else {
+                return *part == Part::Value || self.is_exact;
+            };
             let envelopes = config.get(&format!("{key}.schemas.enable"));
             let takes_plain_json =
                 envelopes.is_some_and(|flag| flag.trim().eq_ignore_ascii_case("false"));
@@ -147,11 +165,6 @@ impl Converter {
                             offset: consumed.offset,
                             part,
                             reason,
-                            is_among_envelopes: self.needs_envelope()
-                                && records
-                                    .iter()
-                                    .filter_map(|other| part.of(&other.record))
-                                    .any(|bytes| is_envelope(bytes)),
                         },
                     );
                     break;
@@ -182,13 +195,14 @@ impl Converter {
                 return Ok((bytes.len() != length)
                     .then(|| format!("it has {} bytes, and not {length}", bytes.len())));
             }
-            Demand::Schema(format) => format,
+            Demand::SchemaId => None,
+            Demand::Schema(format) => Some(format),
         };
 
         if part.framed(&consumed.record).is_none() {
             return Ok(Some("it has no schema ID".to_owned()));
         }
-        let Some(decoder) = decoder else { return Ok(None) };
+        let Some((decoder, format)) = decoder.zip(format) else { return Ok(None) };
         match decoder.decode(consumed, part).await {
             Some(Ok(decoded)) if decoded.format != format => {
                 Ok(Some(format!("its schema {} has the type {}", decoded.id, decoded.format)))
@@ -203,6 +217,30 @@ impl Converter {
             }
             Some(Ok(_)) | None => Ok(None),
         }
+    }
+}
+
+impl BadRecord {
+    /// Whether a record near it has an envelope. `end` is that of its partition.
+    pub async fn is_among_envelopes(&self, client: &Client, end: i64) -> Result<bool> {
+        let from = (self.offset - NEIGHBORS).max(0);
+        let range = Range {
+            partition: self.partition.clone(),
+            from,
+            end: Some(end.min(self.offset + NEIGHBORS)),
+        };
+        let mut reader = Reader::new(client, vec![range], ReadOptions::default());
+        while let Some(fetched) = reader.next().await? {
+            let Fetched::Records { records, .. } = fetched else { continue };
+            if records
+                .iter()
+                .filter_map(|other| self.part.of(&other.record))
+                .any(|bytes| is_envelope(bytes))
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 
@@ -224,6 +262,23 @@ fn is_envelope(bytes: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_some_traces_prove_that_a_record_is_at_fault() {
+        let is_exact = |cause: &str| {
+            let trace = format!(
+                "E\n\tat io.confluent.connect.avro.AvroConverter.toConnectData(A.java:1)\nCaused by: {cause}"
+            );
+            Converter::of_trace(&trace).map(|converter| converter.is_exact)
+        };
+
+        assert_eq!(is_exact("SerializationException: Unknown magic byte!"), Some(true));
+        assert_eq!(
+            is_exact("DataException: Invalid value: null used for required field"),
+            Some(false)
+        );
+        assert_eq!(is_exact("java.net.ConnectException: Connection refused"), None);
+    }
 
     #[test]
     fn the_trace_names_the_converter() {

@@ -139,11 +139,13 @@ impl Cluster {
             workers.skip(self.0.current.load(Ordering::Relaxed)).take(self.0.workers.len());
         let mut attempts = FuturesUnordered::new();
         let mut failures = Vec::new();
+        let mut refusal = None;
         loop {
             if let Some((index, worker)) = unasked.next() {
                 attempts.push(async move { (index, worker, self.read(worker, target).await) });
             }
             match timeout(NEXT_WORKER_DELAY, attempts.next()).await {
+                Ok(Some((_, _, Ok(response)))) if is_unready(&response) => refusal = Some(response),
                 Ok(Some((index, _, Ok(response)))) => {
                     self.0.current.store(index, Ordering::Relaxed);
                     return Ok(response);
@@ -151,7 +153,7 @@ impl Cluster {
                 Ok(Some((_, worker, Err(reason)))) => {
                     failures.push(format!("{}: {reason}", worker.url))
                 }
-                Ok(None) => return Err(self.unreachable(&failures.join("; "))),
+                Ok(None) => return refusal.ok_or_else(|| self.unreachable(&failures.join("; "))),
                 Err(_) => {}
             }
         }
@@ -239,6 +241,13 @@ impl fmt::Debug for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Connect cluster {}", self.name())
     }
+}
+
+/// The response of a proxy without its worker, or of a worker that starts. Connect's own 404 names the missing object.
+fn is_unready((status, body): &Response) -> bool {
+    let text = String::from_utf8_lossy(body);
+    let lacks_route = !text.contains("\"message\"") || text.contains("HTTP 404");
+    matches!(status, 502..=504) || (*status == 404 && lacks_route)
 }
 
 fn is_rebalancing((status, body): &Response) -> bool {

@@ -264,7 +264,11 @@ async fn search(
 
     // Without the check of the envelope, the sink would take each envelope for the content of its record.
     let name = &connector.summary.name;
-    if converter.needs_envelope() && !search.found.iter().any(|bad| bad.is_among_envelopes) {
+    let end =
+        unread.iter().find(|range| range.partition == first.partition).and_then(|range| range.end);
+    if converter.needs_envelope()
+        && !first.is_among_envelopes(kafka.client, end.unwrap_or(first.offset)).await?
+    {
         findings.push(remedy_for_plain_json(name, first.part));
     }
     findings.push(remedy_for_some_records(name, first.part));
@@ -272,7 +276,7 @@ async fn search(
 }
 
 fn bad_record(bad: &BadRecord, converter: &Converter, first_unread: Option<i64>) -> Finding {
-    let BadRecord { partition, offset, part, reason, .. } = bad;
+    let BadRecord { partition, offset, part, reason } = bad;
     let text = format!(
         "The {} at {partition} offset {offset} does not decode with {}: {reason}.",
         part.name(),

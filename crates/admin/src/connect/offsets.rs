@@ -12,7 +12,7 @@ use super::{
     Action, Cluster, ConnectorSummary, Error, Result,
     client::connector_path,
     secrets::Secrets,
-    state::{FAILED, PAUSED, RUNNING, STOPPED},
+    state::{PAUSED, RUNNING, STOPPED},
 };
 use crate::{
     command_line::command,
@@ -211,12 +211,16 @@ impl Cluster {
                 return Ok(ChangedOffsets { state: STOPPED, moves });
             }
             PAUSED => Action::Pause,
-            RUNNING | FAILED => Action::Resume,
+            RUNNING => Action::Resume,
             other => {
                 let text = format!(
                     "connector {name} is {other}, which hides whether it is paused; nothing was changed"
                 );
-                return Err(Error::invalid(text).help("Try again when a worker has it."));
+                let stop = command(&["connector", "stop", name]);
+                let help = format!(
+                    "Run `{stop}`, and try again when it is STOPPED. Then resume or pause it."
+                );
+                return Err(Error::invalid(text).help(help));
             }
         };
 

@@ -38,13 +38,18 @@ const SECRET_NAMES: &[&str] = &[
     "encryptionkey",
     "authkey",
     "datakey",
+    "functionkey",
+    "ssekey",
+    "sslkey",
     "cookie",
 ];
 /// Last words of secret keys, which are too short to be searched within other words.
 const SECRET_ENDINGS: &[&str] = &["pass", "pw"];
-/// Last words of keys that only say where a secret is, as `basic.auth.credentials.source` does.
-const PUBLIC_ENDINGS: &[&str] =
-    &["url", "uri", "endpoint", "class", "source", "type", "provider", "location", "ms"];
+/// Last words of keys that only say where a secret is, as `basic.auth.credentials.source` and `mask.password.fields` do.
+const PUBLIC_ENDINGS: &[&str] = &[
+    "url", "uri", "endpoint", "class", "source", "type", "provider", "location", "ms", "fields",
+    "columns", "renames", "exclude", "include", "region",
+];
 /// The keys that Connect itself defines. Only these are shown if the types of a plugin's keys are unknown.
 const OWN_KEYS: &[&str] = &[
     NAME,
@@ -62,18 +67,20 @@ const DISTINCT_BYTES_MIN: usize = 12;
 
 /// Passwords within a text. Each is in the group `secret`.
 static PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
-    let name = r"(?i-u:password|passwd|pwd|passphrase|secret|token|signature|cookie|\bpass|(?:account|access|api|auth|secret|private|pvt|master|encryption)[-_.]?key(?:_base64)?)";
+    let name = r"(?i-u:password|passwd|pwd|passphrase|secret|token|signature|cookie|\bpass|(?:account|access|api|auth|secret|private|pvt|master|encryption|subscription|functions)[-_.]?key(?:_base64)?)";
     let quoted = r#""(?:[^"\\]|\\.)*"|\\".*?\\"|'[^']*'|\{(?:[^}]|\}\})*\}"#;
     let patterns = [
         // Logins in URLs. The second one has a slash or a space, and does not begin as a port.
         r"://[^\s/:@]*:(?<secret>[^\s/]+)@",
         r"://[^\s/:@]*:(?<secret>[0-9]*[^\s0-9/:@,;?][^\n:@]*)@",
-        r"https?://(?<secret>[^\s/:@]+)@",
+        r"(?:https?|nats|rediss?)://(?<secret>[^\s/:@]+)@",
+        r":(?<secret>[^\s:]+)@tcp\(",
         r#"(?i-u:jdbc:oracle:[a-z]+):[^\s/@]+/(?<secret>"[^"]*"|[^\s@]+)@"#,
         // A name with a value. In a query, and in a list with semicolons, only the next separator ends that value.
         &format!(r#"{name}\\?["']?[ \t]*[=:][ \t]*(?<secret>{quoted}|[^\s;&]+)"#),
-        &format!(r"[?&](?:[A-Za-z_]*{name}|key|sig)=(?<secret>[^\s&]+)"),
+        &format!(r"[?&](?:[A-Za-z_]*{name}|code|key|sig)=(?<secret>[^\s&]+)"),
         &format!(r";[A-Za-z ]*{name}=(?<secret>[^\n;]+)"),
+        r"\bBearer (?<secret>[A-Za-z0-9._~+/=-]+)",
         &format!(r"{name}>(?<secret>[^<]+)</"),
         r#"(?i-u:authorization)["']?[ \t]*[=:][ \t]*["']?(?:[A-Za-z]+ )?(?<secret>[^\s,;"']+)"#,
     ];
@@ -310,6 +317,9 @@ mod tests {
                 "https://a/?key=LEAK&secret_key=LEAK&passphrase=LEAK&pass=LEAK&private_key_base64=LEAK",
             ),
             ("a", "X-Auth-Key: LEAK"),
+            ("a", "nats://LEAK@nats:4222"),
+            ("a", "ann:LEAK@tcp(db:3306)/shop"),
+            ("a", "Bearer LEAK"),
             ("a", "<password>LEAK</password>"),
             ("a", r#"{"private_key": "LEAK LEAK"}"#),
             ("a", r#"{\"password\":\"LEAK LEAK\"}"#),
@@ -330,6 +340,7 @@ mod tests {
         for (key, value) in [
             ("database.password", "${file:/etc/secret:password}"),
             ("database.password", ""),
+            ("transforms.maskPassword.fields", "password,ssn"),
             ("connection.url", "http://a:9200/users?mail=ann@example.com"),
             ("connection.url", "jdbc:postgresql://a:5432/db?password=${env:PASSWORD}"),
             ("value.converter.basic.auth.credentials.source", "USER_INFO"),

@@ -98,6 +98,16 @@ impl Cluster {
         Ok(SinkPartitions { known: topics.flat_map(extent::partitions).collect(), unknown_topics })
     }
 
+    /// Whether the workers belong to another Kafka cluster than this one.
+    ///
+    /// # Errors
+    /// No worker responds.
+    pub async fn uses_other_kafka(&self, metadata: &Metadata) -> Result<bool> {
+        let root: Root = self.get("/", &Secrets::default()).await?;
+        let ids = root.kafka_cluster_id.zip(metadata.cluster_id.as_ref());
+        Ok(ids.is_some_and(|(of_workers, own)| of_workers != *own))
+    }
+
     async fn check_kafka_cluster(
         &self,
         sink: &ConnectorSummary,
@@ -119,9 +129,7 @@ impl Cluster {
             return Err(Error::invalid(text).help(format!("{help} {other_way}")));
         }
 
-        let root: Root = self.get("/", &Secrets::default()).await?;
-        let ids = root.kafka_cluster_id.zip(metadata.cluster_id.as_ref());
-        if ids.is_some_and(|(of_workers, own)| of_workers != *own) {
+        if self.uses_other_kafka(metadata).await? {
             let text =
                 format!("the workers of Connect cluster {} use another Kafka cluster", self.name());
             return Err(Error::invalid(text).help(help));

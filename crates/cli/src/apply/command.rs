@@ -4,7 +4,7 @@ use chronik_admin::losses::{self, LOOKUPS_AT_ONCE};
 use chronik_client::Client;
 use futures_util::future::join_all;
 
-use super::{ApplyArgs, Change, Mode, Plan, Setup, change::Keys, connectors};
+use super::{ApplyArgs, Change, Mode, Plan, Setup, change::Keys};
 use crate::{
     connect,
     context::Context,
@@ -75,12 +75,11 @@ async fn run_with(
         }
     }
 
-    let changed_connectors = Vec::from_iter(plan.changes.iter().filter_map(Change::connector));
     setup.execute(Some(context), &client, plan).await?;
     if has_changes {
         context.output.note("Applied.");
     }
-    connectors::check_states(&changed_connectors).await
+    Ok(())
 }
 
 async fn show(context: &Context, client: &Client, plan: &Plan) -> Result<()> {

@@ -114,12 +114,7 @@ impl Planner<'_> {
 }
 
 /// Fails if a changed connector does not reach its state, as `connector create` does.
-pub(super) async fn check_states(changed: &[Arc<Plan>]) -> Result<()> {
-    let fault = async |plan: &Arc<Plan>| match plan.outcome().await {
-        Ok(connector) if connector.health < ConnectorHealth::Warn => None,
-        Ok(connector) => Some(format!("connector {} is {}", plan.name(), connector.state_text())),
-        Err(error) => Some(format!("the state of connector {} is unknown: {error}", plan.name())),
-    };
+pub(super) async fn check_states(changed: Vec<Arc<Plan>>) -> Result<()> {
     let outcomes: Vec<_> = stream::iter(changed).map(fault).buffered(CONCURRENCY).collect().await;
 
     let faults = Vec::from_iter(outcomes.into_iter().flatten());
@@ -128,6 +123,18 @@ pub(super) async fn check_states(changed: &[Arc<Plan>]) -> Result<()> {
     }
     Err(Failure::new(Exit::ConditionNotMet, plain(&faults.join("; ")))
         .help("`chronik why connector NAME` shows the cause."))
+}
+
+async fn fault(plan: Arc<Plan>) -> Option<String> {
+    match plan.outcome().await {
+        Ok(connector) if connector.health < ConnectorHealth::Warn => None,
+        Ok(connector) => {
+            Some(format!("connector {} is stored, but {}", plan.name(), connector.state_text()))
+        }
+        Err(error) => {
+            Some(format!("connector {} is stored, but its state is unknown: {error}", plan.name()))
+        }
+    }
 }
 
 fn read(env: &Env, file: &WantedFile, wanted: &WantedConnector) -> Result<ConnectorFile> {

@@ -127,7 +127,15 @@ async fn plan_for_sink(
     }
 
     let seek = SinkSeek { client, to: destination(place, context.now()), partitions };
-    let moves = cluster.sink_moves(&sink.name, &seek).await?;
+    let with_help = |error| {
+        let failure = Failure::from(error);
+        let is_relative = matches!(place, Place::Back(_) | Place::Forward(_));
+        if is_relative && sink.has_live_tasks() {
+            return failure.help("It can have read beyond its last commit; `chronik connector stop` makes it commit.");
+        }
+        failure
+    };
+    let moves = cluster.sink_moves(&sink.name, &seek).await.map_err(with_help)?;
     let effect = table(&COLUMNS, &moves, context.output.width()).trim_end().to_owned();
     Ok((effect, OffsetChange::OfSink(seek)))
 }

@@ -82,7 +82,15 @@ pub(super) async fn of_group(
             Lookup::from(listed).or_note("its connector", unchecked).unwrap_or_default();
         let sink =
             connectors.into_iter().find(|connector| connector.group.as_deref() == Some(group));
-        if let Some(sink) = sink {
+        // Another Kafka cluster can have a sink of the same name.
+        if let Some(sink) = sink
+            && cluster
+                .uses_other_kafka(
+                    &context.client().await?.metadata(chronik_client::Topics::None).await?,
+                )
+                .await
+                != Ok(true)
+        {
             let (_, diagnosis) = examine(context, cluster, &sink.name).await?;
             return Ok(
                 (!diagnosis.findings.is_empty()).then(|| in_common_form(&sink.name, diagnosis))
