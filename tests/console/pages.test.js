@@ -591,7 +591,7 @@ longTest("schemas are checked, compared and used for records, and stay text", as
   await page.goto("/topics/sales/messages?follow=1");
   await page.getByRole("button", { name: "Produce record" }).click({ timeout: WAIT_MS });
   await dialog.getByLabel("Value encoding").waitFor({ timeout: WAIT_MS });
-  await dialog.locator("textarea").fill('{"amount": 950}');
+  await dialog.getByRole("textbox", { name: "Value" }).fill('{"amount": 950}');
   await page.screenshot({ path: `${screenshots}schema-produce-light.png` });
   await complete(page, { fields: {}, command: /produce sales --schema latest/, action: "Produce" });
   await page.getByRole("cell", { name: '{"amount":950}' }).click({ timeout: WAIT_MS });
