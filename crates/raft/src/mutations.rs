@@ -2,8 +2,6 @@
 //! them.
 
 chronik_types::define_mutations! {
-    /// A restarted leader resumes its term.
-    resume_term;
     /// A vote is sent before it is synced.
     vote_before_disk;
     /// A voter with a replaced disk votes at once.
@@ -28,10 +26,9 @@ mod tests {
 
     use crate::{bootstrap, tests};
 
-    /// These require several nodes or a restart during proposals, so no test of this crate detects them.
-    const OF_CLUSTERS: [&str; 7] = [
+    /// These require several nodes, so no test of this crate detects them.
+    const OF_CLUSTERS: [&str; 6] = [
         "give_up_slow_responses",
-        "resume_term",
         "vote_after_loss",
         "follow_any_leader_after_loss",
         "lost_entries_not_resent",

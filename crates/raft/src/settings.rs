@@ -73,9 +73,8 @@ pub(crate) fn config(
         election_timeout_max: millis(timeouts.election_timeout_max),
         heartbeat_interval: millis(timeouts.heartbeat_interval),
         enable_pre_vote: Some(true),
-        // A restarted leader must not resume its term: replication runs ahead of the leader's own
-        // fsync, so it could write another entry under an id that a follower already has.
-        enable_leader_restore: Some(mutations::resume_term()),
+        // Otherwise a restarted leader starts an election at once: without a pre-vote, and also if it must abstain.
+        enable_leader_restore: Some(false),
         // A follower that has lost entries gets them again. It abstains before the leader sees the loss.
         allow_log_reversion: Some(!mutations::lost_entries_not_resent()),
         // Enabled after the start, unless the node abstains.
@@ -88,8 +87,11 @@ pub(crate) fn config(
         ..openraft::Config::default()
     };
     let config = config.validate().map_err(|e| InvalidSettings(e.to_string()))?;
-    let resumes = config.enable_leader_restore != Some(false);
-    assert!(!resumes || mutations::resume_term(), "a restarted leader must not resume its term");
+    assert_eq!(
+        config.enable_leader_restore,
+        Some(false),
+        "a restarted leader that abstains must not vote for itself"
+    );
     assert_eq!(
         config.enable_pre_vote,
         Some(true),

@@ -94,7 +94,7 @@ pub const SOAK: &[Stage] = &[
     Stage::new(
         "mutations",
         120,
-        "cargo xtask sim --with faults --detect acknowledge_before_high_watermark,activate_early,resume_term,lead_unregistered",
+        "cargo xtask sim --with faults --detect acknowledge_before_high_watermark,activate_early,lead_unregistered",
     ),
     Stage::new(
         "damage-mutations",

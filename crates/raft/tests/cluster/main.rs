@@ -78,6 +78,25 @@ fn an_applied_entry_survives_a_power_cut_of_all_nodes() {
     }
 }
 
+/// It can have sent entries that it had not synced, and would write others under their IDs.
+#[test]
+fn a_restarted_leader_does_not_resume_its_term() {
+    let mut cluster = Cluster::started(2, 3, 0);
+    cluster.run(Proposer::new(cluster.leader()).propose_and_apply(10));
+    let leader = cluster.leader_id();
+    let old_term = cluster.leader().leadership_status().epoch;
+    let followers: Vec<i32> = (1..=3).filter(|id| *id != leader).collect();
+
+    // The leader ends last and starts first, so that no other node has a reason to replace it.
+    followers.iter().for_each(|id| cluster.host(*id).power_cut());
+    cluster.host(leader).power_cut();
+    cluster.host(leader).start();
+    cluster.host(leader).node();
+    followers.iter().for_each(|id| cluster.host(*id).start());
+
+    assert!(cluster.leader().leadership_status().epoch > old_term);
+}
+
 #[test]
 fn a_leader_without_a_majority_commits_nothing_and_loses_its_lease() {
     let mut cluster = Cluster::started(3, 3, 0);

@@ -60,7 +60,6 @@ table! {
     lead_unregistered: "a broker serves followers of what an earlier incarnation led";
     activate_early: "the controller acts before the first entry of its term is applied";
     apply_gaps: "a batch of metadata is applied although it does not follow the last one";
-    resume_term: "a restarted leader of the metadata resumes its term";
     vote_before_disk: "a vote is given before it is on the disk";
     vote_with_a_new_disk: "a voter whose disk was replaced votes at once";
     skip_verification: "the first batch of a transaction is appended without a confirmation of its coordinator";
