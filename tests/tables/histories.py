@@ -16,11 +16,11 @@ from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from nodes import TIMEOUT_S, expect
 from runner.common import await_state
 
-# Eight files or manifests are merged at once.
-COMMITS = 10
 # The first commits with a later version of a schema.
 RETYPED_FROM = 2
 WIDENED_FROM = 5
+# A merge needs eight files with the same columns, and a commit can have a single file.
+COMMITS = WIDENED_FROM + 8
 DAY_MS = 86_400_000
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 MIDNIGHT = datetime(2024, 3, 1, tzinfo=UTC)
