@@ -285,11 +285,18 @@ class Table:
         for entry in new:
             if entry["status"] == ADDED:
                 continue
-            kept = ["sequence_number", "file_sequence_number", "data_file"] + (
+            earlier = before[path_of(entry)]
+            kept = ["sequence_number", "file_sequence_number"] + (
                 ["snapshot_id"] if entry["status"] == EXISTING else []
             )
             for key in kept:
-                expect(f"{key} of an earlier file", entry[key], before[path_of(entry)][key])
+                expect(f"{key} of an earlier file", entry[key], earlier[key])
+
+            # Statistics are optional. Those of a removed data file must go, because they have values of its rows.
+            file = earlier["data_file"]
+            if entry["status"] == DELETED and file["content"] == DATA:
+                file = file | {key: [] for key in ("value_counts", "null_value_counts", "lower_bounds", "upper_bounds")}
+            expect("data_file of an earlier file", entry["data_file"], file)
 
     def check_operation(self, snapshot, before, live, is_keyed):
         """The operations in Snapshots."""
