@@ -14,6 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::program::free_port;
+use crate::wait::wait_for_async;
 
 /// Time limit of a test. A wait fails earlier, because it has the better report.
 const TEST_TIMEOUT: Duration = crate::wait::TIMEOUT.saturating_mul(2);
@@ -142,6 +143,13 @@ impl Cluster {
 
     pub async fn stop_node(&mut self, id: i32) {
         self.nodes.remove(&id).unwrap().running.stop().await;
+
+        // A process that another test starts has a copy of each socket of this one until it executes its program.
+        // Meanwhile the node could not listen on its port again.
+        if let Some(&port) = self.controller_ports.get(&id) {
+            let listens = async || TcpStream::connect(("127.0.0.1", port)).await.is_ok();
+            wait_for_async("the end of the controller listener", listens, |listens| !listens).await;
+        }
     }
 
     pub fn node(&self, id: i32) -> &Node {
