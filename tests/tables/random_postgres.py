@@ -119,13 +119,16 @@ class Source:
             )
         self.execute(*statements)
 
-    def change_type(self):
+    def change_type(self, await_copies):
         column = self.random.choice(list(self.types))
         old = self.types[column]
         new = self.random.choice([kind for kind in TYPES if kind != old])
 
         self.execute(f"UPDATE {{0}} SET {column} = 0 WHERE abs({column}) > 9e{new.digits - 1}")
         before = {row["id"]: old.normalize(row[column]) for row in self.rows()}
+
+        # Debezium can emit null for a value whose column has changed its type before Debezium reads the event.
+        await_copies()
         self.execute(f"ALTER TABLE {{0}} ALTER {column} TYPE {new.name}")
         self.types[column] = new
 
@@ -170,17 +173,20 @@ def change_and_compare(source, running, rebuilt):
     key_step = source.random.randrange(2, STEPS // 2)
     truncate_steps = source.random.sample(range(2, STEPS), 2)
 
+    def await_copies():
+        for topic in running, rebuilt:
+            eventually(partial(compare_rows, source, topic, topic.duckdb))
+
     for step in range(1, STEPS + 1):
         if step == key_step:
             source.widen_key()
         if step in truncate_steps:
             source.truncate()
         for _ in range(source.random.randint(1, 3)):
-            source.change_type()
+            source.change_type(await_copies)
             source.change_rows()
 
-        for topic in running, rebuilt:
-            eventually(partial(compare_rows, source, topic, topic.duckdb))
+        await_copies()
         if step % STEPS_PER_REBUILD == 0:
             rebuilt.rebuild()
 
