@@ -15,8 +15,10 @@ def run(plan: Plan) -> None:
         fixture.open(site)
         fixture.age(site)
 
-        # Kafka Streams ends when its source topic is missing. The other clients keep running.
-        fixture.stop(fixture.adder)
+        # Kafka Streams ends when its source topic is missing, and a producer of librdkafka refuses records for such a topic.
+        # The other clients keep running.
+        interrupted = [fixture.adder, fixture.tracker]
+        fixture.stop(*interrupted)
         fixture.await_progress(fixture.checkout, fixture.billing)
         site.run("topic", "delete", "orders", "clicks", "--yes")
         deleted = site.json("topic", "list", "--deleted")
@@ -27,5 +29,5 @@ def run(plan: Plan) -> None:
             expect(f"whether the positions in {topic} are final", plan_of_restore["has_final_positions"], True)
             site.run("topic", "restore", topic, "--yes")
 
-        fixture.start(site, fixture.adder)
+        fixture.start(site, *interrupted)
         fixture.finish(site)
