@@ -109,6 +109,19 @@ def test_the_sink_of_another_kafka_cluster_does_not_explain_a_group(nodes, worke
     assert "has failed" not in nodes.chronik("why", "group", "connect-old", "--for", "0s", connect=worker.url)
 
 
+@pytest.mark.parametrize(("status", "is_shown"), [(404, True), (503, False)])
+def test_the_keys_of_a_transform_are_masked_while_their_types_are_unavailable(nodes, worker, status, is_shown):
+    config = CONFIG | {"transforms.sign.type": "Sign", "transforms.sign.pepper": "black-and-white"}
+    worker.add_connector(status_of("RUNNING"))
+    worker.routes["GET /connectors/old"] = [ok({"config": config, "type": "sink"})]
+    worker.routes["GET /connector-plugins/Sign/config"] = [refusal(status, "no keys")]
+
+    output = nodes.chronik("connector", "describe", "old", connect=worker.url)
+
+    assert "transforms.sign.pepper" in output
+    assert ("black-and-white" in output) == is_shown
+
+
 def test_another_program_is_recognized(nodes, worker):
     worker.routes[LIST] = [(200, {}, b"<html>Welcome</html>")]
 

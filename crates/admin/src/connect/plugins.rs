@@ -10,6 +10,7 @@ use super::{
     client::path,
     secrets::{PasswordKeys, Secrets},
 };
+use crate::explanation::Cause;
 
 pub(super) const PLUGINS: &str = "/connector-plugins";
 
@@ -78,10 +79,17 @@ impl Cluster {
             known.extend(passwords(keys));
         }
 
-        // A transform or converter need not define its keys. Only their names can then mark its secrets.
         let parts = BTreeSet::from_iter(configs.iter().copied().flatten().filter_map(part_of));
         for (prefix, class) in parts {
-            let keys = self.plugin_keys(class).await.unwrap_or_default();
+            let keys = match self.plugin_keys(class).await {
+                Ok(keys) => keys,
+                // Any of its keys can be a password.
+                Err(error) if error.cause == Cause::Unreachable => {
+                    return Secrets::new(None, configs);
+                }
+                // A transform or converter need not define its keys. Only their names can then mark its secrets.
+                Err(_) => Vec::new(),
+            };
             if let Some(known) = &mut password_keys {
                 known.extend(passwords(keys).map(|name| format!("{prefix}.{name}")));
             }
