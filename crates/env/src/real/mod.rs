@@ -22,9 +22,25 @@ use crate::{DirEntry, Disk, DiskFile, DiskLock, FileAccess, OpenMode, platform};
 pub struct RealDisk;
 
 struct RealLock {
-    /// Closing the descriptor releases the lock.
     file: File,
     path: std::path::PathBuf,
+}
+
+impl RealLock {
+    fn acquire(path: &Path) -> io::Result<Self> {
+        let file =
+            OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
+        rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive)?;
+        Ok(Self { file, path: path.to_owned() })
+    }
+}
+
+impl Drop for RealLock {
+    fn drop(&mut self) {
+        // Closing the file is not enough. A process that another thread starts has a copy of the descriptor, and so
+        // the lock, until it executes its program. If this call fails, the lock ends with the last copy.
+        _ = rustix::fs::flock(&self.file, FlockOperation::Unlock);
+    }
 }
 
 impl DiskLock for RealLock {
@@ -123,10 +139,7 @@ impl Disk for RealDisk {
     }
 
     fn lock_exclusive(&self, path: &Path) -> io::Result<Box<dyn DiskLock>> {
-        let file =
-            OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
-        rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive)?;
-        Ok(Box::new(RealLock { file, path: path.to_owned() }))
+        Ok(Box::new(RealLock::acquire(path)?))
     }
 
     fn read(&self, path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
@@ -146,6 +159,18 @@ mod tests {
         let mode = fs::metadata(&path).unwrap().mode();
         RealDisk.remove_file(&path).unwrap();
         assert_eq!(mode & 0o777, 0o600);
+    }
+
+    #[test]
+    fn a_lock_ends_although_a_new_process_has_a_copy_of_its_descriptor() {
+        let path = std::env::temp_dir().join(format!("chronik-env-lock-{}", std::process::id()));
+        let lock = RealLock::acquire(&path).unwrap();
+        let _inherited = lock.file.try_clone().unwrap();
+
+        drop(lock);
+        let next = RealDisk.lock_exclusive(&path);
+        RealDisk.remove_file(&path).unwrap();
+        assert_eq!(next.err().map(|error| error.kind()), None);
     }
 
     #[test]
