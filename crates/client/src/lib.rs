@@ -77,6 +77,7 @@ pub use member::{Generation, Member};
 pub use metadata::{Broker, LeaderEpochs, Metadata, Partition, PartitionName, Topic};
 pub use offsets::{FoundOffset, Isolation, Position};
 pub use partitioner::{Partitioner, partition_of_key};
+pub use produce::Appended;
 pub use producer::{Acknowledgement, Producer, ProducerOptions};
 pub use reader::{Fetched, Range, ReadOptions, Reader};
 pub use record::{ConsumedRecord, Record, RecordHeader};

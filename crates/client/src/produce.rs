@@ -7,7 +7,7 @@ use chronik_protocol::{
     codec::Records,
     messages::{PartitionProduceData, ProduceRequest, TopicProduceData},
 };
-use chronik_types::Acks;
+use chronik_types::{Acks, Timestamp};
 
 use crate::{
     connection::Connection,
@@ -19,13 +19,22 @@ use crate::{
 /// The last version of Produce that identifies topics by name.
 const BY_NAME: i16 = 12;
 
-/// Sends one batch for each partition. Returns the offsets of their first records, if the leader returns them.
+/// What a leader says about records that it has stored.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Appended {
+    /// The offset of the first record; `None` if the leader does not return it.
+    pub offset: Option<i64>,
+    /// The time that has replaced the timestamps of the records, in a topic with `LogAppendTime`.
+    pub append_time: Option<Timestamp>,
+}
+
+/// Sends one batch for each partition.
 pub(crate) async fn produce(
     leader: Connection,
     batches: Vec<(PartitionName, Bytes)>,
     acks: Acks,
     timeout: Duration,
-) -> Result<Results<PartitionName, Option<i64>>, Error> {
+) -> Result<Results<PartitionName, Appended>, Error> {
     let mut topic_data: Vec<TopicProduceData<'_>> = Vec::new();
     for (name, batch) in &batches {
         let data = PartitionProduceData {
@@ -53,7 +62,7 @@ pub(crate) async fn produce(
     };
     if acks == Acks::None {
         leader.send(BY_NAME, &request).await?;
-        return Ok(batches.into_iter().map(|(name, _)| (name, Ok(None))).collect());
+        return Ok(batches.into_iter().map(|(name, _)| (name, Ok(Appended::default()))).collect());
     }
     let reply = leader.call_up_to(BY_NAME, &request, timeout).await?;
     let response = reply.decode()?;
@@ -66,8 +75,10 @@ pub(crate) async fn produce(
                 .first()
                 .and_then(|error| error.batch_index_error_message.as_deref());
             let message = of_record.or(one.error_message.as_deref());
-            let result = Rejection::check(one.error_code, message)
-                .map(|()| Some(one.base_offset).filter(|offset| *offset >= 0));
+            let result = Rejection::check(one.error_code, message).map(|()| Appended {
+                offset: Some(one.base_offset).filter(|offset| *offset >= 0),
+                append_time: Some(one.log_append_time_ms).filter(|time| *time >= 0).map(Timestamp),
+            });
             results.push((PartitionName::new(Arc::clone(&name), one.index), result));
         }
     }

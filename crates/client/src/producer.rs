@@ -24,7 +24,7 @@ use crate::{
     client::Client,
     error::{Error, Rejection},
     metadata::PartitionName,
-    produce::produce,
+    produce::{Appended, produce},
     record::Record,
     retry::Retry,
     routing::Results,
@@ -71,8 +71,8 @@ pub struct Acknowledgement<T> {
     pub partition: PartitionName,
     /// The values of the records, in the order of their offsets.
     pub tags: Vec<T>,
-    /// The offset of the first record; `None` if the leader does not return it.
-    pub result: Result<Option<i64>, Rejection>,
+    /// The response of the leader.
+    pub result: Result<Appended, Rejection>,
 }
 
 /// Sends records. The caller alternates between [`Producer::append`] and [`Producer::next`].
@@ -84,7 +84,7 @@ pub struct Producer<T> {
     /// Partitions with waiting records and no batch in flight.
     sendable: BTreeSet<PartitionName>,
     buffered_bytes: usize,
-    tasks: JoinSet<Results<PartitionName, Option<i64>>>,
+    tasks: JoinSet<Results<PartitionName, Appended>>,
     acknowledged: VecDeque<Acknowledgement<T>>,
     on_retry: Option<RetryReport>,
 }
@@ -222,7 +222,7 @@ impl<T> Producer<T> {
     }
 
     /// Handles the result of the batch in flight.
-    fn complete(&mut self, partition: PartitionName, result: Result<Option<i64>, Rejection>) {
+    fn complete(&mut self, partition: PartitionName, result: Result<Appended, Rejection>) {
         let Some(mut queue) = self.queues.remove(&partition) else { return };
         if let Some(batch) = queue.in_flight.take() {
             self.complete_batch(&partition, &mut queue, batch, result);
@@ -235,7 +235,7 @@ impl<T> Producer<T> {
         partition: &PartitionName,
         queue: &mut Queue<T>,
         batch: Batch<T>,
-        result: Result<Option<i64>, Rejection>,
+        result: Result<Appended, Rejection>,
     ) {
         let code = result.as_ref().map_or_else(|rejection| rejection.code, |_| ErrorCode::None);
         let is_too_large =
@@ -257,7 +257,7 @@ impl<T> Producer<T> {
         }
         let result = match result {
             // The leader has appended the batch, and does not know its offset any more.
-            Err(_) if code == ErrorCode::DuplicateSequenceNumber => Ok(None),
+            Err(_) if code == ErrorCode::DuplicateSequenceNumber => Ok(Appended::default()),
             result => result,
         };
         match &result {
@@ -276,7 +276,7 @@ async fn send_part(
     client: Client,
     part: Vec<(PartitionName, Bytes)>,
     acks: Acks,
-) -> Results<PartitionName, Option<i64>> {
+) -> Results<PartitionName, Appended> {
     let partitions: Vec<_> = part.iter().map(|(partition, _)| partition.clone()).collect();
     let timeout = client.timeout();
     let sending = client.call_leaders(part, |leader, part| produce(leader, part, acks, timeout));

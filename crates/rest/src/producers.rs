@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use chronik_client::{Client, Error, PartitionName, Producer, ProducerOptions, Record, Rejection};
+use chronik_client::{
+    Appended, Client, Error, PartitionName, Producer, ProducerOptions, Record, Rejection,
+};
 use chronik_types::ErrorCode;
 use parking_lot::Mutex;
 use tokio::{sync::Semaphore, time::timeout};
@@ -18,8 +20,8 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(24);
 /// The time after which a producer begins no further attempt.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The offset of a stored record, if the broker knows it.
-pub(crate) type Outcome = Result<Option<i64>, Rejection>;
+/// The result of one record.
+pub(crate) type Outcome = Result<Appended, Rejection>;
 
 pub(crate) struct Producers {
     client: Client,
@@ -105,9 +107,12 @@ impl Producers {
         while let Some(acknowledgement) = producer.next().await {
             is_usable &= acknowledgement.result.is_ok();
             for (position, index) in (0..).zip(acknowledgement.tags) {
+                let of_record = |batch: Appended| Appended {
+                    offset: batch.offset.map(|first| first + position),
+                    ..batch
+                };
                 if let Some(outcome) = outcomes.get_mut(index) {
-                    *outcome =
-                        Some(acknowledgement.result.clone().map(|first| Some(first? + position)));
+                    *outcome = Some(acknowledgement.result.clone().map(of_record));
                 }
             }
         }

@@ -340,9 +340,9 @@ fn respond(
     allows_partial_writes: bool,
 ) -> Response {
     let position = |((partition, _), outcome): (&(PartitionName, Record), &Outcome)| match outcome {
-        Ok(offset) => Position {
+        Ok(appended) => Position {
             partition: Some(partition.partition),
-            offset: *offset,
+            offset: appended.offset,
             error_code: None,
             error: None,
         },
@@ -392,6 +392,7 @@ fn failure_of(placed: &[(PartitionName, Record)], outcomes: &[Outcome]) -> Optio
 
 #[cfg(test)]
 mod tests {
+    use chronik_client::Appended;
     use chronik_types::ErrorCode;
 
     use super::*;
@@ -408,12 +409,13 @@ mod tests {
             ErrorCode::RequestTimedOut,
         ]
         .map(|cause| move || Err(cause.into()));
+        let stored = |offset| Ok(Appended { offset, append_time: None });
 
-        assert_eq!(status([Ok(Some(1)), Ok(None)], false), 200);
+        assert_eq!(status([stored(Some(1)), stored(None)], false), 200);
         assert_eq!(status([invalid(), invalid()], false), 400);
-        assert_eq!(status([Ok(Some(1)), invalid()], false), 503);
+        assert_eq!(status([stored(Some(1)), invalid()], false), 503);
         assert_eq!(status([invalid(), late()], false), 503);
-        assert_eq!(status([Ok(Some(1)), late()], true), 200);
+        assert_eq!(status([stored(Some(1)), late()], true), 200);
         assert_eq!(status([denied(), denied()], true), 403);
     }
 }

@@ -266,7 +266,7 @@ fn a_reader_continues_after_deleted_records() {
         for value in 0..10 {
             producer.append(&partition, &record(0, value), ()).unwrap();
         }
-        assert_eq!(producer.next().await.unwrap().result, Ok(Some(0)));
+        assert_eq!(producer.next().await.unwrap().result.unwrap().offset, Some(0));
         let time = Position::Time(Timestamp(1_000_004));
         let found = client
             .list_offsets(vec![(partition.clone(), time)], Isolation::ReadCommitted)

@@ -209,8 +209,8 @@ impl Writer {
         let count = tags.len();
         self.unacknowledged -= count;
         match result {
-            Ok(first) => {
-                let first = first.unwrap_or(-1);
+            Ok(appended) => {
+                let first = appended.offset.unwrap_or(-1);
                 let last = first + i64::try_from(count).unwrap_or(0) - 1;
                 self.written.records += count;
                 self.written.offsets.entry(partition).or_insert(OffsetSpan { first, last }).last =

@@ -193,15 +193,17 @@ impl Upload {
 
         let outcome = outcome
             .ok_or_else(|| ApiError::new(crate::code::UNAVAILABLE, "The record was not sent."))?;
-        let offset = outcome.map_err(|rejection| in_v3(rejection.about(partition.to_string())))?;
+        let appended =
+            outcome.map_err(|rejection| in_v3(rejection.about(partition.to_string())))?;
+        let stored_time = appended.append_time.unwrap_or(timestamp);
         self.proxy.metrics.records_written.inc();
         Ok(Stored {
             error_code: 200,
             cluster_id: self.cluster_id.clone(),
             topic_name: self.topic.clone(),
             partition_id: partition.partition,
-            offset,
-            timestamp: jiff::Timestamp::from_millisecond(timestamp.0)
+            offset: appended.offset,
+            timestamp: jiff::Timestamp::from_millisecond(stored_time.0)
                 .ok()
                 .map(|time| time.to_string()),
             key: stored_key,

@@ -140,6 +140,20 @@ fn topics_are_managed_with_version_3() {
 }
 
 #[test]
+fn version_3_returns_the_timestamp_that_the_broker_has_set() {
+    let (shell, http) = start("v3-append-time", &[]);
+    shell.run("chronik topic create t -c message.timestamp.type=LogAppendTime");
+    let write = format!("POST {}/topics/t/records", cluster_path(&http));
+    let record = r#"{"value": {"type": "JSON", "data": 1}, "timestamp": "2020-01-01T00:00:00Z"}"#;
+
+    let stored = http.expect(&write, record, 200);
+    let read = http.expect("GET /topics/t/partitions/0/records?offset=0&details=true", "", 200);
+
+    let returned: jiff::Timestamp = stored["timestamp"].as_str().unwrap().parse().unwrap();
+    assert_eq!(read[0]["timestamp"], returned.as_millisecond());
+}
+
+#[test]
 fn each_record_of_a_stream_is_answered_before_the_next() {
     let (shell, http) = start("v3-records", &[]);
     let start = format!("POST {}/topics/t/records", cluster_path(&http));
