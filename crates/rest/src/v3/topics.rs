@@ -13,7 +13,7 @@ use chronik_admin::{
     topics::{self, NewTopic},
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use serde_json::{Value, json};
+use serde_json::{Value, json, value::RawValue};
 
 use super::{check_cluster, cluster_id, in_v3, require_json};
 use crate::{
@@ -38,7 +38,28 @@ struct Creation {
 #[serde(deny_unknown_fields)]
 struct Setting {
     name: String,
-    value: String,
+    value: SettingValue,
+}
+
+/// Kafka's settings are texts, but clients also send `60000` and `true` without quotes.
+#[derive(Deserialize)]
+#[serde(try_from = "Box<RawValue>")]
+struct SettingValue(String);
+
+impl TryFrom<Box<RawValue>> for SettingValue {
+    type Error = &'static str;
+
+    /// A number keeps its spelling, and a large array is refused without the memory for its elements.
+    fn try_from(value: Box<RawValue>) -> Result<Self, Self::Error> {
+        let json = value.get();
+        let is_number = json.starts_with(|first: char| first.is_ascii_digit() || first == '-');
+        if is_number || json == "true" || json == "false" {
+            return Ok(Self(json.to_owned()));
+        }
+
+        let invalid = |_| "the value of a setting must be a string, a number or a boolean";
+        serde_json::from_str(json).map(Self).map_err(invalid)
+    }
 }
 
 #[derive(Deserialize)]
@@ -53,7 +74,7 @@ struct Alteration {
 #[serde(deny_unknown_fields)]
 struct Change {
     name: String,
-    value: Option<String>,
+    value: Option<SettingValue>,
     operation: Option<Operation>,
 }
 
@@ -104,7 +125,7 @@ pub(crate) async fn create(
         configs: creation
             .configs
             .into_iter()
-            .map(|setting| (setting.name, setting.value))
+            .map(|setting| (setting.name, setting.value.0))
             .collect(),
     };
     let result =
@@ -173,7 +194,7 @@ pub(crate) async fn alter(
                 ApiError::bad_request(format!("{name} needs a value, or the operation DELETE."))
             })?),
         };
-        changes.push((name, value));
+        changes.push((name, value.map(|SettingValue(text)| text)));
     }
 
     settings::alter(&session.client, &Target::Topic(name), &changes, alteration.validate_only)

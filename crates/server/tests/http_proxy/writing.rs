@@ -140,6 +140,25 @@ fn topics_are_managed_with_version_3() {
 }
 
 #[test]
+fn the_value_of_a_setting_can_be_a_number_or_a_boolean() {
+    let (shell, http) = start("v3-scalars", &[]);
+    let topics = format!("POST {}/topics", cluster_path(&http));
+    let new =
+        r#"{"topic_name": "t", "configs": [{"name": "retention.ms", "value": 9007199254740993}]}"#;
+    let alter = format!("{topics}/t/configs:alter");
+    let change = |name, value| json!({"data": [{"name": name, "value": value}]}).to_string();
+
+    http.expect(&topics, new, 201);
+    http.expect(&alter, &change("deletion.protection", json!(true)), 204);
+    http.expect(&alter, &change("min.cleanable.dirty.ratio", json!(0.25)), 204);
+    http.refused(&alter, &change("cleanup.policy", json!(["compact"])), 400, "must be a string");
+
+    let stored = ["retention.ms", "deletion.protection", "min.cleanable.dirty.ratio"]
+        .map(|key| shell.run(&format!("chronik config get topic/t {key}")));
+    assert_eq!(stored, ["9007199254740993\n", "true\n", "0.25\n"]);
+}
+
+#[test]
 fn version_3_returns_the_timestamp_that_the_broker_has_set() {
     let (shell, http) = start("v3-append-time", &[]);
     shell.run("chronik topic create t -c message.timestamp.type=LogAppendTime");
