@@ -122,6 +122,23 @@ def test_the_keys_of_a_transform_are_masked_while_their_types_are_unavailable(no
     assert ("black-and-white" in output) == is_shown
 
 
+@pytest.mark.parametrize(("status", "reason"), [(403, "Topic tracking is disabled."), (500, "no status topic")])
+def test_a_prune_says_that_the_topics_of_a_connector_are_unknown(nodes, worker, tmp_path, status, reason):
+    nodes.chronik("topic", "create", "unlisted", "--if-missing")
+    worker.add_connector(status_of("RUNNING"))
+    worker.routes["GET /connectors/old/topics"] = [refusal(status, reason)]
+    setup = tmp_path / "setup.yaml"
+    connectors = [{"config": CONFIG}, {"config": CONFIG | {"name": "new", "topics": "unlisted"}}]
+    setup.write_text(json.dumps({"topics": [{"name": "other"}], "connectors": connectors}))
+
+    output = nodes.chronik("apply", setup, "--prune", "--dry-run", connect=worker.url)
+
+    assert "connector old may use a topic that is deleted" in output
+    assert reason in output
+    assert "connector new uses topic unlisted" in output
+    assert "connector new may use" not in output
+
+
 def test_another_program_is_recognized(nodes, worker):
     worker.routes[LIST] = [(200, {}, b"<html>Welcome</html>")]
 

@@ -177,22 +177,29 @@ impl Plan {
         self.changes().into_iter().map(difference).collect()
     }
 
-    /// Those of `topics` that the connector has used so far, or that its new configuration names.
-    pub async fn used_among<'t>(&self, topics: &[&'t str]) -> Vec<&'t str> {
-        if topics.is_empty() {
-            return Vec::new();
-        }
+    /// Those of `topics` that the new configuration selects, or has as its dead letter queue.
+    #[must_use]
+    pub fn configured_among<'t>(&self, topics: &[&'t str]) -> Vec<&'t str> {
         let value = |key: &str| self.new.get(key).map(|text| text.trim());
         let subscription = Subscription::new(value);
         let is_read = subscription.matcher();
-        let active = self.cluster.active_topics(&self.name).await.unwrap_or_default();
+        let dead_letters = value("errors.deadletterqueue.topic.name");
+        topics
+            .iter()
+            .copied()
+            .filter(|topic| is_read(topic) || dead_letters == Some(topic))
+            .collect()
+    }
 
-        let is_used = |topic: &&str| {
-            is_read(topic)
-                || active.iter().any(|own| own == topic)
-                || value("errors.deadletterqueue.topic.name") == Some(topic)
-        };
-        topics.iter().copied().filter(is_used).collect()
+    /// The topics that the connector has written or read so far.
+    ///
+    /// # Errors
+    /// The workers do not track topics, or do not respond.
+    pub async fn active_topics(&self) -> Result<Vec<String>> {
+        if self.is_creation() {
+            return Ok(Vec::new());
+        }
+        self.cluster.active_topics(&self.name).await
     }
 
     /// Stores the configuration.

@@ -85,10 +85,28 @@ impl Planner<'_> {
     /// A file often lacks the topics that Connect has created.
     async fn check_deleted_topics(&mut self, connector: &Plan) {
         let deleted = Vec::from_iter(self.plan.deleted_topics.iter().map(|topic| &*topic.name));
-        for topic in connector.used_among(&deleted).await {
+        if deleted.is_empty() {
+            return;
+        }
+
+        let name = connector.name();
+        let mut used = BTreeSet::from_iter(connector.configured_among(&deleted));
+        match connector.active_topics().await {
+            Ok(active) => {
+                used.extend(deleted.iter().filter(|topic| active.iter().any(|own| own == *topic)))
+            }
+            // The configuration of a source often does not name its topics.
+            Err(error) => {
+                let text = format!(
+                    "connector {name} may use a topic that is deleted, because its topics are unknown: {error}"
+                );
+                self.plan.warnings.push(plain(&text));
+            }
+        }
+
+        for topic in used {
             let text = format!(
-                "connector {} uses topic {topic}; add that topic to the file to keep it",
-                connector.name()
+                "connector {name} uses topic {topic}; add that topic to the file to keep it"
             );
             self.plan.warnings.push(plain(&text));
         }
