@@ -109,7 +109,7 @@ def test_the_sink_of_another_kafka_cluster_does_not_explain_a_group(nodes, worke
     assert "has failed" not in nodes.chronik("why", "group", "connect-old", "--for", "0s", connect=worker.url)
 
 
-@pytest.mark.parametrize(("status", "is_shown"), [(404, True), (503, False)])
+@pytest.mark.parametrize(("status", "is_shown"), [(404, True), (400, False), (403, False), (500, False), (503, False)])
 def test_the_keys_of_a_transform_are_masked_while_their_types_are_unavailable(nodes, worker, status, is_shown):
     config = CONFIG | {"transforms.sign.type": "Sign", "transforms.sign.pepper": "black-and-white"}
     worker.add_connector(status_of("RUNNING"))

@@ -83,12 +83,10 @@ impl Cluster {
         for (prefix, class) in parts {
             let keys = match self.plugin_keys(class).await {
                 Ok(keys) => keys,
+                // The worker lacks the class, which is often a typing error. The other keys stay visible for its repair.
+                Err(error) if error.cause == Cause::NotFound => Vec::new(),
                 // Any of its keys can be a password.
-                Err(error) if error.cause == Cause::Unreachable => {
-                    return Secrets::new(None, configs);
-                }
-                // A transform or converter need not define its keys. Only their names can then mark its secrets.
-                Err(_) => Vec::new(),
+                Err(_) => return Secrets::new(None, configs),
             };
             if let Some(known) = &mut password_keys {
                 known.extend(passwords(keys).map(|name| format!("{prefix}.{name}")));
