@@ -48,3 +48,5 @@ pub const RECORD_VERSION: &str = "chronik.metadata.version";
 /// The level of [`RECORD_VERSION`] from which replicas that are being added do not raise the minimum of in-sync
 /// replicas, the controller knows the volumes that ignore case, and topics can be protected and restored.
 pub const MAINTENANCE_LEVEL: i16 = 12;
+/// The level of [`RECORD_VERSION`] from which nodes write the formats that are new in release 0.14.0.
+pub const RELEASE_14_LEVEL: i16 = 13;

@@ -3,7 +3,7 @@ module chronik.test/application
 go 1.26.0
 
 require (
-	chronik.test/chronik-stream v0.13.0
+	chronik.test/chronik-stream v0.14.0
 	github.com/twmb/franz-go v1.22.2
 )
 

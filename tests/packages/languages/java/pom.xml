@@ -27,7 +27,7 @@
     <dependency>
       <groupId>chronik</groupId>
       <artifactId>chronik-stream</artifactId>
-      <version>0.13.0</version>
+      <version>0.14.0</version>
       <scope>test</scope>
     </dependency>
   </dependencies>
