@@ -24,9 +24,13 @@ class Acknowledged:
     # The ID under which the object store has the catalogs, and the topics that a restore from it brings back whole.
     cluster_id: str = ""
     restorable: list[str] = field(default_factory=list)
+    # The records of each deleted topic that `topic restore` brings back.
+    deleted_records: dict[str, list[list[str]]] = field(default_factory=dict)
     # For each table: its UUID, and its rows once it has all records, as `table_reader.py` prints them.
     table_ids: dict[str, str] = field(default_factory=dict)
     table_rows: dict[str, list[str]] = field(default_factory=dict)
+    # For each table: a key whose rows were erased.
+    erased_keys: dict[str, str] = field(default_factory=dict)
     # The property `chronik.format` of the tables.
     table_format: int = 1
     # The data directory of each replica, if the nodes have two.
@@ -39,10 +43,14 @@ class Acknowledged:
     logins: dict[str, list[str]] = field(default_factory=dict)
     grants: dict[str, list[str]] = field(default_factory=dict)
     quotas: dict[str, dict[str, float]] = field(default_factory=dict)
+    # The users whose grants have no effect because of `user block`.
+    blocked_users: list[str] = field(default_factory=list)
     # The members of each role. Its rights are in `grants`, under `Role:NAME`.
     roles: dict[str, list[str]] = field(default_factory=dict)
     # The cookie of a console session for some users.
     cookies: dict[str, str] = field(default_factory=dict)
+    # A token of the identity provider for some users.
+    tokens: dict[str, str] = field(default_factory=dict)
     # The records in the file `audit-backlog` of the first node.
     audit_backlog: list[dict[str, object]] = field(default_factory=list)
     # The name for each topic ID, and the Unix time, when the nodes of a fixture stopped.
@@ -63,6 +71,9 @@ class Acknowledged:
         return [topic for topic in self.records if topic not in self.mirrored and topic not in self.table_rows]
 
     def readable_topics(self, user: str) -> list[str]:
+        if user in self.blocked_users:
+            return []
+
         roles = [f"Role:{role}" for role, members in self.roles.items() if f"User:{user}" in members]
         return sorted(topic for principal in [user, *roles] for topic in self.grants[principal])
 

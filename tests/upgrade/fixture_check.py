@@ -5,18 +5,23 @@ from pathlib import Path
 
 import admin
 import audit
+import blocking
 import caching
 import clock
 import compressed
 import console
+import erasure
 import groups
 import journal
 import mirror
+import move
 import promotion
+import provider
 import schemas
 import setup_file
 import tables
 import tier
+import undo
 import versions
 import volumes
 from acknowledged import Acknowledged, offset_of
@@ -47,6 +52,8 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
             compressed.check_only_compressed(cluster, state)
         if state.table_format >= 2:
             tables.check_format_2_files(folder / tier.FOLDER)
+        if undo.RESTORED in state.records:
+            undo.check_format_3_objects(folder)
 
         if state.cookies:
             check_before_expiry(fixture, program, folder / "before-expiry", finish)
@@ -73,6 +80,7 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         resumed = [TransactionWriter(cluster, state, name) for name in state.open_transactions]
         compare(cluster, state)
         volumes.check_placement(cluster, state)
+        undo.check_protection(node, state)
 
         admin.configure(node, "", "message.max.bytes", "3000000")
         state.settings[""]["message.max.bytes"] = "3000000"
@@ -90,6 +98,8 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
             versions.finish(cluster)
             schemas.check_writes(cluster, state)
         mirror.write(cluster, source, state)
+        if move.TOPIC in state.records:
+            move.check_independent(cluster, source, state)
         if promotion.TOPIC in state.records:
             promotion.check_follows_source(cluster, source, state)
         source.kill()
@@ -115,6 +125,8 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         cluster.start()
         compare(cluster, state)
         volumes.check_placement(cluster, state)
+        erasure.check_absent(node, state)
+        blocking.check_unblock(node, state)
         for node in cluster.nodes:
             if damage := DAMAGE.search(node.log_path.read_text()):
                 raise Failure(f"node {node.number} logged: {damage[0]}")
@@ -122,7 +134,10 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
 
 
 def check_before_expiry(fixture: Fixture, program: Path, folder: Path, finish: bool) -> None:
-    """Sessions expire after an hour, and audit records after 90 days. So another copy runs at the time when the release stopped."""
+    """Sessions and tokens expire after an hour, saved keys and deleted topics after a day, and audit records after 90 days.
+
+    So another copy runs at the time when the release stopped.
+    """
     with ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster:
         state = fixture.load(cluster)
         volumes.connect(cluster)
@@ -130,15 +145,20 @@ def check_before_expiry(fixture: Fixture, program: Path, folder: Path, finish: b
         clock.set_to(cluster, state.stopped_s + 1)
         if state.audit_backlog:
             audit.connect(cluster)
+        if state.tokens:
+            provider.connect(cluster)
 
         cluster.start()
         eventually(lambda: console.check_sessions(cluster, state))
+        eventually(lambda: provider.check_tokens(cluster, state))
         if state.audit_backlog:
             audit.check_backlog_written(cluster, state)
+        undo.check_restore_as_copy(cluster, state)
 
         if finish:
             versions.finish(cluster)
             eventually(lambda: console.check_sessions(cluster, state))
+        undo.check_restore(cluster, state)
 
 
 def check_new_producer_id(cluster: ReleaseCluster, state: Acknowledged, name: str) -> None:

@@ -7,18 +7,23 @@ from pathlib import Path
 
 import admin
 import audit
+import blocking
 import caching
 import compressed
 import console
+import erasure
 import groups
 import journal
 import mirror
+import move
 import promotion
+import provider
 import roles
 import schemas
 import setup_file
 import tables
 import tier
+import undo
 import volumes
 from acknowledged import offset_of
 from compare import OBSOLETE_SETTING, compare, initial_state
@@ -37,15 +42,20 @@ from nodes import (
     ReleaseCluster,
     has_audit_backlog,
     has_caching_on_all_replicas,
+    has_erasure,
     has_journal_compression,
     has_mirror_and_tier,
+    has_mirror_move,
     has_registry,
     has_roles,
+    has_saved_provider_keys,
     has_security,
     has_setup_file,
     has_stored_sessions,
     has_tables,
     has_timed_flush,
+    has_undo,
+    has_user_block,
     has_volumes,
 )
 from runner.common import Failure, await_state
@@ -57,10 +67,13 @@ METADATA_CHANGES = 130
 
 
 class Contents:
-    def __init__(self, cluster: ReleaseCluster, source: ReleaseCluster, compresses: bool = False) -> None:
+    def __init__(
+        self, cluster: ReleaseCluster, source: ReleaseCluster, compresses: bool = False, restores: bool = False
+    ) -> None:
         self.cluster, self.source, self.state, self.node = cluster, source, initial_state(cluster), cluster.nodes[0]
         self.transactions = admin.has_transactions(self.node)
         self.compresses = compresses
+        self.restores = restores
 
     def create_topic(self, topic: str, partitions: int, settings: dict[str, str] | None = None) -> None:
         admin.create_topic(self.node, topic, partitions, settings or {})
@@ -101,6 +114,11 @@ class Contents:
             roles.create(self.node, self.state, role, ["Group:devs", f"User:{user}"], topic)
             roles.write_deletions(self.node, role)
 
+    def add_blocked_user(self) -> None:
+        if has_user_block(self.node.program):
+            self.add_user(blocking.USER, ScramMechanism.SCRAM_SHA_256)
+            blocking.block(self.node, self.state)
+
     def add_session(self, user: str) -> None:
         if has_stored_sessions(self.node.program):
             console.log_in(self.node, self.state, user)
@@ -138,6 +156,8 @@ class Contents:
         tables.create(self.cluster, self.state)
         tables.write(self.cluster, self.state)
         tables.sync(self.node, self.state)
+        if has_erasure(self.node.program):
+            erasure.erase(self.node, self.state)
 
         # The first rows are then only in the tables, so a program cannot get them from the topics again.
         for topic in (tables.APPEND, tables.DEBEZIUM):
@@ -213,16 +233,24 @@ class Contents:
         self.create_topic("deleted", 1)
         if has_caching_on_all_replicas(self.node.program):
             self.create_topic(caching.TOPIC, 1, caching.TOPIC_SETTINGS)
+        if has_undo(self.node.program):
+            self.configure("codecs", undo.PROTECTION, "true")
         self.configure("", "message.max.bytes", "2000000")
         with contextlib.suppress(admin.Refused):
             admin.configure(self.node, "", OBSOLETE_SETTING, "header")
         self.add_user("alice", ScramMechanism.SCRAM_SHA_256)
         self.add_role("auditors", "alice", "transactions")
         self.add_session("alice")
+        self.add_blocked_user()
         self.commit_offset("idle", "codecs", 0)
         self.add_mirror_and_tier()
         if has_roles(self.node.program):
             promotion.promote(cluster, self.source, self.state)
+        if has_mirror_move(self.node.program):
+            move.move(cluster, self.source, self.state)
+        if self.restores:
+            undo.add_deleted(cluster, self.state)
+            undo.add_merged(cluster, self.state)
         # A restart of three nodes changes the leaders, so the topics get different numbers of leader epochs.
         for number in (1, 2, 3):
             if number > 1:
@@ -257,6 +285,8 @@ class Contents:
         self.await_timed_flush()
         admin.delete_topic(self.node, "deleted")
         self.state.remove_topic("deleted")
+        if self.restores:
+            undo.add_restored(cluster, self.state)
         self.create_topic("unflushed", 1)
         self.configure("", "log.index.interval.bytes", "200")
         self.configure("trimmed", "retention.bytes", "1000000000")
@@ -309,12 +339,14 @@ def check_journals(cluster: ReleaseCluster, topic_names: dict[str, str]) -> None
 def write_fixture(fixture: Fixture, program: Path, folder: Path) -> None:
     # A backup would upload the filler that saturates the disks.
     compresses = has_journal_compression(program) and not fixture.has_backup
+    restores = has_undo(program) and fixture.has_backup
     # Only a clean stop writes the file, and a single node needs no other node for its records.
     leaves_backlog = has_audit_backlog(program) and not fixture.killed and fixture.size > 1
 
     with (
         ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster,
         mirror.source_of(cluster, program) as source,
+        provider.serve(cluster),
     ):
         if has_mirror_and_tier(program):
             tier.connect(cluster, fixture.has_backup)
@@ -324,12 +356,16 @@ def write_fixture(fixture: Fixture, program: Path, folder: Path) -> None:
             compressed.connect(cluster)
         if leaves_backlog:
             audit.connect(cluster)
+        if has_saved_provider_keys(program):
+            provider.connect(cluster)
 
         cluster.start()
-        contents = Contents(cluster, source, compresses)
+        contents = Contents(cluster, source, compresses, restores)
         contents.write()
         state = contents.state
         state.topic_names = admin.topic_names(cluster.nodes[0])
+        if has_saved_provider_keys(program):
+            provider.issue_token(cluster, state)
 
         if fixture.killed:
             cluster.kill()

@@ -16,6 +16,9 @@ from writer import Writer, group_client
 FOLDER = "source"
 NAME = "standby"
 COPIED, FAILED_OVER = "mirrored", "failed-over"
+# The rights of this user and the offset of this group always follow the source.
+USER = "carol"
+GROUP = "copied"
 # The mirror would set the second key by itself, because the clusters have different defaults.
 TOPIC_SETTINGS = {"segment.ms": "10000", "max.message.bytes": "1000000"}
 DEFINITION = [
@@ -61,11 +64,11 @@ def create(cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged)
     node, origin = cluster.nodes[0], source.nodes[0]
     for topic in (COPIED, FAILED_OVER):
         add_topic(source, state, topic)
-    admin.grant(origin, "carol", COPIED)
-    state.grants["carol"] = [COPIED]
-    with contextlib.closing(group_client(source, "copied")) as consumer:
+    admin.grant(origin, USER, COPIED)
+    state.grants[USER] = [COPIED]
+    with contextlib.closing(group_client(source, GROUP)) as consumer:
         consumer.commit(offsets=[TopicPartition(COPIED, 0, 1)], asynchronous=False)
-    state.group_offsets["copied"] = {COPIED: 1}
+    state.group_offsets[GROUP] = {COPIED: 1}
 
     login = [
         "security.protocol=SASL_PLAINTEXT",

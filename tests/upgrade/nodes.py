@@ -99,6 +99,26 @@ def has_audit_backlog(program: Path) -> bool:
     return is_at_least(program, 0, 12)
 
 
+def has_undo(program: Path) -> bool:
+    return is_at_least(program, 0, 13)
+
+
+def has_erasure(program: Path) -> bool:
+    return is_at_least(program, 0, 13)
+
+
+def has_mirror_move(program: Path) -> bool:
+    return is_at_least(program, 0, 13)
+
+
+def has_user_block(program: Path) -> bool:
+    return is_at_least(program, 0, 13)
+
+
+def has_saved_provider_keys(program: Path) -> bool:
+    return is_at_least(program, 0, 13)
+
+
 class Node(Process):
     def __init__(self, folder: Path, host: str, number: int, program: Path, settings: dict[str, object]) -> None:
         super().__init__(folder / f"node{number}")

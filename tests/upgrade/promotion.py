@@ -6,7 +6,7 @@ import mirror
 import roles
 from acknowledged import Acknowledged
 from compare import expect
-from nodes import ReleaseCluster
+from nodes import ReleaseCluster, has_mirror_move
 from runner.common import eventually
 
 TOPIC = "promoted"
@@ -34,6 +34,9 @@ def promote(cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged
 
     for topic in state.grants[MOVED_USER]:
         admin.revoke(origin, MOVED_USER, topic)
+    if has_mirror_move(node.program):
+        # Such a release infers no moved users, so it keeps only the rights for the promoted topic.
+        state.grants[MOVED_USER] = [TOPIC]
     roles.change(origin, "remove", MOVED_ROLE, *state.roles[MOVED_ROLE])
     check_follows_source(cluster, source, state)
 
