@@ -25,7 +25,6 @@ TOPICS = {"records": SEGMENTS, "transactions": SEGMENTS, "compacted": {**COMPACT
 # A round has five admin requests, so three rounds send each of them to each of three nodes. One round can have begun already.
 ROUNDS = 4
 # The responses while the active controller changes, and while a stopping broker cannot get new replicas (as in Kafka).
-# In 0.12.0, a broker that has stopped cleanly cannot get them either.
 TEMPORARY = (errors.NotControllerError, errors.RequestTimedOutError, errors.InvalidReplicationFactorError)
 # The responses to the repetition of a request that had succeeded.
 DONE_BEFORE = (errors.TopicAlreadyExistsError, errors.UnknownTopicOrPartitionError)
