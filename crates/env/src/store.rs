@@ -25,6 +25,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use chronik_types::Timestamp;
 use rustls::ClientConfig;
 
 pub use self::location::{
@@ -45,8 +46,8 @@ pub trait ObjectStore: Send + Sync {
     /// Reads an object, or a part of it. The result can be shorter than the range.
     fn get<'s>(&'s self, name: &'s str, range: Option<Range<u64>>) -> StoreFuture<'s, Bytes>;
 
-    /// The size of an object that is not empty.
-    fn size<'s>(&'s self, name: &'s str) -> StoreFuture<'s, u64>;
+    /// Describes an object that is not empty.
+    fn describe<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ObjectInfo>;
 
     /// One page of the objects in a folder and its subfolders. The name of a folder does not end with `/`.
     fn list<'s>(&'s self, folder: &'s str, token: Option<&'s str>) -> StoreFuture<'s, Page>;
@@ -56,6 +57,15 @@ pub trait ObjectStore: Send + Sync {
 
     /// Deletes an object. It need not exist.
     fn delete<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ()>;
+}
+
+/// What a store knows about an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ObjectInfo {
+    /// The size.
+    pub bytes: u64,
+    /// The time of the write by the clock of the store, which can round it down to a second. `None` if it is unknown.
+    pub modified: Option<Timestamp>,
 }
 
 /// A part of a listing.

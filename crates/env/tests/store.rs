@@ -64,6 +64,8 @@ async fn the_simulated_store_and_a_directory_follow_the_contract() {
     assert!(!root.exists(), "opening does not touch the store");
     check_contract(&*store).await;
     assert_eq!(root.join("a/data").read_dir().unwrap().count(), 0, "empty folders are removed");
+    let info = store.describe("b/x").await.unwrap();
+    assert!(info.bytes == 6 && info.modified.is_some(), "{info:?}");
     let in_file = open(&StoreLocation::Directory(root.join("b/x")), None).unwrap();
     assert_eq!(in_file.get("a/x", None).await.unwrap_err().kind, Other);
     std::fs::remove_dir_all(root).unwrap();

@@ -17,7 +17,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_core::Core;
 use chronik_env::Clock;
-use chronik_env::store::{ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture};
+use chronik_env::store::{ObjectInfo, ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture};
 use chronik_metadata::MetadataImage;
 use chronik_tier::{Backoff, Cause, CauseKind, Listing, TransferTime, Window};
 use chronik_types::{Monotonic, Uuid};
@@ -444,9 +444,14 @@ impl Store {
 
     /// The size of an object; `None` if it is missing.
     pub(crate) async fn size(&self, name: &str) -> Result<Option<u64>, Cause> {
-        match self.call(Operation::Get, RequestLimits::SMALL, |store| store.size(name)).await {
+        Ok(self.describe(name).await?.map(|info| info.bytes))
+    }
+
+    /// Describes an object; `None` if it is missing.
+    pub(crate) async fn describe(&self, name: &str) -> Result<Option<ObjectInfo>, Cause> {
+        match self.call(Operation::Get, RequestLimits::SMALL, |store| store.describe(name)).await {
             Err(error) if error.kind == StoreErrorKind::NotFound => Ok(None),
-            size => size.map(Some).map_err(|error| self.cause(Operation::Get, &error)),
+            info => info.map(Some).map_err(|error| self.cause(Operation::Get, &error)),
         }
     }
 

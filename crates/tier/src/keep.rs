@@ -34,7 +34,7 @@ pub enum KeepReason {
     CleanupPaused,
     /// A reader, such as the writer of a table, has not processed the records yet.
     HeldByReader,
-    /// The records have no timestamps, and the size does not require their removal.
+    /// The records have no timestamps, so only the store knows their age, and the size does not require their removal.
     UnknownAge,
     /// Neither the age nor the size requires the removal.
     WithinLimits,

@@ -44,6 +44,6 @@ pub use object::{
 pub use ownership::Listing;
 pub use pacing::{ReadPace, TransferTime, Window};
 pub use pointer::{LocalLog, continues, has_gap, must_copy_again, with_object, with_start};
-pub use retention::{ExpiryPolicy, Retention, Trimmed, check_local_expiry};
+pub use retention::{ExpiryPolicy, Retention, Trimmed, UploadedAt, check_local_expiry};
 pub use retention_round::{RetentionRound, RetentionWork, TierExit, as_backup, without_backup};
 pub use upload::{Pending, SeenEnds, Upload, UploadTimes};

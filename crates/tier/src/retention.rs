@@ -1,6 +1,13 @@
 //! Retention of a tier: whole objects by age and by size, as a log does it with segments.
+//!
+//! **Invariant:** records without timestamps expire by the time of their object in the store, and so not before their
+//! upload. An object of unknown age is removed together with the next one.
+
+use std::collections::BTreeMap;
 
 use chronik_metadata::record::{TierObject, TierPointer};
+use chronik_protocol::batch::HEADER_BYTES;
+use chronik_types::Timestamp;
 
 use crate::KeepReason;
 use crate::index::Objects;
@@ -84,7 +91,12 @@ pub enum Trimmed {
     Done(Box<TierPointer>),
     /// The first entry, which is this list, must be expanded first.
     Expand(TierObject),
+    /// The time of this object must be added to [`UploadedAt`] first.
+    Date(TierObject),
 }
+
+/// The times of objects in the store, by the random part of their names; `None` if the store has none.
+pub type UploadedAt = BTreeMap<u64, Option<Timestamp>>;
 
 impl Retention {
     /// The limits remove the start of a tier of `total` bytes if the rest of the partition still has
@@ -95,13 +107,17 @@ impl Retention {
             return Ok(());
         }
 
-        if prefix.max_timestamp < 0 {
+        if self.ms >= 0 && prefix.max_timestamp < 0 {
             return Err(KeepReason::UnknownAge);
         }
-        if self.ms < 0 || self.now_ms.saturating_sub(prefix.max_timestamp) <= self.ms {
+        if !self.is_expired(prefix.max_timestamp) {
             return Err(KeepReason::WithinLimits);
         }
         Ok(())
+    }
+
+    fn is_expired(&self, time_ms: i64) -> bool {
+        self.ms >= 0 && self.now_ms.saturating_sub(time_ms) > self.ms
     }
 
     fn check(&self, prefix: Prefix, total: u64) -> Result<(), KeepReason> {
@@ -111,9 +127,16 @@ impl Retention {
         self.check_limits(prefix, total)
     }
 
-    /// Decides whether all objects can be removed.
+    /// Decides from the pointer alone whether all objects can be removed.
     pub(crate) fn check_all(&self, pointer: &TierPointer) -> Result<(), KeepReason> {
-        let TierPointer { end, bytes, max_timestamp, .. } = *pointer;
+        let TierPointer { end, bytes, .. } = *pointer;
+
+        // The highest timestamp says nothing about objects without timestamps. Those before the newest object are not
+        // younger than its upload.
+        let max_timestamp = match pointer.newest {
+            Some(newest) if newest.max_timestamp < 0 => -1,
+            _ => pointer.max_timestamp.max(pointer.uploaded_ms),
+        };
         self.check(Prefix { end, bytes, max_timestamp }, bytes)
     }
 
@@ -131,26 +154,33 @@ impl Retention {
     pub(crate) fn is_due(&self, pointer: &TierPointer) -> bool {
         let Some(oldest) = pointer.oldest else { return false };
         let is_below_start = oldest.end <= pointer.log_start;
-        // Without timestamps, the age of the object is that of a later one.
-        let has_unknown_age = self.ms >= 0 && oldest.max_timestamp < 0;
-        is_below_start
-            || has_unknown_age
-            || self.check_limits(Prefix::of(&oldest), pointer.bytes).is_ok()
+        let limits = self.check_limits(Prefix::of(&oldest), pointer.bytes);
+        is_below_start || matches!(limits, Ok(()) | Err(KeepReason::UnknownAge))
     }
 
     /// Removes objects from the start of `objects`, which began as all objects of `pointer`.
-    pub fn trim(&self, pointer: &TierPointer, objects: &mut Objects) -> Trimmed {
+    pub fn trim(
+        &self,
+        pointer: &TierPointer,
+        objects: &mut Objects,
+        uploads: &UploadedAt,
+    ) -> Trimmed {
         let mut total = objects.entries().map(|entry| entry.bytes).fold(0, u64::saturating_add);
         while let Some(first) = objects.first() {
+            let is_removed = match first.is_list {
+                true => self.removes_list(&first, uploads),
+                false => self.removes_object(&first, objects, total, uploads),
+            };
+            let is_removed = match is_removed {
+                Ok(is_removed) => is_removed,
+                Err(Undated(object)) => return Trimmed::Date(*object),
+            };
+
             // The size of a list includes objects that were removed earlier.
-            if first.is_list {
+            if !is_removed && first.is_list {
                 return Trimmed::Expand(first);
             }
-
-            // An object without timestamps is removed together with the next one that has some.
-            let time = objects.entries().map(|entry| entry.max_timestamp).find(|time| *time >= 0);
-            let prefix = Prefix { max_timestamp: time.unwrap_or(-1), ..Prefix::of(&first) };
-            if self.check(prefix, total).is_err() {
+            if !is_removed {
                 let max_timestamp =
                     objects.entries().map(|entry| entry.max_timestamp).fold(-1, i64::max);
                 let rest = with_start(pointer, first.first);
@@ -167,4 +197,51 @@ impl Retention {
         }
         Trimmed::Done(Box::new(with_start(pointer, pointer.end)))
     }
+
+    /// Whether a list without any timestamps has expired as a whole, which saves a request for each of its objects. The
+    /// object with the list was written after all their records.
+    fn removes_list(&self, list: &TierObject, uploads: &UploadedAt) -> Result<bool, Undated> {
+        if list.max_timestamp >= 0 || self.ms < 0 || list.end > self.held_from {
+            return Ok(false);
+        }
+        Ok(age_start(list, uploads)?.is_some_and(|time| self.is_expired(time)))
+    }
+
+    /// Whether the `first` of `objects` is removed.
+    fn removes_object(
+        &self,
+        first: &TierObject,
+        objects: &Objects,
+        total: u64,
+        uploads: &UploadedAt,
+    ) -> Result<bool, Undated> {
+        match self.check(Prefix::of(first), total) {
+            Err(KeepReason::UnknownAge) => {}
+            checked => return Ok(checked.is_ok()),
+        }
+
+        for entry in objects.entries() {
+            if let Some(time) = age_start(entry, uploads)? {
+                return Ok(self.is_expired(time));
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// An object whose time the store has not been asked for.
+struct Undated(Box<TierObject>);
+
+/// The time from which the age of an entry counts: its highest timestamp, or its upload if it has none.
+fn age_start(entry: &TierObject, uploads: &UploadedAt) -> Result<Option<i64>, Undated> {
+    if entry.max_timestamp >= 0 {
+        return Ok(Some(entry.max_timestamp));
+    }
+    // The placeholder for lost offsets has no records, and its late upload must not keep the objects behind it.
+    if !entry.is_list && entry.trailer_position <= HEADER_BYTES as u64 {
+        return Ok(None);
+    }
+
+    let uploaded = uploads.get(&entry.random).ok_or_else(|| Undated(Box::new(*entry)))?;
+    Ok(uploaded.map(|time| time.0))
 }

@@ -344,9 +344,10 @@ proptest! {
                 let before = pointer.clone();
                 let mut objects = Objects::new(&pointer, 0);
                 pointer = loop {
-                    match retention.trim(&before, &mut objects) {
+                    match retention.trim(&before, &mut objects, &UploadedAt::new()) {
                         Trimmed::Done(trimmed) => break *trimmed,
                         Trimmed::Expand(list) => objects.expand(&trailers[&list.random]),
+                        Trimmed::Date(_) => unreachable!("all objects have timestamps"),
                     }
                 };
                 let size = |objects: &[TierObject]| objects.iter().map(|object| object.bytes).sum::<u64>();

@@ -429,3 +429,30 @@ async fn a_foreign_catalog_stops_uploads_until_a_claim() {
     );
     test.cluster.stop().await;
 }
+
+#[tokio::test]
+async fn objects_without_timestamps_expire_by_their_time_in_the_store() {
+    let test = Test::start(&[1], NEVER, &[("retention.ms", "3600000")]).await;
+    let broker = test.cluster.broker(1);
+    eventually("a leader", || broker.partitions.by_id(test.tp).is_ok()).await;
+    let partition = broker.partitions.by_id(test.tp).unwrap();
+    let upload = async |age_ms: i64| {
+        let mut builder = BatchBuilder::new();
+        builder.append(Timestamp::NONE, None, Some(b"value"), &[]).unwrap();
+        let end = append_together(broker, &partition, [builder.build().unwrap()]);
+        eventually("the upload", || test.pointer().end == end.0).await;
+        let name = names::object(test.tp, &test.pointer().newest.unwrap());
+        (name, Timestamp(broker.env.clock.wall().0 - age_ms))
+    };
+
+    let old = upload(3_700_000).await;
+    let recent = upload(3_000_000).await;
+    test.store.set_modified(&recent.0, recent.1);
+    test.store.set_modified(&old.0, old.1);
+    eventually("the old object expires", || test.pointer().log_start > 0).await;
+    assert_eq!(test.pointer().log_start, 1);
+
+    test.store.set_modified(&recent.0, old.1);
+    eventually("the other object expires", || test.pointer().log_start == 2).await;
+    test.cluster.stop().await;
+}

@@ -10,8 +10,8 @@ use rustls::ClientConfig;
 
 use super::clients::{self, Client};
 use super::{
-    Bucket, ObjectStore, Page, Service, StoreError, StoreErrorKind, StoreFuture, causes, prefix_of,
-    real,
+    Bucket, ObjectInfo, ObjectStore, Page, Service, StoreError, StoreErrorKind, StoreFuture,
+    causes, prefix_of, real,
 };
 
 pub(super) struct BucketStore {
@@ -105,10 +105,10 @@ impl ObjectStore for BucketStore {
         })
     }
 
-    fn size<'s>(&'s self, name: &'s str) -> StoreFuture<'s, u64> {
+    fn describe<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ObjectInfo> {
         Box::pin(async move {
-            let size = real::size(self.client().await?, &self.path(name)).await;
-            size.map_err(|error| self.failure("read", name, &error))
+            let info = real::describe(self.client().await?, &self.path(name)).await;
+            info.map_err(|error| self.failure("read", name, &error))
         })
     }
 

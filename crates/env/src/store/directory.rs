@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures_util::TryStreamExt as _;
 use object_store::{ObjectStore as _, ObjectStoreExt as _, local::LocalFileSystem, path::Path};
 
-use super::{ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture, causes, real};
+use super::{ObjectInfo, ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture, causes, real};
 use crate::{Disk as _, RealDisk, blocking};
 
 /// Empty folders remain at these first levels, where all brokers write. Their removal could make a put fail.
@@ -80,10 +80,10 @@ impl ObjectStore for Directory {
         })
     }
 
-    fn size<'s>(&'s self, name: &'s str) -> StoreFuture<'s, u64> {
+    fn describe<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ObjectInfo> {
         Box::pin(async move {
-            let size = real::size(&self.files().await?, &Path::from(name)).await;
-            size.map_err(|error| self.failure("read", name, &error))
+            let info = real::describe(&self.files().await?, &Path::from(name)).await;
+            info.map_err(|error| self.failure("read", name, &error))
         })
     }
 

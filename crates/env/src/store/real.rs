@@ -5,12 +5,15 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use chronik_types::Timestamp;
 use object_store::{GetOptions, path::Path};
 use rustls::ClientConfig;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 
-use super::{ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture, StoreLocation};
+use super::{
+    ObjectInfo, ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture, StoreLocation,
+};
 use super::{bucket::BucketStore, directory::Directory};
 
 /// With one thread, downloads would wait for the hash of an upload.
@@ -57,12 +60,16 @@ pub(super) async fn read(
     response.bytes().await
 }
 
-/// The size of an object. The response to HEAD would not have the cause of an error.
-pub(super) async fn size(
+/// Describes an object. The response to HEAD would not have the cause of an error.
+pub(super) async fn describe(
     objects: &dyn object_store::ObjectStore,
     path: &Path,
-) -> object_store::Result<u64> {
-    Ok(objects.get_opts(path, GetOptions::new().with_range(Some(0..1_u64))).await?.meta.size)
+) -> object_store::Result<ObjectInfo> {
+    let meta = objects.get_opts(path, GetOptions::new().with_range(Some(0..1_u64))).await?.meta;
+
+    // A response without the time gives 0, and so do some tools that copy files.
+    let millis = meta.last_modified.timestamp_millis();
+    Ok(ObjectInfo { bytes: meta.size, modified: (millis > 0).then_some(Timestamp(millis)) })
 }
 
 struct OnThreads {
@@ -115,10 +122,10 @@ impl ObjectStore for OnThreads {
         self.run(async move { store.get(&name, range).await })
     }
 
-    fn size<'s>(&'s self, name: &'s str) -> StoreFuture<'s, u64> {
+    fn describe<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ObjectInfo> {
         let store = Arc::clone(&self.store);
         let name = name.to_owned();
-        self.run(async move { store.size(&name).await })
+        self.run(async move { store.describe(&name).await })
     }
 
     fn list<'s>(&'s self, folder: &'s str, token: Option<&'s str>) -> StoreFuture<'s, Page> {

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use chronik_types::Timestamp;
 use parking_lot::Mutex;
 
-use super::{ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture};
+use super::{ObjectInfo, ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture};
 use crate::Rng;
 
 const PAGE_NAMES: usize = 5;
@@ -49,6 +50,8 @@ struct State {
     /// The objects that are written while the store is not mounted.
     mount_point: BTreeMap<String, Bytes>,
     lost: BTreeSet<String>,
+    /// The store has no clock, so it knows only the times from [`SimStore::set_modified`].
+    modified: BTreeMap<String, Timestamp>,
     late_puts: Vec<(String, Bytes)>,
     faults: StoreFaults,
     rng: Rng,
@@ -62,6 +65,7 @@ impl SimStore {
             objects: BTreeMap::new(),
             mount_point: BTreeMap::new(),
             lost: BTreeSet::new(),
+            modified: BTreeMap::new(),
             late_puts: Vec::new(),
             faults: StoreFaults::default(),
             rng: Rng::from_seed(seed),
@@ -107,6 +111,11 @@ impl SimStore {
     /// Stores or replaces an object, without faults.
     pub fn insert(&self, name: &str, content: Bytes) {
         self.state.lock().objects.insert(name.to_owned(), content);
+    }
+
+    /// Sets the time at which an object was written.
+    pub fn set_modified(&self, name: &str, time: Timestamp) {
+        self.state.lock().modified.insert(name.to_owned(), time);
     }
 
     /// Deletes an object, without faults.
@@ -259,10 +268,12 @@ impl ObjectStore for SimStore {
         })
     }
 
-    fn size<'s>(&'s self, name: &'s str) -> StoreFuture<'s, u64> {
+    fn describe<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ObjectInfo> {
         self.call(move |state| {
-            let size = state.find(name).map(|object| object.len() as u64);
-            size.ok_or_else(|| error(StoreErrorKind::NotFound, &format!("{name} is missing")))
+            let modified = state.modified.get(name).copied();
+            let info =
+                state.find(name).map(|object| ObjectInfo { bytes: object.len() as u64, modified });
+            info.ok_or_else(|| error(StoreErrorKind::NotFound, &format!("{name} is missing")))
         })
     }
 

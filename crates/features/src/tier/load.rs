@@ -334,7 +334,8 @@ fn push_marker(
     open: &OpenTransaction,
     coordinator_epoch: i32,
 ) -> Result<(), RoundError> {
-    let time = Timestamp(pointer.max_timestamp.max(0));
+    // If no record has a timestamp, the marker has none either: its segment would expire by that time.
+    let time = Timestamp(pointer.max_timestamp);
     let batch = marker(open, coordinator_epoch, time, appends.end, appends.epoch)?;
     let header = BatchHeader::of(&batch)?;
     appends.push(&header, &batch, 0, &LIMITS).map_err(invalid_backup)

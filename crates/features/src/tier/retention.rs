@@ -11,12 +11,13 @@ use chronik_core::node::cleanup_pause;
 use chronik_core::partition::Partition;
 use chronik_core::partition::topic_settings::TopicSettings;
 use chronik_log::{LogConfig, ReadError};
-use chronik_metadata::record::{TierKind, TierPointer};
+use chronik_metadata::record::{TierKind, TierObject, TierPointer};
 use chronik_tier::{
     Cause, ExpiryPolicy, KeepReason, LocalDeletion, Objects, Retention, RetentionRound,
-    RetentionWork, Trimmed, as_backup, check_local_expiry, with_start, without_backup,
+    RetentionWork, Trimmed, UploadedAt, as_backup, check_local_expiry, names, with_start,
+    without_backup,
 };
-use chronik_types::Offset;
+use chronik_types::{Offset, Timestamp};
 
 use super::error::RoundError;
 use super::leader::replace;
@@ -24,6 +25,9 @@ use super::partition::{TierSettings, pointer_for, pointer_of};
 use super::verify::{self, Depth};
 use super::{Tier, upload};
 use crate::mutations;
+
+/// Buckets round the time of an object down to a second.
+const STORE_TIME_RESOLUTION_MS: i64 = 1_000;
 
 /// The values of `retention.ms` and `retention.bytes`, or of their local variants.
 #[derive(Clone, Copy)]
@@ -214,10 +218,28 @@ async fn trim(
     }
 
     let mut objects = Objects::new(pointer, pointer.log_start);
+    let mut uploads = UploadedAt::new();
     loop {
-        match retention.trim(pointer, &mut objects) {
+        match retention.trim(pointer, &mut objects, &uploads) {
             Trimmed::Done(trimmed) => return Ok(*trimmed),
             Trimmed::Expand(_) => tier.objects.expand(pointer, &mut objects).await?,
+            Trimmed::Date(object) => {
+                uploads.insert(object.random, uploaded_at(tier, pointer, &object).await?);
+            }
         }
     }
+}
+
+/// The latest time at which an object can have been uploaded; `None` if the store does not know it.
+async fn uploaded_at(
+    tier: &Tier,
+    pointer: &TierPointer,
+    object: &TierObject,
+) -> Result<Option<Timestamp>, Cause> {
+    let Some(info) = tier.store.describe(&names::object(pointer.tp(), object)).await? else {
+        // An object is lost only if the store is the one with the catalogs.
+        tier.store.confirm().await?;
+        return Ok(None);
+    };
+    Ok(info.modified.map(|time| Timestamp(time.0.saturating_add(STORE_TIME_RESOLUTION_MS))))
 }

@@ -23,7 +23,8 @@ fn assert_keeps(retention: Retention, tier: &TierPointer, reason: KeepReason) {
     assert_eq!(retention.check_all(tier), Err(reason));
     assert!(retention.trim_without_store(tier).is_none_or(|trimmed| trimmed == *tier));
 
-    let trimmed = retention.trim(tier, &mut Objects::new(tier, 0));
+    let unknown = tier.newest.iter().map(|object| (object.random, None)).collect();
+    let trimmed = retention.trim(tier, &mut Objects::new(tier, 0), &unknown);
     assert_eq!(trimmed, Trimmed::Done(Box::new(tier.clone())));
 }
 
@@ -125,12 +126,73 @@ fn records_stay_for_a_reader() {
 }
 
 #[test]
-fn records_without_timestamps_stay_until_the_size_requires_their_removal() {
+fn records_of_unknown_age_stay_until_the_size_requires_their_removal() {
     let undated = TierObject { max_timestamp: -1, ..object(7, 50, Vec::new()).0 };
     let tier = with_object(&TierPointer::empty(TP, TierKind::Tiered, 3, 7), undated, 0);
 
     assert_keeps(EXPIRED, &tier, KeepReason::UnknownAge);
     assert_eq!(Retention { bytes: 30, ..EXPIRED }.check_all(&tier), Ok(()));
+}
+
+/// The log start offset at the time 100 with a retention of 49, and the number of requests for the times of objects.
+/// Each object has one record, and is given as its timestamp and the time of its upload.
+fn start_by_age(times: &[(i64, Option<i64>)]) -> (i64, usize) {
+    let mut tier = TierPointer::empty(TP, TierKind::Tiered, 0, 0);
+    let mut trailers = BTreeMap::<u64, Trailer>::new();
+    for (timestamp, uploaded) in times {
+        let earlier =
+            tier.newest.map(|last| earlier_after(&last, &trailers[&last.random], 0, SIZES));
+        let (object, trailer, _) = object(tier.end, *timestamp, earlier.unwrap_or_default());
+        trailers.insert(object.random, trailer);
+        tier = TierPointer { uploaded_ms: uploaded.unwrap_or(0), ..with_object(&tier, object, 0) };
+    }
+
+    let retention = Retention { held_from: i64::MAX, ..EXPIRED };
+    if let Some(trimmed) = retention.trim_without_store(&tier) {
+        return (trimmed.log_start, 0);
+    }
+
+    let mut objects = Objects::new(&tier, 0);
+    let mut uploads = UploadedAt::new();
+    loop {
+        match retention.trim(&tier, &mut objects, &uploads) {
+            Trimmed::Done(trimmed) => return (trimmed.log_start, uploads.len()),
+            Trimmed::Expand(list) => objects.expand(&trailers[&list.random]),
+            Trimmed::Date(object) => {
+                uploads.insert(object.random, times[object.random as usize].1.map(Timestamp));
+            }
+        }
+    }
+}
+
+#[test]
+fn records_without_timestamps_expire_by_their_upload() {
+    assert_eq!(start_by_age(&[(-1, Some(51))]).0, 0);
+    assert_eq!(start_by_age(&[(-1, Some(50))]).0, 1);
+    assert_eq!(start_by_age(&[(-1, Some(10)), (-1, Some(50)), (-1, Some(51))]).0, 2);
+    assert_eq!(start_by_age(&[(-1, Some(10)), (99, Some(99))]).0, 1);
+}
+
+#[test]
+fn old_timestamps_do_not_expire_other_objects() {
+    assert_eq!(start_by_age(&[(5, Some(90)), (-1, Some(91))]).0, 1);
+    assert_eq!(start_by_age(&[(5, Some(90)), (-1, Some(91)), (5, Some(92))]).0, 1);
+    assert_eq!(start_by_age(&[(-1, Some(91)), (5, Some(92))]).0, 0);
+}
+
+#[test]
+fn an_object_of_unknown_age_expires_with_the_next_one() {
+    assert_eq!(start_by_age(&[(-1, None), (-1, Some(51))]).0, 0);
+    assert_eq!(start_by_age(&[(-1, None), (-1, Some(50)), (99, Some(99))]).0, 2);
+}
+
+#[test]
+fn an_expired_list_needs_one_request() {
+    let mut times = vec![(-1, Some(10)); 40];
+    times.push((-1, Some(99)));
+    let (start, requests) = start_by_age(&times);
+    assert_eq!(start, 40);
+    assert!(requests < 15, "{requests}");
 }
 
 #[test]
