@@ -52,8 +52,10 @@ impl AppendPermit {
         self.requested_bytes
     }
 
-    /// States that the batches are a part of a buffer of this size.
-    pub(crate) fn in_buffer(self, bytes: usize) -> Self {
+    /// States that the batches are a part of a buffer of this size. The log then copies a small part, and counts the
+    /// whole buffer for a large one.
+    #[must_use]
+    pub fn in_buffer(self, bytes: usize) -> Self {
         Self { requested_bytes: bytes.max(self.requested_bytes), ..self }
     }
 }

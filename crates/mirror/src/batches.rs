@@ -95,7 +95,10 @@ impl Appends {
     fn close(&mut self) {
         self.open_batches = 0;
         if !self.open.is_empty() {
-            self.done.push(std::mem::take(&mut self.open).freeze());
+            // The log keeps the buffer and counts only its length.
+            let mut append = Vec::from(std::mem::take(&mut self.open));
+            append.shrink_to_fit();
+            self.done.push(append.into());
         }
     }
 

@@ -251,3 +251,15 @@ fn every_mutation_is_detected_by_a_test() {
         assert!(is_detected_by(mutation, test), "mutation {mutation} is not detected");
     }
 }
+
+#[test]
+fn an_append_keeps_no_more_memory_than_its_length() {
+    let limits = Limits { append_bytes: 1 << 20, ..LIMITS };
+    let small = batch(0, 1);
+    let mut appends = Appends::after(Offset::ZERO, EPOCH);
+    // The rest of the response is the start of a large batch.
+    appends.push(&BatchHeader::of(&small).unwrap(), &small, 1 << 20, &limits).unwrap();
+
+    let append = Vec::from(appends.finish().remove(0));
+    assert_eq!(append.capacity(), small.len());
+}

@@ -4,8 +4,8 @@
 //! - The allocated memory is bounded by the largest of: one step of 16 KiB; four times the part of
 //!   the frame that has arrived; the size of the previous frame, which arrived completely. An
 //!   announced length alone never causes an allocation.
-//! - A frame of at least 4 KiB is returned without a copy. A smaller one is copied, so that it does
-//!   not keep a much larger buffer alive.
+//! - A frame that fills three quarters of its buffer is returned without a copy. A smaller one is copied, because
+//!   its receiver counts only the frame, and can keep it for minutes.
 
 use std::{
     io,
@@ -23,8 +23,6 @@ use crate::{
 
 /// Size of the buffer, unless a larger frame is expected.
 pub(crate) const STEP_BYTES: usize = 16 * 1024;
-/// Frames smaller than this are copied.
-const COPIED_BYTES_MAX: usize = 4 * 1024;
 /// Minimum free space of the buffer for a read, to avoid tiny reads.
 const READ_BYTES_MIN: usize = 4 * 1024;
 
@@ -43,6 +41,8 @@ pub(crate) enum ReadError {
 #[derive(Debug)]
 pub(crate) struct FrameReader {
     buffer: BytesMut,
+    /// The size of the allocation of `buffer`. That of a large frame is used again for the next ones.
+    allocation_bytes: usize,
     frame_bytes_max: usize,
     /// Size of the last returned frame.
     last_frame: usize,
@@ -53,7 +53,8 @@ pub(crate) struct FrameReader {
 impl FrameReader {
     /// Creates a reader that continues after `already_read`.
     pub(crate) fn new(already_read: BytesMut, frame_bytes_max: usize) -> Self {
-        Self { buffer: already_read, frame_bytes_max, last_frame: 0, received: 0 }
+        let allocation_bytes = already_read.capacity().max(STEP_BYTES);
+        Self { buffer: already_read, allocation_bytes, frame_bytes_max, last_frame: 0, received: 0 }
     }
 
     /// Total number of bytes read.
@@ -99,7 +100,7 @@ impl FrameReader {
         let frame = self.buffer.get(..header.length).unwrap_or_default();
         header.check(frame)?;
         self.last_frame = header.length;
-        let mut head = if header.length < COPIED_BYTES_MAX {
+        let mut head = if header.length < self.allocation_bytes / 4 * 3 {
             let contents = Bytes::copy_from_slice(frame.get(HEADER_BYTES..).unwrap_or_default());
             self.buffer.advance(header.length);
             contents
@@ -138,5 +139,6 @@ impl FrameReader {
         let mut larger = BytesMut::with_capacity(capacity);
         larger.extend_from_slice(&self.buffer);
         self.buffer = larger;
+        self.allocation_bytes = capacity;
     }
 }

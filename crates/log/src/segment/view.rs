@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use bytes::Bytes;
 use chronik_env::DiskFile;
 use chronik_protocol::batch::{BatchHeader, batches, verify_crc};
 use chronik_types::Offset;
@@ -247,6 +248,10 @@ impl SegmentView {
         let mut bytes = file.read_bytes(len, at).map_err(DiskError::io(&path))?;
         let (whole, next) = valid_prefix(&bytes, limit.end, &self.epochs);
         bytes.truncate(whole);
+        // Only the returned bytes are counted, and a response can wait for a slow client.
+        if whole < len / 2 {
+            bytes = Bytes::copy_from_slice(&bytes);
+        }
         // The first batch is complete and within the limit, so only corruption leaves no batch.
         let next = next
             .ok_or_else(|| DiskError::corrupt(&path, at, "the checksum of the batch is wrong"))?;

@@ -266,3 +266,23 @@ fn the_encoding_matches_the_documented_format() {
     ];
     assert_eq!(types.map(|frame_type| frame_type as u8), [1, 2, 3, 4, 5, 6]);
 }
+
+#[test]
+fn a_frame_does_not_keep_the_buffer_of_a_larger_one() {
+    let frame = |bytes| ReceivedFrame {
+        frame_type: FrameType::StreamMessage,
+        id: 0,
+        message: Message::new(0, Bytes::new()).with_payload(vec![filled(bytes, 1)]),
+    };
+    let mut reader = FrameReader::new(BytesMut::new(), LIMIT);
+    let mut receive = |bytes| {
+        let mut io = ChunkedSocket::new(to_bytes(&encode(&frame(bytes))), &[]);
+        let polled = reader.poll_frame(&mut Context::from_waker(Waker::noop()), &mut io);
+        let Poll::Ready(Ok(Some(received))) = polled else { panic!("no frame") };
+        received.message.payload[0].clone()
+    };
+
+    let large = receive(1_000_000).as_ptr().addr();
+    let small = receive(5_000).as_ptr().addr();
+    assert!(!(large - HEADER_BYTES..large + 1_000_000).contains(&small));
+}

@@ -77,6 +77,8 @@ struct AppendParams {
     acks: Acks,
     is_transactional: bool,
     deadline: Monotonic,
+    /// The size of the buffer that all batches share.
+    frame_bytes: usize,
 }
 
 /// Appends the batches of a request. The response is deferred until they are durable.
@@ -87,7 +89,8 @@ pub(crate) async fn handle(
 ) -> Deferred<impl Future<Output = ProduceResponse<'static>> + Send + use<>> {
     let ProduceBatches { acks, timeout, transactional_id, topics, mut batches } = request;
     let RequestFrame { bytes: buffer, permit: memory, .. } = frame;
-    let request_bytes = buffer.len() as f64;
+    let frame_bytes = buffer.len();
+    let request_bytes = frame_bytes as f64;
     let transactional_id =
         transactional_id.filter(|id| ctx.allows_transaction(Operation::Write, id));
     if let Some(transactional_id) = &transactional_id {
@@ -98,7 +101,7 @@ pub(crate) async fn handle(
     let deadline = ctx.broker.after(timeout);
     let needs_no_response = matches!(acks, Ok(Acks::None));
     let is_transactional = transactional_id.is_some();
-    let params = acks.map(|acks| AppendParams { acks, is_transactional, deadline });
+    let params = acks.map(|acks| AppendParams { acks, is_transactional, deadline, frame_bytes });
     let outcomes = gather(pin!(append_all(ctx, &params, &topics, batches, buffer))).await;
     ctx.phase_ended(Phase::Append);
     drop(memory);
@@ -260,7 +263,7 @@ async fn append(
     partition: Arc<Partition>,
     batch: BytesMut,
 ) -> Result<Appended, RejectedAppend> {
-    let AppendParams { mut acks, is_transactional, deadline } = params;
+    let AppendParams { mut acks, is_transactional, deadline, frame_bytes } = params;
     ctx.uses_topic(&partition.topic);
     if is_transactional && acks == Acks::Leader {
         // A commit must not include records that a change of the leader can remove.
@@ -285,7 +288,7 @@ async fn append(
         () = partition.until_ended() => Err(ErrorCode::NotLeaderOrFollower.into()),
     };
     ctx.phase_ended(Phase::Queue);
-    let mut permit = permit?;
+    let mut permit = permit?.in_buffer(frame_bytes);
     let appended = append_valid(&ctx.broker, acks, partition, valid, &mut permit)?;
     ctx.broker.monitoring.metrics.produced_bytes.inc_by(bytes as u64);
     ctx.broker.metrics.traffic.produced(&appended.partition, bytes as u64, records);

@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_journal::WriteClass;
+use chronik_log::{LogRead, ReadLimit};
 use chronik_protocol::batch::BatchBuilder;
 use chronik_protocol::codec::Records;
-use chronik_protocol::header::decode_response;
+use chronik_protocol::header::{decode_response, encode_request};
 use chronik_protocol::messages::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use chronik_types::{ErrorCode, ProducerEpoch, ProducerId, Timestamp};
+use chronik_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Timestamp};
 use futures_util::FutureExt;
 
-use crate::testing::{Cluster, eventually, send};
+use crate::testing::{Cluster, eventually, send, send_frame};
 
 const VERSION: i16 = 12;
 
@@ -140,4 +141,51 @@ async fn a_batch_does_not_overtake_a_first_one_that_lacked_replicas() {
     assert_eq!(produce(&cluster, 7, 0).await, ErrorCode::None);
     assert_eq!(produce(&cluster, 7, 1).await, ErrorCode::None);
     cluster.stop().await;
+}
+
+/// Whether the log of each partition keeps the buffer of a request with values of these sizes.
+async fn keeps_frame<const N: usize>(value_bytes: [usize; N]) -> [bool; N] {
+    let cluster = Cluster::start(1, Duration::from_secs(30)).await;
+    cluster.create_topic("orders", N as i32, &[1]);
+    let broker = cluster.broker(1);
+
+    let partition_data = value_bytes.iter().zip(0..).map(|(bytes, index)| {
+        let mut builder = BatchBuilder::new();
+        builder.append(broker.env.clock.wall(), None, Some(&vec![7; *bytes]), &[]).unwrap();
+        PartitionProduceData {
+            index,
+            records: Records::Chunks(vec![builder.build().unwrap().freeze()]),
+        }
+    });
+    let topic = TopicProduceData {
+        name: "orders".into(),
+        partition_data: partition_data.collect(),
+        ..Default::default()
+    };
+    let request = ProduceRequest {
+        transactional_id: None,
+        acks: -1,
+        timeout_ms: 20_000,
+        topic_data: vec![topic],
+    };
+    let frame = encode_request(1, None, VERSION, &request).unwrap();
+    let addresses = frame.as_ptr().addr()..frame.as_ptr().addr() + frame.len();
+    send_frame(broker, frame).await.expect("a response");
+
+    let kept = std::array::from_fn(|index| {
+        let log = &broker.partitions.by_name("orders", index as i32).unwrap().log;
+        let limit = ReadLimit { max_bytes: usize::MAX, end: Offset(1), at_least_one: true };
+        let LogRead::Memory(fetched) = log.read(Offset::ZERO, limit).unwrap() else {
+            panic!("the batch is in memory")
+        };
+        addresses.contains(&fetched.chunks[0].as_ptr().addr())
+    });
+    cluster.stop().await;
+    kept
+}
+
+#[tokio::test]
+async fn only_a_batch_that_fills_most_of_its_request_keeps_the_buffer() {
+    assert_eq!(keeps_frame([16_000, 16_000, 50]).await, [false; 3]);
+    assert_eq!(keeps_frame([16_000, 50]).await, [true, false]);
 }
