@@ -353,7 +353,8 @@ impl LogState {
         if let Some(producers) = loaded {
             let coordinator_epoch = marker.coordinator_epoch;
             let offset = header.base_offset;
-            let marker = AppendedMarker { coordinator_epoch, prepare_offset, offset };
+            let marker =
+                AppendedMarker { coordinator_epoch, prepare_offset, offset, result: marker.result };
             producers.remember_marker(header.producer_id, marker);
         }
     }

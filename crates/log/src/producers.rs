@@ -14,7 +14,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chronik_protocol::batch::{BatchHeader, EndTransactionMarker as Marker, TransactionResult};
+use chronik_protocol::batch::{
+    BatchHeader, EndTransactionMarker as Marker, TimestampType, TransactionResult,
+};
 use chronik_types::{Offset, ProducerEpoch, ProducerId, TransactionProtocol};
 
 use crate::append::MarkerChecks;
@@ -80,6 +82,7 @@ pub(crate) struct AppendedMarker {
     pub(crate) prepare_offset: Offset,
     /// The offset of the marker in this log.
     pub(crate) offset: Offset,
+    pub(crate) result: TransactionResult,
 }
 
 impl ProducerEntry {
@@ -101,6 +104,21 @@ impl ProducerEntry {
             Some(last) if last.last_sequence < i32::MAX => last.last_sequence + 1,
             _ => 0,
         }
+    }
+
+    /// Whether a late batch of an aborted transaction has begun the open one, with the sequence number of this batch.
+    /// The log cannot recognize the late batch when it arrives, because librdkafka uses its sequence numbers again.
+    fn has_late_batch_instead_of(&self, header: &BatchHeader) -> bool {
+        let is_after_abort =
+            self.last_marker.is_some_and(|marker| marker.result == TransactionResult::Abort);
+        let is_first = |batch: &&BatchMetadata| self.transaction_start == Some(batch.base_offset());
+        let Some(first) = self.batches.iter().find(is_first) else { return false };
+
+        // A retry has the same records. The append time differs for each copy.
+        let has_other_time = header.attributes.timestamp_type() == TimestampType::CreateTime
+            && header.max_timestamp != first.timestamp;
+        let is_retry = header.last_sequence() == first.last_sequence && !has_other_time;
+        is_after_abort && header.base_sequence == first.first_sequence && !is_retry
     }
 
     fn expired(&self, now: i64, expiration_ms: i64) -> bool {
@@ -239,7 +257,8 @@ impl Producers {
         };
         if same_epoch
             && header.attributes.is_transactional()
-            && producer.batches.iter().any(is_reused)
+            && (producer.batches.iter().any(is_reused)
+                || producer.has_late_batch_instead_of(header))
         {
             return Err(AppendError::SequenceOfEndedTransaction {
                 producer_id: header.producer_id.0,

@@ -127,7 +127,13 @@ impl Verifications {
         let is_confirmed =
             |current: &&Verification| current.is_confirmed && current.is_valid_in(leader_epoch);
         let current = current.filter(is_confirmed).ok_or(AppendError::UnverifiedTransaction)?;
-        let starts_at_zero = current.protocol == TransactionProtocol::V2 && !is_known_producer;
+        // The producer state has the exact next sequence number. The lowest one of the verification can be that of a
+        // late batch, which never returns.
+        if is_known_producer {
+            return Ok(());
+        }
+
+        let starts_at_zero = current.protocol == TransactionProtocol::V2;
         let expected = if starts_at_zero { 0 } else { current.first_sequence };
         if is_later(header.base_sequence, expected) {
             return Err(AppendError::OutOfOrderSequence {

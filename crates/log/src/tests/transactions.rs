@@ -454,3 +454,41 @@ fn a_read_returns_no_records_that_became_invisible_after_its_limit_was_chosen() 
     test.produce(0, 1).unwrap();
     assert_eq!(all(), [(2, 0), (1, 0), (0, 0)]);
 }
+
+#[test]
+fn late_batch_does_not_lower_the_first_sequence_of_the_next_transaction() {
+    let test = open();
+    test.begin_transaction(0, 0);
+    test.end_transaction(MARKER).unwrap();
+
+    test.verify(0, 0);
+    assert!(test.produce(0, 0).is_err());
+
+    assert_eq!(test.begin(0, 1), None);
+    assert!(matches!(test.produce(0, 2), Err(AppendError::OutOfOrderSequence { .. })));
+    assert!(!test.produce(0, 1).unwrap().duplicate);
+}
+
+#[test]
+fn transaction_fails_if_a_late_batch_has_taken_its_first_sequence() {
+    let test = open();
+    test.begin_transaction(0, 0);
+    test.end_transaction(MARKER).unwrap();
+    // This batch was sent before the abort.
+    test.begin_transaction(0, 1);
+
+    for times in [&[2][..], &[1, 1]] {
+        let mut builder =
+            BatchBuilder::new().producer(PRODUCER, ProducerEpoch(0), 1).transactional();
+        for time in times {
+            builder.append(Timestamp(*time), None, Some(b"other"), &[]).unwrap();
+        }
+        let appended =
+            test.append_as_leader(valid(builder.build().unwrap()), 1, AppendOrigin::Client);
+        assert!(
+            matches!(appended, Err(AppendError::SequenceOfEndedTransaction { .. })),
+            "{appended:?}"
+        );
+    }
+    assert!(test.produce(0, 1).unwrap().duplicate, "a retry is still acknowledged");
+}
