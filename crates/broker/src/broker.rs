@@ -20,6 +20,7 @@ use crate::authentication::scram_sessions::ScramSessions;
 use crate::authentication::token_keys::ProviderKeys;
 use crate::fetch_sessions::FetchSessions;
 use crate::first_batches::RejectedFirstBatches;
+use crate::late_requests::ProducerConnections;
 use crate::librdkafka::{CoordinatorSearches, LostBrokers};
 use crate::node::reserved_topics::ReservedTopics;
 use crate::producer_ids::ProducerIds;
@@ -39,6 +40,7 @@ pub(crate) struct Broker {
     pub pattern_slots: Arc<Semaphore>,
     pub fetch_sessions: FetchSessions,
     pub producer_ids: ProducerIds,
+    pub producer_connections: ProducerConnections,
     pub rejected_first_batches: RejectedFirstBatches,
     pub reserved_topics: ReservedTopics,
     pub lost_brokers: LostBrokers,
@@ -94,6 +96,7 @@ impl Broker {
             pattern_slots: Arc::new(Semaphore::new(PATTERN_THREADS_MAX)),
             fetch_sessions: FetchSessions::new(options.fetch_session_slots),
             producer_ids: ProducerIds::default(),
+            producer_connections: ProducerConnections::default(),
             rejected_first_batches: RejectedFirstBatches::default(),
             reserved_topics: ReservedTopics::default(),
             lost_brokers: LostBrokers::new(options.node_id, core.now()),

@@ -20,6 +20,7 @@ mod fetch_sessions;
 mod first_batches;
 #[doc(hidden)]
 pub mod fuzzing;
+mod late_requests;
 mod librdkafka;
 mod mutations;
 mod node;

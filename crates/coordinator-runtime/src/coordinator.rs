@@ -31,7 +31,7 @@ pub mod transactions;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use chronik_coordinator::{ClientInfo, Shard};
+use chronik_coordinator::{ClientConnection, ClientInfo, Shard};
 
 use crate::Coordinators;
 
@@ -39,7 +39,7 @@ pub use groups::GroupCoordinator;
 pub(crate) use marker_queue::ShardTerm;
 pub(crate) use marker_sender::MarkerSender;
 pub(crate) use running_clock::RunningClock;
-pub use runtime::{Coordinator, PendingResponse};
+pub use runtime::{Coordinator, PendingResponse, TermStart};
 pub use share_state::ShareCoordinator;
 pub(crate) use transactions::TransactionCoordinator;
 
@@ -53,5 +53,5 @@ pub trait ExecuteActions: Shard {
 /// The client of requests that a broker sends to a coordinator.
 pub fn internal_client() -> ClientInfo<'static> {
     let host = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
-    ClientInfo { client_id: "", host, api_version: 0, connection: 0 }
+    ClientInfo { client_id: "", host, api_version: 0, connection: ClientConnection::default() }
 }

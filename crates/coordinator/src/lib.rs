@@ -30,6 +30,6 @@ mod undo;
 
 pub use effects::{AppendFailure, CompletedResponse, Effects, Record, Release};
 pub use partition::partition_of;
-pub use request::{ClientInfo, PendingRequests, Request, RequestId, Response};
+pub use request::{ClientConnection, ClientInfo, PendingRequests, Request, RequestId, Response};
 pub use shard::{CallContext, Now, Phase, ReplayError, Shard};
 pub use topic_changes::TopicChanges;

@@ -43,8 +43,17 @@ pub struct ClientInfo<'a> {
     pub host: IpAddr,
     /// The version of the request.
     pub api_version: i16,
-    /// The connection of the client. A newer connection has a higher number.
-    pub connection: u64,
+    /// The connection on which the request arrived.
+    pub connection: ClientConnection,
+}
+
+/// What distinguishes a request from a late copy, which its client has given up together with the connection.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ClientConnection {
+    /// A newer connection has a higher number.
+    pub number: u64,
+    /// Whether the client can have sent the request before this shard was loaded, to an earlier term of this broker.
+    pub spans_terms: bool,
 }
 
 /// The requests to a shard that have no response yet.

@@ -65,7 +65,7 @@ type Effects = crate::Effects<TransactionMarkers>;
 pub enum Rejection {
     /// The error code for the client.
     Code(ErrorCode),
-    /// The client has sent a request of the same producer on a newer connection, so this one is a late copy.
+    /// The producer has used a newer connection, or can have used another coordinator, so this can be a late copy.
     /// The connection must be closed without a response.
     SupersededConnection,
 }

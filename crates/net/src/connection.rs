@@ -14,7 +14,7 @@ use std::{
 };
 
 use chronik_security::{Groups, Principal, acl::ClientRights, sasl::Login};
-use chronik_types::Timestamp;
+use chronik_types::{Monotonic, Timestamp};
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
 
@@ -56,6 +56,8 @@ pub struct Connection {
     pub listener: Arc<ListenerInfo>,
     /// When the connection was accepted.
     pub accepted_at: Timestamp,
+    /// The same moment by the monotonic clock; `None` for a connection without a socket.
+    pub open_since: Option<Monotonic>,
     /// The login, on a listener that requires one.
     pub login: Mutex<Login>,
     /// The user with the groups of its last login. Only [`Self::set_principal`] replaces the value.
@@ -93,12 +95,14 @@ impl Connection {
         peer: SocketAddr,
         listener: Arc<ListenerInfo>,
         accepted_at: Timestamp,
+        open_since: Option<Monotonic>,
     ) -> Self {
         Self {
             id,
             peer,
             listener,
             accepted_at,
+            open_since,
             login: Mutex::default(),
             rights: Mutex::new(ClientRights::new(Principal::anonymous(), peer.ip())),
             attachment: OnceLock::new(),
@@ -117,7 +121,7 @@ impl Connection {
     /// A connection without a socket, for requests that reach a [`Service`](crate::Service) in another way.
     #[must_use]
     pub fn detached(peer: SocketAddr, listener: ListenerInfo) -> Arc<Self> {
-        Arc::new(Self::new(0, peer, Arc::new(listener), Timestamp::NONE))
+        Arc::new(Self::new(0, peer, Arc::new(listener), Timestamp::NONE, None))
     }
 
     /// The client software; `None` before the client has sent it.
@@ -204,8 +208,7 @@ impl Connection {
     }
 
     /// Whether the connection was requested to close.
-    #[cfg(test)]
-    pub(crate) fn is_closing(&self) -> bool {
+    pub fn is_closing(&self) -> bool {
         self.close_reason.get().is_some()
     }
 

@@ -32,7 +32,9 @@ impl OpenConnections {
         clock: &dyn Clock,
     ) -> Arc<Connection> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed) + 1;
-        let connection = Arc::new(Connection::new(id, peer, Arc::clone(listener), clock.wall()));
+        let open_since = Some(clock.monotonic());
+        let connection =
+            Arc::new(Connection::new(id, peer, Arc::clone(listener), clock.wall(), open_since));
         self.open.lock().insert(id, Arc::clone(&connection));
         connection
     }

@@ -11,7 +11,7 @@ pub(crate) mod share_group;
 pub(crate) mod share_group_offsets;
 pub(crate) mod streams_groups;
 
-use chronik_coordinator::ClientInfo;
+use chronik_coordinator::{ClientConnection, ClientInfo};
 use chronik_metadata::GroupFeature;
 use chronik_types::{TopicId, Uuid};
 
@@ -38,7 +38,7 @@ impl<'c> From<&'c RequestContext> for ClientInfo<'c> {
             client_id: ctx.client_id.as_deref().unwrap_or_default(),
             host: ctx.connection.peer.ip(),
             api_version: ctx.version,
-            connection: ctx.connection.id,
+            connection: ClientConnection { number: ctx.connection.id, spans_terms: false },
         }
     }
 }

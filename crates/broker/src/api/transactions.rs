@@ -12,6 +12,7 @@ use chronik_coordinator::transaction::Rejection;
 use chronik_coordinator_runtime::coordinator::PendingResponse;
 use chronik_types::ErrorCode;
 
+use crate::late_requests;
 use crate::request::context::RequestContext;
 
 /// A request to the transaction coordinator, or the reason why it was not sent.
@@ -26,14 +27,7 @@ pub(crate) async fn completed<T: Debug + Send + 'static>(
     match submitted?.response().await? {
         Ok(response) => Ok(response),
         Err(Rejection::Code(code)) => Err(code),
-        Err(Rejection::SupersededConnection) => {
-            tracing::info!(
-                peer = %ctx.connection.peer, client = ctx.client_id.as_deref(),
-                "late request of a transactional producer, closing its old connection"
-            );
-            ctx.connection.close();
-            std::future::pending().await
-        }
+        Err(Rejection::SupersededConnection) => late_requests::discard(ctx).await,
     }
 }
 

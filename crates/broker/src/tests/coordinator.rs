@@ -9,21 +9,24 @@
     reason = "a failed expectation ends the test"
 )]
 
+mod late_requests;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_env::{Clock, RealClock};
 use chronik_journal::WriteClass;
+use chronik_net::Connection;
 use chronik_protocol::batch::{BatchBuilder, batches, records};
 use chronik_protocol::codec::{Records, Request};
-use chronik_protocol::header::decode_response;
+use chronik_protocol::header::{decode_response, encode_request};
 use chronik_protocol::messages::*;
 use chronik_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use chronik_types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition, TransactionProtocol};
 
 use crate::Broker;
-use crate::testing::{Cluster, eventually, send, wait_for};
+use crate::testing::{Cluster, connection_of, eventually, send, send_frame_on, wait_for};
 
 const ID: &str = "payments";
 const GROUP: &str = "readers";
@@ -53,7 +56,10 @@ fn code(code: i16) -> ErrorCode {
 }
 
 /// A transactional producer.
+#[derive(Clone)]
 struct Producer {
+    /// Its connection to each broker.
+    connection: Arc<Connection>,
     protocol: TransactionProtocol,
     id: i64,
     epoch: i16,
@@ -77,7 +83,22 @@ impl Producer {
             wait_for("the shard is loaded", init, |response| response.error_code != loading).await;
         assert_eq!(code(response.error_code), ErrorCode::None);
         let (id, epoch) = (response.producer_id, response.producer_epoch);
-        Self { protocol, id, epoch, sequences: [0, 0] }
+        Self { connection: connection_of(None), protocol, id, epoch, sequences: [0, 0] }
+    }
+
+    /// Never returns if the broker closes the connection.
+    async fn call<'a, R: Request<'a>>(
+        &self,
+        broker: &Arc<Broker>,
+        version: i16,
+        request: &R,
+    ) -> Bytes {
+        let frame = encode_request(1, Some("test"), version, request).unwrap();
+        let response = send_frame_on(broker, &self.connection, frame).await;
+        if self.connection.is_closing() {
+            std::future::pending::<()>().await;
+        }
+        response.expect("a response")
     }
 
     /// Produces a record to both topics.
@@ -103,7 +124,7 @@ impl Producer {
             v3_and_below_topics: TOPICS.iter().map(topic).collect(),
             ..Default::default()
         };
-        let frame = call(coordinator, 3, &request).await;
+        let frame = self.call(coordinator, 3, &request).await;
         let (_, response) = decode_response::<AddPartitionsToTxnRequest<'_>>(&frame, 3).unwrap();
         let results = response.results_by_topic_v3_and_below;
         let codes = results.iter().map(|r| r.results_by_partition[0].partition_error_code);
@@ -136,7 +157,7 @@ impl Producer {
             }],
         };
         let version = if self.protocol == TransactionProtocol::V1 { 11 } else { 12 };
-        let frame = call(leader, version, &request).await;
+        let frame = self.call(leader, version, &request).await;
         let (_, response) = decode_response::<ProduceRequest<'_>>(&frame, version).unwrap();
         code(response.responses[0].partition_responses[0].error_code)
     }
@@ -149,7 +170,7 @@ impl Producer {
             committed,
         };
         let version = if self.protocol == TransactionProtocol::V1 { 4 } else { 5 };
-        let frame = call(coordinator, version, &request).await;
+        let frame = self.call(coordinator, version, &request).await;
         let (_, response) = decode_response::<EndTxnRequest<'_>>(&frame, version).unwrap();
         if response.error_code == 0 && self.protocol == TransactionProtocol::V2 {
             assert_eq!(response.producer_epoch, self.epoch + 1);
@@ -168,10 +189,14 @@ impl Producer {
                 producer_epoch: self.epoch,
                 group_id: GROUP.into(),
             };
-            let frame = call(cluster.broker(1), 4, &request).await;
+            let frame = self.call(cluster.broker(1), 4, &request).await;
             let (_, response) = decode_response::<AddOffsetsToTxnRequest<'_>>(&frame, 4).unwrap();
             assert_eq!(code(response.error_code), ErrorCode::None);
         }
+        self.send_offset(cluster, committed_offset).await;
+    }
+
+    async fn send_offset(&self, cluster: &Cluster, committed_offset: i64) {
         let partition = TxnOffsetCommitRequestPartition { committed_offset, ..Default::default() };
         let request = TxnOffsetCommitRequest {
             transactional_id: ID.into(),
@@ -186,7 +211,7 @@ impl Producer {
             ..Default::default()
         };
         let version = if self.protocol == TransactionProtocol::V1 { 4 } else { 5 };
-        let frame = call(cluster.broker(3), version, &request).await;
+        let frame = self.call(cluster.broker(3), version, &request).await;
         let (_, response) = decode_response::<TxnOffsetCommitRequest<'_>>(&frame, version).unwrap();
         assert_eq!(code(response.topics[0].partitions[0].error_code), ErrorCode::None);
     }

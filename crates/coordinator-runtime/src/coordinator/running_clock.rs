@@ -91,8 +91,12 @@ mod tests {
     use super::*;
 
     const HOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-    const CLIENT: ClientInfo<'static> =
-        ClientInfo { client_id: "c", host: HOST, api_version: 3, connection: 0 };
+    const CLIENT: ClientInfo<'static> = ClientInfo {
+        client_id: "c",
+        host: HOST,
+        api_version: 3,
+        connection: chronik_coordinator::ClientConnection { number: 0, spans_terms: false },
+    };
     const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 
     fn context(clock: &RunningClock, image: &'static MetadataImage) -> CallContext<'static> {

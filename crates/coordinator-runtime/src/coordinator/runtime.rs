@@ -8,7 +8,7 @@ use chronik_coordinator::{
     ClientInfo, CompletedResponse, Request, RequestId, Response, TopicChanges, partition_of,
 };
 use chronik_core::partition::Partition;
-use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicPartition};
+use chronik_types::{ErrorCode, LeaderEpoch, Monotonic, PartitionId, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -24,11 +24,28 @@ pub struct Coordinator<S: ExecuteActions> {
     clock: Arc<RunningClock>,
     next_request: AtomicU64,
     shards: Mutex<HashMap<PartitionId, Arc<ShardDriver<S>>>>,
+    /// The partitions that have had a shard in this process.
+    ever_led: Mutex<BTreeSet<PartitionId>>,
+}
+
+/// The start of a term in which this broker is the coordinator of a partition.
+#[derive(Clone, Copy, Debug)]
+pub struct TermStart {
+    /// The time before the load of the shard.
+    pub at: Monotonic,
+    /// Whether this process has not been the coordinator of the partition before.
+    pub is_first: bool,
 }
 
 impl<S: ExecuteActions> Coordinator<S> {
     pub fn new(config: S::Config, clock: Arc<RunningClock>) -> Self {
-        Self { config, clock, next_request: AtomicU64::new(0), shards: Mutex::default() }
+        Self {
+            config,
+            clock,
+            next_request: AtomicU64::new(0),
+            shards: Mutex::default(),
+            ever_led: Mutex::default(),
+        }
     }
 
     /// The partition for a group ID or transactional ID; `None` if the topic does not exist.
@@ -40,6 +57,12 @@ impl<S: ExecuteActions> Coordinator<S> {
     pub fn partition_count(runtime: &Coordinators) -> Option<i32> {
         let committed = runtime.core.committed.borrow();
         i32::try_from(committed.image.topic_named(S::TOPIC)?.partitions.len()).ok()
+    }
+
+    /// The current term for a group ID or transactional ID; `None` if this broker is not its coordinator.
+    pub fn term_start(&self, runtime: &Arc<Coordinators>, id: &str) -> Option<TermStart> {
+        let shard = self.shard(runtime, self.partition_of(runtime, id)?).ok()?;
+        Some(shard.start)
     }
 
     /// Sends a request to the shard of a group ID or transactional ID and waits for the response.
@@ -232,13 +255,20 @@ impl<S: ExecuteActions> Coordinator<S> {
             return Ok(Arc::clone(shard));
         }
         let partition = Self::leader_partition(runtime, index)?;
-        let shard =
-            Arc::new(ShardDriver::new(self.config.clone(), partition, Arc::clone(&self.clock)));
+        let is_first = !self.ever_led.lock().contains(&index);
+        let start = TermStart { at: runtime.core.now(), is_first };
+        let shard = Arc::new(ShardDriver::new(
+            self.config.clone(),
+            partition,
+            Arc::clone(&self.clock),
+            start,
+        ));
         let previous = {
             let mut shards = self.shards.lock();
             if let Some(other) = shards.get(&index).filter(is_usable) {
                 return Ok(Arc::clone(other));
             }
+            self.ever_led.lock().insert(index);
             shards.insert(index, Arc::clone(&shard))
         };
         if let Some(previous) = previous {

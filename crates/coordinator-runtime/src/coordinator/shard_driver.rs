@@ -24,7 +24,7 @@ use tokio::sync::{Notify, oneshot, watch};
 use crate::coordinator::fair_lock::FairLock;
 use crate::coordinator::marker_queue::ShardTerm;
 use crate::coordinator::running_clock::RunningClock;
-use crate::coordinator::{ExecuteActions, load};
+use crate::coordinator::{ExecuteActions, TermStart, load};
 use crate::transaction::messages::TransactionMarker;
 use crate::{Coordinators, mutations};
 
@@ -41,6 +41,7 @@ pub(super) struct ShardDriver<S: ExecuteActions> {
     /// The leader epoch at the load. It identifies the shard in transaction markers, so it does not change when
     /// this broker leads the partition in a later epoch.
     coordinator_epoch: LeaderEpoch,
+    pub(super) start: TermStart,
     pub(super) state: FairLock<ShardState<S>>,
     pub(super) is_loaded: watch::Sender<bool>,
     clock: Arc<RunningClock>,
@@ -69,7 +70,12 @@ impl PendingRequests for Waiting {
 }
 
 impl<S: ExecuteActions> ShardDriver<S> {
-    pub fn new(config: S::Config, partition: Arc<Partition>, clock: Arc<RunningClock>) -> Self {
+    pub fn new(
+        config: S::Config,
+        partition: Arc<Partition>,
+        clock: Arc<RunningClock>,
+        start: TermStart,
+    ) -> Self {
         let shard = S::new(config.clone());
         let appended_end = partition.log.end();
         let coordinator_epoch = partition.leader_epoch();
@@ -78,6 +84,7 @@ impl<S: ExecuteActions> ShardDriver<S> {
             config,
             partition,
             coordinator_epoch,
+            start,
             state: FairLock::new(state),
             is_loaded: watch::Sender::new(false),
             clock,

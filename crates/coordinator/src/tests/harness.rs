@@ -10,8 +10,8 @@ use chronik_metadata::{MetadataBatch, MetadataDelta, MetadataImage};
 use chronik_types::{Monotonic, Offset, ProducerId, Timestamp, TopicId, Uuid};
 
 use crate::{
-    AppendFailure, CallContext, ClientInfo, CompletedResponse, Effects, Now, PendingRequests,
-    Record, Release, Request, RequestId, Response, Shard, TopicChanges,
+    AppendFailure, CallContext, ClientConnection, ClientInfo, CompletedResponse, Effects, Now,
+    PendingRequests, Record, Release, Request, RequestId, Response, Shard, TopicChanges,
 };
 
 /// The address of all clients.
@@ -136,8 +136,12 @@ impl<S: Shard<Action: Clone>> Harness<S> {
         version: i16,
         request: &impl Request<S>,
     ) -> Events<S> {
-        let info =
-            ClientInfo { client_id: client, host: HOST, api_version: version, connection: 0 };
+        let info = ClientInfo {
+            client_id: client,
+            host: HOST,
+            api_version: version,
+            connection: ClientConnection::default(),
+        };
         self.send_as(info, request)
     }
 
@@ -148,6 +152,7 @@ impl<S: Shard<Action: Clone>> Harness<S> {
         connection: u64,
         request: &impl Request<S>,
     ) -> Events<S> {
+        let connection = ClientConnection { number: connection, spans_terms: false };
         let info = ClientInfo { client_id: client, host: HOST, api_version: 0, connection };
         self.send_as(info, request)
     }

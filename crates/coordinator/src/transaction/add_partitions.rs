@@ -9,7 +9,7 @@ use super::call::Call;
 use super::state::State;
 use super::waiting::ProducerRequest;
 use super::{ProducerIdentity, Rejection, TransactionalId};
-use crate::mutations;
+use crate::{ClientConnection, mutations};
 
 /// A request to add partitions to a transaction, or to verify that they are part of it.
 #[derive(Clone, Debug)]
@@ -34,7 +34,7 @@ impl ProducerRequest for AddPartitions {
         &self.transactional_id
     }
 
-    fn attempt(&self, call: &mut Call<'_>, connection: u64) -> Option<Self::Response> {
+    fn attempt(&self, call: &mut Call<'_>, connection: ClientConnection) -> Option<Self::Response> {
         let Some(stored) = call.stored(&self.transactional_id) else {
             return Some(Err(ErrorCode::InvalidProducerIdMapping.into()));
         };
@@ -117,16 +117,26 @@ impl AddPartitions {
 }
 
 impl Call<'_> {
-    /// Accepts a V1 request of the current producer, unless the producer has sent another one on a newer
+    /// Accepts a V1 request of the current producer, unless the producer can have sent a later one on another
     /// connection. All V1 transactions of a producer have the same epoch, so a late copy of EndTxn would
     /// end the next transaction.
-    pub(super) fn accept_connection(&mut self, id: &str, connection: u64) -> Result<(), Rejection> {
+    pub(super) fn accept_connection(
+        &mut self,
+        id: &str,
+        connection: ClientConnection,
+    ) -> Result<(), Rejection> {
         let Some(transaction) = self.transactions.get_mut_untracked(id) else { return Ok(()) };
-        let is_superseded = connection < transaction.connection;
+        let is_superseded = match transaction.connection {
+            Some(newest) => connection.number < newest,
+            // The connections to other coordinators cannot be compared. A client that still waits for the
+            // response repeats the request on a new connection.
+            None => connection.spans_terms,
+        };
         if is_superseded && !mutations::accept_superseded_connections() {
             return Err(Rejection::SupersededConnection);
         }
-        transaction.connection = connection;
+
+        transaction.connection = Some(connection.number);
         Ok(())
     }
 }

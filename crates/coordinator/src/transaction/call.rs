@@ -73,6 +73,10 @@ impl Call<'_> {
 
     /// Restores a transactional ID after a load. Timeouts restart, and all markers are sent again.
     pub(super) fn activate(&mut self, id: &TransactionalId) {
+        if let Some(transaction) = self.transactions.get_mut_untracked(id) {
+            transaction.connection = None;
+        }
+
         self.start_timeout(id);
         if self.is_preparing(id) {
             self.send_markers(id);

@@ -7,7 +7,7 @@ use super::call::Call;
 use super::state::{State, StoredTransaction};
 use super::waiting::ProducerRequest;
 use super::{ProducerIdentity, Rejection, TransactionalId};
-use crate::mutations;
+use crate::{ClientConnection, mutations};
 
 /// An EndTxn request.
 #[derive(Clone, Debug)]
@@ -32,7 +32,7 @@ impl ProducerRequest for EndTransaction {
         &self.transactional_id
     }
 
-    fn attempt(&self, call: &mut Call<'_>, connection: u64) -> Option<Self::Response> {
+    fn attempt(&self, call: &mut Call<'_>, connection: ClientConnection) -> Option<Self::Response> {
         let Some(stored) = call.stored(&self.transactional_id).cloned() else {
             return Some(Err(ErrorCode::InvalidProducerIdMapping.into()));
         };

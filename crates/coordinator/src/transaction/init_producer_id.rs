@@ -11,6 +11,7 @@ use super::partition_set::PartitionSet;
 use super::state::{State, StoredTransaction};
 use super::waiting::ProducerRequest;
 use super::{ProducerIdentity, Rejection, TransactionalId};
+use crate::ClientConnection;
 use crate::shard::share_of;
 
 /// An InitProducerId request with a transactional ID.
@@ -38,7 +39,7 @@ impl ProducerRequest for InitProducerId {
         &self.transactional_id
     }
 
-    fn attempt(&self, call: &mut Call<'_>, _: u64) -> Option<Self::Response> {
+    fn attempt(&self, call: &mut Call<'_>, _: ClientConnection) -> Option<Self::Response> {
         let timeout = u64::try_from(self.timeout_ms).map(Duration::from_millis).unwrap_or_default();
         if timeout.is_zero() || timeout > call.config.timeout_max {
             return Some(Err(ErrorCode::InvalidTransactionTimeout.into()));

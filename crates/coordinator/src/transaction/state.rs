@@ -89,7 +89,8 @@ pub(super) struct Transaction {
     pub(super) outstanding: PartitionSet,
     /// The newest connection with a V1 request of the current producer. The producer keeps its epoch from one
     /// transaction to the next, so only the connection distinguishes a late copy of an older request.
-    pub(super) connection: u64,
+    /// `None` from a load until the next such request: the producer can have used other coordinators.
+    pub(super) connection: Option<u64>,
     /// In Ongoing, the time when the transaction is aborted. In Prepare, the time of the next attempt to append
     /// the Complete record, if the last one has failed.
     pub(super) deadline: Option<Monotonic>,
@@ -107,14 +108,14 @@ pub(super) fn replay(
         return;
     };
     let previous = transactions.get(id);
-    let connection = previous.filter(|previous| previous.stored.producer == stored.producer);
+    let same_producer = previous.filter(|previous| previous.stored.producer == stored.producer);
     let transaction = Transaction {
         offset,
         outstanding: match stored.state {
             State::Prepare(_) => stored.partitions.clone(),
             _ => PartitionSet::default(),
         },
-        connection: connection.map_or(0, |previous| previous.connection),
+        connection: same_producer.map_or(Some(0), |previous| previous.connection),
         deadline: previous.filter(|p| p.stored.state == stored.state).and_then(|p| p.deadline),
         stored,
     };

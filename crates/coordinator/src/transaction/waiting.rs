@@ -10,7 +10,7 @@ use chronik_types::{ErrorCode, Monotonic};
 
 use super::call::Call;
 use super::{Effects, TransactionShard, TransactionalId};
-use crate::{CallContext, ClientInfo, Request, RequestId, Response};
+use crate::{CallContext, ClientConnection, ClientInfo, Request, RequestId, Response};
 
 /// A request about one transactional ID.
 pub trait ProducerRequest: Clone + fmt::Debug + Send + Sync + 'static {
@@ -21,7 +21,7 @@ pub trait ProducerRequest: Clone + fmt::Debug + Send + Sync + 'static {
     fn transactional_id(&self) -> &TransactionalId;
 
     /// Handles the request. `None` if it must wait for the end of the transaction in Prepare.
-    fn attempt(&self, call: &mut Call<'_>, connection: u64) -> Option<Self::Response>;
+    fn attempt(&self, call: &mut Call<'_>, connection: ClientConnection) -> Option<Self::Response>;
 
     /// Builds a response with this error code.
     fn rejected(&self, code: ErrorCode) -> Self::Response;
@@ -52,7 +52,7 @@ impl<R: ProducerRequest> Request<TransactionShard> for R {
 struct WaitingRequest<R: ProducerRequest> {
     id: RequestId<R::Response>,
     request: R,
-    connection: u64,
+    connection: ClientConnection,
     deadline: Monotonic,
 }
 
@@ -127,7 +127,7 @@ impl Call<'_> {
         &mut self,
         id: RequestId<R::Response>,
         request: R,
-        connection: u64,
+        connection: ClientConnection,
     ) {
         let transaction = TransactionalId::clone(request.transactional_id());
         assert!(self.is_preparing(&transaction), "requests wait only for a transaction in Prepare");

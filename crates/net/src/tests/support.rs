@@ -203,7 +203,7 @@ pub fn connection_from(id: u64, peer: SocketAddr) -> Arc<Connection> {
         controller: false,
         sasl: false,
     };
-    Arc::new(Connection::new(id, peer, Arc::new(listener), Timestamp::NONE))
+    Arc::new(Connection::new(id, peer, Arc::new(listener), Timestamp::NONE, None))
 }
 
 /// A connection task on an in-memory stream.

@@ -195,7 +195,12 @@ mod tests {
         let topic_id = cluster.create_topic(CONSUMER_OFFSETS, 2, &[1]);
         let broker = cluster.broker(1);
         let host = IpAddr::V4(Ipv4Addr::LOCALHOST);
-        let client = ClientInfo { client_id: "admin", host, api_version: 5, connection: 0 };
+        let client = ClientInfo {
+            client_id: "admin",
+            host,
+            api_version: 5,
+            connection: chronik_coordinator::ClientConnection::default(),
+        };
         let request = ListGroupsRequest::default();
         assert_eq!(list_shards(broker, client, &request).await, Ok(Vec::new()));
         // A record without a key is invalid in this topic, so the shard cannot be loaded.

@@ -46,7 +46,7 @@ use crate::first_batches::SentBatch;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 use crate::request::quotas::millis;
-use crate::{Broker, mutations};
+use crate::{Broker, late_requests, mutations};
 
 /// The client ID that can write to internal topics, as in Kafka.
 const ADMIN_CLIENT: &str = "__admin_client";
@@ -95,7 +95,11 @@ pub(crate) async fn handle(
         transactional_id.filter(|id| ctx.allows_transaction(Operation::Write, id));
     if let Some(transactional_id) = &transactional_id {
         ctx.phase_ended(Phase::Append);
-        Box::pin(verification::verify(ctx, transactional_id, &mut batches, &buffer)).await;
+        let verified = Box::pin(verification::verify(ctx, transactional_id, &mut batches, &buffer));
+        if verified.await.is_err() {
+            late_requests::close(ctx);
+            return Deferred::CloseConnection;
+        }
         ctx.phase_ended(Phase::Queue);
     }
     let deadline = ctx.broker.after(timeout);

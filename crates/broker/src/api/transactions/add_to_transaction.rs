@@ -17,6 +17,7 @@ use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, PartitionId, ProducerEpoch, ProducerId, TransactionProtocol};
 
 use crate::api::transactions::{Submitted, client_code, completed};
+use crate::late_requests::transaction_client;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 
@@ -101,10 +102,11 @@ async fn submit(
             verify_only: transaction.verify_only,
             partitions: topics.iter().flat_map(partitions_of).collect(),
         };
+        let client = transaction_client(ctx, transactional_id);
         broker
             .coordinators
             .transactions
-            .submit(&broker.coordinators, ctx.into(), transactional_id, &add)
+            .submit(&broker.coordinators, client, transactional_id, &add)
             .await
     };
     let topics = transaction.topics.into_iter();
@@ -191,9 +193,10 @@ async fn submit_offsets(
         verify_only: false,
         partitions: vec![(CONSUMER_OFFSETS.into(), partition)],
     };
+    let client = transaction_client(ctx, &add.transactional_id);
     broker
         .coordinators
         .transactions
-        .submit(&broker.coordinators, ctx.into(), &add.transactional_id, &add)
+        .submit(&broker.coordinators, client, &add.transactional_id, &add)
         .await
 }

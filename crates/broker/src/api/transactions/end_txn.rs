@@ -8,6 +8,7 @@ use chronik_protocol::messages::{EndTxnRequest, EndTxnResponse};
 use chronik_types::{ErrorCode, ProducerEpoch, ProducerId, TransactionProtocol};
 
 use crate::api::transactions::{Submitted, client_code, completed};
+use crate::late_requests::transaction_client;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 
@@ -63,9 +64,10 @@ async fn submit(ctx: &RequestContext, request: &EndTxnRequest<'_>) -> Submitted<
         },
         new_id,
     };
+    let client = transaction_client(ctx, &end.transactional_id);
     broker
         .coordinators
         .transactions
-        .submit(&broker.coordinators, ctx.into(), &end.transactional_id, &end)
+        .submit(&broker.coordinators, client, &end.transactional_id, &end)
         .await
 }

@@ -18,6 +18,7 @@ use chronik_types::{ErrorCode, ProducerEpoch, ProducerId, TransactionProtocol};
 
 use crate::api::groups::offset_commit::{remove_unknown_partitions, set_codes};
 use crate::api::groups::topic_name;
+use crate::late_requests;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 
@@ -108,13 +109,17 @@ fn verification_error(code: ErrorCode, version: i16) -> ErrorCode {
 }
 
 async fn commit_verified(ctx: &RequestContext, commit: &Commit) -> OffsetCommitResponse<'static> {
+    // Checked after the verification, during which the client can have repeated the request.
+    let group = &commit.offsets.group_id;
+    if ctx.version < ADDS_PARTITION_FROM
+        && late_requests::are_offsets_late(ctx, &commit.transactional_id, commit.producer, group)
+    {
+        return late_requests::discard(ctx).await;
+    }
+
     let broker = &ctx.broker;
     let request = TransactionalOffsetCommit { request: &commit.offsets, producer: commit.producer };
-    broker
-        .coordinators
-        .groups
-        .request(&broker.coordinators, ctx.into(), &commit.offsets.group_id, &request)
-        .await
+    broker.coordinators.groups.request(&broker.coordinators, ctx.into(), group, &request).await
 }
 
 fn owned(request: TxnOffsetCommitRequest<'_>) -> Commit {

@@ -173,8 +173,12 @@ fn offset_metadata_limit_counts_utf16_units_per_partition() {
     assert_eq!(codes, [0, 12, 12]);
 }
 
-const CLIENT: ClientInfo<'static> =
-    ClientInfo { client_id: "c", host: HOST, api_version: 9, connection: 0 };
+const CLIENT: ClientInfo<'static> = ClientInfo {
+    client_id: "c",
+    host: HOST,
+    api_version: 9,
+    connection: crate::ClientConnection { number: 0, spans_terms: false },
+};
 
 #[test]
 fn a_shard_that_is_not_active_rejects_requests() {

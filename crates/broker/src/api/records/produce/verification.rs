@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
+use chronik_coordinator::transaction::ProducerIdentity;
 use chronik_coordinator_runtime::transaction::verification;
 use chronik_core::error::RequestError;
 use chronik_log::TransactionStart;
@@ -10,6 +11,7 @@ use chronik_protocol::batch::BatchHeader;
 use chronik_types::{ErrorCode, TransactionProtocol};
 
 use crate::api::records::produce::PartitionBatch;
+use crate::late_requests::TransactionalWrite;
 use crate::request::context::RequestContext;
 
 /// The first version whose partitions the leader adds to the transaction (KIP-890).
@@ -19,6 +21,9 @@ const WITH_ABORTABLE: i16 = 11;
 /// The maximum wait for the transaction coordinator, even if the timeout in the request is shorter.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The producer has sent batches on a newer connection, so the request can belong to an earlier transaction.
+pub(super) struct LateRequest;
+
 /// Asks the transaction coordinator about all partitions in which this request begins a transaction, in one
 /// question. The partitions that it does not confirm get an error.
 pub(super) async fn verify(
@@ -26,7 +31,7 @@ pub(super) async fn verify(
     transactional_id: &str,
     batches: &mut [PartitionBatch],
     frame: &[u8],
-) {
+) -> Result<(), LateRequest> {
     let protocol = match ctx.version >= ADDS_PARTITIONS {
         true => TransactionProtocol::V2,
         false => TransactionProtocol::V1,
@@ -58,6 +63,20 @@ pub(super) async fn verify(
         if let (Err(code), Some(batch)) = (result, batches.get_mut(position)) {
             batch.partition = Err(produce_error(code, ctx.version));
         }
+    }
+
+    // With V2, the epoch shows a late batch.
+    let (Some((id, epoch)), TransactionProtocol::V1) = (producer, protocol) else { return Ok(()) };
+    let producer = ProducerIdentity { id, epoch };
+    let connections = &ctx.broker.producer_connections;
+    match connections.accept(
+        TransactionalWrite::Records,
+        transactional_id,
+        producer,
+        ctx.connection.id,
+    ) {
+        true => Ok(()),
+        false => Err(LateRequest),
     }
 }
 
