@@ -8,6 +8,7 @@ use chronik_env::Disk;
 use chronik_types::{DirectoryId, NewerFormat};
 
 use crate::damage::{AcceptedDamage, Damage};
+use crate::end_mark::StoredMark;
 use crate::file_header::{FileHeader, HeaderBlock, VERSION, read_block};
 use crate::file_preparer::FreeFile;
 use crate::files::SUFFIX;
@@ -23,8 +24,8 @@ pub struct FileWithHeader {
 }
 
 /// Files of a journal directory.
-#[derive(Default)]
 pub struct JournalDirectory {
+    pub end_mark: StoredMark,
     /// Live files by sequence, without those that are missing and accepted as damage.
     pub live: BTreeMap<u64, FileWithHeader>,
     /// Files that recovery does not need and the writer can recycle.
@@ -34,6 +35,18 @@ pub struct JournalDirectory {
     pub next_slot: u64,
     /// Whether accepted damage was skipped.
     pub skipped: bool,
+}
+
+impl JournalDirectory {
+    /// The header of the newest file that exists.
+    pub fn newest(&self) -> Option<&FileHeader> {
+        self.live.values().next_back().map(|file| &file.header)
+    }
+
+    /// The last sequence that was used, also if that file is missing; 0 in a new journal.
+    pub fn last_sequence(&self) -> u64 {
+        self.newest().map_or(0, |newest| self.end_mark.last_file(newest))
+    }
 }
 
 /// A journal file; the slot is the number in its name.
@@ -112,7 +125,14 @@ pub fn read(
     options: &JournalOptions,
     accepted: &AcceptedDamage,
 ) -> Result<JournalDirectory, JournalOpenError> {
-    let mut directory = JournalDirectory::default();
+    let mut directory = JournalDirectory {
+        end_mark: StoredMark::read(disk, &options.dir)?,
+        live: BTreeMap::new(),
+        free: Vec::new(),
+        unused: Vec::new(),
+        next_slot: 0,
+        skipped: false,
+    };
     let mut by_sequence: BTreeMap<u64, FileWithHeader> = BTreeMap::new();
     for SlotFile { slot, path, bytes, block } in read_slots(disk, &options.dir)? {
         directory.next_slot = directory.next_slot.max(slot + 1);
@@ -158,13 +178,17 @@ fn separate_live(
     directory.live = by_sequence.split_off(&newest.oldest_live);
     let free = by_sequence.into_values();
     directory.free = free.map(|file| FreeFile { path: file.path, bytes: file.bytes }).collect();
-    for file in newest.oldest_live..=newest.sequence {
+    for file in newest.oldest_live..=directory.end_mark.last_file(&newest) {
         if directory.live.contains_key(&file) {
             continue;
         }
         let damage = Damage::Missing { file };
         if !accepted.contains(damage) {
-            let reason = "a live file is missing";
+            let reason = if file > newest.sequence {
+                directory.end_mark.missing_file_reason()
+            } else {
+                "a live file is missing"
+            };
             return Err(JournalOpenError::Corrupt { path: options.dir.clone(), damage, reason });
         }
         directory.skipped = true;

@@ -11,7 +11,7 @@ use crate::field_reader::FieldReader;
 /// Bytes of the header block; the first group follows it.
 pub const HEADER_BYTES: u32 = 4096;
 /// The newest format version.
-pub const VERSION: u32 = JournalFormat::V4 as u32;
+pub const VERSION: u32 = JournalFormat::V5 as u32;
 /// The limit of groups that are written and not yet durable.
 pub const GROUPS_IN_FLIGHT_MAX: usize = 4;
 
@@ -32,6 +32,8 @@ pub enum JournalFormat {
     V3 = 3,
     /// Batches can be compressed.
     V4 = 4,
+    /// The file `end` exists, and names the file before a recovery truncates it. High watermarks have their own entries.
+    V5 = 5,
 }
 
 impl JournalFormat {
@@ -87,7 +89,8 @@ impl FileHeader {
             1 => JournalFormat::V1,
             2 => JournalFormat::V2,
             3 => JournalFormat::V3,
-            _ => JournalFormat::V4,
+            4 => JournalFormat::V4,
+            _ => JournalFormat::V5,
         }
     }
 

@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 
 use crate::JournalOptions;
 use crate::direct_io::{DirectIo, FileHandle};
+use crate::end_mark::EndMark;
 use crate::file_header::{FileHeader, HEADER_BYTES, JournalFormat};
 use crate::file_preparer::{FilePreparer, FreeFile, NextWrite, create_file};
 use crate::group::Group;
@@ -298,6 +299,11 @@ impl JournalFiles {
             first.file.sync_data().map_err(|error| WriterError::sync(&path, error))?;
         }
         self.has_unfinished_header = false;
+        let mark = EndMark { file: sequence, last_group: None };
+        if let Err(error) = mark.write(self.disk.as_ref(), &self.options.dir) {
+            warn_of_outdated_mark(&error);
+        }
+
         // The batches so far are all in discarded files.
         self.has_batches &= sequence > self.discarded_through + 1;
         self.next_sequence += 1;
@@ -323,6 +329,16 @@ impl JournalFiles {
         self.remove_surplus();
         self.prepare_next();
         Ok(())
+    }
+
+    /// Closes the end mark, when the seal is durable as the last group.
+    pub fn close_end_mark(&self) {
+        let Some(current) = &self.current else { return };
+        let mark = EndMark { file: current.sequence, last_group: Some(self.last_group - 1) };
+        let written = mark.write(self.disk.as_ref(), &self.options.dir);
+        if let Err(error) = written.and_then(|file| file.sync_data()) {
+            warn_of_outdated_mark(&error);
+        }
     }
 
     /// Opens `count` handles of the file, and writes its header through the first one.
@@ -387,4 +403,9 @@ impl JournalFiles {
             current.handles.push(handle);
         }
     }
+}
+
+/// The earlier mark is still true, so the journal continues.
+fn warn_of_outdated_mark(error: &io::Error) {
+    tracing::warn!(%error, "failed to write the file `end` of the journal; an incomplete copy can go unnoticed");
 }

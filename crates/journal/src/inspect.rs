@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use chronik_env::Disk;
 
 use crate::directory;
+use crate::end_mark::{ExpectedEnd, StoredMark};
 use crate::entry::Entry;
 use crate::file_header::{FileHeader, HEADER_BYTES, HeaderBlock};
 use crate::reader::{FileReader, LocatedEntry};
@@ -56,6 +57,16 @@ pub enum InspectItem {
         /// Position in the file, in bytes.
         position: u32,
     },
+    /// The valid groups of the newest file end too early.
+    Cut {
+        /// Position in the file, in bytes.
+        position: u32,
+    },
+    /// The newest file can be missing.
+    MissingFile {
+        /// The evidence, and the remedy.
+        reason: &'static str,
+    },
 }
 
 impl fmt::Display for InspectItem {
@@ -78,6 +89,10 @@ impl fmt::Display for InspectItem {
                 )
             }
             Self::End { position } => write!(f, "  {position:>10} end"),
+            Self::Cut { position } => {
+                write!(f, "  {position:>10} DAMAGED: the file is shortened, or its end is damaged")
+            }
+            Self::MissingFile { reason } => write!(f, "DAMAGED: {reason}"),
         }
     }
 }
@@ -93,7 +108,15 @@ pub fn inspect(
     dir: &Path,
     visit: &mut dyn FnMut(InspectItem),
 ) -> Result<(), JournalOpenError> {
-    for slot in directory::read_slots(disk, dir)? {
+    let mark = StoredMark::read(disk, dir)?;
+    let slots = directory::read_slots(disk, dir)?;
+    let headers = slots.iter().filter_map(|slot| match slot.block {
+        HeaderBlock::Valid(header) => Some(header),
+        _ => None,
+    });
+    let newest = headers.max_by_key(|header| header.sequence);
+
+    for slot in slots {
         let header = match slot.block {
             HeaderBlock::Unused => "unused".to_owned(),
             HeaderBlock::Damaged => "DAMAGED: neither copy of the header is readable".to_owned(),
@@ -102,9 +125,15 @@ pub fn inspect(
         };
         visit(InspectItem::File { path: slot.path.clone(), bytes: slot.bytes, header });
         if let HeaderBlock::Valid(header) = slot.block {
-            inspect_groups(disk, &slot.path, header, visit)
+            let is_newest = newest == Some(header);
+            let end = if is_newest { mark.expected_end(&header) } else { ExpectedEnd::Unknown };
+            inspect_groups(disk, &slot.path, header, end, visit)
                 .map_err(|error| JournalOpenError::Io { path: slot.path.clone(), error })?;
         }
+    }
+
+    if newest.is_some_and(|newest| mark.last_file(&newest) > newest.sequence) {
+        visit(InspectItem::MissingFile { reason: mark.missing_file_reason() });
     }
     Ok(())
 }
@@ -122,6 +151,7 @@ fn inspect_groups(
     disk: &dyn Disk,
     path: &Path,
     header: FileHeader,
+    expected_end: ExpectedEnd,
     visit: &mut dyn FnMut(InspectItem),
 ) -> io::Result<()> {
     let mut reader = FileReader::open(disk, path, header)?;
@@ -138,6 +168,10 @@ fn inspect_groups(
             Some((later, group)) if reader.was_durable(position, number)? => {
                 visit(InspectItem::Gap { position, later });
                 (position, number) = (later, group);
+            }
+            _ if expected_end.is_missed(&mut reader, position, number)? => {
+                visit(InspectItem::Cut { position });
+                return Ok(());
             }
             later => {
                 visit(later.map_or(InspectItem::End { position }, |(later, _)| {

@@ -13,6 +13,7 @@
 //!   record that a [`FlushRecord`] covers.
 //! - Files are recycled strictly oldest first, and only after a durable header names a newer file
 //!   as the oldest live one.
+//! - A journal whose newest file is missing or shortened is damaged, and not taken for one after a crash.
 //! - After a failed sync the journal begins and reports no further group.
 //!
 //! # Not here
@@ -29,6 +30,7 @@ mod damage;
 mod direct_io;
 mod directory;
 mod durations;
+mod end_mark;
 mod entry;
 mod erasure;
 mod fair_queue;

@@ -252,7 +252,7 @@ impl ModelTest {
         options.recycle = rng.chance(0.9);
         options.direct = rng.fork("direct").chance(0.7);
         if rng.fork("format").chance(0.8) {
-            options.format = JournalFormat::V4;
+            options.format = JournalFormat::V5;
         }
         if rng.fork("compression").chance(0.5) {
             options.compression = chronik_journal::JournalCompression::Always;

@@ -22,4 +22,6 @@ chronik_types::define_mutations! {
     share_file_handle;
     /// Recovery writes only the last group again, and not those that were in flight before it.
     rewrite_only_last_group;
+    /// Recovery truncates the newest file without a change of the end mark.
+    truncate_without_end_mark;
 }

@@ -153,7 +153,7 @@ impl FileReader {
     ) -> Option<(Vec<LocatedEntry>, Layout)> {
         let layouts: &[Layout] = match self.header.format() {
             JournalFormat::V1 => &[Layout::Long, Layout::Short],
-            JournalFormat::V2 | JournalFormat::V3 | JournalFormat::V4 => &[Layout::Long],
+            _ => &[Layout::Long],
         };
         layouts.iter().find_map(|layout| Some((read_entries(header, directory, *layout)?, *layout)))
     }
@@ -164,6 +164,14 @@ impl FileReader {
         }
         let block = self.view(position, BLOCK_BYTES)?;
         Ok(FrameHeader::decode(&block, self.header.salt, self.header.sequence, position))
+    }
+
+    /// Whether the file is shorter than its header says, and lacks a part of a group that can begin at `position`.
+    pub fn is_cut_at(&mut self, position: u32) -> io::Result<bool> {
+        let frame = self.read_frame_header(position)?;
+        let group_bytes = frame.map_or(BLOCK_BYTES, |frame| frame.padded());
+        let is_short = self.end < self.header.file_bytes;
+        Ok(is_short && position.saturating_add(group_bytes) > self.end)
     }
 
     /// Searches after `position` for a group with a higher number; returns its position and number.

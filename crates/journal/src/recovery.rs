@@ -11,6 +11,7 @@ use chronik_env::{Disk, OpenMode};
 
 use crate::damage::{AcceptedDamage, Damage};
 use crate::directory::{self, FileWithHeader, JournalDirectory};
+use crate::end_mark::{self, EndMark, ExpectedEnd};
 use crate::entry::Layout;
 use crate::file_header::{HEADER_BYTES, JournalFormat};
 use crate::files::{LiveFile, RecoveredFiles};
@@ -22,6 +23,9 @@ use crate::{JournalOpenError, JournalOptions, gaps};
 const PARALLEL_BYTES_MIN: u64 = 16 << 20;
 /// Files read at the same time: enough to keep the disk busy while CRCs are computed.
 const PARALLEL_FILES: usize = 2;
+/// The reason of damage that only the end mark shows.
+const ENDS_EARLY: &str = "the newest file is shortened, or its end is damaged; if this directory is a copy, copy it \
+                          again from the stopped node";
 
 /// One of the last valid groups, which recovery writes again.
 struct LastGroup {
@@ -60,6 +64,8 @@ pub struct JournalScan {
 struct FileScanJob<'a> {
     file: &'a FileWithHeader,
     last_group: Option<u64>,
+    /// Used only without a newer file.
+    expected_end: ExpectedEnd,
     /// Whether to replay valid groups that were accepted as damage.
     restores: bool,
     /// See [`AcceptedDamage::uses_later_mappings`].
@@ -75,10 +81,13 @@ struct FoundGroup {
 }
 
 /// Result of reading one file.
+#[derive(Default)]
 struct FileScan {
     bytes_read: u64,
     restored: Vec<Damage>,
     damaged_groups: Vec<(Damage, bool)>,
+    /// The number of the group at which the newest file ends too early, by accepted damage.
+    lost_group: Option<u64>,
 }
 
 /// Reads all live files without changing them.
@@ -110,6 +119,7 @@ fn scan_files(
     restores: bool,
 ) -> Result<JournalScan, JournalOpenError> {
     let directory = directory::read(disk, options, accepted)?;
+    let end_mark = directory.end_mark;
     let files: Vec<FileWithHeader> = directory.live.values().cloned().collect();
     let mut scan = JournalScan {
         replay: JournalReplay::new(files.last().map_or(1, |newest| newest.header.next_log)),
@@ -128,6 +138,7 @@ fn scan_files(
     let jobs = jobs.map(|(file, last_group)| FileScanJob {
         file,
         last_group,
+        expected_end: end_mark.expected_end(&file.header),
         restores,
         uses_later_mappings,
     });
@@ -171,7 +182,7 @@ fn scan_file(
     let FileScanJob { file, last_group: end, restores, .. } = job;
     let io = |error| JournalOpenError::Io { path: file.path.clone(), error };
     let mut reader = FileReader::open(disk, &file.path, file.header).map_err(io)?;
-    let mut scan = FileScan { bytes_read: 0, restored: Vec::new(), damaged_groups: Vec::new() };
+    let mut scan = FileScan::default();
     let (mut position, mut number) = (HEADER_BYTES, file.header.first_group);
     let mut last_group = file.header.previous_last_group;
     while end.is_none_or(|end| last_group < end) {
@@ -188,18 +199,18 @@ fn scan_file(
             continue;
         }
         // The next group is missing or invalid. In the newest file this is a torn write, unless a
-        // later group proves that this one was durable.
+        // later group or the end mark shows that this one can have been durable.
         let later = reader.find_later_group(position, last_group).map_err(io)?;
-        if end.is_none()
-            && (later.is_none() || !reader.was_durable(position, number).map_err(io)?)
-        {
+        let was_durable = end.is_some()
+            || (later.is_some() && reader.was_durable(position, number).map_err(io)?);
+        if !was_durable && !job.expected_end.is_missed(&mut reader, position, number).map_err(io)? {
             if later.is_some() {
                 tracing::warn!(path = ?file.path, position, "journal groups in flight after a torn one are discarded");
             }
             break;
         }
         if !is_accepted && !accepted.salvages(damage) {
-            let reason = "a durable group is damaged";
+            let reason = if was_durable { "a durable group is damaged" } else { ENDS_EARLY };
             return Err(JournalOpenError::Corrupt { path: file.path.clone(), damage, reason });
         }
 
@@ -219,7 +230,10 @@ fn scan_file(
         }
         match later {
             Some(later) => (position, number) = later,
-            None => break,
+            None => {
+                scan.lost_group = end.is_none().then_some(number);
+                break;
+            }
         }
     }
     scan.bytes_read = reader.bytes_read;
@@ -304,7 +318,10 @@ impl JournalScan {
         self.damaged_groups.extend(file.damaged_groups);
         self.restored.extend(file.restored);
         self.bytes_read += file.bytes_read;
-        self.last_group_number = self.last_group_number.max(job.last_group.unwrap_or(0));
+        // With the number of a lost group in the next header, later recoveries meet the same accepted damage.
+        let last_group = job.last_group.or(file.lost_group);
+        self.last_group_number = self.last_group_number.max(last_group.unwrap_or(0));
+        self.replay.sealed &= file.lost_group.is_none();
 
         let mut rebuilt =
             accepted.rebuilt.iter().filter(|flush| flush.file == job.file.header.sequence);
@@ -317,18 +334,24 @@ impl JournalScan {
     }
 
     /// Makes the recovered data durable: after a crash between a write and its sync, the data can
-    /// be only in the page cache or in the volatile cache of the device. Truncates the newest file
-    /// after its last group, because the writer never continues it. Otherwise each crash would
-    /// occupy a whole file, and repeated crashes would fill the journal.
+    /// be only in the page cache or in the volatile cache of the device. Then closes the newest file,
+    /// because the writer never continues it.
     pub fn make_durable(
         &mut self,
         disk: &dyn Disk,
         options: &JournalOptions,
     ) -> Result<(), JournalOpenError> {
-        let Some(newest) = self.directory.live.values_mut().next_back() else {
-            return Ok(());
-        };
         let dir = &options.dir;
+        let mark = self.closing_mark();
+        let stored_mark = self.directory.end_mark;
+        let write_mark = || {
+            let written = mark.replace(disk, dir, stored_mark);
+            written.map_err(|error| JournalOpenError::Io { path: dir.join(end_mark::FILE), error })
+        };
+        let Some(newest) = self.directory.live.values_mut().next_back() else {
+            return write_mark();
+        };
+
         disk.sync_dir(dir).map_err(|error| JournalOpenError::Io { path: dir.clone(), error })?;
         if crate::mutations::trust_the_page_cache() {
             return Ok(());
@@ -340,12 +363,28 @@ impl JournalScan {
         for last in &self.last_groups {
             file.write_all_at(&[IoSlice::new(&last.bytes)], last.position.into()).map_err(io)?;
         }
+        file.sync_data().map_err(io)?;
+
+        // The mark precedes the truncation, which would otherwise look like damage after a crash.
+        if !crate::mutations::truncate_without_end_mark() {
+            write_mark()?;
+        }
+
+        // Without the truncation, each crash would occupy a whole file, and repeated crashes would fill the journal.
         let end = self.last_groups.back().map_or(HEADER_BYTES, LastGroup::end);
         if !self.skipped && newest.bytes > end {
             file.set_len(end.into()).map_err(io)?;
+            file.sync_data().map_err(io)?;
             newest.bytes = end;
         }
-        file.sync_data().map_err(io)
+        Ok(())
+    }
+
+    /// The end mark of the recovered journal.
+    fn closing_mark(&self) -> EndMark {
+        let file = self.directory.last_sequence();
+        let last_group = self.last_group_number.saturating_sub(self.replay.sealed.into());
+        EndMark { file, last_group: Some(last_group) }
     }
 
     /// Removes files that were never used, and returns the others with the numbers at which the
@@ -355,7 +394,8 @@ impl JournalScan {
             let io = |error| JournalOpenError::Io { path: path.clone(), error };
             disk.remove_file(path).map_err(io)?;
         }
-        let newest = self.directory.live.values().next_back().map(|file| file.header);
+        let newest = self.directory.newest().copied();
+        let next_sequence = self.directory.last_sequence() + 1;
         let live = self.directory.live.values().map(|file| LiveFile {
             sequence: file.header.sequence,
             previous_last_group: file.header.previous_last_group,
@@ -369,7 +409,7 @@ impl JournalScan {
             live: live.collect(),
             free: std::mem::take(&mut self.directory.free),
             next_slot: self.directory.next_slot,
-            next_sequence: newest.map_or(1, |header| header.sequence + 1),
+            next_sequence,
             last_group: self.last_group_number,
             next_group: newest
                 .map_or(1, |header| torn_group + header.format().groups_in_flight_max() as u64),

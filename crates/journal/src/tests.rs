@@ -1,5 +1,6 @@
 mod bulk;
 mod damage;
+mod end_mark;
 mod erasure;
 mod formats;
 mod harness;
@@ -72,6 +73,11 @@ fn recycling_of_unflushed_records_is_detected() {
 #[test]
 fn missing_repeat_of_vote_is_detected() {
     assert_detected("forget_vote");
+}
+
+#[test]
+fn truncation_without_end_mark_is_detected() {
+    assert_detected("truncate_without_end_mark");
 }
 
 #[test]

@@ -176,6 +176,7 @@ impl JournalWriter {
             self.complete(write);
         }
         if self.sealed {
+            self.files.close_end_mark();
             self.stop();
             return StepOutcome::Stopped;
         }

@@ -1,6 +1,11 @@
 //! The procedure for a damaged journal in `docs/damage.md`.
 
-use std::{fs, os::unix::fs::FileExt as _, path::Path};
+use std::{
+    fs,
+    os::unix::fs::FileExt as _,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use crate::program::{Cluster, Directory, Node};
 use crate::wait::{wait_for_text, wait_until};
@@ -17,6 +22,29 @@ fn damage(data: &Path, text: &str, bytes: usize) {
     let (path, at) = files.iter().find_map(find).unwrap();
     let file = fs::File::options().write(true).open(path).unwrap();
     file.write_all_at(&vec![b'#'; bytes], at as u64).unwrap();
+}
+
+/// The newest journal file of a stopped node, and the position of its group with the first entry that has this text.
+fn newest_file(data: &Path, entry: &str) -> (PathBuf, u64) {
+    let mut inspect = Command::new(env!("CARGO_BIN_EXE_chronik"));
+    inspect.args(["journal", "inspect", "--data-dir"]).arg(data);
+    let listing = String::from_utf8(inspect.output().unwrap().stdout).unwrap();
+
+    let sequence =
+        |line: &str| line.split_once("): file ")?.1.split(',').next()?.parse::<u64>().ok();
+    let header = listing.lines().max_by_key(|line| sequence(line)).unwrap();
+    let content = listing.split_once(header).unwrap().1;
+    let before_entry = content.split_once(entry).expect(&listing).0;
+    let group = before_entry.lines().rfind(|line| line.contains(" group ")).unwrap();
+
+    let first_word = |line: &str| line.split_whitespace().next().unwrap().to_owned();
+    (first_word(header).into(), first_word(group).parse().unwrap())
+}
+
+/// Ends the newest journal file before the group with an entry, as an incomplete copy does.
+fn cut_before(data: &Path, entry: &str) {
+    let (path, position) = newest_file(data, entry);
+    fs::File::options().write(true).open(path).unwrap().set_len(position).unwrap();
 }
 
 /// The only node of a cluster, with six topics and 10,000 records in `orders`.
@@ -58,7 +86,7 @@ impl QuietNode {
     /// Kills the node, and zeroes the first block of each group with such an entry.
     fn erase_groups(&mut self, entry: &str) {
         self.node = None;
-        let mut inspect = std::process::Command::new(env!("CARGO_BIN_EXE_chronik"));
+        let mut inspect = Command::new(env!("CARGO_BIN_EXE_chronik"));
         inspect.args(["journal", "inspect", "--data-dir"]).arg(self.directory.0.join("data"));
         let listing = String::from_utf8(inspect.output().unwrap().stdout).unwrap();
         let mut path = "";
@@ -80,7 +108,7 @@ impl QuietNode {
     fn skip(&mut self) -> String {
         self.node = None;
         let shell = |command: &str| {
-            let mut shell = std::process::Command::new("sh");
+            let mut shell = Command::new("sh");
             shell
                 .args(["-c", command, env!("CARGO_BIN_EXE_chronik")])
                 .current_dir(&self.directory.0);
@@ -280,7 +308,7 @@ fn the_only_complete_replica_drops_nothing_without_a_choice() {
 
     let skip =
         "journal skip --data-dir 3 --override node.id=3 --override journal.file.bytes=16777216";
-    let mut program = std::process::Command::new(env!("CARGO_BIN_EXE_chronik"));
+    let mut program = Command::new(env!("CARGO_BIN_EXE_chronik"));
     let refused = program.args(skip.split(' ')).current_dir(&cluster.directory.0).output().unwrap();
     assert!(
         String::from_utf8_lossy(&refused.stderr).contains("add --keep-later-records"),
@@ -309,4 +337,59 @@ fn retention_waits_for_the_operator_after_a_lost_setting() {
     assert_eq!(node.orders(), 10_000);
     node.run("rm data/cleanup-paused");
     wait_until("retention", || node.run("chronik consume orders --all -q || true").is_empty());
+}
+
+#[test]
+fn an_incomplete_copy_of_the_journal_is_refused_and_its_skip_keeps_the_segments() {
+    let losses: [fn(&Path); 2] = [
+        |data| cut_before(data, " flushed 0..3 "),
+        |data| fs::remove_file(newest_file(data, " flushed 0..3 ").0).unwrap(),
+    ];
+    for lose in losses {
+        let mut cluster = Cluster::start_single("journal-copy", &[]);
+        cluster.run("topic create orders -p 1");
+        cluster.run("produce orders first");
+        cluster.stop(1);
+
+        // The records and their flush are in the file of this run.
+        cluster.start_node(1, &["min.insync.replicas=1", "journal.flush.interval.ms=200"]);
+        cluster.run("produce orders second");
+        cluster.run("produce orders third");
+        cluster.run_until("journal inspect --data-dir 1", " flushed 0..3 ");
+        cluster.stop(1);
+        lose(&cluster.directory.0.join("1"));
+
+        cluster.start_node(1, &[]);
+        cluster.wait_for_log(1, "copy it again from the stopped node");
+        cluster.kill(1);
+        cluster.run("journal skip --data-dir 1 --override journal.file.bytes=16777216");
+        cluster.start_node(1, &["min.insync.replicas=1"]);
+        assert_eq!(cluster.run("consume orders --all -f %s,"), "first,second,third,");
+    }
+}
+
+#[test]
+fn a_journal_that_is_cut_after_a_crash_does_not_truncate_the_intact_replica() {
+    let mut cluster = Cluster::start("journal-cut", &[]);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.stop(3);
+    // No other log reaches the offset of the last record.
+    let lines = "record\n".repeat(1_000);
+    fs::write(cluster.directory.0.join("records.txt"), &lines).unwrap();
+    cluster.run("produce orders --file records.txt");
+    cluster.run("produce orders last");
+    cluster.kill(1);
+    cluster.kill(2);
+    cut_before(&cluster.directory.0.join("1"), " append 1000..=1000 epoch ");
+
+    cluster.start_node(1, &[]);
+    cluster.start_node(3, &[]);
+    cluster.wait_for_log(1, "the newest file is shortened");
+    cluster.kill(1);
+    cluster.run("journal skip --data-dir 1 --override journal.file.bytes=16777216");
+    cluster.start_node(1, &[]);
+    cluster.start_node(2, &[]);
+    cluster.run("cluster health --nodes 3 --wait 60s");
+    assert_eq!(cluster.run(r"consume orders --all -f %s\n"), lines + "last\n");
 }

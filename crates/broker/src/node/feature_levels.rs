@@ -11,7 +11,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use chronik_controller::{
-    FEATURES, JOURNAL_2_LEVEL, JOURNAL_4_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, protocol_version,
+    FEATURES, JOURNAL_2_LEVEL, JOURNAL_4_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL,
+    protocol_version,
 };
 use chronik_core::node::versioned_text;
 use chronik_env::Env;
@@ -68,6 +69,7 @@ impl FeatureFile {
     /// The newest journal format that every release which supports these levels reads.
     pub fn journal_format(&self) -> JournalFormat {
         match self.level(RECORD_VERSION) {
+            RELEASE_14_LEVEL.. => JournalFormat::V5,
             JOURNAL_4_LEVEL.. => JournalFormat::V4,
             RECOVERY_LEVEL.. => JournalFormat::V3,
             JOURNAL_2_LEVEL.. => JournalFormat::V2,

@@ -10,6 +10,7 @@ use proptest::prelude::*;
 
 use super::harness::{TestJournal, append, batch};
 use crate::crc::salted;
+use crate::end_mark::EndMark;
 use crate::file_header::{FileHeader, HEADER_BYTES, HeaderBlock, VERSION, read_block};
 use crate::frame::{FRAME_BYTES, FrameHeader};
 use crate::group::GroupBuilder;
@@ -182,7 +183,7 @@ fn written_versions_match_their_golden_files() {
 
 #[test]
 fn version_4_matches_its_golden_file() {
-    let header = header(&TestJournal::new(1), VERSION);
+    let header = header(&TestJournal::new(1), 4);
     chronik_golden::check("journal/version-4", "file header", &header.encode()[..512]);
 
     let records = [append(0, batch(0, 3)), append(1, batch(1, 3_000))];
@@ -196,7 +197,18 @@ fn version_4_matches_its_golden_file() {
     let built = builder.finish();
     let bytes = [built.head, built.payloads.concat()].concat();
     chronik_golden::check("journal/version-4", "group", &bytes);
-    assert_eq!(recovered(&journal_with(VERSION, &bytes)), records);
+    assert_eq!(recovered(&journal_with(4, &bytes)), records);
+}
+
+#[test]
+fn version_5_matches_its_golden_file() {
+    let header = header(&TestJournal::new(1), 5);
+    chronik_golden::check("journal/version-5", "file header", &header.encode()[..512]);
+
+    let open = EndMark { file: 2, last_group: None };
+    chronik_golden::check("journal/version-5", "open end mark", &open.encode());
+    let closed = EndMark { file: 2, last_group: Some(6) };
+    chronik_golden::check("journal/version-5", "closed end mark", &closed.encode());
 }
 
 #[test]
@@ -267,7 +279,7 @@ fn a_short_flush_record_is_not_taken_for_a_long_one_of_the_same_length() {
 fn the_previous_release_can_read_new_files_until_the_upgrade_is_finished() {
     let mut test = journal_with(1, &group(&records(Offset(9), PURGED), long));
     assert_eq!(next_version(&mut test), 1);
-    for format in [JournalFormat::V2, JournalFormat::V3, JournalFormat::V4] {
+    for format in [JournalFormat::V2, JournalFormat::V3, JournalFormat::V4, JournalFormat::V5] {
         test.options.format = format;
         assert_eq!(next_version(&mut test), format as u32);
         test.options.format = JournalFormat::V1;
@@ -315,7 +327,7 @@ fn newer_data_is_refused_by_name_and_not_changed() {
             assert!(!error.contains("damaged"), "{error}");
         }
         assert_eq!(check_format(&test.disk, &test.options.dir).is_err(), version > VERSION);
-        assert_eq!(test.disk.read_dir(&test.options.dir).unwrap().len(), 1);
+        assert_eq!(test.disk.read_dir(&test.options.dir).unwrap().len(), 2, "with the end mark");
         assert_eq!(content(&test, &file(0)), before);
     }
 }

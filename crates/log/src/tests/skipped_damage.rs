@@ -35,7 +35,7 @@ fn a_log_without_its_first_entries_starts_empty_and_keeps_its_segments_aside() {
             InspectItem::Group { number, position, .. } => {
                 groups.push((number, file.clone(), position))
             }
-            InspectItem::Gap { .. } | InspectItem::Torn { .. } | InspectItem::End { .. } => {}
+            _ => {}
         };
         inspect(&disk, &options.dir, &mut visit).unwrap();
         groups.sort();

@@ -81,7 +81,7 @@ pub fn damage_journal(machine: &Machine, rng: &Rng) {
             let is_metadata = |entry: &String| logs.iter().any(|log| entry.starts_with(log));
             groups.push((number, entries.iter().any(is_metadata), file.clone(), position));
         }
-        InspectItem::Gap { .. } | InspectItem::Torn { .. } | InspectItem::End { .. } => {}
+        _ => {}
     };
     let disk = machine.disk.borrow().clone();
     chronik_journal::inspect(&disk, Path::new(JOURNAL_DIR), &mut visit).expect("the disk works");
