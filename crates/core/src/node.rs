@@ -6,6 +6,7 @@ pub mod dir_moves;
 pub mod directory_contents;
 pub mod disk_watch;
 pub mod flush_watch;
+pub mod high_watermarks;
 pub mod journal_erasure;
 pub mod lost_quorum;
 pub mod offline_replicas;

@@ -69,8 +69,8 @@ pub struct Partition {
     events: Arc<LogEvents>,
     /// The topic's settings; replaced when its configuration changes.
     settings: RwLock<Arc<TopicSettings>>,
-    /// The log end offset when the partition was opened. The recovered high watermark is that of the last flush, so
-    /// any record below this offset can have been acknowledged.
+    /// The log end offset when the partition was opened. After a crash, the recovered high watermark is some seconds
+    /// old, so any record below this offset can have been acknowledged.
     recovered_end: Offset,
     /// The role at the start of the term.
     role: Role,
@@ -272,7 +272,7 @@ impl Partition {
     }
 
     /// Whether Fetch responses to consumers contain the high watermark, even if it is not current. One that is
-    /// from before a restart can be minutes old, and consumers must not take it for the end.
+    /// from before a crash can be too low, and consumers must not take it for the end.
     pub fn shows_high_watermark(&self) -> bool {
         // A follower can have truncated its log since.
         let is_outdated = self.log.high_watermark() < self.recovered_end.min(self.log.end());

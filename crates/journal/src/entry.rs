@@ -19,6 +19,7 @@ mod kind {
     pub const SEAL: u8 = 9;
     pub const LOG: u8 = 10;
     pub const COMPRESSED_APPEND: u8 = 11;
+    pub const HIGH_WATERMARK: u8 = 12;
 }
 
 /// Bytes of the entry that maps a log id to its partition.
@@ -73,7 +74,9 @@ pub enum Entry {
 pub fn entry_bytes(record: &JournalRecord) -> usize {
     9 + match record {
         JournalRecord::Append { .. } => 8 + 8 + 4 + 4 + 4,
-        JournalRecord::TruncateTo { .. } | JournalRecord::StartOffset { .. } => 8,
+        JournalRecord::TruncateTo { .. }
+        | JournalRecord::StartOffset { .. }
+        | JournalRecord::HighWatermark { .. } => 8,
         JournalRecord::EpochStart { .. } => 12,
         JournalRecord::ResetTo { .. } => 12 + PURGED_BYTES,
         JournalRecord::Flushed(flushed) => {
@@ -120,6 +123,9 @@ pub fn put_record(out: &mut Vec<u8>, log: LogId, record: &JournalRecord) {
         JournalRecord::StartOffset { start } => put(kind::START_OFFSET, &[&start.0.to_le_bytes()]),
         JournalRecord::EpochStart { epoch, start } => {
             put(kind::EPOCH_START, &[&epoch.0.to_le_bytes(), &start.0.to_le_bytes()]);
+        }
+        JournalRecord::HighWatermark { offset } => {
+            put(kind::HIGH_WATERMARK, &[&offset.0.to_le_bytes()]);
         }
         JournalRecord::Flushed(flushed) => {
             put(kind::FLUSHED, &[]);
@@ -220,6 +226,7 @@ pub fn read(fields: &mut FieldReader<'_>, layout: Layout) -> Option<Entry> {
             epoch: LeaderEpoch(fields.i32()?),
             start: Offset(fields.i64()?),
         },
+        kind::HIGH_WATERMARK => JournalRecord::HighWatermark { offset: Offset(fields.i64()?) },
         kind::FLUSHED => JournalRecord::Flushed(read_flushed(fields, layout)?),
         kind::DROP => JournalRecord::Drop,
         _ => return None,
@@ -297,6 +304,7 @@ mod tests {
             JournalRecord::TruncateTo { end: Offset(5) },
             JournalRecord::ResetTo { start: Offset(7), epoch: LeaderEpoch(2), purged: purged() },
             JournalRecord::StartOffset { start: Offset(9) },
+            JournalRecord::HighWatermark { offset: Offset(10) },
             JournalRecord::EpochStart { epoch: LeaderEpoch(4), start: Offset(11) },
             JournalRecord::Flushed(flushed()),
             JournalRecord::Flushed(FlushRecord {

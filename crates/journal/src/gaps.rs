@@ -52,6 +52,7 @@ fn proven_end(record: &JournalRecord) -> Offset {
         JournalRecord::Append { base_offset, .. } => *base_offset,
         JournalRecord::TruncateTo { end } => *end,
         JournalRecord::EpochStart { start, .. } | JournalRecord::StartOffset { start } => *start,
+        JournalRecord::HighWatermark { offset } => *offset,
         JournalRecord::ResetTo { .. } | JournalRecord::Flushed(_) | JournalRecord::Drop => {
             Offset::ZERO
         }

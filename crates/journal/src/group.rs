@@ -155,7 +155,8 @@ impl GroupBuilder {
             JournalRecord::TruncateTo { .. }
             | JournalRecord::ResetTo { .. }
             | JournalRecord::StartOffset { .. }
-            | JournalRecord::EpochStart { .. } => {}
+            | JournalRecord::EpochStart { .. }
+            | JournalRecord::HighWatermark { .. } => {}
         }
         lsn
     }

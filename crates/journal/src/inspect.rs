@@ -203,6 +203,7 @@ fn describe_entry(located: &LocatedEntry) -> String {
             JournalRecord::EpochStart { epoch, start } => {
                 format!("log {log} epoch {epoch} starts at {start}")
             }
+            JournalRecord::HighWatermark { offset } => format!("log {log} high watermark {offset}"),
             JournalRecord::Flushed(flushed) => format!(
                 "log {log} flushed {}..{} up to {}, high watermark {}, compacted up to {}, purged up to {}",
                 flushed.start,

@@ -86,6 +86,11 @@ pub enum JournalRecord {
         /// The first offset of the epoch.
         start: Offset,
     },
+    /// Raises the high watermark. Submitted only from [`JournalFormat::V5`](crate::JournalFormat::V5) on.
+    HighWatermark {
+        /// All records below this offset are committed.
+        offset: Offset,
+    },
     /// Reports a durable flush.
     Flushed(FlushRecord),
     /// Deletes the log. It has no records after this one.

@@ -424,7 +424,7 @@ impl SharedVolume {
         if !is_idle || !is_small {
             return None;
         }
-        let records = written.state_records(offsets, epochs, written.durable_lsn);
+        let records = written.state_records(self, offsets, epochs, written.durable_lsn);
         let ticket = self.submit_records(log.class, written, records).ok()?;
         written.unpinned_tickets.push(ticket);
         written.flush_ticket = ticket;
@@ -658,9 +658,10 @@ impl Log {
 }
 
 impl WrittenLog {
-    /// The records from which recovery gets the whole log. They replace those up to `lsn`.
+    /// The records from which recovery gets the whole log. They replace those up to `lsn` in the journal of `volume`.
     pub(crate) fn state_records(
         &self,
+        volume: &SharedVolume,
         offsets: &Offsets,
         epochs: &LeaderEpochs,
         lsn: Lsn,
@@ -682,6 +683,9 @@ impl WrittenLog {
         }
         if start > flushed_end {
             records.push(JournalRecord::StartOffset { start });
+        }
+        if offsets.high_watermark() > flushed_end && volume.stores_high_watermarks() {
+            records.push(JournalRecord::HighWatermark { offset: offsets.high_watermark() });
         }
         records
     }

@@ -46,6 +46,7 @@ mod flush;
 mod flush_files;
 mod flush_stall;
 mod heavy_topics;
+mod high_watermarks;
 mod hold;
 mod leader_epochs;
 mod log;
@@ -94,6 +95,7 @@ pub use error::{
     LogError, OpenError, ReadError, RepairError, StorageStopped, TruncateError,
 };
 pub use flush::FlushReport;
+pub use high_watermarks::UnstoredHighWatermark;
 pub use hold::Hold;
 pub use log::{Log, LogListener, LogOffsets, LogPosition};
 pub use log_size::{FutureLog, LogSize};

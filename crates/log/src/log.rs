@@ -11,7 +11,7 @@
 //! **Not here:** the order of the offsets (`offsets`), appends (`append`), reads (`read`, `lookup`),
 //! truncation (`truncate`), writing of segments (`flush`), leadership (`broker`).
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use chronik_journal::{DurableRecord, JournalRecord, LogId, Lsn, WriteClass};
@@ -110,6 +110,8 @@ pub struct Log {
     state: Mutex<LogState>,
     /// Notified when compaction has replaced segments.
     pub(crate) replaced: Condvar,
+    /// Set by [`Log::store_high_watermark_later`], and cleared just before the high watermark is journaled.
+    pub(crate) is_high_watermark_unstored: AtomicBool,
 }
 
 /// The state of a log that its mutex protects.
@@ -303,8 +305,16 @@ impl Log {
         listener: Arc<dyn LogListener>,
         state: LogState,
     ) -> Self {
-        let (shared, replaced) = (CurrentVolume::new(volume), Condvar::new());
-        Self { shared, partition, topic, class, listener, state: Mutex::new(state), replaced }
+        Self {
+            shared: CurrentVolume::new(volume),
+            partition,
+            topic,
+            class,
+            listener,
+            state: Mutex::new(state),
+            replaced: Condvar::new(),
+            is_high_watermark_unstored: AtomicBool::new(false),
+        }
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, LogState> {

@@ -29,7 +29,7 @@ pub(crate) struct ReplayedLog {
     pub(crate) tail: Tail,
     /// The end offset of the valid part of the segments.
     pub(crate) flushed_end: Offset,
-    /// The high watermark of the last flush, limited by later truncations.
+    /// The last high watermark in the journal, limited by later truncations.
     pub(crate) high_watermark: Offset,
     pub(crate) reset: bool,
     pub(crate) purged: Purged,
@@ -103,6 +103,10 @@ impl ReplayedLog {
             }
             JournalRecord::EpochStart { epoch, start } => {
                 self.epochs.assign(*epoch, *start);
+            }
+            JournalRecord::HighWatermark { offset } => {
+                // After skipped damage, the log can be shorter, and other records can follow.
+                self.high_watermark = self.high_watermark.max(self.end.min(*offset));
             }
             JournalRecord::Flushed(_) | JournalRecord::Drop => {}
         }
@@ -219,6 +223,17 @@ mod tests {
         let log = after(vec![truncation, appended(5), appended(6)]);
         assert_eq!((log.end, log.high_watermark), (Offset(7), Offset(5)));
         assert_eq!(log.compacted_end, Offset(5));
+    }
+
+    #[test]
+    fn a_stored_high_watermark_covers_only_the_records_before_it() {
+        let stored = |offset| JournalRecord::HighWatermark { offset: Offset(offset) };
+        assert_eq!(after(vec![appended(8), stored(9), appended(9)]).high_watermark, Offset(9));
+        assert_eq!(after(vec![stored(10), appended(8), appended(9)]).high_watermark, Offset(8));
+
+        let truncation = JournalRecord::TruncateTo { end: Offset(8) };
+        let log = after(vec![appended(8), stored(9), truncation, appended(8)]);
+        assert_eq!(log.high_watermark, Offset(8));
     }
 
     #[test]

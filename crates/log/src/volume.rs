@@ -46,6 +46,7 @@ use crate::error::{AdmitError, DiskError, LogError, OpenError, StorageStopped};
 use crate::file_locks::FileLocks;
 use crate::flush_stall::FlushStall;
 use crate::heavy_topics::HeavyTopics;
+use crate::high_watermarks::UnstoredHighWatermarks;
 use crate::leader_epochs::LeaderEpochs;
 use crate::log::{Log, LogListener, LogState, WrittenLog};
 use crate::offsets::Offsets;
@@ -146,6 +147,7 @@ pub(crate) struct SharedVolume {
     pub(crate) files: OpenFiles,
     pub(crate) dirs: LogDirs,
     pub(crate) dirty: DirtyLogs,
+    pub(crate) unstored_high_watermarks: UnstoredHighWatermarks,
     pub(crate) spread: SpreadFlush,
     pub(crate) direct_writes: DirectWriteQueue,
     pub(crate) cached: CachedLogs,
@@ -612,6 +614,7 @@ impl Volume {
         let logs: Vec<_> = self.shared.registry.read().by_id.values().map(Arc::clone).collect();
         for log in logs {
             log.journal_withheld();
+            log.store_last_high_watermark();
         }
         self.shared.journal.shutdown();
 
@@ -691,6 +694,7 @@ impl PreparedVolume {
             heavy_topics: Mutex::default(),
             dirs,
             dirty: DirtyLogs::default(),
+            unstored_high_watermarks: UnstoredHighWatermarks::default(),
             spread: SpreadFlush::default(),
             direct_writes: DirectWriteQueue::default(),
             cached: CachedLogs::default(),

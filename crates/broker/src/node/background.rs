@@ -16,8 +16,8 @@ use chronik_core::node::dir_moves::move_logs;
 use chronik_core::node::flush_watch::watch_flush;
 use chronik_core::node::volume_generations;
 use chronik_core::node::{
-    directory_contents, disk_watch, journal_erasure, lost_quorum, offline_replicas, outdated_image,
-    quorum_handover, retention, sync_times, timed_flush,
+    directory_contents, disk_watch, high_watermarks, journal_erasure, lost_quorum,
+    offline_replicas, outdated_image, quorum_handover, retention, sync_times, timed_flush,
 };
 use chronik_core::partition::cached_topics;
 use chronik_core::partition::orphaned_logs::OrphanedLogs;
@@ -117,6 +117,7 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>) {
     broker.spawn(follow_image(Arc::clone(broker), orphaned, committed, seen));
     broker.spawn(ShareCoordinator::prune_regularly(Arc::clone(&broker.coordinators)));
     broker.spawn(move_logs(core()));
+    broker.spawn(high_watermarks::run(core()));
     broker.spawn(cached_topics::run(core()));
     broker.spawn(Replication::run(core()));
     broker.core.features.iter().for_each(|feature| broker.spawn(feature.run()));

@@ -26,6 +26,7 @@ pub(super) fn of_node(id: i32, replica_lag_time_max: Duration, cached_bytes_max:
             heartbeat_interval: Duration::from_secs(3_600),
             session_timeout: Duration::from_secs(3_600),
             replica_lag_time_max,
+            high_watermark_interval: Duration::from_secs(5),
             controlled_shutdown: false,
             rack_aware_fetch: true,
         },

@@ -21,7 +21,7 @@ broker_table! { REPLICATION;
     "replica.fetch.backoff.ms": Int = Some("1000"), AtLeast(0), ReadOnly,
         "Accepted for compatibility: followers subscribe to their leaders, and retry with their own increasing delays.";
     "replica.high.watermark.checkpoint.interval.ms": Long = Some("5000"), Any, ReadOnly,
-        "Accepted for compatibility: high watermarks are stored in the journal with each flush.";
+        "The interval at which high watermarks that have advanced are stored in the journal. Values below 100 count as 100.";
     "replica.selector.class": String = None, Any, ReadOnly,
         "The class that selects the replica from which a consumer fetches.";
     "num.replica.fetchers": Int = Some("1"), Any, ClusterWide,

@@ -27,6 +27,8 @@ pub struct Cluster {
     pub session_timeout: Duration,
     /// `replica.lag.time.max.ms`.
     pub replica_lag_time_max: Duration,
+    /// `replica.high.watermark.checkpoint.interval.ms`.
+    pub high_watermark_interval: Duration,
     /// `controlled.shutdown.enable`.
     pub controlled_shutdown: bool,
     /// Whether consumers can fetch from a replica in their rack (`replica.selector.class`).
@@ -82,6 +84,7 @@ pub(super) fn resolve(values: &mut Values<'_>, roles: Roles, quorum: Quorum) -> 
         heartbeat_interval: values.millis("broker.heartbeat.interval.ms"),
         session_timeout: session_timeout(values),
         replica_lag_time_max: values.millis("replica.lag.time.max.ms"),
+        high_watermark_interval: values.millis("replica.high.watermark.checkpoint.interval.ms"),
         controlled_shutdown: values.flag("controlled.shutdown.enable"),
         rack_aware_fetch: rack_aware_fetch(values),
     };

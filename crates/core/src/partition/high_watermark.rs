@@ -97,6 +97,10 @@ impl Partition {
                 "the leader of {} acknowledges {high_watermark} beyond its log: {offsets:?}",
                 self.tp
             );
+            // The only replica finds its high watermark again at the end of its log.
+            if !matches!(state.role, RoleState::SoleReplica) {
+                self.log.store_high_watermark_later();
+            }
             state.waiters.release(AckCondition::Replicated(high_watermark), &mut woken);
             // While it is unknown, no fetch waits for it: the next one reads it from disk.
             if let Some(last_stable) = offsets.last_stable {

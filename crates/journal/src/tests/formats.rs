@@ -205,6 +205,11 @@ fn version_5_matches_its_golden_file() {
     let header = header(&TestJournal::new(1), 5);
     chronik_golden::check("journal/version-5", "file header", &header.encode()[..512]);
 
+    let records = [append(0, batch(0, 3)), JournalRecord::HighWatermark { offset: Offset(1) }];
+    let bytes = group(&records, long);
+    chronik_golden::check("journal/version-5", "group", &bytes);
+    assert_eq!(recovered(&journal_with(5, &bytes)), records);
+
     let open = EndMark { file: 2, last_group: None };
     chronik_golden::check("journal/version-5", "open end mark", &open.encode());
     let closed = EndMark { file: 2, last_group: Some(6) };
