@@ -13,8 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::{
-    AlterConsoleSession, CONSOLE_SESSIONS_LEVEL, CreateAcls, RECORD_VERSION, Request, Response,
-    SessionVersion,
+    AlterConsoleSession, CONSOLE_SESSIONS_LEVEL, RECORD_VERSION, Request, Response, SessionVersion,
 };
 use chronik_core::Core;
 use chronik_core::feature::Feature;
@@ -155,10 +154,7 @@ impl Sessions {
 
     /// Waits briefly until this node has all metadata that is committed now.
     async fn catch_up(&self) {
-        // This request changes nothing, and the controllers of all releases know it.
-        let no_change = Request::CreateAcls(CreateAcls::default());
-        let deadline = self.core.after(CATCH_UP_TIMEOUT);
-        let response = self.core.controller.send(no_change, deadline).await;
+        let response = self.core.controller.catch_up(self.core.after(CATCH_UP_TIMEOUT)).await;
 
         let pause = if response.is_ok() { Duration::ZERO } else { OUTAGE_PAUSE };
         *self.outage_end.lock() = self.core.after(pause);

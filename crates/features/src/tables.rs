@@ -47,9 +47,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_config_keys::TopicConfig;
-use chronik_controller::{
-    AlterTable, ApiError, CreateAcls, Request, Response, TableChange, has_running_table,
-};
+use chronik_controller::{AlterTable, ApiError, Request, Response, TableChange, has_running_table};
 use chronik_core::Core;
 use chronik_core::control::kind;
 use chronik_core::controller::client::ControllerError;
@@ -295,9 +293,7 @@ async fn send(core: &Core, change: TableChange) -> Result<(), ApiError> {
 
 /// Waits briefly until this node has all metadata that is committed now. Without a quorum, queries go on.
 async fn catch_up_with_quorum(core: &Core) {
-    // This request changes nothing, but returns only when this node has the committed metadata.
-    let no_change = Request::CreateAcls(CreateAcls::default());
-    let _ = core.controller.send(no_change, core.after(QUORUM_TIMEOUT)).await;
+    let _ = core.controller.catch_up(core.after(QUORUM_TIMEOUT)).await;
 }
 
 /// Whether the restore of this cluster was allowed to skip records.

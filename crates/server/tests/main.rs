@@ -28,6 +28,7 @@ mod disks;
 mod failures;
 mod few_rights;
 mod file_limit;
+mod former_leader;
 mod group_tools;
 mod health;
 mod http_proxy;

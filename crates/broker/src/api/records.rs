@@ -2,6 +2,7 @@
 
 pub(crate) mod delete_records;
 pub(crate) mod fetch;
+mod leader_check;
 pub(crate) mod leader_hint;
 pub(crate) mod list_offsets;
 pub(crate) mod offset_for_leader_epoch;

@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{AllocateProducerIds, Request, Response, UpdateFeatures};
+use chronik_controller::{AllocateProducerIds, CreateAcls, Request, Response, UpdateFeatures};
 use chronik_env::Env;
 use chronik_metadata::MetadataImage;
 use chronik_peer::{CallError, Channel, Message, Peers};
@@ -113,7 +113,17 @@ impl ControllerHandle {
         Ok(self.send_for_offset(request, deadline).await?.0)
     }
 
-    /// The same for a request of a client. Nothing is sent if the deadline has already passed, as with a timeout of 0.
+    /// Waits until the image of this node has all metadata that is committed now.
+    ///
+    /// # Errors
+    /// If the controller does not respond.
+    pub async fn catch_up(&self, deadline: Monotonic) -> Result<(), ControllerError> {
+        // This request changes nothing, and the controllers of all releases know it.
+        let no_change = Request::CreateAcls(CreateAcls::default());
+        self.send(no_change, deadline).await.map(|_| ())
+    }
+
+    /// As [`Self::send`], for a request of a client. Nothing is sent if the deadline has already passed, as with a timeout of 0.
     ///
     /// # Errors
     /// If there is no response, or if the entries that allowed the request have changed.

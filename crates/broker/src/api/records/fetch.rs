@@ -31,6 +31,7 @@ use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPart
 use futures_util::future::join_all;
 use response::{response, throttled, unknown_isolation};
 
+use crate::api::records::leader_check::LeaderCheck;
 use crate::api::records::preferred_read_replica;
 use crate::fetch_sessions::{FetchPartition, SessionRequest, TopicKey};
 use crate::request::context::RequestContext;
@@ -64,6 +65,7 @@ struct FetchParams {
     rack: String,
     /// The rights of the client, which can change while the request waits for records.
     rights: RequestContext,
+    leader_check: LeaderCheck,
 }
 
 /// The result for one partition.
@@ -174,6 +176,7 @@ fn params(ctx: &RequestContext, request: &FetchRequest<'_>) -> Option<FetchParam
         is_mirror: ctx.client_id.as_deref() == Some(MIRROR_CLIENT_ID),
         rack: request.rack_id.to_string(),
         rights: ctx.clone(),
+        leader_check: LeaderCheck::default(),
     })
 }
 
@@ -400,13 +403,13 @@ async fn read_into(
     result.log_start = partition.log_start_with(offsets.start);
     result.partition = Some(Arc::clone(&partition));
     let from = result.request.fetch_offset;
-    if let Some(diverging) = divergence(&partition, &result.request)? {
+    if let Some(diverging) = divergence(broker, &partition, params, &result.request).await? {
         result.diverging = Some(diverging);
         return Ok(());
     }
     // A consumer that is ahead of a mirror waits for records. After an error, it would ask again without a pause.
     if from > offsets.end && !(partition.is_leader() && partition.is_copying()) {
-        return Err(beyond_end(&partition));
+        return Err(beyond_end(broker, &partition, params).await);
     }
     if from < offsets.start.max(result.log_start) && remote::locate(&partition, from)?.is_err() {
         return Err(ErrorCode::OffsetOutOfRange);
@@ -422,7 +425,7 @@ async fn read_into(
         return Ok(());
     };
     // After a truncation since the first check, the batches would not continue those of the client.
-    result.diverging = divergence(&partition, &result.request)?;
+    result.diverging = divergence(broker, &partition, params, &result.request).await?;
     if result.diverging.is_none() {
         result.set_records(broker, fetched);
     }
@@ -472,10 +475,11 @@ async fn read_batches(
     }
 }
 
-/// The error for an offset beyond the end of the log. A follower may lag behind its leader, and after
-/// OFFSET_OUT_OF_RANGE the client would reset its offset, and skip or repeat records.
-fn beyond_end(partition: &Partition) -> ErrorCode {
-    match partition.is_leader() {
+/// The error for an offset beyond the end of the log. A follower or a former leader may lag behind the leader,
+/// and after OFFSET_OUT_OF_RANGE the client would reset its offset, and skip or repeat records.
+async fn beyond_end(broker: &Broker, partition: &Partition, params: &FetchParams) -> ErrorCode {
+    // Boxed, because each fetch would otherwise have the space for this rare wait.
+    match Box::pin(params.leader_check.confirms(broker, partition)).await {
         true => ErrorCode::OffsetOutOfRange,
         false => ErrorCode::NotLeaderOrFollower,
     }
@@ -485,8 +489,10 @@ fn beyond_end(partition: &Partition) -> ErrorCode {
 ///
 /// # Errors
 /// When this log has not reached the client's epoch.
-fn divergence(
+async fn divergence(
+    broker: &Broker,
     partition: &Partition,
+    params: &FetchParams,
     requested: &FetchPartition,
 ) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
     let is_open =
@@ -496,7 +502,7 @@ fn divergence(
     }
     let (epoch, end) = partition.log.end_offset_for_epoch(requested.last_fetched_epoch);
     if end == Offset::UNKNOWN {
-        return Err(beyond_end(partition));
+        return Err(beyond_end(broker, partition, params).await);
     }
     let diverges = epoch < requested.last_fetched_epoch || end < requested.fetch_offset;
     Ok(diverges.then_some((epoch, end)))

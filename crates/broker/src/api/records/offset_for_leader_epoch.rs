@@ -9,6 +9,7 @@ use chronik_protocol::messages::{
 use chronik_types::{ErrorCode, LeaderEpoch, Offset};
 
 use crate::Broker;
+use crate::api::records::leader_check::LeaderCheck;
 use crate::request::context::RequestContext;
 
 /// Handles OffsetForLeaderEpoch.
@@ -16,25 +17,23 @@ pub(crate) async fn handle<'r>(
     ctx: &RequestContext,
     request: OffsetForLeaderEpochRequest<'r>,
 ) -> OffsetForLeaderEpochResponse<'r> {
-    let broker = &ctx.broker;
-    let topics = request
-        .topics
-        .into_iter()
-        .map(|topic| {
-            let result = |part| partition_result(broker, &topic.topic, part);
-            let partitions = topic.partitions.iter().map(result).collect();
-            OffsetForLeaderTopicResult { topic: topic.topic.clone(), partitions }
-        })
-        .collect();
+    let leader_check = LeaderCheck::default();
+    let mut topics = Vec::with_capacity(request.topics.len());
+    for topic in request.topics {
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for part in &topic.partitions {
+            let found = epoch_end(&ctx.broker, &leader_check, &topic.topic, part).await;
+            partitions.push(partition_result(part, found));
+        }
+        topics.push(OffsetForLeaderTopicResult { topic: topic.topic, partitions });
+    }
     OffsetForLeaderEpochResponse { topics, ..Default::default() }
 }
 
 fn partition_result(
-    broker: &Broker,
-    topic: &str,
     part: &OffsetForLeaderPartition,
+    found: Result<(LeaderEpoch, Offset), ErrorCode>,
 ) -> OffsetForLeaderEpochEndOffset {
-    let found = epoch_end(broker, topic, part);
     let code = found.err().unwrap_or(ErrorCode::None);
     let (epoch, end) = found.unwrap_or((LeaderEpoch::NONE, Offset::UNKNOWN));
     OffsetForLeaderEpochEndOffset {
@@ -45,8 +44,9 @@ fn partition_result(
     }
 }
 
-fn epoch_end(
+async fn epoch_end(
     broker: &Broker,
+    leader_check: &LeaderCheck,
     topic: &str,
     part: &OffsetForLeaderPartition,
 ) -> Result<(LeaderEpoch, Offset), ErrorCode> {
@@ -59,6 +59,10 @@ fn epoch_end(
     // A consumer that has come from the source of a mirror can be ahead of the copy, and must not be set back.
     match epoch.cmp(&partition.log.leader_epoch()) {
         Ordering::Greater if partition.is_copying() => Err(ErrorCode::OffsetNotAvailable),
+        // The epoch can be that of a successor. After an unknown end offset, the consumer would reset its position.
+        Ordering::Greater if !leader_check.confirms(broker, &partition).await => {
+            Err(ErrorCode::NotLeaderOrFollower)
+        }
         Ordering::Equal if partition.is_copying() && epoch >= LeaderEpoch::ZERO => {
             Ok((epoch, Offset(i64::MAX)))
         }
