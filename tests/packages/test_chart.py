@@ -191,7 +191,7 @@ def test_the_package_has_the_image_of_its_version(tmp_path):
     assert set(re.findall(r'"image": "(.*?)"', json.dumps(manifests))) == {f"registry.example/chronik:{version}"}
 
 
-@pytest.mark.parametrize("commit", ["9ee4ae1", "44bf34c", "38e1b7a"])
+@pytest.mark.parametrize("commit", ["9ee4ae1", "44bf34c", "38e1b7a", "0c23134"])
 def test_check_starts_the_values_of_an_earlier_release(commit):
     values = run("git", "show", f"{commit}:packaging/helm/chronik/values.yaml")
     assert "3 nodes are ready" in run("packaging/helm/check", "--values", "-", text=values)
