@@ -53,6 +53,7 @@ pub(crate) fn required(acks: MetadataAcks, request: &Request) -> Durability {
         | Request::AllocateProducerIds(_)
         | Request::AlterPartition(_)
         | Request::TransferLeadership(_)
+        | Request::ReportIncompleteLeader(_)
         | Request::AlterOfflineReplicas(_)
         | Request::ElectLeaders(_)
         | Request::AlterPartitionReassignments(_)

@@ -24,6 +24,7 @@ mod create_topics;
 mod delete_topics;
 mod elect_leaders;
 mod register_broker;
+mod report_incomplete_leader;
 mod transfer_leadership;
 mod unregister_broker;
 mod update_features;
@@ -65,6 +66,7 @@ pub use create_topics::{
 pub use delete_topics::{DeleteTopicResult, DeleteTopics, TopicReference};
 pub use elect_leaders::{BestReplica, ElectLeaderResult, ElectLeaders, ElectionType};
 pub use register_broker::RegisterBroker;
+pub use report_incomplete_leader::ReportIncompleteLeader;
 pub use transfer_leadership::TransferLeadership;
 pub use update_features::{FeatureUpdate, UpdateFeatures};
 
@@ -154,6 +156,9 @@ impl Handlers<'_> {
             Request::TransferLeadership(request) => {
                 Response::TransferLeadership(transfer_leadership::handle(options, update, &request))
             }
+            Request::ReportIncompleteLeader(request) => Response::ReportIncompleteLeader(
+                report_incomplete_leader::handle(options, update, &request),
+            ),
             Request::ElectLeaders(request) => {
                 Response::ElectLeaders(elect_leaders::handle(options, update, request))
             }

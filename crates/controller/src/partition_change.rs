@@ -19,7 +19,9 @@
 
 use chronik_config_keys::Value;
 use chronik_metadata::record::{BrokerIds, DirectoryIds, PartitionChange};
-use chronik_metadata::{MetadataImage, MinIsrRule, Partition, Topic};
+use chronik_metadata::{
+    MetadataImage, MinIsrRule, Partition, RECORD_VERSION, RELEASE_14_LEVEL, Topic,
+};
 use chronik_types::{BrokerId, PartitionId};
 
 use crate::config_rules::MIN_INSYNC_REPLICAS;
@@ -49,6 +51,8 @@ pub(crate) struct TopicRules {
     elr: bool,
     /// Whether the logs of the replicas are compared before an unclean election.
     compares_logs: bool,
+    /// Whether a partition remembers its last unclean election.
+    records_unclean_epoch: bool,
 }
 
 impl TopicRules {
@@ -64,6 +68,7 @@ impl TopicRules {
             unclean_election: unclean == Some(Value::Bool(true)),
             elr: image.feature(ELR_FEATURE).is_some_and(|level| level > 0),
             compares_logs: unclean_recovery::is_enabled(image),
+            records_unclean_epoch: image.feature(RECORD_VERSION) >= Some(RELEASE_14_LEVEL),
         }
     }
 
@@ -101,7 +106,8 @@ pub(crate) struct PartitionChangeBuilder<'a> {
     removing: Vec<BrokerId>,
     offline: Vec<BrokerId>,
     recovering: bool,
-    lost_unclean: Option<BrokerId>,
+    /// The replicas that may have lost acknowledged records.
+    lost_unclean: Vec<BrokerId>,
 }
 
 impl<'a> PartitionChangeBuilder<'a> {
@@ -124,7 +130,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             removing: partition.removing_replicas().to_vec(),
             offline: partition.offline_replicas().to_vec(),
             recovering: partition.recovering,
-            lost_unclean: None,
+            lost_unclean: Vec::new(),
         }
     }
 
@@ -168,7 +174,14 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     /// Removes a replica that may have lost acknowledged records from the eligible leader replicas.
     pub(crate) fn lost_unclean(mut self, broker: BrokerId) -> Self {
-        self.lost_unclean = Some(broker);
+        self.lost_unclean.push(broker);
+        self
+    }
+
+    /// Removes all replicas from the in-sync set and from the eligible leader replicas.
+    pub(crate) fn without_claims(mut self) -> Self {
+        self.isr.clear();
+        self.lost_unclean.clone_from(&self.replicas);
         self
     }
 
@@ -210,6 +223,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         if elected.unclean {
             self.isr = vec![elected.leader];
             self.recovering = true;
+            change.is_unclean = self.rules.records_unclean_epoch;
             // They lack the records that the new leader acknowledges.
             elr.clear();
         } else if elr.contains(&elected.leader) {
@@ -277,7 +291,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// Whether the in-sync set keeps the member whose removal would leave it empty.
     fn keeps_last_member(&self) -> bool {
         let is_complete = |member: &BrokerId| {
-            self.replicas.contains(member) && Some(*member) != self.lost_unclean
+            self.replicas.contains(member) && !self.lost_unclean.contains(member)
         };
         self.isr.is_empty()
             && !self.rules.elr
@@ -339,7 +353,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         eligible.retain(|member| {
             self.replicas.contains(member)
                 && !self.isr.contains(member)
-                && Some(*member) != self.lost_unclean
+                && !self.lost_unclean.contains(member)
         });
         eligible
     }

@@ -16,8 +16,8 @@ use crate::handlers::{
     AlterPartitionResult, AlterRole, AlterScramCredentials, AlterTable, AlterTier, Bootstrap,
     BrokerHeartbeat, BrokerHeartbeatReply, CreateAcls, CreatePartitions, CreateTopicResult,
     CreateTopics, DeleteAcls, DeleteTopicResult, DeleteTopics, ElectLeaderResult, ElectLeaders,
-    IncrementalAlterConfigs, ReassignResult, Refusals, RegisterBroker, TierChange,
-    TransferLeadership, UpdateFeatures,
+    IncrementalAlterConfigs, ReassignResult, Refusals, RegisterBroker, ReportIncompleteLeader,
+    TierChange, TransferLeadership, UpdateFeatures,
 };
 
 /// The time and a random number, which the driver provides for each request.
@@ -46,6 +46,7 @@ pub enum Request {
     AllocateProducerIds(AllocateProducerIds),
     AlterPartition(AlterPartition),
     TransferLeadership(TransferLeadership),
+    ReportIncompleteLeader(ReportIncompleteLeader),
     AlterOfflineReplicas(AlterOfflineReplicas),
     ElectLeaders(ElectLeaders),
     AlterPartitionReassignments(AlterPartitionReassignments),
@@ -78,6 +79,7 @@ pub enum Response {
     AllocateProducerIds(Result<ProducerIdBlock, ApiError>),
     AlterPartition(Result<Vec<AlterPartitionResult>, ApiError>),
     TransferLeadership(Result<(), ApiError>),
+    ReportIncompleteLeader(Result<(), ApiError>),
     AlterOfflineReplicas(Result<(), ApiError>),
     ElectLeaders(Vec<ElectLeaderResult>),
     AlterPartitionReassignments(Vec<ReassignResult>),
@@ -109,6 +111,7 @@ impl Request {
             Self::AllocateProducerIds(request) => Some(request.broker_id),
             Self::AlterPartition(request) => Some(request.broker_id),
             Self::TransferLeadership(request) => Some(request.broker_id),
+            Self::ReportIncompleteLeader(request) => Some(request.broker_id),
             Self::AlterOfflineReplicas(request) => Some(request.broker_id),
             Self::AlterTier(request) => Some(request.broker_id),
             Self::AlterTable(request) => Some(request.broker_id),
@@ -147,6 +150,7 @@ impl Request {
             | Self::AlterTable(_)
             | Self::AlterConsoleSession(_)
             | Self::AlterOfflineReplicas(_)
+            | Self::ReportIncompleteLeader(_)
             // An entry exists once.
             | Self::CreateAcls(_)
             // A lost block of producer IDs has no effect.

@@ -69,6 +69,7 @@ impl Request {
             | Self::AllocateProducerIds(_)
             | Self::AlterPartition(_)
             | Self::TransferLeadership(_)
+            | Self::ReportIncompleteLeader(_)
             | Self::ElectLeaders(_)
             | Self::UpdateFeatures(_) => 0,
         }

@@ -550,6 +550,9 @@ pub struct Partition {
     /// Replicas whose data directory has failed or is stalled.
     #[prost(int32, repeated, tag = "14")]
     pub offline: Vec<i32>,
+    /// The leader epoch that began with the last unclean election. From [`crate::RELEASE_14_LEVEL`] on.
+    #[prost(int32, optional, tag = "15")]
+    pub unclean_epoch: Option<i32>,
 }
 
 /// New partitions of one topic. The leader of each is its first in-sync replica.
@@ -618,6 +621,9 @@ pub struct PartitionChange {
     /// See [`Partition::offline`].
     #[prost(message, optional, tag = "13")]
     pub offline: Option<BrokerIds>,
+    /// Whether the new leader epoch becomes [`Partition::unclean_epoch`].
+    #[prost(bool, tag = "14")]
+    pub is_unclean: bool,
 }
 
 /// A list of brokers, which can be empty.

@@ -19,6 +19,8 @@
 //!
 //! **Not here:** reading messages, appending and syncing (the driver and `chronik-log`).
 
+use std::ops::Range;
+
 use chronik_protocol::batch::batches;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Purged, TopicPartition};
 
@@ -55,9 +57,6 @@ pub enum SubscribeOutcome {
     Truncate {
         /// The new log end offset.
         to: Offset,
-        /// Whether this removes records that consumers may have read. It happens only after an unclean
-        /// leader election or data loss.
-        below_high_watermark: bool,
     },
     /// Reset the log, call [`Follower::on_truncated`] and subscribe again.
     Reset {
@@ -166,6 +165,19 @@ impl Follower {
         }
     }
 
+    /// The committed records of this log that the leader lacks, according to its response. There are such records only
+    /// after an unclean leader election or data loss. The outcome of [`Follower::on_subscribed`] would discard them.
+    #[must_use]
+    pub fn committed_beyond_leader(
+        &self,
+        response: &SubscribeResponse,
+        epochs: &dyn EpochIndex,
+    ) -> Option<Range<Offset>> {
+        let SubscribeResponse::Diverges { epoch, end } = *response else { return None };
+        let start = truncation_offset(epochs, &self.log, epoch, end).max(self.log.start);
+        (start < self.high_watermark).then_some(start..self.high_watermark)
+    }
+
     /// Handles the leader's response to a subscription request.
     pub fn on_subscribed(
         &mut self,
@@ -196,7 +208,7 @@ impl Follower {
                 if to < self.log.start {
                     return SubscribeOutcome::Reset { start: to, purged };
                 }
-                SubscribeOutcome::Truncate { to, below_high_watermark: to < self.high_watermark }
+                SubscribeOutcome::Truncate { to }
             }
             SubscribeResponse::Reset { start, purged } => {
                 let purged =

@@ -19,6 +19,21 @@ fn replace_disk(cluster: &Cluster, id: usize) {
     fs::remove_dir_all(cluster.directory.0.join(id.to_string())).unwrap();
 }
 
+/// Copies the disk of a running node at one moment.
+fn take_snapshot(cluster: &Cluster, id: usize) {
+    let [disk, snapshot] = [&id.to_string(), "snapshot"].map(|name| cluster.directory.0.join(name));
+    let node = Pid::from_child(cluster.nodes[id - 1].as_ref().unwrap());
+    kill_process(node, Signal::STOP).unwrap();
+    assert!(Command::new("cp").arg("-a").args([&disk, &snapshot]).status().unwrap().success());
+    kill_process(node, Signal::CONT).unwrap();
+}
+
+fn restore_snapshot(cluster: &Cluster, id: usize) {
+    replace_disk(cluster, id);
+    let [disk, snapshot] = [&id.to_string(), "snapshot"].map(|name| cluster.directory.0.join(name));
+    fs::rename(snapshot, disk).unwrap();
+}
+
 fn wait_for_problem(cluster: &Cluster, text: &str) {
     wait_for_text("cluster health", text, || {
         let output = cluster.command("cluster health").output().unwrap();
@@ -69,21 +84,83 @@ fn a_snapshot_of_the_running_node_does_not_erase_longer_logs() {
     cluster.run("cluster health --nodes 3 --wait 40s");
     cluster.run("topic create orders -p 3 -r 3 --if-missing");
     produce(&cluster, 3, "record-a");
-    let [disk, snapshot] = ["3", "snapshot"].map(|name| cluster.directory.0.join(name));
-    let node = Pid::from_child(cluster.nodes[2].as_ref().unwrap());
-    kill_process(node, Signal::STOP).unwrap();
-    assert!(Command::new("cp").arg("-a").args([&disk, &snapshot]).status().unwrap().success());
-    kill_process(node, Signal::CONT).unwrap();
+    take_snapshot(&cluster, 3);
     cluster.run("cluster health --nodes 3 --wait 40s");
     produce(&cluster, 3, "record-b");
     (1..=3).for_each(|id| stop(&mut cluster, id));
-    replace_disk(&cluster, 3);
-    fs::rename(snapshot, disk).unwrap();
+    restore_snapshot(&cluster, 3);
     (1..=2).for_each(|id| cluster.start_node(id, &ONE_REPLICA));
     wait_for_problem(&cluster, "Node 3 ");
     cluster.start_node(3, &ONE_REPLICA);
     cluster.run("cluster health --nodes 3 --wait 40s");
     assert_eq!(cluster.run("consume orders --all").matches("record-").count(), 6);
+}
+
+/// Node 4 leads with a snapshot of its disk, which has one record. Node 3 is down, and has two committed ones.
+fn led_by_a_snapshot(name: &str) -> Cluster {
+    let mut cluster = Cluster::start(name, &ONE_REPLICA);
+    cluster.add_broker();
+    let broker_4 = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
+    cluster.run("topic create orders -p 1 -r 2 --if-missing");
+    cluster.run("partition move orders:0 --to 4,3 --yes");
+    produce(&cluster, 1, "a");
+    take_snapshot(&cluster, 4);
+    cluster.run("cluster health --nodes 4 --wait 40s");
+    produce(&cluster, 1, "b");
+
+    stop(&mut cluster, 3);
+    cluster.kill(4);
+    restore_snapshot(&cluster, 4);
+    cluster.start_node(4, &["process.roles=broker", &broker_4]);
+    assert_eq!(cluster.run("consume orders --all -f %s"), "a");
+    cluster
+}
+
+#[test]
+fn a_follower_keeps_the_committed_records_that_its_leader_lacks() {
+    let mut cluster = led_by_a_snapshot("incomplete-leader");
+    cluster.start_node(3, &ONE_REPLICA);
+    cluster.run_until("events", "lacks the committed records at offsets 1 to 1. Node 3 keeps them");
+    cluster.run("cluster health --nodes 4 --wait 40s");
+    assert_eq!(cluster.run("consume orders --all -f %s"), "ab");
+}
+
+#[test]
+fn committed_records_give_way_to_newer_ones_only_with_an_unclean_election_and_an_event() {
+    let mut cluster = led_by_a_snapshot("diverged-leader");
+    produce(&cluster, 1, "c");
+    cluster.start_node(3, &ONE_REPLICA);
+    cluster.run_until("events", "orders-0 although it can lack acknowledged records");
+    cluster.run_until("events", "at offsets 1 to 1. Node 3 discards them");
+    cluster.run("cluster health --nodes 4 --wait 40s");
+    assert_eq!(cluster.run("consume orders --all -f %s"), "ac");
+}
+
+#[test]
+fn a_restarted_leader_without_enough_replicas_serves_its_committed_records() {
+    let mut cluster = Cluster::start("stored-high-watermark", &[]);
+    cluster.add_broker();
+    let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
+    let interval = "replica.high.watermark.checkpoint.interval.ms=100";
+    let broker_4 = ["process.roles=broker", &listeners, interval];
+    cluster.run("topic create orders -p 1 -r 2 --if-missing");
+    cluster.run("partition move orders:0 --to 4,3 --yes");
+
+    for (records, is_crash) in [("a", false), ("ab", true)] {
+        produce(&cluster, 1, &records[records.len() - 1..]);
+        stop(&mut cluster, 3);
+        if is_crash {
+            cluster.run_until("journal inspect --data-dir 4", " high watermark 2\n");
+            cluster.kill(4);
+        } else {
+            stop(&mut cluster, 4);
+        }
+        cluster.start_node(4, &broker_4);
+        assert_eq!(cluster.run("consume orders --all -f %s"), records);
+
+        cluster.start_node(3, &[]);
+        cluster.run("cluster health --nodes 4 --wait 40s");
+    }
 }
 
 /// Node 4 was the last in-sync replica and has a new disk. Node 1 is down with one record, and node 2 runs with two.

@@ -217,6 +217,7 @@ pub(super) fn describe(request: &Request, image: &MetadataImage) -> Option<Chang
         | Request::Bootstrap(_)
         | Request::BrokerHeartbeat(_)
         | Request::RegisterBroker(_)
+        | Request::ReportIncompleteLeader(_)
         | Request::TransferLeadership(_) => return None,
     })
 }

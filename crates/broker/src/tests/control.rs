@@ -175,6 +175,9 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         all.push(sample(kind::FORWARD, "slow disk", &request, version));
         all.extend(caller_samples(version));
     }
+    if version >= 14 {
+        all.extend(incomplete_leader_samples(version));
+    }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
         let name = variant(&request);
@@ -646,6 +649,23 @@ fn role_samples(version: u32) -> Vec<Sample> {
         sample(kind::CLIENT_REQUEST, "with groups", &client, version),
     ];
     changes.into_iter().chain(others).collect()
+}
+
+fn incomplete_leader_samples(version: u32) -> [Sample; 2] {
+    use chronik_types::{LeaderEpoch, TopicId, TopicPartition, Uuid};
+
+    let request = Request::ReportIncompleteLeader(chronik_controller::ReportIncompleteLeader {
+        broker_id: BrokerId(1),
+        broker_epoch: BrokerEpoch(300),
+        tp: TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 3 },
+        leader_epoch: LeaderEpoch(4),
+    });
+    let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
+    let response = completed(Response::ReportIncompleteLeader(Ok(())));
+    [
+        sample(kind::FORWARD, "ReportIncompleteLeader", &request, version),
+        sample(kind::FORWARDED, "ReportIncompleteLeader", &response, version),
+    ]
 }
 
 fn caller_samples(version: u32) -> [Sample; 4] {

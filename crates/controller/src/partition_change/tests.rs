@@ -55,6 +55,7 @@ fn run(
         unclean_election: scenario.unclean,
         elr: scenario.elr_on,
         compares_logs: false,
+        records_unclean_epoch: false,
     };
     let alive = |replica: BrokerId| scenario.alive.contains(&replica.0);
     let change = edit(PartitionChangeBuilder::new(&partition, rules, &alive)).build(&topic, 0);

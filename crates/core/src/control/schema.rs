@@ -62,6 +62,7 @@ messages! {
         18 = AlterClientQuotas(request),
         29 = AlterOfflineReplicas(request),
         31 = AlterRole(request),
+        33 = ReportIncompleteLeader(request),
         _ => FEATURE_REQUESTS
     }
     enum Response {
@@ -86,6 +87,7 @@ messages! {
         18 = AlterClientQuotas(results),
         29 = AlterOfflineReplicas(result),
         31 = AlterRole(result),
+        33 = ReportIncompleteLeader(result),
         19 = Throttled { response, throttle_time_ms },
         _ => FEATURE_RESPONSES
     }
@@ -155,6 +157,7 @@ messages! {
         7 = directories, 8 = features, 9 = earlier_incarnations, 10 = storage, 11 = clean_shutdown,
         12 = cached_topics,
     }
+    struct ReportIncompleteLeader { 1 = broker_id, 2 = broker_epoch, 3 = tp, 4 = leader_epoch }
     struct TransferLeadership {
         1 = broker_id, 2 = broker_epoch, 3 = topic_id, 4 = partition, 5 = leader_epoch, 6 = to,
     }

@@ -169,6 +169,7 @@ layouts! {
         18 = AlterClientQuotas(request),
         29 = AlterOfflineReplicas(request),
         31 = AlterRole(request),
+        33 = ReportIncompleteLeader(request),
         _ => FEATURE_REQUESTS
     }
     enum Response {
@@ -193,6 +194,7 @@ layouts! {
         18 = AlterClientQuotas(results),
         29 = AlterOfflineReplicas(result),
         31 = AlterRole(result),
+        33 = ReportIncompleteLeader(result),
         19 = Throttled { response, throttle_time_ms },
         _ => FEATURE_RESPONSES
     }
@@ -271,7 +273,13 @@ macro_rules! later_versions {
     )+};
 }
 
-later_versions!(StateRequest, StateOutcome, AlterOfflineReplicas, AlterRole);
+later_versions!(
+    StateRequest,
+    StateOutcome,
+    AlterOfflineReplicas,
+    AlterRole,
+    ReportIncompleteLeader
+);
 later_versions!(chronik_types::TopicPartition, LogExtents, NewerImage, Detour);
 
 /// The number of fields of [`CreatedTopic`].

@@ -8,6 +8,7 @@
 //! **Not here:** the streams of a link (`link`).
 
 pub(crate) mod catch_up_step;
+mod committed_records;
 pub(crate) mod follower_partition;
 mod lag_signs;
 pub(crate) mod leader_stream;

@@ -56,6 +56,7 @@ pub(crate) fn all_record_types() -> Vec<Change> {
         Change::BrokerInControlledShutdown(event),
         Change::Topic(Topic { topic_id: id(4), name: "t".to_owned() }),
         Change::Partition(Partition {
+            unclean_epoch: None,
             topic_id: id(4),
             partition: 7,
             replicas: vec![1, 2],
@@ -93,6 +94,7 @@ pub(crate) fn all_record_types() -> Vec<Change> {
             directories: Some(DirectoryIds { ids: vec![id(6)] }),
             offline: None,
             leader_epoch: None,
+            is_unclean: false,
         }),
         Change::RemoveTopic(RemoveTopic { topic_id: id(4) }),
         Change::Config(Config {
@@ -168,6 +170,15 @@ fn level_3_matches_its_golden_file() {
     let recovery =
         QuorumRecovery { term: 7, lost: vec![LostNode { node_id: 2, directory: id(5) }] };
     check_batch(3, "record 24", Change::QuorumRecovery(recovery), vec![]);
+}
+
+#[test]
+fn level_13_matches_its_golden_file() {
+    let election = PartitionChange { leader: Some(2), is_unclean: true, ..Default::default() };
+    check_batch(13, "unclean election", Change::PartitionChange(election), vec![]);
+
+    let partition = Partition { unclean_epoch: Some(7), ..Default::default() };
+    check_batch(13, "unclean epoch", Change::Partition(partition), vec![]);
 }
 
 #[test]

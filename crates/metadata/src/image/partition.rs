@@ -68,6 +68,8 @@ pub struct PartitionExtra {
     pub directories: Vec<DirectoryId>,
     /// Replicas whose data directory has failed or is stalled.
     pub offline: BrokerList,
+    /// The leader epoch that began with the last unclean election.
+    pub unclean_epoch: Option<LeaderEpoch>,
 }
 
 impl PartitionExtra {
@@ -78,6 +80,7 @@ impl PartitionExtra {
             && self.removing_replicas.is_empty()
             && self.directories.is_empty()
             && self.offline.is_empty()
+            && self.unclean_epoch.is_none()
     }
 }
 
@@ -148,6 +151,12 @@ impl Partition {
         self.extra().map_or(&[], |extra| &extra.offline)
     }
 
+    /// The leader epoch that began with the last unclean election. Committed records of earlier epochs can be lost.
+    #[must_use]
+    pub fn unclean_epoch(&self) -> Option<LeaderEpoch> {
+        self.extra()?.unclean_epoch
+    }
+
     /// Whether a reassignment is in progress.
     #[must_use]
     pub fn is_reassigning(&self) -> bool {
@@ -186,6 +195,7 @@ impl Partition {
             adding_replicas: list(|extra| &extra.adding_replicas),
             removing_replicas: list(|extra| &extra.removing_replicas),
             offline: list(|extra| &extra.offline),
+            unclean_epoch: self.unclean_epoch().map(|epoch| epoch.0),
             directories: self.extra().map_or_else(Vec::new, |extra| {
                 extra.directories.iter().copied().map(Into::into).collect()
             }),
@@ -213,6 +223,9 @@ impl Partition {
         set(&mut extra.adding_replicas, change.adding_replicas.as_ref());
         set(&mut extra.removing_replicas, change.removing_replicas.as_ref());
         set(&mut extra.offline, change.offline.as_ref());
+        if change.is_unclean {
+            extra.unclean_epoch = Some(next.leader_epoch);
+        }
         if let Some(directories) = &change.directories {
             extra.directories = directories.ids.iter().copied().map(Into::into).collect();
         }
@@ -242,6 +255,7 @@ impl From<&record::Partition> for Partition {
             adding_replicas: record.adding_replicas.as_slice().into(),
             removing_replicas: record.removing_replicas.as_slice().into(),
             offline: record.offline.as_slice().into(),
+            unclean_epoch: record.unclean_epoch.map(LeaderEpoch),
             directories: record.directories.iter().copied().map(Into::into).collect(),
         });
         partition

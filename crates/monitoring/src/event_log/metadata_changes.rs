@@ -329,7 +329,9 @@ fn is_unclean_election(
     };
     let mut claimants = old.isr.iter().chain(old.elr());
     let is_elected = new.has_leader() && new.leader_epoch != old.leader_epoch;
-    (new.recovering && !old.recovering)
+    (is_elected && new.unclean_epoch() != old.unclean_epoch())
+        // Before level 13, a partition does not remember its unclean election.
+        || (new.recovering && !old.recovering)
         || (is_elected && claimants.all(|id| has_lost_records(id) || is_passed_over(id)))
 }
 

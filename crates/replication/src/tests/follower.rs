@@ -127,13 +127,13 @@ fn truncation_below_the_high_watermark_is_reported_and_negative_offsets_become_z
     };
     let diverges =
         |epoch, end| SubscribeResponse::Diverges { epoch: LeaderEpoch(epoch), end: Offset(end) };
-    let truncate = |to, below_high_watermark| SubscribeOutcome::Truncate {
-        to: Offset(to),
-        below_high_watermark,
-    };
-    assert_eq!(on_response(diverges(4, 8)), truncate(8, false));
-    assert_eq!(on_response(diverges(4, 3)), truncate(3, true));
-    assert_eq!(on_response(diverges(4, i64::MIN)), truncate(0, true));
+    for (end, to, is_committed) in [(8, 8, false), (3, 3, true), (i64::MIN, 0, true)] {
+        assert_eq!(on_response(diverges(4, end)), SubscribeOutcome::Truncate { to: Offset(to) });
+
+        let (follower, _) = follower();
+        let lost = follower.committed_beyond_leader(&diverges(4, end), &epochs(&[(4, 0)], 10));
+        assert_eq!(lost, is_committed.then(|| Offset(to)..follower.high_watermark()));
+    }
     let purged = Purged { end: Offset(7), source: LogVersion(1) };
     assert_eq!(
         on_response(SubscribeResponse::Reset { start: Offset(-9), purged }),
@@ -152,7 +152,7 @@ fn log_is_reset_instead_of_truncated_in_its_compacted_part() {
         let response = SubscribeResponse::Diverges { epoch: LeaderEpoch(4), end: Offset(end) };
         follower.on_subscribed(SubscriptionId(1), &response, &epochs(&[(4, 0)], 10))
     };
-    let truncate = SubscribeOutcome::Truncate { to: Offset(5), below_high_watermark: true };
+    let truncate = SubscribeOutcome::Truncate { to: Offset(5) };
     assert_eq!(outcome(5), truncate);
     let purged = Purged::default();
     assert_eq!(outcome(4), SubscribeOutcome::Reset { start: Offset(0), purged });

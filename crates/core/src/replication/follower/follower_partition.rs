@@ -7,12 +7,13 @@ use chronik_replication::{
     Follower, FollowerUpdate, LeaderWatermarks, LogPosition, PartitionAck, PartitionData,
     PartitionSubscribe, SubscribeOutcome, SubscribeResponse, SubscriptionId, SubscriptionIds,
 };
-use chronik_types::{LeaderEpoch, Offset, TopicPartition};
+use chronik_types::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 
 use crate::Core;
 use crate::error::RequestError;
 use crate::partition::role::Role;
 use crate::partition::{Partition, Truncation};
+use crate::replication::follower::committed_records;
 use crate::replication::follower::link_inbox::LinkInbox;
 use crate::replication::log_position::log_position;
 
@@ -32,6 +33,8 @@ pub(crate) struct OpenReplica {
     pub follower: Follower,
     /// The high watermark of the leader at the first records of the subscription.
     pub backlog_end: Option<Offset>,
+    /// Whether the leader of this epoch was reported, because it lacks committed records.
+    has_reported_leader: bool,
 }
 
 impl FollowerPartition {
@@ -137,7 +140,30 @@ impl OpenReplica {
         let (position, high_watermark) =
             (log_position(&partition.log), partition.log.high_watermark());
         let follower = Follower::new(partition.tp, epoch, position, high_watermark);
-        Self { partition, follower, backlog_end: None }
+        Self { partition, follower, backlog_end: None, has_reported_leader: false }
+    }
+
+    /// Whether the response of `leader` may be processed. Reports committed records that the leader lacks.
+    pub fn accepts_response(
+        &mut self,
+        core: &Arc<Core>,
+        leader: BrokerId,
+        response: &SubscribeResponse,
+    ) -> bool {
+        let partition = &self.partition;
+        let epochs = |epoch| partition.log.end_offset_for_epoch(epoch);
+        let Some(committed) = self.follower.committed_beyond_leader(response, &epochs) else {
+            return true;
+        };
+
+        if committed_records::may_discard(core, partition, &committed) {
+            committed_records::report_discarded(core, partition, leader, &committed);
+            return true;
+        }
+        if !std::mem::replace(&mut self.has_reported_leader, true) {
+            committed_records::report_leader(core, partition, leader, &committed);
+        }
+        false
     }
 
     /// Processes the leader's response to a subscription.

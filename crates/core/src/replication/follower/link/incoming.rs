@@ -209,17 +209,16 @@ impl Link {
         let Some(replica) = partition.replica.as_mut() else {
             return self.on_subscribed_idle(tp, epoch, response, out).await;
         };
+        if !replica.accepts_response(&self.core, self.inbox.leader, response) {
+            return self.retry_later(tp, out);
+        }
         match replica.on_subscribed(subscription, response) {
             SubscribeOutcome::Stale => {}
             SubscribeOutcome::Follow { update, ack } => {
                 out.acks.extend(replica.apply(update).or(ack));
             }
-            SubscribeOutcome::Truncate { to, below_high_watermark } => {
-                if below_high_watermark {
-                    tracing::warn!(%tp, %to, "truncating the log below its high watermark");
-                } else {
-                    tracing::info!(%tp, %to, "truncating the log");
-                }
+            SubscribeOutcome::Truncate { to } => {
+                tracing::info!(%tp, %to, "truncating the log");
                 self.truncate(tp, Truncation::To(to), out).await;
             }
             SubscribeOutcome::Reset { start, purged } => {

@@ -99,7 +99,8 @@ impl Broker {
                 self.apply_update(update, out);
                 return;
             }
-            SubscribeOutcome::Truncate { to, below_high_watermark } => {
+            SubscribeOutcome::Truncate { to } => {
+                let below_high_watermark = to.0 < self.high_watermark;
                 out.push(Output::Truncated { below_high_watermark });
                 self.log.truncate(to.0);
             }

@@ -1,0 +1,112 @@
+//! Protection of the committed records of a follower against a leader that lacks them.
+//!
+//! **Invariants**
+//! - A follower discards committed records only after an unclean election, which it reports as an event. Before
+//!   [`RELEASE_14_LEVEL`], the metadata does not show whether there was one.
+//! - Otherwise the follower keeps its log, and has the controller compare the logs of all replicas.
+//!
+//! **Not here:** which records a response would discard (`chronik-replication`), the election (`unclean_recovery`).
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_controller::{
+    RECORD_VERSION, RELEASE_14_LEVEL, ReportIncompleteLeader, Request, Response,
+};
+use chronik_types::{BrokerEpoch, BrokerId, Offset};
+
+use crate::Core;
+use crate::event::{Event, Severity};
+use crate::partition::Partition;
+use crate::tasks::Backoff;
+
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(5));
+
+/// Whether the follower may discard the `committed` records of its log.
+pub(super) fn may_discard(core: &Core, partition: &Partition, committed: &Range<Offset>) -> bool {
+    let image = core.image();
+    if image.feature(RECORD_VERSION) < Some(RELEASE_14_LEVEL) {
+        return true;
+    }
+
+    // An election before the last of these records was written cannot have given it up.
+    let record_epoch = partition.log.epoch_at(Offset(committed.end.0 - 1));
+    let unclean_epoch = image.partition(partition.tp).and_then(|state| state.unclean_epoch());
+    unclean_epoch.is_some_and(|epoch| epoch > record_epoch)
+}
+
+/// Adds the event of a follower that discards `committed` records.
+pub(super) fn report_discarded(
+    core: &Core,
+    partition: &Partition,
+    leader: BrokerId,
+    committed: &Range<Offset>,
+) {
+    let action = "discards them";
+    add_event(core, partition, leader, committed, action);
+}
+
+/// Adds the event of a follower that keeps `committed` records, and reports its leader until the role term ends.
+pub(super) fn report_leader(
+    core: &Arc<Core>,
+    partition: &Arc<Partition>,
+    leader: BrokerId,
+    committed: &Range<Offset>,
+) {
+    let action = "keeps them, and requests the election of the best log";
+    add_event(core, partition, leader, committed, action);
+
+    let task_core = Arc::clone(core);
+    let partition = Arc::clone(partition);
+    core.spawn(async move {
+        tokio::select! {
+            biased;
+            () = partition.until_ended() => {}
+            () = send_report(&task_core, &partition) => {}
+        }
+    });
+}
+
+async fn send_report(core: &Arc<Core>, partition: &Partition) {
+    let mut retry = core.retry("report a leader that lacks committed records", BACKOFF);
+    loop {
+        let broker_epoch = *core.controller.broker_epoch().borrow();
+        let request = Request::ReportIncompleteLeader(ReportIncompleteLeader {
+            broker_id: core.options.node_id,
+            broker_epoch: broker_epoch.unwrap_or(BrokerEpoch::NONE),
+            tp: partition.tp,
+            leader_epoch: partition.leader_epoch(),
+        });
+
+        let failure = match core.controller.send(request, core.after(CONTROLLER_TIMEOUT)).await {
+            Ok(Response::ReportIncompleteLeader(Ok(()))) => return,
+            Ok(Response::ReportIncompleteLeader(Err(error))) => error.to_string(),
+            Ok(_) => "unexpected response".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        retry.failed(failure).await;
+    }
+}
+
+fn add_event(
+    core: &Core,
+    partition: &Partition,
+    leader: BrokerId,
+    committed: &Range<Offset>,
+    action: &str,
+) {
+    let node = core.options.node_id;
+    let topic = &partition.topic;
+    let text = format!(
+        "The leader of {topic}-{}, node {leader}, lacks the committed records at offsets {} to {}. Node {node} {action}.",
+        partition.tp.partition,
+        committed.start,
+        committed.end.0 - 1,
+    );
+    tracing::warn!("{text}");
+
+    let about = vec![format!("topic/{topic}"), format!("node/{node}"), format!("node/{leader}")];
+    core.add_event(Event { about, severity: Severity::Bad, text });
+}
