@@ -41,7 +41,7 @@ use crate::replay::{ReplayedLog, replay};
 use crate::segment::{
     PRODUCER_SUFFIXES, SEGMENT_SUFFIXES, Segment, Segments, parse_file_name, path_of,
 };
-use crate::truncate::find_boundary;
+use crate::truncate::{BatchBoundary, find_boundary};
 use crate::verification::Verifications;
 use crate::volume::SharedVolume;
 
@@ -168,7 +168,7 @@ fn find_segments(
     if replayed.reset {
         segments.reset(replayed.flushed_end);
     } else if replayed.flushed_end < flushed.end {
-        truncate_segments(shared, &dir, &mut segments, replayed.flushed_end, needed)?;
+        truncate_segments(shared, partition, &dir, &mut segments, replayed.flushed_end, needed)?;
     } else if active_len.is_none() {
         // The log start offset was above the last segment, so its files were removed. Remaining
         // files of earlier segments are obsolete too.
@@ -186,6 +186,7 @@ fn find_segments(
 /// start offset is above all of them; then files can be missing.
 fn truncate_segments(
     shared: &Arc<SharedVolume>,
+    partition: TopicPartition,
     dir: &Path,
     segments: &mut Segments,
     end: Offset,
@@ -193,30 +194,26 @@ fn truncate_segments(
 ) -> Result<(), LogError> {
     let before_end = Offset(end.0.saturating_sub(1));
     let segment = segments.from(before_end).first().copied().filter(|segment| segment.base < end);
-    let mut in_segment = None;
-    if let Some(segment) = segment {
-        let boundary = match find_boundary(&shared.files, dir, &segment, end) {
-            // The first use of the segment reports the damage. Its repair removes the later batches.
-            Err(DiskError::Corrupt(_)) => {
-                segments.truncate(end, None);
-                return Ok(());
-            }
-            found => found?,
-        };
-        if boundary.reached < end && !needed {
+    let Some(segment) = segment else {
+        segments.truncate(end, None);
+        return Ok(());
+    };
+
+    let boundary = match find_boundary(&shared.files, dir, &segment, end) {
+        Ok(boundary) if boundary.reached < end && !needed => {
             segments.truncate(end, None);
             segments.drop_below(end);
             return Ok(());
         }
-        if boundary.end != end {
-            let path = path_of(dir, segment.base, "log");
-            let position = boundary.in_segment.map_or(0, |(_, position)| position);
-            let why = "no batch ends at the truncation offset";
-            return Err(DiskError::corrupt(&path, position, why).into());
+        Ok(boundary) if boundary.end == end => boundary,
+        Err(error) if error.damaged_segment().is_none() => return Err(error.into()),
+        // The journal has the right offset. The log must open, because only an open log is repaired.
+        Ok(_) | Err(_) => {
+            shared.suspects.add(partition, Some(segment.base));
+            BatchBoundary::behind_damage(&segment, end)
         }
-        in_segment = boundary.in_segment;
-    }
-    segments.truncate(end, in_segment);
+    };
+    segments.truncate(end, boundary.in_segment);
     Ok(())
 }
 

@@ -6,6 +6,8 @@
 //! - A truncation waits for a running flush only if it reaches below the flushed end offset.
 //!   Otherwise the flush detects it and discards its result.
 //! - A truncation removes complete batches.
+//! - Damage neither prevents a truncation nor moves it. If it hides the boundary, the segment keeps its bytes. It
+//!   is then neither read nor continued until its repair has removed the later batches.
 //!
 //! **Not here:** removal of files (`retention`, `flush`).
 
@@ -73,8 +75,13 @@ impl Log {
                 };
                 (dir, segment, generation)
             };
-            let found = find_boundary(&shared.files, &dir, &segment, end);
-            let found = found.inspect_err(|error| self.suspect(error))?;
+            let found = match find_boundary(&shared.files, &dir, &segment, end) {
+                Err(error) if error.damaged_segment().is_some() => {
+                    self.suspect(&error);
+                    BatchBoundary::behind_damage(&segment, end)
+                }
+                found => found?,
+            };
             let mut state = self.lock();
             let unchanged = state
                 .written
@@ -281,8 +288,16 @@ pub(crate) struct BatchBoundary {
     pub(crate) reached: Offset,
 }
 
-/// Finds the last batch boundary at or below `target` in a segment that starts below it. Does not
-/// read behind the boundary, where the file can be incomplete.
+impl BatchBoundary {
+    /// The boundary at `end` if its position in a damaged segment is unknown. No byte is removed: intact batches
+    /// can be the only copy, and later ones contradict a wrong base offset.
+    pub(crate) fn behind_damage(segment: &Segment, end: Offset) -> Self {
+        Self { end, in_segment: Some((segment.base, segment.bytes)), reached: end }
+    }
+}
+
+/// Finds the last batch boundary at or below `target` in a segment that starts below it. Needs no
+/// bytes behind the boundary, where the file can be incomplete.
 pub(crate) fn find_boundary(
     files: &OpenFiles,
     dir: &Path,
@@ -303,12 +318,13 @@ pub(crate) fn find_boundary(
 
     let (mut position, mut reached) = (from, segment.base);
     while let Some((at, header)) = scan.next()? {
-        if header.base_offset >= target {
-            return Ok(boundary(target, at, target));
+        if header.next_offset() >= target {
+            scan.confirm(at, &header)?;
         }
         if header.last_offset() >= target {
             return Ok(boundary(header.base_offset, at, header.base_offset));
         }
+
         position = at + u64::from(header.batch_bytes);
         reached = header.next_offset();
         if reached == target {

@@ -27,6 +27,9 @@ use crate::testing::{Cluster, append, content, eventually, replicated, send};
 const RECORDS: i64 = 20;
 const EIO: i32 = 5;
 const ENOSPC: i32 = 28;
+/// The last bytes of fields in the header of a batch.
+const BASE_OFFSET_AT: u64 = 7;
+const LAST_OFFSET_DELTA_AT: u64 = 26;
 
 /// A partition whose records are only in segments.
 struct Test {
@@ -64,6 +67,50 @@ impl Test {
     fn damage(&self, node: i32, offset: u64) {
         let batch_bytes = self.content.len() as u64 / RECORDS as u64;
         self.cluster.disk(node).flip_bits(&segment(), (offset + 1) * batch_bytes - 2, 1).unwrap();
+    }
+
+    /// Node 1 leads but is cut off, and its segment has a record that node 2 lacks.
+    async fn with_diverged_leader() -> Self {
+        let test = Self::start(&[1, 2]).await;
+        let former = test.cluster.broker(1);
+        test.cluster.close_listener(1).await;
+        let end = append(former, test.tp, "record").unwrap();
+        let log = former.storage.log(test.tp).unwrap();
+        eventually("a durable record", || log.durable_end() == end).await;
+        former.storage.flush_all().unwrap();
+        test
+    }
+
+    /// Lets another node lead, and then connects the former leader again.
+    async fn depose(&mut self, node: i32) {
+        self.cluster.fence(node);
+        let is_follower = || self.cluster.broker(node).partitions.by_id(self.tp).is_err();
+        eventually("the end of the leadership", is_follower).await;
+        self.cluster.unfence(node);
+        self.cluster.reopen_listener(node).await;
+    }
+
+    /// Changes a bit in the header of the batch at `offset`.
+    fn damage_header(&self, node: i32, offset: u64, field_at: u64) {
+        let batch_bytes = self.content.len() as u64 / RECORDS as u64;
+        self.cluster.disk(node).flip_bits(&segment(), offset * batch_bytes + field_at, 8).unwrap();
+    }
+
+    /// Waits until `node` is in sync with a further record, and has no damage.
+    async fn follows(&self, node: i32) {
+        let leader = self.cluster.broker(self.cluster.state(self.tp).leader.0);
+        eventually("the new leader", || leader.partitions.by_id(self.tp).is_ok()).await;
+        let end = append(leader, self.tp, "later").unwrap();
+
+        let storage = &self.cluster.broker(node).storage;
+        let has_record = || storage.log(self.tp).is_some_and(|log| log.high_watermark() == end);
+        let is_in_sync = || self.cluster.state(self.tp).isr.contains(&BrokerId(node));
+        eventually("the return", || has_record() && is_in_sync()).await;
+        eventually("a flush", || storage.flush_all().is_ok()).await;
+        eventually("no damage", || self.damage_on(node).is_empty()).await;
+
+        let [own, leaders] = [storage, &leader.storage].map(|one| one.log(self.tp).unwrap());
+        assert!(content(&own) == content(&leaders));
     }
 
     async fn fetch(&self, broker: &Arc<Broker>, fetch_offset: i64) -> Result<Vec<u8>, ErrorCode> {
@@ -255,20 +302,42 @@ async fn damage_ends_with_its_topic() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_record_that_only_the_leader_has_is_truncated() {
-    let mut test = Test::start(&[1, 2]).await;
-    let former = Arc::clone(test.cluster.broker(1));
+    let mut test = Test::with_diverged_leader().await;
     let tp = test.tp;
-    test.cluster.close_listener(1).await;
-    let end = append(&former, tp, "record").unwrap();
-    let log = former.storage.log(tp).unwrap();
-    eventually("a durable record", || log.durable_end() == end).await;
-    former.storage.flush_all().unwrap();
+    let log = test.cluster.broker(1).storage.log(tp).unwrap();
     test.damage(1, RECORDS as u64);
     test.cluster.reopen_listener(1).await;
     eventually("the truncation", || log.end() == Offset(RECORDS)).await;
     assert_eq!(test.cluster.state(tp).leader, BrokerId(2));
     eventually("no damage", || test.damage_on(1).is_empty()).await;
     assert!(content(&log) == test.content);
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_returns_after_a_truncation_a_damaged_header_and_a_crash() {
+    let mut test = Test::with_diverged_leader().await;
+    let log = test.cluster.broker(1).storage.log(test.tp).unwrap();
+    test.depose(1).await;
+    eventually("the truncation", || log.end() == Offset(RECORDS)).await;
+    let volume = test.cluster.broker(1).storage.primary();
+    volume.save_vote(volume.vote().unwrap()).await.unwrap();
+
+    test.cluster.power_cut(1).await;
+    test.damage_header(1, RECORDS as u64 - 1, LAST_OFFSET_DELTA_AT);
+    test.cluster.start_node(1).await;
+    test.follows(1).await;
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_returns_although_its_leader_has_deleted_the_damaged_records() {
+    let mut test = Test::with_diverged_leader().await;
+    test.damage_header(1, 5, BASE_OFFSET_AT);
+    test.cluster.broker(2).storage.log(test.tp).unwrap().set_start(Offset(10)).unwrap();
+
+    test.depose(1).await;
+    test.follows(1).await;
     test.cluster.stop().await;
 }
 

@@ -1,6 +1,7 @@
 //! Tests of checks and repairs, with replicas on simulated disks.
 
 mod transactions;
+mod truncation;
 
 use std::io::IoSlice;
 use std::ops::Range;
@@ -533,12 +534,10 @@ fn cached_log(seed: u64) -> (DiskLog, PathBuf, Offset) {
 #[test]
 fn a_truncation_does_not_trust_the_first_base_offset_of_a_segment() {
     let (log, path, base) = cached_log(1);
-    let end = log.log.end();
     overwrite(&log, &path, 0, &base.next().0.to_be_bytes());
 
-    let error = log.log.truncate(base.next()).unwrap_err();
-    assert!(format!("{error:?}").contains("the base offset is higher"), "{error:?}");
-    assert_eq!(log.log.end(), end);
+    log.log.truncate(base.next()).unwrap();
+    assert_eq!(damaged_offsets(&log), [base.0]);
 }
 
 #[test]

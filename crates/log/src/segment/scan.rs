@@ -98,6 +98,15 @@ impl<'a> SegmentScan<'a> {
         Ok(bytes)
     }
 
+    /// Checks the length and the last offset in the header that [`SegmentScan::next`] has returned. The next header
+    /// confirms both, and so does the checksum.
+    pub(crate) fn confirm(&mut self, at: u64, header: &BatchHeader) -> Result<(), DiskError> {
+        match self.peek() {
+            Ok(Some(_)) => Ok(()),
+            Ok(None) | Err(_) => self.batch(at, header).map(drop),
+        }
+    }
+
     fn has_header(&self) -> bool {
         let buffered = self.buffer_at + self.buffer.len() as u64;
         self.position >= self.buffer_at && self.position + HEADER_BYTES as u64 <= buffered
