@@ -192,5 +192,9 @@ kinds! {
         CREDIT = 0x0309,
         /// Pauses the records of subscriptions.
         PAUSE = 0x030A,
+        /// Requests credit for the records of throttled replicas.
+        THROTTLE_REQUEST = 0x030B,
+        /// The response to [`THROTTLE_REQUEST`].
+        THROTTLE_GRANT = 0x030C,
     }
 }

@@ -38,6 +38,7 @@ mod outbox;
 mod subscription;
 #[cfg(test)]
 mod tests;
+mod throttle_credit;
 mod wire;
 
 pub use credit::{Credit, CreditWindow};
@@ -49,10 +50,11 @@ pub use leader::{
     ProposalOutcome, PushContent,
 };
 pub use messages::{
-    DataHeader, DecodeError, EndedSubscription, LeaderWatermarks, MessageKind, OpenRequest,
-    OpenResponse, PartitionAck, PartitionData, PartitionPause, PartitionSubscribe,
+    DataHeader, DecodeError, EndedSubscription, FollowerThrottle, LeaderWatermarks, MessageKind,
+    OpenRequest, OpenResponse, PartitionAck, PartitionData, PartitionPause, PartitionSubscribe,
     PartitionSubscribeResponse, PartitionUnsubscribe, PartitionWatermark, StreamKind,
-    SubscribeResponse, ToFollower, ToLeader,
+    SubscribeResponse, THROTTLE_CREDIT_VERSION, ThrottleGrant, ToFollower, ToLeader,
 };
 pub use outbox::{Outbox, OutboxSlot, PendingSend};
 pub use subscription::{SubscriptionId, SubscriptionIds};
+pub use throttle_credit::ThrottleCredit;

@@ -17,6 +17,9 @@ use crate::subscription::SubscriptionId;
 
 pub use crate::wire::DecodeError;
 
+/// The version of the protocol between nodes from which a leader requests credit for throttled replicas.
+pub const THROTTLE_CREDIT_VERSION: u32 = 14;
+
 /// The kind of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u16)]
@@ -33,6 +36,8 @@ pub enum MessageKind {
     Ended = kind::ENDED,
     Credit = kind::CREDIT,
     Pause = kind::PAUSE,
+    ThrottleRequest = kind::THROTTLE_REQUEST,
+    ThrottleGrant = kind::THROTTLE_GRANT,
 }
 
 impl MessageKind {
@@ -51,6 +56,8 @@ impl MessageKind {
             Self::Ended,
             Self::Credit,
             Self::Pause,
+            Self::ThrottleRequest,
+            Self::ThrottleGrant,
         ];
         kinds.into_iter().find(|kind| *kind as u16 == number)
     }
@@ -71,6 +78,8 @@ pub enum ToLeader {
     Credit(u64),
     /// Pauses the records of subscriptions, because the follower has exceeded a quota or is short of memory.
     Pause(Vec<PartitionPause>),
+    /// The response to [`ToFollower::ThrottleRequest`].
+    ThrottleGrant(ThrottleGrant),
 }
 
 /// A message from a leader to a follower.
@@ -86,6 +95,8 @@ pub enum ToFollower {
     Watermarks(Vec<PartitionWatermark>),
     /// Ends subscriptions.
     Ended(Vec<EndedSubscription>),
+    /// Requests credit for the replicas with this throttle that are not in sync. From [`THROTTLE_CREDIT_VERSION`] on.
+    ThrottleRequest(FollowerThrottle),
 }
 
 /// Opens a stream.
@@ -247,6 +258,26 @@ pub struct PartitionPause {
     pub subscription: SubscriptionId,
     /// The length of the pause, in milliseconds.
     pub millis: u32,
+}
+
+/// The reasons why a quota of the follower can apply to a replica. Only the follower knows its rates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FollowerThrottle {
+    /// The replica is in `follower.replication.throttled.replicas`.
+    pub is_listed: bool,
+    /// The replica is being added during automatic moves.
+    pub is_automatic_move: bool,
+}
+
+/// Credit for throttled replicas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ThrottleGrant {
+    /// The throttle in the request.
+    pub throttle: FollowerThrottle,
+    /// The bytes of records that the leader may send.
+    pub bytes: u64,
+    /// The time until the credit is valid, in milliseconds.
+    pub delay_millis: u32,
 }
 
 /// A subscription that the leader ends.

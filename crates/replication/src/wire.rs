@@ -14,9 +14,10 @@ use prost::Message;
 
 use crate::divergence::LogPosition;
 use crate::messages::{
-    DataHeader, EndedSubscription, LeaderWatermarks, MessageKind, OpenRequest, OpenResponse,
-    PartitionAck, PartitionData, PartitionPause, PartitionSubscribe, PartitionSubscribeResponse,
-    PartitionUnsubscribe, PartitionWatermark, StreamKind, SubscribeResponse, ToFollower, ToLeader,
+    DataHeader, EndedSubscription, FollowerThrottle, LeaderWatermarks, MessageKind, OpenRequest,
+    OpenResponse, PartitionAck, PartitionData, PartitionPause, PartitionSubscribe,
+    PartitionSubscribeResponse, PartitionUnsubscribe, PartitionWatermark, StreamKind,
+    SubscribeResponse, ThrottleGrant, ToFollower, ToLeader,
 };
 use crate::subscription::SubscriptionId;
 
@@ -135,6 +136,30 @@ struct WireCredit {
     bytes: u64,
 }
 
+/// A request has only the first two fields.
+#[derive(Clone, Copy, PartialEq, Message)]
+struct WireThrottle {
+    #[prost(bool, tag = "1")]
+    is_listed: bool,
+    #[prost(bool, tag = "2")]
+    is_automatic_move: bool,
+    #[prost(uint64, tag = "3")]
+    bytes: u64,
+    #[prost(uint32, tag = "4")]
+    delay_millis: u32,
+}
+
+impl WireThrottle {
+    fn of(throttle: FollowerThrottle) -> Self {
+        let FollowerThrottle { is_listed, is_automatic_move } = throttle;
+        Self { is_listed, is_automatic_move, ..Self::default() }
+    }
+
+    fn throttle(self) -> FollowerThrottle {
+        FollowerThrottle { is_listed: self.is_listed, is_automatic_move: self.is_automatic_move }
+    }
+}
+
 /// An entry of a message, which is encoded as a [`WirePartition`].
 trait WireEntry: Sized {
     fn tp(&self) -> TopicPartition;
@@ -207,6 +232,11 @@ impl ToLeader {
                 (MessageKind::Credit, WireCredit { bytes: *bytes }.encode_to_vec())
             }
             Self::Pause(entries) => (MessageKind::Pause, encode_entries(entries)),
+            Self::ThrottleGrant(grant) => {
+                let ThrottleGrant { throttle, bytes, delay_millis } = *grant;
+                let wire = WireThrottle { bytes, delay_millis, ..WireThrottle::of(throttle) };
+                (MessageKind::ThrottleGrant, wire.encode_to_vec())
+            }
         }
     }
 
@@ -231,6 +261,15 @@ impl ToLeader {
             Some(MessageKind::Unsubscribe) => Ok(Self::Unsubscribe(decode_entries(head)?)),
             Some(MessageKind::Credit) => Ok(Self::Credit(WireCredit::decode(head)?.bytes)),
             Some(MessageKind::Pause) => Ok(Self::Pause(decode_entries(head)?)),
+            Some(MessageKind::ThrottleGrant) => {
+                let wire = WireThrottle::decode(head)?;
+                let WireThrottle { bytes, delay_millis, .. } = wire;
+                Ok(Self::ThrottleGrant(ThrottleGrant {
+                    throttle: wire.throttle(),
+                    bytes,
+                    delay_millis,
+                }))
+            }
             _ => Err(DecodeError::Kind(kind)),
         }
     }
@@ -249,6 +288,9 @@ impl ToFollower {
             Self::Data(data) => (MessageKind::Data, encode_entries(&data.parts)),
             Self::Watermarks(entries) => (MessageKind::Watermarks, encode_entries(entries)),
             Self::Ended(entries) => (MessageKind::Ended, encode_entries(entries)),
+            Self::ThrottleRequest(throttle) => {
+                (MessageKind::ThrottleRequest, WireThrottle::of(*throttle).encode_to_vec())
+            }
         }
     }
 
@@ -266,6 +308,9 @@ impl ToFollower {
             Some(MessageKind::Data) => Ok(Self::Data(DataHeader { parts: decode_entries(head)? })),
             Some(MessageKind::Watermarks) => Ok(Self::Watermarks(decode_entries(head)?)),
             Some(MessageKind::Ended) => Ok(Self::Ended(decode_entries(head)?)),
+            Some(MessageKind::ThrottleRequest) => {
+                Ok(Self::ThrottleRequest(WireThrottle::decode(head)?.throttle()))
+            }
             _ => Err(DecodeError::Kind(kind)),
         }
     }

@@ -32,7 +32,7 @@ pub struct TopicSettings {
     /// Whether only brokers write to the topic.
     pub internal: bool,
     pub mode: TopicMode,
-    /// The replicas on this broker whose replication is throttled.
+    /// The replicas whose replication is throttled.
     pub throttled: ThrottledReplicas,
     /// The maximum decompressed size of the records of one batch.
     decompressed_batch_max_bytes: usize,
@@ -210,7 +210,7 @@ impl SettingsSource {
             config,
             internal,
             mode,
-            ThrottledReplicas::new(topic, self.node_id),
+            ThrottledReplicas::new(topic),
             expiration.unwrap_or(self.producer_id_expiration_ms),
             self.decompressed_batch_max_bytes,
         );

@@ -10,6 +10,7 @@ pub mod leader_partition;
 pub(crate) mod push;
 pub mod serve;
 pub(crate) mod subscribe;
+mod throttles;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

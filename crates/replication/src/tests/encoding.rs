@@ -10,6 +10,7 @@ use proptest::prelude::*;
 use crate::*;
 
 const ID: SubscriptionId = SubscriptionId(0x0102_0304_0506_0708);
+const THROTTLE: FollowerThrottle = FollowerThrottle { is_listed: true, is_automatic_move: true };
 
 fn tp(topic: u8, partition: PartitionId) -> TopicPartition {
     TopicPartition { topic_id: TopicId(Uuid([topic; 16])), partition }
@@ -54,6 +55,7 @@ fn messages_to_leaders() -> Vec<ToLeader> {
         ToLeader::Unsubscribe(vec![unsubscribe]),
         ToLeader::Credit(300),
         ToLeader::Pause(vec![pause]),
+        ToLeader::ThrottleGrant(ThrottleGrant { throttle: THROTTLE, bytes: 300, delay_millis: 7 }),
     ]
 }
 
@@ -99,6 +101,7 @@ fn messages_to_followers() -> Vec<ToFollower> {
         ToFollower::Data(DataHeader { parts: vec![part] }),
         ToFollower::Watermarks(vec![watermark]),
         ToFollower::Ended(vec![ended]),
+        ToFollower::ThrottleRequest(THROTTLE),
     ]
 }
 
@@ -119,7 +122,11 @@ fn every_kind_of_message_matches_its_golden_file() {
         let sample = encoded.iter().find(|(found, _)| found == kind);
         let (_, head) = sample.unwrap_or_else(|| panic!("{name} has no sample"));
         let bytes = [&kind.to_be_bytes()[..], head].concat();
-        chronik_golden::check("messages/replication-1", name, &bytes);
+        let version = match *kind >= MessageKind::ThrottleRequest as u16 {
+            true => THROTTLE_CREDIT_VERSION,
+            false => 1,
+        };
+        chronik_golden::check(&format!("messages/replication-{version}"), name, &bytes);
     }
 }
 

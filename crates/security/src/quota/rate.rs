@@ -39,28 +39,8 @@ impl Rate {
 
     /// The time without further use after which the rate is within `limit`; zero if it is now.
     pub fn excess(&mut self, windows: &Windows, limit: f64, now: Monotonic) -> Duration {
-        self.excess_over(windows, windows.count.saturating_sub(1), limit, now)
-    }
-
-    /// The same for a rate that is measured from the first use on, and therefore permits no burst beyond one window.
-    pub fn excess_since_start(
-        &mut self,
-        windows: &Windows,
-        limit: f64,
-        now: Monotonic,
-    ) -> Duration {
-        self.excess_over(windows, 1, limit, now)
-    }
-
-    fn excess_over(
-        &mut self,
-        windows: &Windows,
-        windows_min: u32,
-        limit: f64,
-        now: Monotonic,
-    ) -> Duration {
         self.remove_old(windows, now);
-        let length = self.length(windows, windows_min, now).as_secs_f64();
+        let length = self.length(windows, now).as_secs_f64();
         let rate = self.samples.iter().map(|sample| sample.amount).sum::<f64>() / length;
         if rate <= limit {
             return Duration::ZERO;
@@ -71,12 +51,12 @@ impl Rate {
         excess.max(Duration::from_millis(1))
     }
 
-    /// The time from the oldest sample to now, extended to at least `windows_min` windows.
-    fn length(&self, windows: &Windows, windows_min: u32, now: Monotonic) -> Duration {
+    /// The time from the oldest sample to now, extended to all windows but the current one.
+    fn length(&self, windows: &Windows, now: Monotonic) -> Duration {
         let elapsed = self.samples.front().map_or(Duration::ZERO, |oldest| now.since(oldest.start));
         let full = elapsed.as_nanos() / windows.length.as_nanos().max(1);
         let full = u32::try_from(full).unwrap_or(u32::MAX);
-        let unused = windows_min.saturating_sub(full);
+        let unused = windows.count.saturating_sub(1).saturating_sub(full);
         (elapsed + windows.length.saturating_mul(unused)).max(Duration::from_millis(1))
     }
 

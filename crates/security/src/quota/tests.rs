@@ -159,16 +159,6 @@ fn rate_counts_a_burst_over_all_windows() {
 }
 
 #[test]
-fn rate_since_the_start_permits_only_short_bursts() {
-    let (windows, mut rate) = (Windows::default(), Rate::default());
-    rate.record(&windows, 10.0, at(0.0));
-    assert_eq!(rate.excess_since_start(&windows, 10.0, at(0.0)), Duration::ZERO);
-    rate.record(&windows, 20.0, at(0.0));
-    assert!((seconds(rate.excess_since_start(&windows, 10.0, at(0.0))) - 2.0).abs() < 0.001);
-    assert_eq!(rate.excess_since_start(&windows, 10.0, at(3.0)), Duration::ZERO);
-}
-
-#[test]
 fn token_bucket_is_refilled_with_the_rate() {
     let (windows, mut bucket) = (Windows::default(), TokenBucket::default());
     bucket.take(5.0, 55.0, at(0.0));

@@ -69,6 +69,8 @@ pub(super) struct Link {
     retries: BTreeSet<(Monotonic, TopicPartition)>,
     step: CatchUpStep,
     timed_append: Option<TimedAppend>,
+    /// The version of the protocol in the current session.
+    protocol_version: u32,
 }
 
 /// One append at a time is timed until its sync, which shows whether the disk keeps up.
@@ -134,6 +136,7 @@ impl Link {
             retries,
             step: CatchUpStep::default(),
             timed_append: None,
+            protocol_version: 0,
         }
     }
 
@@ -191,7 +194,7 @@ impl Link {
     }
 
     async fn open_streams(
-        &self,
+        &mut self,
         broker_epoch: BrokerEpoch,
     ) -> Result<(PeerStream, PeerStream), SessionEnd> {
         let session = self.core.env.rng.u64();
@@ -201,7 +204,7 @@ impl Link {
         Ok((self.open_stream(live).await?, self.open_stream(catch_up).await?))
     }
 
-    async fn open_stream(&self, request: OpenRequest) -> Result<PeerStream, SessionEnd> {
+    async fn open_stream(&mut self, request: OpenRequest) -> Result<PeerStream, SessionEnd> {
         let core = &self.core;
         let channel = match request.stream {
             StreamKind::Live => Channel::Live,
@@ -212,6 +215,7 @@ impl Link {
         let open = to_leader(&ToLeader::Open(request));
         let mut stream = peers.open(self.inbox.leader, channel, open, deadline).await?;
         let first = stream.receiver.next().await.ok_or(SessionEnd::Closed)?;
+        self.protocol_version = first.version;
         match from_leader(&first)? {
             ToFollower::Opened(_) => Ok(stream),
             _ => Err(SessionEnd::Unexpected),

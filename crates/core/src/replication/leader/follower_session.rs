@@ -19,14 +19,17 @@ use std::time::Duration;
 
 use chronik_env::Clock;
 use chronik_replication::{
-    Credit, EndedSubscription, Outbox, OutboxSlot, PartitionSubscribe, PartitionSubscribeResponse,
-    PendingSend, StreamKind, SubscribeResponse, SubscriptionId,
+    Credit, EndedSubscription, FollowerThrottle, OpenRequest, Outbox, OutboxSlot,
+    PartitionSubscribe, PartitionSubscribeResponse, PendingSend, StreamKind, SubscribeResponse,
+    SubscriptionId, ThrottleCredit, ThrottleGrant,
 };
 use chronik_types::{
     BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Monotonic, Offset, TopicPartition,
 };
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+
+use crate::replication::leader::throttles::CHECK_INTERVAL;
 
 /// See the module.
 pub struct FollowerSession {
@@ -35,6 +38,8 @@ pub struct FollowerSession {
     pub broker_epoch: BrokerEpoch,
     /// Both streams of a session carry this id.
     pub id: u64,
+    /// The version of the protocol between this node and the follower.
+    pub protocol_version: u32,
     state: Mutex<SessionState>,
     live: Notify,
     catch_up: Notify,
@@ -54,6 +59,8 @@ struct SessionState {
     retrying: Vec<PartitionSubscribe>,
     /// Subscriptions whose records wait for a replication quota, or for the memory of the follower.
     paused: BTreeMap<TopicPartition, Pause>,
+    /// The credit for the replicas that the follower throttles.
+    throttles: BTreeMap<FollowerThrottle, ThrottleCredit>,
     /// Whether there may be watermarks to send without records.
     watermarks_marked: bool,
     closed: bool,
@@ -76,11 +83,13 @@ struct Pause {
 pub struct PendingControlMessages {
     pub responses: Vec<PartitionSubscribeResponse>,
     pub ended: Vec<EndedSubscription>,
+    pub throttle_requests: Vec<FollowerThrottle>,
 }
 
 impl FollowerSession {
-    /// A session whose live stream may have `window` bytes in flight.
-    pub fn new(follower: BrokerId, broker_epoch: BrokerEpoch, id: u64, window: u64) -> Self {
+    /// A session whose live stream was opened with `open`.
+    pub fn new(follower: BrokerId, open: OpenRequest, protocol_version: u32) -> Self {
+        let OpenRequest { broker_epoch, session: id, window, .. } = open;
         let state = SessionState {
             outbox: Outbox::default(),
             live_credit: Credit::new(window),
@@ -90,6 +99,7 @@ impl FollowerSession {
             waiting: BTreeMap::new(),
             retrying: Vec::new(),
             paused: BTreeMap::new(),
+            throttles: BTreeMap::new(),
             watermarks_marked: false,
             closed: false,
         };
@@ -97,6 +107,7 @@ impl FollowerSession {
             follower,
             broker_epoch,
             id,
+            protocol_version,
             state: Mutex::new(state),
             live: Notify::new(),
             catch_up: Notify::new(),
@@ -321,6 +332,55 @@ impl FollowerSession {
         let kind = state.outbox.mark_data(slot, pause.subscription);
         self.wake(kind);
         None
+    }
+
+    /// The bytes that a throttled subscription may send. `None` if it has to wait for the next grant.
+    pub fn throttle_credit(
+        &self,
+        throttle: FollowerThrottle,
+        pending: &PendingSend,
+        now: Monotonic,
+    ) -> Option<u64> {
+        let mut state = self.state.lock();
+        let credit = state.throttles.entry(throttle).or_default();
+        let available = credit.available(now);
+        if available > 0 {
+            return Some(available);
+        }
+
+        if credit.wait(pending) {
+            state.control.throttle_requests.push(throttle);
+            self.live.notify_one();
+        }
+        None
+    }
+
+    pub fn spend_throttle_credit(&self, throttle: FollowerThrottle, bytes: u64, now: Monotonic) {
+        self.state.lock().throttles.entry(throttle).or_default().spend(bytes, now);
+    }
+
+    /// Adds the credit of a grant after its delay.
+    pub async fn on_throttle_grant(&self, clock: &dyn Clock, grant: ThrottleGrant) {
+        let ThrottleGrant { throttle, bytes, delay_millis } = grant;
+        let mut delay = Duration::from_millis(delay_millis.into());
+        while delay > CHECK_INTERVAL && !self.is_closed() {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+            delay = delay.saturating_sub(CHECK_INTERVAL);
+            self.requeue_throttled(throttle);
+        }
+        if !delay.is_zero() {
+            tokio::time::sleep(delay.min(CHECK_INTERVAL)).await;
+        }
+
+        self.state.lock().throttles.entry(throttle).or_default().grant(bytes, clock.monotonic());
+        self.requeue_throttled(throttle);
+    }
+
+    fn requeue_throttled(&self, throttle: FollowerThrottle) {
+        let mut state = self.state.lock();
+        for (slot, subscription) in state.throttles.entry(throttle).or_default().take_waiting() {
+            self.wake(state.outbox.mark_data(slot, subscription));
+        }
     }
 
     /// The records of a subscription below `next` were sent; `end` is the leader's log end offset.

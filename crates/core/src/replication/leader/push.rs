@@ -6,7 +6,6 @@
 //! **Not here:** the order of the partitions (`chronik_replication::Outbox`).
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_log::{FetchedBatches, LogRead, ReadError, ReadLimit, Visibility};
@@ -21,6 +20,7 @@ use crate::partition::Partition;
 use crate::reader::Source;
 use crate::replication::codec::to_follower;
 use crate::replication::leader::follower_session::FollowerSession;
+use crate::replication::leader::throttles::Allowance;
 use crate::replication::log_position::is_far_behind;
 
 /// The maximum size of the records in one message, unless its first batch is larger.
@@ -29,9 +29,6 @@ const MESSAGE_BYTES: u64 = 1 << 20;
 const PARTS_MAX: usize = 1_024;
 /// The maximum number of partitions in one watermark message.
 const WATERMARKS_MAX: usize = 4_096;
-
-/// The interval of checks whether records still have to wait for the replication quota.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A data message under construction.
 #[derive(Default)]
@@ -83,9 +80,8 @@ pub(crate) fn live_data(core: &Core, session: &Arc<FollowerSession>) -> Option<M
     while message.bytes < MESSAGE_BYTES && message.data.parts.len() < PARTS_MAX {
         let Some((pending, credit)) = session.next_send(StreamKind::Live) else { break };
         let Some(partition) = as_leader(core, &pending) else { continue };
-        if must_wait(core, session, &pending, &partition) {
-            continue;
-        }
+        let Some(allowance) = Allowance::of(core, session, &pending, &partition) else { continue };
+        let credit = credit.min(allowance.max_bytes);
         let max_bytes = credit.min(MESSAGE_BYTES.saturating_sub(message.bytes));
         let limit = limit(&partition, max_bytes, message.data.parts.is_empty());
         match partition.log.read(pending.from, limit) {
@@ -97,7 +93,7 @@ pub(crate) fn live_data(core: &Core, session: &Arc<FollowerSession>) -> Option<M
                 }
             }
             Ok(LogRead::Memory(fetched)) => {
-                count_throttled(core, &partition, &fetched);
+                allowance.spend(core, session, fetched.bytes as u64);
                 add_records(session, StreamKind::Live, &pending, &partition, fetched, &mut message);
             }
             Ok(LogRead::Segment(_)) => {
@@ -116,9 +112,8 @@ pub(crate) async fn catch_up_data(core: &Core, session: &Arc<FollowerSession>) -
     loop {
         let (pending, credit) = session.next_send(StreamKind::CatchUp)?;
         let Some(partition) = as_leader(core, &pending) else { continue };
-        if must_wait(core, session, &pending, &partition) {
-            continue;
-        }
+        let Some(allowance) = Allowance::of(core, session, &pending, &partition) else { continue };
+        let credit = credit.min(allowance.max_bytes);
         let limit = limit(&partition, credit.min(MESSAGE_BYTES), true);
         let read =
             match core.reader.read(&partition.log, Visibility::Appended, pending.from, limit).await
@@ -134,7 +129,7 @@ pub(crate) async fn catch_up_data(core: &Core, session: &Arc<FollowerSession>) -
         match read {
             Ok(fetched) if fetched.chunks.is_empty() => session.requeue(&pending),
             Ok(fetched) => {
-                count_throttled(core, &partition, &fetched);
+                allowance.spend(core, session, fetched.bytes as u64);
                 let mut message = DataBuilder::default();
                 add_records(
                     session,
@@ -173,37 +168,6 @@ pub(crate) fn watermarks(core: &Core, session: &FollowerSession) -> Option<Messa
 fn as_leader(core: &Core, pending: &PendingSend) -> Option<Arc<Partition>> {
     let partition = core.partitions.opened(pending.tp)?;
     (partition.is_leader() && partition.leader_epoch() == pending.leader_epoch).then_some(partition)
-}
-
-/// Whether the records of a partition have to wait for the replication quota of this broker.
-fn must_wait(
-    core: &Core,
-    session: &Arc<FollowerSession>,
-    pending: &PendingSend,
-    partition: &Partition,
-) -> bool {
-    let quota = &core.replication_quotas.leader;
-    if !quota.is_limited() || !partition.settings().throttled.has_leader(pending.tp.partition) {
-        return false;
-    }
-    let now = core.now();
-    // The quota is checked again soon, because its limit can change.
-    let wait = quota.excess(now).min(CHECK_INTERVAL);
-    let is_in_sync = || partition.read_leader(|leader| leader.is_in_sync(session.follower));
-    if wait.is_zero() || is_in_sync() == Some(true) {
-        return false;
-    }
-    core.metrics.throttled(quota.key);
-    session.pause(&core.env.clock, pending.tp, pending.subscription, now.after(wait));
-    true
-}
-
-/// Counts records for the replication quota, also those for in-sync followers.
-fn count_throttled(core: &Core, partition: &Partition, fetched: &FetchedBatches) {
-    let quota = &core.replication_quotas.leader;
-    if quota.is_limited() && partition.settings().throttled.has_leader(partition.tp.partition) {
-        quota.record(fetched.bytes as u64, core.now());
-    }
 }
 
 fn limit(partition: &Partition, max_bytes: u64, at_least_one: bool) -> ReadLimit {

@@ -58,7 +58,7 @@ pub async fn serve(core: Arc<Core>, first: Message, stream: PeerStream) {
     let follower = stream.peer.node_id;
     let end = match from_follower(&first) {
         Ok(ToLeader::Open(open)) => match open.stream {
-            StreamKind::Live => live(&core, follower, open, stream).await,
+            StreamKind::Live => live(&core, follower, open, first.version, stream).await,
             StreamKind::CatchUp => catch_up(&core, follower, open, stream).await,
         },
         Ok(_) => StreamEnd::Unexpected,
@@ -71,13 +71,14 @@ async fn live(
     core: &Arc<Core>,
     follower: BrokerId,
     open: OpenRequest,
+    protocol_version: u32,
     mut stream: PeerStream,
 ) -> StreamEnd {
     if stream.sender.send(opened(core)).await.is_err() {
         return StreamEnd::Closed;
     }
-    let window = open.window.min(WINDOW_MAX);
-    let session = FollowerSession::new(follower, open.broker_epoch, open.session, window);
+    let open = OpenRequest { window: open.window.min(WINDOW_MAX), ..open };
+    let session = FollowerSession::new(follower, open, protocol_version);
     let session = Arc::new(session);
     if let Some(earlier) = core.replication.leader.add_session(&session) {
         close(core, &earlier);
@@ -179,6 +180,11 @@ async fn receive_live(
                     session.pause(&core.env.clock, tp, subscription, until);
                 }
             }
+            Ok(ToLeader::ThrottleGrant(grant)) => {
+                let session = Arc::clone(session);
+                let clock = Arc::clone(&core.env.clock);
+                tokio::spawn(async move { session.on_throttle_grant(&*clock, grant).await });
+            }
             Ok(ToLeader::Open(_)) => return StreamEnd::Unexpected,
             Err(error) => return error.into(),
         }
@@ -255,6 +261,9 @@ async fn send_control_messages(
     }
     if !pending.ended.is_empty() {
         sender.send(to_follower(&ToFollower::Ended(pending.ended), Vec::new())).await?;
+    }
+    for throttle in pending.throttle_requests {
+        sender.send(to_follower(&ToFollower::ThrottleRequest(throttle), Vec::new())).await?;
     }
     Ok(())
 }

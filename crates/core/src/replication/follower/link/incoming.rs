@@ -8,7 +8,7 @@ use bytes::Bytes;
 use chronik_log::{AppendPermit, ReplicaPermits};
 use chronik_replication::{
     DataError, DataHeader, PartitionData, PartitionPause, StreamKind, SubscribeOutcome,
-    SubscribeResponse, SubscriptionId, ToFollower, ToLeader,
+    SubscribeResponse, SubscriptionId, THROTTLE_CREDIT_VERSION, ToFollower, ToLeader,
 };
 use chronik_types::{ErrorCode, LeaderEpoch, Purged, TopicPartition};
 
@@ -19,7 +19,7 @@ use crate::replication::follower::follower_partition::{FollowerPartition, OpenRe
 use crate::replication::follower::leader_stream::{LeaderStream, Received};
 use crate::replication::follower::link::{Link, Outgoing, SessionEnd, TimedAppend};
 use crate::replication::log_position::log_position;
-use crate::replication::quota::{FOLLOWER_KEY, ReplicationQuota};
+use crate::replication::quota::{FOLLOWER_KEY, follower_throttle};
 
 impl Link {
     /// Processes a message and grants the leader credit for its records.
@@ -128,7 +128,8 @@ impl Link {
         match replica.partition.append_replicated(permit, batches) {
             Ok(()) => {
                 core.metrics.traffic.replicated(&replica.partition.topic, bytes);
-                out.to_pause.extend(pause(core, &replica.partition, part.subscription, bytes));
+                let pause = count_throttled(core, &replica.partition, part, self.protocol_version);
+                out.to_pause.extend(pause);
                 let position = log_position(&replica.partition.log);
                 self.timed_append.get_or_insert_with(|| TimedAppend {
                     tp,
@@ -187,6 +188,13 @@ impl Link {
                         self.retry_later(end.tp, out);
                     }
                 }
+            }
+            ToFollower::ThrottleRequest(throttle) => {
+                let grant = self.core.replication_quotas.grant(throttle, self.core.now());
+                if grant.delay_millis > 0 {
+                    self.core.metrics.throttled(FOLLOWER_KEY);
+                }
+                out.live.send(to_leader(&ToLeader::ThrottleGrant(grant))).await?;
             }
             ToFollower::Opened(_) | ToFollower::Data(_) => return Err(SessionEnd::Unexpected),
         }
@@ -275,39 +283,27 @@ impl Link {
     }
 }
 
-/// Counts received records for the replication quota of this broker. Returns the pause that the leader must make.
-fn pause(
+/// Counts received records for the replication quota of this broker, unless their credit was taken from it. Returns the
+/// pause for a leader of an earlier release, which requests no credit.
+fn count_throttled(
     core: &Core,
     partition: &Partition,
-    subscription: SubscriptionId,
-    bytes: u64,
+    part: &PartitionData,
+    protocol_version: u32,
 ) -> Option<PartitionPause> {
-    let tp = partition.tp;
-    let quota = quota_of(core, partition)?;
+    let me = core.options.node_id;
+    let quota = core.replication_quotas.of_follower(follower_throttle(core, partition, me)?)?;
+    let is_in_sync = core.committed.borrow().image.partition(part.tp)?.isr.contains(&me);
+    if !is_in_sync && protocol_version >= THROTTLE_CREDIT_VERSION {
+        return None;
+    }
+
     let now = core.now();
-    quota.record(bytes, now);
-    let millis = u32::try_from(quota.excess(now).as_millis()).ok().filter(|millis| *millis > 0)?;
-    let committed = core.committed.borrow();
-    let is_in_sync = committed.image.partition(tp)?.isr.contains(&core.options.node_id);
-    if is_in_sync {
+    quota.record_undelayed(part.bytes.into(), now);
+    let millis = u32::try_from(quota.excess(now).as_millis()).unwrap_or(u32::MAX);
+    if is_in_sync || millis == 0 {
         return None;
     }
     core.metrics.throttled(FOLLOWER_KEY);
-    Some(PartitionPause { tp, subscription, millis })
-}
-
-/// The quota for the records that this replica receives. That of the operator has precedence.
-fn quota_of<'c>(core: &'c Core, partition: &Partition) -> Option<&'c ReplicationQuota> {
-    let quotas = &core.replication_quotas;
-    let tp = partition.tp;
-    if quotas.follower.is_limited() && partition.settings().throttled.has_follower(tp.partition) {
-        return Some(&quotas.follower);
-    }
-    if !quotas.automatic_moves.is_limited() {
-        return None;
-    }
-
-    let committed = core.committed.borrow();
-    let is_new = committed.image.partition(tp)?.adding_replicas().contains(&core.options.node_id);
-    is_new.then_some(&quotas.automatic_moves)
+    Some(PartitionPause { tp: part.tp, subscription: part.subscription, millis })
 }

@@ -169,7 +169,7 @@ impl Broker {
                     self.perform(effects, out);
                 }
             }
-            ToLeader::Credit(_) | ToLeader::Pause(_) => {}
+            ToLeader::Credit(_) | ToLeader::Pause(_) | ToLeader::ThrottleGrant(_) => {}
         }
     }
 
