@@ -2,14 +2,16 @@
 //! acknowledgement would wait for it. Its replicas keep copying.
 //!
 //! ```text
-//!        much slower      no other one is           fast again, or another broker wants to stop
+//!        much slower      no other one is          no longer slower, or another broker wants to stop
 //! Normal ◄─────────► Slow ───────────────► Excluded ◄─────────────────────────────────────────► Returning
-//!    ▲                                                                                              │
-//!    └──────────────────────────────── fast again, and in sync ─────────────────────────────────────┘
+//!    ▲                 ▲                                                                            │
+//!    └─────────────────┴────────────── no longer slower, and in sync ───────────────────────────────┘
 //! ```
 //!
 //! **Invariants**
 //! - At most one active broker is excluded. If all disks are slow, none is much slower.
+//! - A state ends when the condition that began it has been absent for some time. No speed that would not begin a
+//!   state keeps it, so a disk returns at its earlier speed, which no controller needs to know.
 //! - Each heartbeat decides again, also under a new controller. A restart of the broker makes it `Normal`.
 //! - With `slow.disk.exclusion.enable=false`, a broker is only `Normal` or `Slow`.
 //!
@@ -45,7 +47,12 @@ const EXCLUSION_DELAY: Duration = Duration::from_secs(2);
 /// The time for which a disk must be fast again. It doubles with each repetition.
 const RECOVERY_TIME_MIN: Duration = Duration::from_secs(10);
 const RECOVERY_TIME_MAX: Duration = Duration::from_secs(320);
-/// A disk that becomes slow after this time is no repetition.
+/// A slow disk that still takes this multiple of most others is near the limit.
+const NEAR_FACTOR: u32 = 5;
+/// Such a disk returns after this many recovery times. The others can be slower only because it does not hold back
+/// their producers.
+const NEAR_RECOVERY_TIMES: u32 = 6;
+/// A disk that becomes slow this long after its recovery is no repetition.
 const REPETITION_TIME: Duration = Duration::from_secs(600);
 /// A replica that has not returned after this time has another problem.
 const RETURN_TIME_MAX: Duration = Duration::from_secs(300);
@@ -63,12 +70,65 @@ pub(crate) struct SlowDisks {
 /// The current or last time in which a disk was slow.
 #[derive(Clone, Copy, Debug)]
 struct Episode {
+    /// The last time at which the disk was much slower than the median of the others.
     last_slow_at: Monotonic,
+    /// The same for most of the others, which is the reason for an exclusion.
+    last_excludable_at: Monotonic,
+    /// The same with [`NEAR_FACTOR`].
+    last_near_at: Monotonic,
     /// The last change of the [`DiskSpeed`].
     changed_at: Monotonic,
+    /// The last change to a better state, unless the disk has become slow again since.
+    recovered_at: Option<Monotonic>,
     recovery_time: Duration,
     /// The committed image at the last visit of all partitions.
     visited: Option<BatchId>,
+}
+
+impl Episode {
+    fn new(now: Monotonic) -> Self {
+        Self {
+            last_slow_at: now,
+            last_excludable_at: now,
+            last_near_at: now,
+            changed_at: now,
+            recovered_at: None,
+            recovery_time: RECOVERY_TIME_MIN,
+            visited: None,
+        }
+    }
+
+    fn is_still_slow(&self, now: Monotonic) -> bool {
+        now.since(self.last_slow_at) < self.recovery_time
+    }
+
+    fn is_still_excludable(&self, now: Monotonic) -> bool {
+        let is_near = now.since(self.last_near_at) < self.recovery_time;
+        let times = if is_near { NEAR_RECOVERY_TIMES } else { 1 };
+        now.since(self.last_excludable_at) < self.recovery_time * times
+    }
+
+    /// Handles a change to a worse state. Soon after a recovery, it doubles the time until the next one.
+    fn on_worse(&mut self, now: Monotonic) {
+        let recovery_time = match self.recovered_at {
+            Some(at) if now.since(at) < REPETITION_TIME => self.recovery_time * 2,
+            Some(_) => RECOVERY_TIME_MIN,
+            None => self.recovery_time,
+        };
+        *self = Self { recovery_time: recovery_time.min(RECOVERY_TIME_MAX), ..Self::new(now) };
+    }
+}
+
+/// The sync time of a broker, compared with those of the other active brokers.
+#[derive(Clone, Copy)]
+struct Comparison {
+    /// Slow, and much slower than their median. `None` for a slow disk if no other time is known.
+    is_much_slower: Option<bool>,
+    /// Slow, and much slower than most of them. One lucky measurement of another broker must not exclude one of three
+    /// equally slow ones.
+    is_excludable: bool,
+    /// The same with [`NEAR_FACTOR`].
+    is_near: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -150,83 +210,90 @@ impl SlowDisks {
         is_slow: bool,
     ) -> DiskSpeed {
         let id = broker.id;
-        let others = || image.brokers().filter(|other| other.id != id && other.is_active());
-        let own_time = self.sync_times.get(&id).copied().unwrap_or_default();
-        let limit = self.median_sync_time(others().map(|other| other.id));
-        let limit = limit.map(|usual| usual.saturating_mul(SLOWER_FACTOR));
-        let is_much_slower = is_slow && limit.is_some_and(|limit| own_time >= limit);
+        let comparison = self.compare(image, id, is_slow);
         if broker.disk_speed == DiskSpeed::Normal {
-            if !is_much_slower {
+            if comparison.is_much_slower != Some(true) {
                 return DiskSpeed::Normal;
             }
-            self.begin_episode(now, id);
+            self.episode(now, id).on_worse(now);
             return DiskSpeed::Slow;
         }
 
-        // Half of the limits applies to the way back, so that a disk near them does not come and go. But
-        // that must not keep a disk out in place of a slower one.
-        let is_only_slow_one = others().all(|other| other.disk_speed == DiskSpeed::Normal);
-        let slow_time = SLOW_SYNC_TIME.max(limit.unwrap_or_default());
-        let fast_time = if is_only_slow_one { slow_time / 2 } else { slow_time };
+        self.forget_ended_stops(now);
+        let has_waiting_stops = !self.waiting_stops.is_empty();
+        let is_only_slow_one = others(image, id).all(|other| other.disk_speed == DiskSpeed::Normal);
         let episode = self.episode(now, id);
-        if own_time >= fast_time {
+        if comparison.is_much_slower != Some(false) {
             episode.last_slow_at = now;
         }
-        let has_recovered = now.since(episode.last_slow_at) >= episode.recovery_time;
-        let unchanged_for = now.since(episode.changed_at);
+        if comparison.is_excludable {
+            episode.last_excludable_at = now;
+        }
+        // A disk near the limit must not stay out in place of a slower one.
+        if comparison.is_near && is_only_slow_one {
+            episode.last_near_at = now;
+        }
+
         // A value for one broker applies to that broker, and not to the controller.
         let of_broker = Options { node_id: id, ..options.clone() };
-        if !of_broker.dynamic_flag(image, EXCLUSION_KEY) {
-            return if has_recovered { DiskSpeed::Normal } else { DiskSpeed::Slow };
-        }
-
-        self.forget_ended_stops(now);
-
-        // One lucky measurement of another broker must not exclude one of three equally slow ones.
-        let far_faster = others()
-            .filter_map(|other| self.sync_times.get(&other.id))
-            .filter(|time| time.saturating_mul(SLOWER_FACTOR) <= own_time);
-        let may_exclude = is_much_slower
-            && far_faster.count() > others().count() / 2
+        let is_enabled = of_broker.dynamic_flag(image, EXCLUSION_KEY);
+        let unchanged_for = now.since(episode.changed_at);
+        let may_exclude = comparison.is_excludable
             && unchanged_for >= EXCLUSION_DELAY
-            && self.waiting_stops.is_empty()
+            && !has_waiting_stops
             && is_only_slow_one;
         // Another broker can have been excluded while this one was fenced.
-        let is_second = others().any(|other| other.disk_speed == DiskSpeed::Excluded);
+        let is_second = others(image, id).any(|other| other.disk_speed == DiskSpeed::Excluded);
         let has_returned = || unchanged_for >= RETURN_TIME_MAX || exclusion::is_in_sync(image, id);
-        match broker.disk_speed {
-            DiskSpeed::Slow | DiskSpeed::Returning if may_exclude => DiskSpeed::Excluded,
-            DiskSpeed::Slow if has_recovered => DiskSpeed::Normal,
-            DiskSpeed::Excluded if has_recovered || is_second => DiskSpeed::Returning,
-            DiskSpeed::Returning if has_recovered && has_returned() => DiskSpeed::Normal,
+        let may_return = !episode.is_still_excludable(now);
+        let included = if episode.is_still_slow(now) { DiskSpeed::Slow } else { DiskSpeed::Normal };
+
+        let speed = match broker.disk_speed {
+            _ if !is_enabled => included,
+            DiskSpeed::Slow | DiskSpeed::Returning if may_exclude => {
+                episode.on_worse(now);
+                DiskSpeed::Excluded
+            }
+            DiskSpeed::Slow => included,
+            DiskSpeed::Excluded if may_return || is_second => DiskSpeed::Returning,
+            DiskSpeed::Returning if may_return && has_returned() => included,
             unchanged => unchanged,
+        };
+
+        // A return for the stop of another broker is no recovery.
+        let has_ended_exclusion = broker.disk_speed == DiskSpeed::Excluded && may_return;
+        if speed == DiskSpeed::Normal || has_ended_exclusion {
+            episode.recovered_at = Some(now);
         }
+        speed
     }
 
-    /// The lower one if two are in the middle, so that two slow disks of three are both reported.
-    fn median_sync_time(&self, brokers: impl Iterator<Item = BrokerId>) -> Option<Duration> {
-        let mut times: Vec<_> =
-            brokers.filter_map(|id| self.sync_times.get(&id).copied()).collect();
+    fn compare(&self, image: &MetadataImage, id: BrokerId, is_slow: bool) -> Comparison {
+        let own_time = self.sync_times.get(&id).copied().unwrap_or_default();
+        let known = others(image, id).filter_map(|other| self.sync_times.get(&other.id));
+        let mut times: Vec<Duration> = known.copied().collect();
         times.sort_unstable();
-        times.get(times.len().checked_sub(1)? / 2).copied()
-    }
 
-    fn begin_episode(&mut self, now: Monotonic, id: BrokerId) {
-        let last = self.episodes.remove(&id);
-        let episode = self.episode(now, id);
-        if let Some(last) = last.filter(|last| now.since(last.last_slow_at) < REPETITION_TIME) {
-            episode.recovery_time = RECOVERY_TIME_MAX.min(last.recovery_time * 2);
+        let is_slower = |time: &Duration, factor| time.saturating_mul(factor) <= own_time;
+        let is_slower_than_most = |factor| {
+            let faster = times.iter().filter(|time| is_slower(time, factor));
+            is_slow && faster.count() > others(image, id).count() / 2
+        };
+        // The lower one if two are in the middle, so that two slow disks of three are both reported.
+        let median = times.get(times.len().saturating_sub(1) / 2);
+        Comparison {
+            is_much_slower: match is_slow {
+                true => median.map(|median| is_slower(median, SLOWER_FACTOR)),
+                false => Some(false),
+            },
+            is_excludable: is_slower_than_most(SLOWER_FACTOR),
+            is_near: is_slower_than_most(NEAR_FACTOR),
         }
     }
 
     /// For a new controller, a running episode begins when it first sees it.
     fn episode(&mut self, now: Monotonic, id: BrokerId) -> &mut Episode {
-        self.episodes.entry(id).or_insert(Episode {
-            last_slow_at: now,
-            changed_at: now,
-            recovery_time: RECOVERY_TIME_MIN,
-            visited: None,
-        })
+        self.episodes.entry(id).or_insert(Episode::new(now))
     }
 
     fn set_speed(
@@ -241,6 +308,11 @@ impl SlowDisks {
         update.push(Change::BrokerDisk(BrokerDisk { speed: speed.into(), ..record }));
         self.episode(now, id).changed_at = now;
     }
+}
+
+/// The active brokers except `id`.
+fn others(image: &MetadataImage, id: BrokerId) -> impl Iterator<Item = &BrokerRegistration> {
+    image.brokers().map(|other| &**other).filter(move |other| other.id != id && other.is_active())
 }
 
 #[cfg(test)]

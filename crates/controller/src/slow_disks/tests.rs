@@ -1,3 +1,5 @@
+mod ordinary;
+
 use chronik_metadata::SlowReplicas;
 use chronik_types::TopicPartition;
 
@@ -5,11 +7,11 @@ use super::*;
 use crate::testing::Cluster;
 use crate::{ElectLeaders, ElectionType, Request};
 
-const ONE_SLOW: &[u64] = &[300, 2, 2];
+pub(crate) const ONE_SLOW: &[u64] = &[300, 2, 2];
 const FAST: &[u64] = &[2, 2, 2];
 
 /// Sends a heartbeat of the first brokers each second, with their sync times in milliseconds.
-fn report(cluster: &mut Cluster, seconds: u64, millis: &[u64]) {
+pub(crate) fn report(cluster: &mut Cluster, seconds: u64, millis: &[u64]) {
     for _ in 0..seconds {
         cluster.now = cluster.now.after(Duration::from_secs(1));
         for (broker, millis) in (1..).zip(millis) {
@@ -32,7 +34,7 @@ fn effects(cluster: &Cluster, tp: TopicPartition) -> SlowReplicas {
     SlowReplicas::of(&cluster.committed, cluster.committed.partition(tp).unwrap())
 }
 
-fn with_excluded_broker() -> (Cluster, TopicPartition) {
+pub(crate) fn with_excluded_broker() -> (Cluster, TopicPartition) {
     let mut cluster = Cluster::new_cluster_of(3);
     cluster.configure_broker("", "min.insync.replicas", "1");
     let partition = cluster.create_on(1, &[1, 2, 3]);
@@ -203,11 +205,40 @@ fn a_stall_of_the_slow_disk_does_not_end_the_wait_of_a_stop() {
 }
 
 #[test]
+fn a_disk_returns_at_its_earlier_speed() {
+    // Not slow; slow, but not much slower than the others; and much slower than only one of them.
+    let cases = [
+        ([30, 1, 1], 12, DiskSpeed::Normal),
+        ([60, 8, 8], 62, DiskSpeed::Normal),
+        ([60, 8, 1], 62, DiskSpeed::Slow),
+    ];
+    for (usual, seconds, expected) in cases {
+        let mut cluster = Cluster::new_cluster_of(3);
+        let partition = cluster.create_on(1, &[1, 2, 3]);
+        report(&mut cluster, 30, &usual);
+        report(&mut cluster, 8, &[300, usual[1], usual[2]]);
+        assert_eq!(speed(&cluster, 1), DiskSpeed::Excluded, "{usual:?}");
+
+        report(&mut cluster, seconds, &usual);
+        assert_eq!(speed(&cluster, 1), DiskSpeed::Returning, "{usual:?}");
+        cluster.join(partition, 1);
+        report(&mut cluster, 60, &usual);
+        assert_eq!(speed(&cluster, 1), expected, "{usual:?}");
+    }
+}
+
+#[test]
+fn an_exclusion_ends_when_another_disk_is_as_slow() {
+    let (mut cluster, partition) = with_excluded_broker();
+    report(&mut cluster, 12, &[300, 300, 2]);
+    cluster.join(partition, 1);
+    report(&mut cluster, 30, &[300, 300, 2]);
+    assert_eq!(cluster.leader_state(partition).2, [2, 3, 1]);
+}
+
+#[test]
 fn a_disk_that_is_nearly_fast_returns_for_a_slow_one() {
     let (mut cluster, partition) = with_excluded_broker();
-    report(&mut cluster, 30, &[30, 2, 2]);
-    assert_eq!(speed(&cluster, 1), DiskSpeed::Excluded);
-
     report(&mut cluster, 15, &[30, 400, 2]);
     cluster.join(partition, 1);
     report(&mut cluster, 5, &[30, 400, 2]);

@@ -240,6 +240,12 @@ mod tests {
     }
 
     #[test]
+    fn a_volume_is_not_slow_at_its_earlier_speed() {
+        let time = |second| if (3..11).contains(&second) { 300 } else { 30 };
+        assert_eq!(slow_seconds(time, time), [7, 8, 9, 10]);
+    }
+
+    #[test]
     fn short_delays_and_those_behind_bulk_writes_do_not_count() {
         let now_and_then = |second| if second % 5 == 0 { 2 } else { 300 };
         assert!(slow_seconds(now_and_then, now_and_then).is_empty());
