@@ -1,10 +1,11 @@
 //! The check before a planned stop: whether the metadata quorum and all partitions of a node continue without it.
 //!
-//! It uses only requests that earlier releases and Kafka answer too, because an upgrade needs it before the first node
-//! runs this release.
+//! A node computes the effect on the partitions with the code of the controller. Kafka cannot, and neither can the
+//! previous release, whose upgrade needs this check. For those, `estimate` derives the effect from the metadata.
 //!
 //! **Invariant:** what could not be checked is an obstacle.
 
+mod estimate;
 mod partitions;
 mod voters;
 
@@ -110,7 +111,10 @@ pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
         }
         obstacles.push(obstacle);
     }
-    obstacles.extend(partitions::check(client, node, is_down, &impaired, &slow).await?);
+    obstacles.extend(match partitions::check(client, node, &impaired).await? {
+        Some(found) => found,
+        None => estimate::check(client, node, is_down, &impaired, &slow).await?,
+    });
 
     let awaited: BTreeSet<i32> =
         obstacles.iter().flat_map(|obstacle| &obstacle.nodes).copied().collect();

@@ -81,6 +81,7 @@ mod request_bytes;
 mod schema_topic;
 mod sessions;
 mod slow_disks;
+mod stop_check;
 mod tables;
 #[cfg(test)]
 mod testing;
@@ -116,6 +117,7 @@ pub use request::{Context, Request, Response};
 pub use request_bytes::REQUEST_BYTES_MAX;
 pub use schema_topic::{GIVE_BACK, check_schemas_level, is_managed, is_managed_by};
 pub use slow_disks::{RETURN_WAIT_MAX, SLOW_SYNC_TIME};
+pub use stop_check::{StopOutage, outages_of_stop, required_in_sync};
 pub use tables::has_running_table;
 pub use tiers::{check_tier_level, is_compacted};
 pub use topic_name::{InvalidTopicName, validate_topic_name};

@@ -77,6 +77,11 @@ impl TopicRules {
         self.min_isr_rule.minimum(self.min_insync_replicas, partition)
     }
 
+    /// The same at the leader, which also counts the exclusion of a slow disk.
+    pub(crate) fn required_in_sync(self, image: &MetadataImage, partition: &Partition) -> usize {
+        self.min_isr_rule.required(self.min_insync_replicas, image, partition)
+    }
+
     /// See [`MinIsrRule::blocks_writes_during_move`].
     pub(crate) fn blocks_writes_during_move(self, partition: &Partition) -> bool {
         self.min_isr_rule.blocks_writes_during_move(self.min_insync_replicas, partition)

@@ -6,7 +6,7 @@
 
 use chronik_types::BrokerId;
 
-use crate::{MAINTENANCE_LEVEL, MetadataImage, Partition, RECORD_VERSION};
+use crate::{MAINTENANCE_LEVEL, MetadataImage, Partition, RECORD_VERSION, SlowReplicas};
 
 /// The replicas that limit `min.insync.replicas`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +41,18 @@ impl MinIsrRule {
     #[must_use]
     pub fn minimum(self, configured: usize, partition: &Partition) -> usize {
         configured.min(self.limit(&partition.replicas, partition.adding_replicas()))
+    }
+
+    /// As [`MinIsrRule::minimum`], raised by [`SlowReplicas::min_isr`]. With fewer in-sync replicas, the leader rejects
+    /// `acks=all`.
+    #[must_use]
+    pub fn required(
+        self,
+        configured: usize,
+        image: &MetadataImage,
+        partition: &Partition,
+    ) -> usize {
+        self.minimum(configured.max(SlowReplicas::of(image, partition).min_isr), partition)
     }
 
     /// Whether a partition would reject `acks=all` until a new replica is in sync.

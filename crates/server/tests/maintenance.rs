@@ -53,6 +53,10 @@ fn a_topic_accepts_records_while_it_gets_more_replicas() {
     let findings = cluster.run("why partition single-0 --for 100ms");
     assert!(!findings.contains("fewer replicas are in sync"), "{findings}");
     assert!(cluster.run("partition list --under-replicated").contains("single"));
+
+    let leader = cluster.run("partition list single -f %{leader}");
+    let check = format!("cluster can-stop {} --allow-unavoidable", leader.trim());
+    cluster.run_until_failure(&check, 10, "1 partition would have no leader");
 }
 
 #[test]
@@ -97,9 +101,5 @@ fn topics_that_the_user_cannot_see_are_not_taken_for_safe() {
     cluster.run("cluster can-stop 1 --allow-unavoidable");
 
     cluster.run("acl grant alice write topic:hidden --yes");
-    cluster.run_until_failure(
-        "cluster can-stop 1 --allow-unavoidable",
-        7,
-        "1 topic of node 1 could not be checked",
-    );
+    cluster.run_until_failure("cluster can-stop 1", 10, "Topics: hidden.");
 }

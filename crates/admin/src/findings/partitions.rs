@@ -91,7 +91,7 @@ impl Affected<'_> {
     }
 
     fn rejecting(&self, below: &BelowMinIsr) -> Finding {
-        let BelowMinIsr { configured, partitions, is_uncertain } = below;
+        let BelowMinIsr { minimum, partitions, is_uncertain } = below;
         let unchecked = if *is_uncertain {
             " Replicas that a move adds do not count, but the moves could not be read."
         } else {
@@ -99,7 +99,7 @@ impl Affected<'_> {
         };
         let text = format!("Producers with acks=all cannot write to {}.", self.name(partitions));
         let limit = format!(
-            "min.insync.replicas is {configured}, and fewer replicas are in sync.{unchecked}"
+            "The effective min.insync.replicas is {minimum}, and fewer replicas are in sync.{unchecked}"
         );
         Finding::new(text).evidence(limit)
     }
@@ -182,7 +182,7 @@ mod tests {
         let found = findings_of_partitions(
             "t",
             &partitions,
-            &BelowMinIsr::new("t", &partitions, min_in_sync, &Default::default()),
+            &BelowMinIsr::new(&partitions, |partition| min_in_sync.min(partition.replicas.len())),
             |node| node != 3,
             &BTreeMap::new(),
         );

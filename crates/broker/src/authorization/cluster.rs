@@ -152,8 +152,8 @@ impl<'a> Authorize<'a> for InitProducerIdRequest<'a> {
     }
 }
 
-/// On controller listeners, only administrators can describe the cluster. The versions of the nodes and the problems
-/// need the same right as the metadata quorum.
+/// On controller listeners, only administrators can describe the cluster. The versions of the nodes, the problems and
+/// the outages of a stop need the same right as the metadata quorum.
 impl<'a> Authorize<'a> for DescribeClusterRequest {
     type Denied = Option<RequestContext>;
 
@@ -163,7 +163,7 @@ impl<'a> Authorize<'a> for DescribeClusterRequest {
     ) -> Result<Option<RequestContext>, DescribeClusterResponse<'static>> {
         let on_controllers = ctx.broker.is_controller_listener(&ctx.connection.listener.name);
         if (on_controllers && !ctx.allows_cluster(Operation::Alter))
-            || ((self.include_node_versions || self.include_problems)
+            || ((self.include_node_versions || self.include_problems || self.stopping_node >= 0)
                 && !ctx.allows_cluster(Operation::Describe))
         {
             let error_code = CLUSTER_DENIED;

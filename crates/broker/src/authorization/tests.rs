@@ -328,6 +328,23 @@ async fn the_order_of_topics_does_not_reveal_whether_a_hidden_one_exists() {
 }
 
 #[tokio::test]
+async fn the_effect_of_a_stop_needs_the_cluster_and_a_minimum_only_its_topic() {
+    let cluster = cluster(&["alice Describe topic *"]).await;
+    let stop = DescribeClusterRequest { stopping_node: 1, ..Default::default() };
+    let refused = ask(&cluster, "alice", 0, &stop).await;
+    assert_eq!(refused.error_code, ErrorCode::ClusterAuthorizationFailed.code());
+    assert!(refused.stop_outages.is_empty());
+
+    for (include_required_in_sync, expected) in [(true, 1), (false, 0)] {
+        let request =
+            DescribeTopicPartitionsRequest { include_required_in_sync, ..Default::default() };
+        let topics = ask(&cluster, "alice", 0, &request).await.topics;
+        assert_eq!(topics[0].partitions[0].required_in_sync, expected);
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn pages_continue_after_a_deleted_topic() {
     let cluster = cluster(&["alice Describe topic *"]).await;
     let cursor = Some(Cursor { topic_name: "removed".into(), partition_index: 1 });

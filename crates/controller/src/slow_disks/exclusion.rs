@@ -74,11 +74,9 @@ pub(super) fn missing_successor(
     let is_missing = |slow: &BrokerId| {
         image.topics().any(|topic| {
             let rules = TopicRules::of(options, image, topic);
-            topic.partitions.iter().any(|(_, partition)| {
-                can_return(partition, *slow)
-                    && partition.isr.contains(&stopping)
-                    && !has_enough_without(image, rules, partition, stopping)
-            })
+            let mut partitions = topic.partitions.iter();
+            partitions
+                .any(|(_, partition)| is_needed_for_stop(image, rules, partition, *slow, stopping))
         })
     };
 
@@ -87,6 +85,33 @@ pub(super) fn missing_successor(
     let working = others.filter(|broker| broker.is_active() && !broker.disk_full);
     let slow = working.filter(|broker| broker.disk_speed != DiskSpeed::Normal);
     slow.map(|broker| broker.id).find(is_missing)
+}
+
+/// Whether the shutdown of `stopping` waits for the replica on `slow`.
+fn is_needed_for_stop(
+    image: &MetadataImage,
+    rules: TopicRules,
+    partition: &Partition,
+    slow: BrokerId,
+    stopping: BrokerId,
+) -> bool {
+    can_return(partition, slow)
+        && partition.isr.contains(&stopping)
+        && !has_enough_without(image, rules, partition, stopping)
+}
+
+/// Whether the replica on `slow` joins the in-sync set before `stopping` stops. That is known only if nothing but the
+/// exclusion keeps it out: a replica that could join now, and has not, lacks records.
+pub(crate) fn returns_for_stop(
+    image: &MetadataImage,
+    rules: TopicRules,
+    partition: &Partition,
+    slow: BrokerId,
+    stopping: BrokerId,
+) -> bool {
+    is_excluded(image, slow)
+        && is_spare(image, rules, partition, slow)
+        && is_needed_for_stop(image, rules, partition, slow, stopping)
 }
 
 /// Whether a broker is in all in-sync sets from which it can have been excluded.

@@ -156,6 +156,7 @@ async fn eligible_leaders(
             topics: vec![DescribeTopicPartitionsTopicRequest { name: topic.into() }],
             cursor: Some(Cursor { topic_name: topic.into(), partition_index }),
             response_partition_limit: page_size,
+            ..Default::default()
         };
         let reply = match client.call(&request).await {
             Err(Error::Unsupported { .. }) => break,

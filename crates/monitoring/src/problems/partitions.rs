@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use chronik_core::problem::{Kind, Problem, by_count};
-use chronik_metadata::{MetadataImage, MinIsrRule, SlowReplicas};
+use chronik_metadata::{MetadataImage, MinIsrRule};
 use chronik_types::BrokerId;
 
 use super::diagnosis::Evidence;
@@ -48,13 +48,12 @@ pub(super) fn problems(
             let in_sync = partition.isr.iter().filter(|node| !down.contains(node)).count();
             // Without a quorum, a leader cannot remove a replica from the in-sync replicas, and waits for it.
             let is_waiting = !has_quorum && in_sync < partition.isr.len();
-            let is_only_copy = || {
-                in_sync < SlowReplicas::COPIES_MIN
-                    && in_sync < SlowReplicas::of(evidence.image, partition).min_isr
-            };
+            // Most partitions have all replicas in sync, and need no lookup of their brokers.
+            let is_below_minimum = in_sync < partition.replicas.len()
+                && in_sync < rule.required(min_isr, evidence.image, partition);
             let affected = if !partition.has_leader() || down.contains(&partition.leader) {
                 &mut offline
-            } else if is_waiting || in_sync < rule.minimum(min_isr, partition) || is_only_copy() {
+            } else if is_waiting || is_below_minimum {
                 &mut blocked
             } else if in_sync + partition.adding_replicas().len() < partition.replicas.len() {
                 // The new replicas of a move are additional ones.

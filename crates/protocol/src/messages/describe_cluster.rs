@@ -10,7 +10,8 @@ messages! {
     api DescribeCluster: DescribeClusterRequest => DescribeClusterResponse<'r>;
 
     /// The endpoint type (brokers or controllers) to describe. `include_topic_problems` needs no right, and selects
-    /// the problems of the topics that the client may describe.
+    /// the problems of the topics that the client may describe. `stopping_node` asks which partitions the stop of that
+    /// node would interrupt, if the `impaired_nodes` cannot take over.
     struct DescribeClusterRequest {
         include_cluster_authorized_operations: bool;
         endpoint_type: i8, 1+, default 1;
@@ -18,6 +19,8 @@ messages! {
         include_node_versions: bool, 0+ ignorable, tag 10000;
         include_problems: bool, 0+ ignorable, tag 10001;
         include_topic_problems: bool, 0+ ignorable, tag 10002;
+        stopping_node: i32, 0+ ignorable, tag 10003, default -1;
+        impaired_nodes: Vec<i32>, 0+ ignorable, tag 10004;
     }
 
     /// The cluster id, the controller and the nodes.
@@ -33,6 +36,16 @@ messages! {
         node_versions: Vec<DescribeClusterNodeVersion<'a>>, 0+ ignorable, tag 10000;
         has_problem_list: bool, 0+ ignorable, tag 10001;
         problems: Vec<DescribeClusterProblem<'a>>, 0+ ignorable, tag 10002;
+        has_stop_outages: bool, 0+ ignorable, tag 10003;
+        stop_outages: Vec<DescribeClusterStopOutage<'a>>, 0+ ignorable, tag 10004;
+    }
+
+    /// Partitions of one topic that would have no leader, or else would reject `acks=all`.
+    struct DescribeClusterStopOutage<'a> {
+        topic: Cow<'a, str>;
+        is_offline: bool;
+        partitions: i32;
+        awaited_nodes: Vec<i32>;
     }
 
     /// A problem of the cluster. A consequence follows its cause, whose ID it contains.

@@ -1,4 +1,6 @@
 //! DescribeTopicPartitions API (key 75): describes topics and their partitions, with pagination.
+//!
+//! The tagged fields from 10,000 on are extensions of Chronik. Kafka ignores them.
 
 use std::borrow::Cow;
 
@@ -15,6 +17,7 @@ messages! {
         topics: Vec<DescribeTopicPartitionsTopicRequest<'a>>;
         response_partition_limit: i32, default 2000;
         cursor: Option<Cursor<'a>>;
+        include_required_in_sync: bool, 0+ ignorable, tag 10000;
     }
 
     struct DescribeTopicPartitionsTopicRequest<'a> {
@@ -42,6 +45,7 @@ messages! {
         topic_authorized_operations: i32, default -2147483648;
     }
 
+    /// `required_in_sync` is the number of in-sync replicas that `acks=all` needs now; 0 unless it was requested.
     struct DescribeTopicPartitionsResponsePartition {
         error_code: i16;
         partition_index: i32;
@@ -52,5 +56,6 @@ messages! {
         eligible_leader_replicas: Option<Vec<i32>>;
         last_known_elr: Option<Vec<i32>>;
         offline_replicas: Vec<i32>;
+        required_in_sync: i32, 0+ ignorable, tag 10000;
     }
 }

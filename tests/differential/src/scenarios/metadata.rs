@@ -164,6 +164,7 @@ pub fn pages(s: &mut Session) -> Result<(), Failure> {
             response_partition_limit: limit,
             cursor: cursor
                 .map(|(name, partition_index)| Cursor { topic_name: name.into(), partition_index }),
+            ..Default::default()
         }
     };
     let both = ["page-b", "page-a"];

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use chronik_controller::{StopOutage, outages_of_stop};
 use chronik_core::node::releases::{self, NodeRelease};
 use chronik_core::problem::Problem;
 use chronik_monitoring::problems;
@@ -9,8 +10,9 @@ use chronik_peer::FeatureLevels;
 use chronik_protocol::messages::{
     DescribeClusterBroker, DescribeClusterFeature, DescribeClusterNodeVersion,
     DescribeClusterProblem, DescribeClusterRequest, DescribeClusterResponse,
+    DescribeClusterStopOutage,
 };
-use chronik_types::ErrorCode;
+use chronik_types::{BrokerId, ErrorCode};
 
 use crate::Broker;
 use crate::api::topics::metadata::{CLUSTER_OPERATIONS, controller};
@@ -42,6 +44,7 @@ pub(crate) async fn handle(
     } else {
         Vec::new()
     };
+    let stop_outages = stop_outages(broker, &request).await;
     let image = broker.image();
     let included = image.brokers().filter(|b| request.include_fenced_brokers || !b.fenced);
     let brokers = included
@@ -67,8 +70,31 @@ pub(crate) async fn handle(
         node_versions,
         has_problem_list: request.include_problems || request.include_topic_problems,
         problems: problems.into_iter().map(problem).collect(),
+        has_stop_outages: stop_outages.is_some(),
+        stop_outages: stop_outages.unwrap_or_default(),
         ..Default::default()
     }
+}
+
+/// `None` unless the request names a node.
+async fn stop_outages(
+    broker: &Broker,
+    request: &DescribeClusterRequest,
+) -> Option<Vec<DescribeClusterStopOutage<'static>>> {
+    let node = (request.stopping_node >= 0).then_some(BrokerId(request.stopping_node))?;
+    let impaired = request.impaired_nodes.iter().copied().map(BrokerId).collect();
+    let options = broker.options.controller();
+    let image = broker.image();
+    // It visits all partitions.
+    let outages = chronik_env::blocking(move || outages_of_stop(&options, &image, node, &impaired));
+
+    let describe = |outage: StopOutage| DescribeClusterStopOutage {
+        topic: outage.topic.to_string().into(),
+        is_offline: outage.is_offline,
+        partitions: i32::try_from(outage.partitions).unwrap_or(i32::MAX),
+        awaited_nodes: outage.awaited.iter().map(|id| id.0).collect(),
+    };
+    Some(outages.await.into_iter().map(describe).collect())
 }
 
 fn problem(problem: Problem) -> DescribeClusterProblem<'static> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use chronik_controller::{is_internal, validate_topic_name};
+use chronik_controller::{Options, is_internal, required_in_sync, validate_topic_name};
 use chronik_metadata::{MetadataImage, Partition, Topic};
 use chronik_protocol::messages::{
     Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
@@ -40,6 +40,7 @@ pub(crate) async fn handle(
         None => (String::new(), 0),
     };
     let mut left = request.response_partition_limit.clamp(1, PARTITIONS_MAX);
+    let options = request.include_required_in_sync.then(|| broker.options.controller());
     let mut topics = Vec::new();
     let mut next_cursor = None;
     for name in names.range(from.clone()..) {
@@ -55,7 +56,7 @@ pub(crate) async fn handle(
         let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
         let end = start.saturating_add(left).min(count);
         left -= (end - start).max(0);
-        topics.push(present(&view, topic, start, end));
+        topics.push(present(&view, topic, start, end, options.as_ref()));
         if end < count {
             next_cursor = Some(cursor(name, end));
             break;
@@ -97,15 +98,19 @@ fn absent(name: &str, all: bool) -> Option<DescribeTopicPartitionsResponseTopic<
     })
 }
 
+/// With `options`, each partition has the number of in-sync replicas that it requires.
 fn present(
     view: &TopicView,
     topic: &Topic,
     start: i32,
     end: i32,
+    options: Option<&Options>,
 ) -> DescribeTopicPartitionsResponseTopic<'static> {
+    let required = options.map(|options| required_in_sync(options, &view.committed, topic));
     let describe = |index| {
         let state = view.state(topic, index, topic.partitions.get(index)?);
-        Some(describe(&view.committed, index, &state))
+        let required = required.as_ref().map_or(0, |required| required(&state));
+        Some(describe(&view.committed, index, &state, required))
     };
     let partitions = (start..end).filter_map(describe).collect();
     DescribeTopicPartitionsResponseTopic {
@@ -122,6 +127,7 @@ fn describe(
     image: &MetadataImage,
     index: i32,
     partition: &Partition,
+    required_in_sync: usize,
 ) -> DescribeTopicPartitionsResponsePartition {
     let ids = |list: &[BrokerId]| list.iter().map(|id| id.0).collect::<Vec<_>>();
     let is_offline =
@@ -132,6 +138,7 @@ fn describe(
         // Unlike in Metadata, a partition without a leader has no error.
         error_code: ErrorCode::None.code(),
         partition_index: index,
+        required_in_sync: i32::try_from(required_in_sync).unwrap_or(i32::MAX),
         leader_id: image.active_leader(partition).unwrap_or(BrokerId::NONE).0,
         leader_epoch: partition.leader_epoch.0,
         replica_nodes: ids(&partition.replicas),
