@@ -58,7 +58,7 @@ pub enum InspectItem {
         position: u32,
     },
     /// The valid groups of the newest file end too early.
-    Cut {
+    EarlyEnd {
         /// Position in the file, in bytes.
         position: u32,
     },
@@ -89,7 +89,7 @@ impl fmt::Display for InspectItem {
                 )
             }
             Self::End { position } => write!(f, "  {position:>10} end"),
-            Self::Cut { position } => {
+            Self::EarlyEnd { position } => {
                 write!(f, "  {position:>10} DAMAGED: the file is shortened, or its end is damaged")
             }
             Self::MissingFile { reason } => write!(f, "DAMAGED: {reason}"),
@@ -170,7 +170,7 @@ fn inspect_groups(
                 (position, number) = (later, group);
             }
             _ if expected_end.is_missed(&mut reader, position, number)? => {
-                visit(InspectItem::Cut { position });
+                visit(InspectItem::EarlyEnd { position });
                 return Ok(());
             }
             later => {

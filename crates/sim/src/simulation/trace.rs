@@ -269,6 +269,11 @@ impl<S: Subscriber + for<'s> LookupSpan<'s>> Layer<S> for Events {
             "became leader" => became_leader(&host, epoch.unwrap_or_default()),
             "broker refuses connections; fencing it" => count("refusals"),
             "the leader of the metadata quorum refuses connections" => count("leader_refusals"),
+            // No scenario leaves a replica with a wrong claim, so the report would stop a partition without a cause.
+            "keeping committed records that the leader lacks" => {
+                violation(format_args!("{host} reports its leader as incomplete:{rest}"));
+            }
+            "discarding committed records that the leader lacks" => count("discarded_committed"),
             _ => {}
         }
     }

@@ -44,8 +44,8 @@ pub(super) fn report_discarded(
     leader: BrokerId,
     committed: &Range<Offset>,
 ) {
-    let action = "discards them";
-    add_event(core, partition, leader, committed, action);
+    tracing::warn!(tp = %partition.tp, %leader, ?committed, "discarding committed records that the leader lacks");
+    add_event(core, partition, leader, committed, "discards them");
 }
 
 /// Adds the event of a follower that keeps `committed` records, and reports its leader until the role term ends.
@@ -55,6 +55,7 @@ pub(super) fn report_leader(
     leader: BrokerId,
     committed: &Range<Offset>,
 ) {
+    tracing::warn!(tp = %partition.tp, %leader, ?committed, "keeping committed records that the leader lacks");
     let action = "keeps them, and requests the election of the best log";
     add_event(core, partition, leader, committed, action);
 
@@ -105,8 +106,6 @@ fn add_event(
         committed.start,
         committed.end.0 - 1,
     );
-    tracing::warn!("{text}");
-
     let about = vec![format!("topic/{topic}"), format!("node/{node}"), format!("node/{leader}")];
     core.add_event(Event { about, severity: Severity::Bad, text });
 }
