@@ -66,10 +66,10 @@ class Application:
 
 
 class Service(Application):
-    def __init__(self, bootstrap: str, operation: str, rate: int) -> None:
+    def __init__(self, bootstrap: str, operation: str, rate: int, topic: str = SERVICE_TOPIC) -> None:
         self.rate = rate
         self.samples: list[Sample] = []
-        super().__init__(PYTHON, SOURCES / "service.py", bootstrap, SERVICE_TOPIC, operation, rate)
+        super().__init__(PYTHON, SOURCES / "service.py", bootstrap, topic, operation, rate)
         self.begin = float(self.greeting.split()[1])
 
     def read(self) -> None:

@@ -34,6 +34,13 @@ SLOW_SYNC_MS = 300
 REACTION_S = 15
 # A shorter time with a normal latency is no recovery.
 RECOVERED_S = 3
+STEADY_TOPIC = "steady"
+# Large records per second, which make 8 MB/s.
+STEADY_RATE = 40
+STEADY_COMMIT_RATE = 10
+# In each round of the jitter, a disk without limits has these syncs for these seconds.
+JITTER = [(Disk(sync_delay_ms=25), 0.6), (Disk(sync_delay_ms=1), 2.4)]
+JITTER_ROUNDS = 10
 
 
 @dataclass(frozen=True)
@@ -189,6 +196,31 @@ def rebuild(cluster: SharedCluster) -> Figures:
         return latency(service, begin, end) | {"seconds": end - begin}
 
 
+def jitter(cluster: SharedCluster) -> Figures:
+    """The latency of a heavy topic far below the limit of the disks, which light writes must not raise."""
+    nodes = cluster.nodes
+    nodes.create_topic(STEADY_TOPIC, PARTITIONS)
+    cluster.settle()
+    volume = nodes.volume_of(cluster.victims()[0].number)
+    nodes.use(Disk(sync_delay_ms=1))
+
+    with (
+        Service(nodes.bootstrap, "commits", STEADY_COMMIT_RATE),
+        Service(nodes.bootstrap, "large-records", STEADY_RATE, STEADY_TOPIC) as producer,
+        Ticker(nodes.volumes, producer),
+    ):
+        time.sleep(LEAD_S)
+        begin = time.monotonic()
+        for disk, seconds in JITTER * JITTER_ROUNDS:
+            volume.behave_like(disk)
+            time.sleep(seconds)
+        figures = latency(producer, begin, time.monotonic())
+
+    nodes.delete_topic(STEADY_TOPIC)
+    nodes.use(cluster.variant.disk)
+    return figures
+
+
 def slow_disk(cluster: SharedCluster) -> Figures:
     cluster.settle()
     victim = cluster.victims()[0]
@@ -222,5 +254,6 @@ CASES: dict[str, Callable[[SharedCluster], Figures]] = {
     "import-alone": import_alone,
     "import": import_beside_service,
     "rebuild": rebuild,
+    "jitter": jitter,
     "slow-disk": slow_disk,
 }

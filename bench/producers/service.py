@@ -1,4 +1,4 @@
-"""Small operations of librdkafka, without end. `bench/applications.py` describes the arguments and the output."""
+"""Operations of librdkafka, without end. `bench/applications.py` describes the arguments and the output."""
 
 import os
 import sys
@@ -16,6 +16,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition  
 from confluent_kafka.admin import AdminClient, NewTopic  # type: ignore[import-not-found]
 
 VALUE_BYTES = 100
+LARGE_VALUE_BYTES = 200_000
 PARTITIONS = 6
 # Their coordinators are on different nodes.
 BLOCKING_CLIENTS = 6
@@ -26,6 +27,7 @@ Operation = Callable[[int], None]
 class Destination(NamedTuple):
     bootstrap: str
     topic: str
+    value_bytes: int = VALUE_BYTES
 
     def settings(self, others: dict[str, object]) -> dict[str, object]:
         # Lost connections are expected while a node is stopped.
@@ -38,7 +40,7 @@ class Destination(NamedTuple):
         return producer
 
     def send(self, producer: Producer, number: int, planned: float | None = None) -> None:
-        value = os.urandom(VALUE_BYTES)
+        value = os.urandom(self.value_bytes)
         producer.produce(self.topic, value, partition=number % PARTITIONS, on_delivery=partial(delivered, planned))
 
 
@@ -163,6 +165,8 @@ def main(destination: Destination, kind: str, rate: int) -> None:
     threading.excepthook = abort
     if kind == "records":
         records(destination, rate)
+    elif kind == "large-records":
+        records(destination._replace(value_bytes=LARGE_VALUE_BYTES), rate)
     elif rate:
         with ThreadPoolExecutor(BLOCKING_CLIENTS) as pool:
             operations = list(pool.map(partial(connected, kind, destination), range(BLOCKING_CLIENTS)))
