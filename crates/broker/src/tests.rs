@@ -1,5 +1,6 @@
 //! Tests of the core, the coordinators, the features and monitoring in a cluster of whole brokers (`testing`).
 
+mod bulk_pacing;
 mod compaction;
 mod control;
 mod coordinator;

@@ -1,5 +1,6 @@
 //! The options of a node, and the tasks that keep its disks and its place in the cluster in order.
 
+pub mod bulk_pacing;
 pub mod cleanup_pause;
 pub mod compaction;
 pub mod dir_moves;

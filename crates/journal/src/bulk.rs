@@ -5,12 +5,16 @@
 //! a light write waits for all bulk bytes that the disk has been given.
 //!
 //! **Invariants**
-//! - Without recent light writes or a [`BulkHold`], no bulk write waits here.
+//! - Without recent light writes, or with the budget turned off, a bulk write waits only for a [`BulkHold`].
 //! - Writers take turns of one piece, in the order of their requests, so none is starved.
 //!
-//! **Not here:** which appends are bulk (`chronik-log`), the rate (`pace`).
+//! **Not here:** which appends are bulk (`chronik-log`), the rate (`pace`), its measurement (`meter`).
 
+mod limit;
+mod meter;
 mod pace;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +23,7 @@ use chronik_env::Clock;
 use chronik_types::Monotonic;
 use parking_lot::{Condvar, Mutex};
 
+use self::meter::Activity;
 use self::pace::BulkPace;
 
 /// The pieces that all writers together give to a shared disk before they wait for a sync.
@@ -37,7 +42,29 @@ pub struct BulkBudget {
 struct BudgetState {
     pace: BulkPace,
     writers: usize,
+    /// The writers that are not idle.
+    busy_writers: usize,
+    /// The writers with [`Activity::Waiting`].
+    waiting_writers: usize,
     holds: usize,
+}
+
+impl BudgetState {
+    /// Changes the activity of one writer.
+    fn set_activity(&mut self, now: Monotonic, own: &mut Activity, new: Activity) {
+        let old = std::mem::replace(own, new);
+        self.busy_writers += usize::from(new != Activity::Idle);
+        self.busy_writers -= usize::from(old != Activity::Idle);
+        self.waiting_writers += usize::from(new == Activity::Waiting);
+        self.waiting_writers -= usize::from(old == Activity::Waiting);
+
+        let most_active = match (self.busy_writers, self.waiting_writers) {
+            (0, _) => Activity::Idle,
+            (_, 0) => Activity::Syncing,
+            _ => Activity::Waiting,
+        };
+        self.pace.set_activity(now, most_active);
+    }
 }
 
 impl BulkBudget {
@@ -45,7 +72,12 @@ impl BulkBudget {
         Arc::new(Self { clock, state: Mutex::default(), hold_ended: Condvar::new() })
     }
 
-    /// Whether the volume has had light writes in the last seconds.
+    /// Turns all limits on or off, except for holds. Without them, the volume never counts as shared.
+    pub fn set_enabled(&self, is_enabled: bool) {
+        self.state.lock().pace.is_disabled = !is_enabled;
+    }
+
+    /// Whether bulk writes give way, because the volume has had light writes in the last seconds.
     pub fn is_shared(&self) -> bool {
         self.state.lock().pace.is_shared(self.clock.monotonic())
     }
@@ -79,7 +111,12 @@ impl BulkBudget {
     /// Adds a writer, for as long as the result exists.
     pub fn writer(self: &Arc<Self>) -> BulkWriter {
         self.state.lock().writers += 1;
-        BulkWriter { budget: Arc::clone(self), turn: Monotonic::default(), reserved: 0 }
+        BulkWriter {
+            budget: Arc::clone(self),
+            turn: Monotonic::default(),
+            reserved: 0,
+            activity: Activity::Idle,
+        }
     }
 
     /// Counts bytes that were written without a turn. Returns the time until the turn that they would have got.
@@ -132,6 +169,7 @@ pub struct BulkWriter {
     turn: Monotonic,
     /// The bytes that it may write from `turn` on.
     reserved: usize,
+    activity: Activity,
 }
 
 impl BulkWriter {
@@ -140,6 +178,7 @@ impl BulkWriter {
     pub(crate) fn try_turn(&mut self, whole_bytes: usize) -> Result<Option<BulkLimit>, Duration> {
         let now = self.budget.clock.monotonic();
         let mut state = self.budget.state.lock();
+        state.set_activity(now, &mut self.activity, Activity::Waiting);
         if state.holds > 0 {
             return Err(HOLD_CHECK_INTERVAL);
         }
@@ -184,10 +223,28 @@ impl BulkWriter {
         pace.reserve(now, bytes.saturating_sub(self.reserved));
         self.reserved = self.reserved.saturating_sub(bytes);
     }
+
+    /// Reports that no bytes are left to write. Otherwise the writer counts as held back by the disk.
+    pub fn caught_up(&mut self) {
+        self.lower_activity(Activity::Syncing);
+    }
+
+    /// Reports that all its bytes are also synced.
+    pub(crate) fn rest(&mut self) {
+        self.lower_activity(Activity::Idle);
+    }
+
+    fn lower_activity(&mut self, activity: Activity) {
+        if activity < self.activity {
+            let now = self.budget.clock.monotonic();
+            self.budget.state.lock().set_activity(now, &mut self.activity, activity);
+        }
+    }
 }
 
 impl Drop for BulkWriter {
     fn drop(&mut self) {
+        self.rest();
         let mut state = self.budget.state.lock();
         state.writers -= 1;
         state.pace.release(self.budget.clock.monotonic(), self.reserved);

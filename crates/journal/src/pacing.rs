@@ -81,7 +81,13 @@ impl JournalWriter {
     }
 
     pub(crate) fn next_bulk_turn(&mut self, stopping: bool) -> BulkTurn {
-        let Some(next) = self.queue.next_bulk() else { return BulkTurn::Now { bytes: 0 } };
+        let unsynced: usize = self.in_flight.iter().map(|flight| flight.bulk_bytes).sum();
+        let Some(next) = self.queue.next_bulk() else {
+            if unsynced == 0 {
+                self.bulk.rest();
+            }
+            return BulkTurn::Now { bytes: 0 };
+        };
 
         let limit = if stopping { Ok(None) } else { self.bulk.try_turn(submission_bytes(next)) };
         match limit {
@@ -90,12 +96,9 @@ impl JournalWriter {
             Ok(Some(_)) if self.files.preparer.is_behind() => {
                 BulkTurn::After(PREPARATION_CHECK_INTERVAL)
             }
-            Ok(Some(limit)) => {
-                let unsynced: usize = self.in_flight.iter().map(|flight| flight.bulk_bytes).sum();
-                BulkTurn::Now {
-                    bytes: limit.bytes.min(limit.unsynced_bytes.saturating_sub(unsynced)),
-                }
-            }
+            Ok(Some(limit)) => BulkTurn::Now {
+                bytes: limit.bytes.min(limit.unsynced_bytes.saturating_sub(unsynced)),
+            },
             Err(wait) => BulkTurn::After(wait),
         }
     }

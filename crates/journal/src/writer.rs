@@ -219,6 +219,9 @@ impl JournalWriter {
             }
             if group.load.bulk_bytes > 0 {
                 self.bulk.wrote(group.load.bulk_bytes + group.padding);
+                if self.queue.next_bulk().is_none() {
+                    self.bulk.caught_up();
+                }
             }
             self.in_flight.push_back(InFlight {
                 number: group.number,

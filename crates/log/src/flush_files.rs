@@ -419,7 +419,9 @@ impl<'s> FlushFiles<'s> {
 
             // The sync at the end of a direct write follows at once.
             let is_last = rest.is_empty() && self.extent == FlushExtent::Withheld;
-            if !is_last && self.must_wait_for_disk(limit) && self.file_syncs.is_ok() {
+            if is_last {
+                self.bulk.caught_up();
+            } else if self.must_wait_for_disk(limit) && self.file_syncs.is_ok() {
                 self.queued_bytes = 0;
                 self.file_syncs = file.sync_data().map_err(DiskError::io(path));
             }

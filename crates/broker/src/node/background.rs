@@ -16,7 +16,7 @@ use chronik_core::node::dir_moves::move_logs;
 use chronik_core::node::flush_watch::watch_flush;
 use chronik_core::node::volume_generations;
 use chronik_core::node::{
-    directory_contents, disk_watch, high_watermarks, journal_erasure, lost_quorum,
+    bulk_pacing, directory_contents, disk_watch, high_watermarks, journal_erasure, lost_quorum,
     offline_replicas, outdated_image, quorum_handover, retention, sync_times, timed_flush,
 };
 use chronik_core::partition::cached_topics;
@@ -95,6 +95,7 @@ fn spawn_for(
 pub(crate) fn spawn_unregistered(broker: &Arc<Broker>) {
     let core = || Arc::clone(&broker.core);
     let orphaned = Arc::<OrphanedLogs>::default();
+    broker.spawn(bulk_pacing::run(core()));
     broker.spawn(retention::run(core(), Arc::clone(&orphaned)));
     if broker.options.compaction {
         broker.spawn(compact(core()));

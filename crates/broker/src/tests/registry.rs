@@ -145,7 +145,11 @@ async fn produce(broker: &Arc<Broker>, topic: &str, batch: Bytes) -> Produced {
 }
 
 /// Sets a key of `_schemas`, or of the cluster, as a client. Returns the error message.
-async fn set_config(broker: &Arc<Broker>, topic: &str, (name, value): (&str, &str)) -> String {
+pub(super) async fn set_config(
+    broker: &Arc<Broker>,
+    topic: &str,
+    (name, value): (&str, &str),
+) -> String {
     let config = IncrementalAlterConfigsAlterableConfig {
         name: name.into(),
         config_operation: 0,

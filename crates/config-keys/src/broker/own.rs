@@ -24,6 +24,8 @@ broker_table! { OWN;
         "Set by the controller: the broker waits for its share of the replicas, is receiving all or a part of it, or is being replaced.";
     "slow.disk.exclusion.enable": Bool = Some("true"), Any, ClusterWide,
         "Whether a broker whose disk is much slower than those of the others hands over its leaderships, and leaves the in-sync sets that do not need it.";
+    "bulk.write.pacing.enable": Bool = Some("true"), Any, ClusterWide,
+        "Whether heavy topics, flushes and copies of replicas give way to light topics on the same disk, with small writes and a limited rate.";
     "super.users": String = Some(""), Any, ReadOnly,
         "The users with all rights, as User:NAME, separated by semicolons.";
     "allow.everyone.if.no.acl.found": Bool = Some("false"), Any, ReadOnly,

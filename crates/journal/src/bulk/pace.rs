@@ -1,22 +1,26 @@
 //! The rate and the piece size of bulk writes, derived from the times of light writes. Pure.
 //!
 //! ```text
-//!            light writes are delayed in two intervals
-//! unpaced ──────────────────────────────────────────────► paced: falls with each delay, rises in between
-//!    ▲                                                      │
-//!    └───── no delay for seconds, or half the rate does not end the delay
+//!          saturated, above            still so, and light
+//!          the usual load              writes are delayed
+//! unpaced ─────────────────► measuring ───────────────────► paced (see `limit`)
+//!    ▲                           │ no longer                  │ no delay for seconds, or the pace has no effect
+//!    └───────────────────────────┴────────────────────────────┘
 //! ```
 //!
 //! A cloud volume answers at once until its rate is used up, and then not at all for a tenth of a second. Small pieces
 //! alone therefore do not help light writes: bulk writes must stay below the rate. After such a *stall*, they also
 //! pause at once. Otherwise those that have waited would use up the next portion in its first moment.
 //!
-//! **Invariant:** the pace is at least half of a rate that the disk has shown. Busy cores or slow syncs also delay
-//! light writes, and no pace would end that.
+//! **Invariant:** only the rate of a saturated disk becomes a limit. Slow syncs and busy cores also delay light writes,
+//! and a pace below the offered load would only build a queue.
 
 use std::time::Duration;
 
 use chronik_types::Monotonic;
+
+use super::limit::{Condition, Limit};
+use super::meter::{Activity, History, Interval, Measurement, PastInterval, Reading};
 
 /// The disk counts as shared while light writes follow each other within this time. Rarer ones say too little about
 /// the disk: a wrong pace would last for many seconds.
@@ -32,14 +36,6 @@ const INTERVAL_MAX: Duration = Duration::from_secs(2);
 const PIECES_PER_INTERVAL: u32 = 10;
 /// A lower rate of bulk bytes per second explains no delay.
 const RATE_MIN: f64 = if cfg!(chronik_sim) { 20e3 } else { 4e6 };
-/// The pace after a delay, as a share of the rate that has caused it.
-const DECREASE: f64 = 0.9;
-/// The pace doubles in this time without a delay. It follows a cubic curve, and so stays near its start for long.
-const DOUBLING_TIME: Duration = Duration::from_secs(7);
-/// The same for the first pace, which comes from one short measurement and can be much too low.
-const FIRST_DOUBLING_TIME: Duration = Duration::from_secs(2);
-/// Pacing ends after this time without a delay.
-const PACED_TIME: Duration = Duration::from_secs(8);
 /// With a lower share of the pace, the disk is the limit and not the pace.
 const FOLLOWED_SHARE: f64 = 0.7;
 /// A writer that was late can make up for this much time.
@@ -57,6 +53,10 @@ const STALLS_PER_DELAY: u32 = 2;
 const PIECE_TIME_MIN: Duration = Duration::from_millis(10);
 /// A piece takes at least as long as this many syncs, so that syncs cost little of the rate.
 const SYNCS_PER_PIECE: u32 = 4;
+/// A piece has the offered load of this time, so that slow syncs do not hold back a load with which the disk keeps up.
+const WIDE_PIECE_TIME: Duration = Duration::from_millis(40);
+/// A disk that has lost throughput misses one pace. If it misses this many, small pieces can be what limits it.
+const MISSES_OF_SMALL_PIECES: usize = 2;
 /// The pieces that a disk has at once must not look like a stalled disk.
 const PIECE_WRITE_TIME_MAX: Duration = Duration::from_millis(400);
 /// Smaller pieces would use up the operations of a cloud volume.
@@ -66,11 +66,12 @@ const PIECE_BYTES_MIN: usize = if cfg!(chronik_sim) { 2 << 10 } else { 256 << 10
 const EXCLUDED_PIECE_BYTES_MIN: usize = 8 * PIECE_BYTES_MIN;
 const PIECE_BYTES_MAX: usize = 16 << 20;
 
-/// See the module.
+/// The controller of one disk.
 #[derive(Debug, Default)]
 pub(super) struct BulkPace {
-    /// All bulk bytes so far.
-    written: u64,
+    /// The totals at the last change of `activity`, with all bytes so far.
+    totals: Reading,
+    activity: Activity,
     /// The bulk bytes per second in the two intervals before `recent_end`. One of them can include a burst.
     recent_rates: [f64; 2],
     recent_end: Reading,
@@ -80,6 +81,7 @@ pub(super) struct BulkPace {
     has_steady_light_writes: bool,
     last_fast_write: Monotonic,
     interval: Interval,
+    history: History,
     /// The time of a light write that waits for no bulk bytes.
     latency: Duration,
     /// The shortest time of a recent group of any kind. It shows the latency also if light writes are rare.
@@ -93,54 +95,23 @@ pub(super) struct BulkPace {
     pause_end: Monotonic,
     /// See [`BulkBudget::set_excluded`](super::BulkBudget::set_excluded).
     pub is_excluded: bool,
-}
-
-/// The value of [`BulkPace::written`] at one time.
-#[derive(Clone, Copy, Debug, Default)]
-struct Reading {
-    at: Monotonic,
-    written: u64,
-}
-
-impl Reading {
-    fn rate_since(self, earlier: Self) -> f64 {
-        (self.written - earlier.written) as f64 / self.at.since(earlier.at).as_secs_f64()
-    }
-}
-
-/// The light writes of the current measurement.
-#[derive(Debug, Default)]
-struct Interval {
-    begin: Reading,
-    writes: u32,
-    stalls: u32,
-    total_time: Duration,
-    shortest_time: Option<Duration>,
-}
-
-/// The result of an interval.
-#[derive(Clone, Copy)]
-struct Measurement {
-    mean_time: Duration,
-    shortest_time: Duration,
-    stalls: u32,
-    bulk_rate: f64,
+    /// See [`BulkBudget::set_enabled`](super::BulkBudget::set_enabled).
+    pub is_disabled: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 enum Mode {
     #[default]
     Unpaced,
-    /// The rate of the disk is measured in the second delayed interval, when its burst is used up.
-    Delayed,
-    /// `rate` was set at the last delay. `best_rate` is the highest one that the disk has shown.
-    Paced { rate: f64, since: Monotonic, best_rate: f64, doubling_time: Duration },
+    /// The rate of the disk is measured from the second saturated interval on, when its burst is used up.
+    Measuring,
+    Paced(Limit),
 }
 
 impl BulkPace {
     /// Whether the disk has steady light writes.
     pub fn is_shared(&self, now: Monotonic) -> bool {
-        self.has_steady_light_writes && self.has_recent_light_write(now)
+        !self.is_disabled && self.has_steady_light_writes && self.has_recent_light_write(now)
     }
 
     fn has_recent_light_write(&self, now: Monotonic) -> bool {
@@ -151,11 +122,14 @@ impl BulkPace {
 
     /// The limit of bulk bytes per second, if there is one.
     pub fn rate(&self, now: Monotonic) -> Option<f64> {
-        let Mode::Paced { rate, since, doubling_time, .. } = self.mode else { return None };
-        let calm = now.since(since);
-        let growth = calm.div_duration_f64(doubling_time).powi(3);
-        let is_paced = calm < PACED_TIME && self.is_shared(now) && !self.is_excluded;
-        is_paced.then_some(rate * (1.0 + growth))
+        let Mode::Paced(limit) = &self.mode else { return None };
+        limit.pace(now).filter(|_| self.is_shared(now) && !self.is_excluded)
+    }
+
+    /// What the disk should write under the pace, which can rise far above its limit between two long intervals.
+    fn expected_rate(&self, now: Monotonic) -> Option<f64> {
+        let Mode::Paced(limit) = &self.mode else { return None };
+        Some(self.rate(now)?.min(limit.rate))
     }
 
     /// Nothing may be written before this time, not even in a turn that was reserved earlier.
@@ -164,19 +138,26 @@ impl BulkPace {
     }
 
     pub fn written(&self) -> u64 {
-        self.written
+        self.totals.written
     }
 
     pub fn piece_bytes(&self, now: Monotonic) -> usize {
         let [older, newer] = self.recent_rates;
-        let rate = match (self.rate(now), self.mode) {
-            // Between two long intervals, the pace can rise far above the rate of the disk.
-            (Some(pace), Mode::Paced { best_rate, .. }) => pace.min(best_rate),
-            _ => older.min(newer),
+        let (rate, usual_rate) = match self.expected_rate(now) {
+            Some(rate) => (rate, 0.0),
+            None => (older.min(newer), self.history.offered_rate()),
         };
-        let bytes = rate * self.piece_write_time().as_secs_f64();
+        // Pieces follow the rate, and with slow syncs the rate follows the pieces. Wide ones end that circle.
+        let wide_rate = if self.needs_wide_pieces() { older.max(newer) } else { usual_rate };
+
+        let narrow_bytes = rate * self.piece_write_time().as_secs_f64();
+        let bytes = narrow_bytes.max(wide_rate * WIDE_PIECE_TIME.as_secs_f64());
         let bytes_min = if self.is_excluded { EXCLUDED_PIECE_BYTES_MIN } else { PIECE_BYTES_MIN };
         (bytes as usize).clamp(bytes_min, PIECE_BYTES_MAX)
+    }
+
+    fn needs_wide_pieces(&self) -> bool {
+        self.history.missed_paces() >= MISSES_OF_SMALL_PIECES
     }
 
     fn piece_write_time(&self) -> Duration {
@@ -208,8 +189,14 @@ impl BulkPace {
         self.next_turn = Monotonic(self.next_turn.0.saturating_sub(unused));
     }
 
+    /// Sets the activity of the most active writer.
+    pub fn set_activity(&mut self, now: Monotonic, activity: Activity) {
+        self.totals = self.reading(now);
+        self.activity = activity;
+    }
+
     pub fn on_bulk_write(&mut self, now: Monotonic, bytes: usize) {
-        self.written += bytes as u64;
+        self.totals.written += bytes as u64;
         self.last_bulk_write = Some(now);
         if now.since(self.recent_end.at) >= self.interval_time() {
             let end = self.reading(now);
@@ -242,30 +229,22 @@ impl BulkPace {
     /// Counts a light write whose write and sync have taken `time`.
     pub fn on_light_write(&mut self, now: Monotonic, time: Duration) {
         let reading = self.reading(now);
-        let next_interval = Interval { begin: reading, ..Interval::default() };
         let continues = self.has_recent_light_write(now);
         self.last_light_write = Some(now);
         if !continues {
             self.has_steady_light_writes = false;
             self.mode = Mode::Unpaced;
-            self.interval = next_interval;
+            self.history = History::default();
+            self.interval = Interval::new(reading);
             return;
         }
 
         self.pause_after_stall(now, time);
-        self.interval.writes += 1;
-        self.interval.total_time += time;
-        let shortest = self.interval.shortest_time.map_or(time, |other| other.min(time));
-        self.interval.shortest_time = Some(shortest);
-        if now.since(self.interval.begin.at) >= self.interval_time() {
+        self.interval.add_light_write(time);
+        if self.interval.age(now) >= self.interval_time() {
             self.has_steady_light_writes = true;
-            let ended = std::mem::replace(&mut self.interval, next_interval);
-            let mean_time = ended.total_time / ended.writes;
-            let bulk_rate = reading.rate_since(ended.begin);
-            self.end_interval(
-                now,
-                Measurement { mean_time, shortest_time: shortest, stalls: ended.stalls, bulk_rate },
-            );
+            let ended = std::mem::replace(&mut self.interval, Interval::new(reading));
+            self.end_interval(now, ended.measure(reading));
         }
     }
 
@@ -278,60 +257,85 @@ impl BulkPace {
         // One stall delays several writes. And no pause helps a disk on which all of them are slow.
         let is_new = now.since(self.pause_end) >= time;
         let was_fast = now.since(self.last_fast_write) < INTERVAL_MIN * 2;
-        if delay > self.piece_time() * STALL_PIECES && is_new && was_fast {
-            self.interval.stalls += 1;
+        if delay <= self.piece_time() * STALL_PIECES || !is_new || !was_fast {
+            return;
+        }
+
+        self.interval.stalls += 1;
+        let [_, rate] = self.recent_rates;
+        let is_usual = rate >= RATE_MIN && self.history.is_usual(rate);
+        if !is_usual || self.rate(now).is_some() {
             self.pause_end = now.after(delay.mul_f64(PAUSE_SHARE).min(PAUSE_MAX));
             self.next_turn = self.next_turn.max(self.pause_end);
         }
     }
 
     fn reading(&self, now: Monotonic) -> Reading {
-        Reading { at: now, written: self.written }
+        self.totals.advanced(now, self.activity)
     }
 
     fn end_interval(&mut self, now: Monotonic, measured: Measurement) {
+        let expected_rate = self.expected_rate(now);
         self.latency = self.latency.min(measured.mean_time);
         let delay = measured.mean_time - self.latency;
-        let has_bulk = measured.bulk_rate >= RATE_MIN;
-        if !has_bulk {
+        // Under a pace, an interval without bulk writes can be one in which their queue drains.
+        if measured.bulk_rate < RATE_MIN && expected_rate.is_none() {
             // The disk can have become slower for good. If it has not, the next interval corrects this.
             self.latency += measured.shortest_time.saturating_sub(self.latency) / 8;
         }
-        if let Mode::Paced { best_rate, .. } = &mut self.mode {
-            // An average, because a single interval can include a burst.
-            *best_rate += (measured.bulk_rate - *best_rate).max(0.0) / 2.0;
-        }
 
-        if has_bulk && (delay > self.piece_time() || measured.stalls >= STALLS_PER_DELAY) {
-            self.mode = self.mode_after_delay(now, measured);
+        let condition = self.condition(measured);
+        self.mode = self.next_mode(now, measured, condition);
+        tracing::trace!(?measured, ?condition, mode = ?self.mode, "interval of bulk writes");
+
+        let is_paced = matches!(self.mode, Mode::Paced(_));
+        if is_paced && condition == Condition::Overloaded {
             // The queue of the disk drains first. Otherwise its rest would count as a further delay.
             self.next_turn = self.next_turn.max(now.after(delay.min(INTERVAL_MIN)));
-        } else if self.rate(now).is_none() {
-            self.mode = Mode::Unpaced;
+        }
+
+        let ended_rate = expected_rate.filter(|_| !is_paced);
+        let is_far_below =
+            ended_rate.is_some_and(|rate| measured.bulk_rate < rate * FOLLOWED_SHARE);
+        // The long queue of wide pieces also makes a disk miss its pace, which must not keep them wide.
+        let has_missed_pace = is_far_below && !self.needs_wide_pieces();
+        let is_saturated = condition != Condition::KeepsUp;
+        self.history.add(PastInterval { measured, is_saturated, has_missed_pace });
+        if ended_rate.is_some() && !is_far_below {
+            // The disk had no queue, so the delay was its latency. This takes the fastest write of seconds, because a
+            // value that is too high makes the pieces large, and so confirms itself.
+            self.latency = self.history.shortest_time().unwrap_or(self.latency);
         }
     }
 
-    fn mode_after_delay(&mut self, now: Monotonic, measured: Measurement) -> Mode {
-        let bulk_rate = measured.bulk_rate;
-        let (pace, best_rate, doubling_time) = match (self.mode, self.rate(now)) {
-            (Mode::Paced { best_rate, .. }, Some(pace)) => (pace, best_rate, DOUBLING_TIME),
-            (Mode::Delayed, _) => (bulk_rate, bulk_rate, FIRST_DOUBLING_TIME),
-            (Mode::Unpaced | Mode::Paced { .. }, _) => return Mode::Delayed,
-        };
-        let rate = pace.min(best_rate) * DECREASE;
-        if rate >= best_rate / 2.0 {
-            return Mode::Paced { rate, since: now, best_rate, doubling_time };
+    fn next_mode(&self, now: Monotonic, measured: Measurement, condition: Condition) -> Mode {
+        let is_overloaded = condition == Condition::Overloaded;
+        let is_usual = self.history.is_usual(measured.bulk_rate);
+        match (self.mode, self.rate(now)) {
+            (Mode::Paced(limit), Some(pace)) => {
+                // A delay must not lower the pace to a limit that is left from an earlier load.
+                let is_left_over = pace > limit.rate && measured.bulk_rate < pace * FOLLOWED_SHARE;
+                if is_left_over && is_usual && is_overloaded {
+                    return Mode::Unpaced;
+                }
+                limit.after(now, pace, measured, condition).map_or(Mode::Unpaced, Mode::Paced)
+            }
+            _ if is_usual || condition == Condition::KeepsUp => Mode::Unpaced,
+            (Mode::Measuring, _) if is_overloaded => {
+                Mode::Paced(Limit::new(now, self.history.saturated_rate(measured)))
+            }
+            _ => Mode::Measuring,
         }
+    }
 
-        // Either the disk has lost rate and is measured again, or bulk writes do not cause the delay. The latency then
-        // rises only in steps, because a value that is too high makes the pieces large, and so confirms itself.
-        if bulk_rate >= pace * FOLLOWED_SHARE {
-            let doubled = self.piece_time() * 2 / SYNCS_PER_PIECE;
-            self.latency = measured.mean_time.min(doubled).max(measured.shortest_time);
+    fn condition(&self, measured: Measurement) -> Condition {
+        let slow_time = self.latency + self.piece_time();
+        if measured.bulk_rate < RATE_MIN || !measured.is_saturated(slow_time) {
+            Condition::KeepsUp
+        } else if measured.mean_time > slow_time || measured.stalls >= STALLS_PER_DELAY {
+            Condition::Overloaded
+        } else {
+            Condition::Saturated
         }
-        Mode::Unpaced
     }
 }
-
-#[cfg(test)]
-mod tests;
