@@ -34,7 +34,7 @@ fn newest_file(data: &Path, entry: &str) -> (PathBuf, u64) {
         |line: &str| line.split_once("): file ")?.1.split(',').next()?.parse::<u64>().ok();
     let header = listing.lines().max_by_key(|line| sequence(line)).unwrap();
     let content = listing.split_once(header).unwrap().1;
-    let before_entry = content.split_once(entry).expect(&listing).0;
+    let before_entry = content.split_once(entry).unwrap().0;
     let group = before_entry.lines().rfind(|line| line.contains(" group ")).unwrap();
 
     let first_word = |line: &str| line.split_whitespace().next().unwrap().to_owned();

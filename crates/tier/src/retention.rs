@@ -1,6 +1,6 @@
 //! Retention of a tier: whole objects by age and by size, as a log does it with segments.
 //!
-//! **Invariant:** records without timestamps expire by the time of their object in the store, and so not before their
+//! **Invariant:** an object without any timestamp expires by its time in the store, and so not before its
 //! upload. An object of unknown age is removed together with the next one.
 
 use std::collections::BTreeMap;

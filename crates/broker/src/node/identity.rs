@@ -109,7 +109,7 @@ pub enum IdentityError {
         record: PathBuf,
     },
     /// This data directory has been used, and the journal is missing.
-    #[error("{} has been used by this node, but neither log.dirs nor journal.dir has its journal; mount the disk with the journal, and restore these keys. If that disk is lost, empty all data directories (docs/operations.md#replace-a-disk-or-a-node)", .0.display())]
+    #[error("{} has been used by this node, but neither log.dirs nor journal.dir has its journal; mount the disk with the journal, and restore these keys. If this directory is a copy, copy it again from the stopped node. If that disk is lost, empty all data directories (docs/operations.md#replace-a-disk-or-a-node)", .0.display())]
     NoJournal(PathBuf),
     /// The directory that owns the journal is missing.
     #[error("the journal in {} belongs to the data directory with directory.id={id} in meta.properties, which is none of log.dirs; mount its disk, and list it. If it is lost, empty the journal and all data directories (docs/operations.md#replace-a-disk-or-a-node)", journal.display())]

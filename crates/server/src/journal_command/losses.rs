@@ -62,7 +62,8 @@ fn effects(skip: &JournalSkip) -> Vec<String> {
     if skip.journals().any(|journal| journal.has_unknown_entries) {
         lines.push(
             "Some entries cannot be read at all. If they had the last records of a log, those \
-             are lost too, and are not named here."
+             are lost too, and are not named here. In a partition without another replica, new \
+             records then get the lost offsets: reset the groups that are beyond its end."
                 .to_owned(),
         );
     }
