@@ -99,7 +99,8 @@ impl Log {
         if batch.header.is_idempotent() || state.config.write_caching != WriteCaching::Off {
             state = self.load_producers(state)?;
         }
-        let checked = LeaderAppend { header: &batch.header, marker, epoch, origin };
+        let checked =
+            LeaderAppend { header: &batch.header, batch: &batch.batch, marker, epoch, origin };
         if let Some(duplicate) = self.check(&mut state, &checked)? {
             return Ok(duplicate);
         }
@@ -301,7 +302,7 @@ impl LogState {
         append: &LeaderAppend<'_>,
         now: i64,
     ) -> Result<Option<AppendInfo>, AppendError> {
-        let LeaderAppend { header, marker, epoch, origin } = *append;
+        let LeaderAppend { header, batch, marker, epoch, origin } = *append;
         let unknown = Producers::default();
         let loaded = self.written.as_mut().and_then(|written| written.producers.loaded_mut());
         let producers = match loaded {
@@ -321,7 +322,7 @@ impl LogState {
         };
         match (origin, marker) {
             (AppendOrigin::Client, _) => {
-                if let SequenceCheck::Duplicate(first) = producers.check_sequence(header)? {
+                if let SequenceCheck::Duplicate(first) = producers.check_sequence(header, batch)? {
                     let (base, last) = (first.base_offset(), first.last_offset);
                     return Ok(Some(duplicate(base, last, first.timestamp)));
                 }
@@ -338,6 +339,11 @@ impl LogState {
         {
             let is_known = producers.contains(header.producer_id);
             self.verifications.check(header, epoch, is_known)?;
+
+            let loaded = self.written.as_mut().and_then(|written| written.producers.loaded_mut());
+            if let Some(producers) = loaded {
+                producers.remember_batch_after_abort(header, batch);
+            }
         }
         Ok(None)
     }
@@ -353,8 +359,13 @@ impl LogState {
         if let Some(producers) = loaded {
             let coordinator_epoch = marker.coordinator_epoch;
             let offset = header.base_offset;
-            let marker =
-                AppendedMarker { coordinator_epoch, prepare_offset, offset, result: marker.result };
+            let marker = AppendedMarker {
+                coordinator_epoch,
+                prepare_offset,
+                offset,
+                result: marker.result,
+                batch_after_abort: None,
+            };
             producers.remember_marker(header.producer_id, marker);
         }
     }
@@ -363,6 +374,7 @@ impl LogState {
 /// An append of the leader before offsets are assigned.
 struct LeaderAppend<'a> {
     header: &'a BatchHeader,
+    batch: &'a [u8],
     marker: Option<EndTransactionMarker>,
     epoch: LeaderEpoch,
     origin: AppendOrigin,

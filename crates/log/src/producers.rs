@@ -15,8 +15,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_protocol::batch::{
-    BatchHeader, EndTransactionMarker as Marker, TimestampType, TransactionResult,
+    BatchHeader, EndTransactionMarker as Marker, HEADER_BYTES, TimestampType, TransactionResult,
 };
+use chronik_types::crc32c;
 use chronik_types::{Offset, ProducerEpoch, ProducerId, TransactionProtocol};
 
 use crate::append::MarkerChecks;
@@ -83,6 +84,26 @@ pub(crate) struct AppendedMarker {
     /// The offset of the marker in this log.
     pub(crate) offset: Offset,
     pub(crate) result: TransactionResult,
+    /// The first batch of the next transaction, if this marker is an abort.
+    pub(crate) batch_after_abort: Option<RecordsDigest>,
+}
+
+/// What distinguishes the records of two batches with the same sequence number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct RecordsDigest {
+    crc: u32,
+    /// `None` for the append time, which differs for each copy.
+    max_timestamp: Option<i64>,
+}
+
+impl RecordsDigest {
+    fn of(header: &BatchHeader, batch: &[u8]) -> Self {
+        let has_create_time = header.attributes.timestamp_type() == TimestampType::CreateTime;
+        Self {
+            crc: crc32c(batch.get(HEADER_BYTES..).unwrap_or_default()),
+            max_timestamp: has_create_time.then_some(header.max_timestamp),
+        }
+    }
 }
 
 impl ProducerEntry {
@@ -108,17 +129,15 @@ impl ProducerEntry {
 
     /// Whether a late batch of an aborted transaction has begun the open one, with the sequence number of this batch.
     /// The log cannot recognize the late batch when it arrives, because librdkafka uses its sequence numbers again.
-    fn has_late_batch_instead_of(&self, header: &BatchHeader) -> bool {
-        let is_after_abort =
-            self.last_marker.is_some_and(|marker| marker.result == TransactionResult::Abort);
+    fn has_late_batch_instead_of(&self, header: &BatchHeader, batch: &[u8]) -> bool {
+        let digest = self.last_marker.and_then(|marker| marker.batch_after_abort);
         let is_first = |batch: &&BatchMetadata| self.transaction_start == Some(batch.base_offset());
-        let Some(first) = self.batches.iter().find(is_first) else { return false };
+        let Some((first, digest)) = self.batches.iter().find(is_first).zip(digest) else {
+            return false;
+        };
 
-        // A retry has the same records. The append time differs for each copy.
-        let has_other_time = header.attributes.timestamp_type() == TimestampType::CreateTime
-            && header.max_timestamp != first.timestamp;
-        let is_retry = header.last_sequence() == first.last_sequence && !has_other_time;
-        is_after_abort && header.base_sequence == first.first_sequence && !is_retry
+        // A retry has the same records.
+        header.base_sequence == first.first_sequence && RecordsDigest::of(header, batch) != digest
     }
 
     fn expired(&self, now: i64, expiration_ms: i64) -> bool {
@@ -241,6 +260,7 @@ impl Producers {
     pub(crate) fn check_sequence(
         &self,
         header: &BatchHeader,
+        batch: &[u8],
     ) -> Result<SequenceCheck, AppendError> {
         // An unknown producer can start at any sequence number: its state can have expired or been
         // deleted.
@@ -258,7 +278,7 @@ impl Producers {
         if same_epoch
             && header.attributes.is_transactional()
             && (producer.batches.iter().any(is_reused)
-                || producer.has_late_batch_instead_of(header))
+                || producer.has_late_batch_instead_of(header, batch))
         {
             return Err(AppendError::SequenceOfEndedTransaction {
                 producer_id: header.producer_id.0,
@@ -328,6 +348,17 @@ impl Producers {
     pub(crate) fn remember_marker(&mut self, id: ProducerId, marker: AppendedMarker) {
         if let Some(producer) = self.by_id.get_mut(&id.0) {
             producer.last_marker = Some(marker);
+        }
+    }
+
+    /// Remembers the records of a batch that is about to be appended, if it is the first one after an abort.
+    pub(crate) fn remember_batch_after_abort(&mut self, header: &BatchHeader, batch: &[u8]) {
+        if let Some(producer) = self.by_id.get_mut(&header.producer_id.0)
+            && producer.transaction_start.is_none()
+            && let Some(marker) = &mut producer.last_marker
+            && marker.result == TransactionResult::Abort
+        {
+            marker.batch_after_abort = Some(RecordsDigest::of(header, batch));
         }
     }
 

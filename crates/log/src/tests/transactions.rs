@@ -477,11 +477,12 @@ fn transaction_fails_if_a_late_batch_has_taken_its_first_sequence() {
     // This batch was sent before the abort.
     test.begin_transaction(0, 1);
 
-    for times in [&[2][..], &[1, 1]] {
+    // That batch has one record with the time 1 and the value `value`.
+    for (times, value) in [(&[2][..], b"value"), (&[1, 1], b"value"), (&[1], b"other")] {
         let mut builder =
             BatchBuilder::new().producer(PRODUCER, ProducerEpoch(0), 1).transactional();
         for time in times {
-            builder.append(Timestamp(*time), None, Some(b"other"), &[]).unwrap();
+            builder.append(Timestamp(*time), None, Some(value), &[]).unwrap();
         }
         let appended =
             test.append_as_leader(valid(builder.build().unwrap()), 1, AppendOrigin::Client);
