@@ -4,8 +4,8 @@
 //! gives up the connection, and repeats the request or aborts. The first copy can then arrive during the next transaction,
 //! and only its connection shows that it is late. So the broker closes that connection without a response.
 //!
-//! A client that still uses the connection connects again and repeats the request, so a wrong suspicion costs no
-//! transaction.
+//! After a move of a coordinator, a connection can only be suspected. That is done for clients that connect again and
+//! repeat the request, so that a wrong suspicion costs no transaction.
 //!
 //! **Not here:** the newest connection for requests to the transaction coordinator (`chronik-coordinator`); batches that
 //! their sequence numbers show as late (`chronik-log`).
@@ -16,7 +16,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use chronik_coordinator::transaction::ProducerIdentity;
 use chronik_coordinator::{ClientConnection, ClientInfo};
 use chronik_coordinator_runtime::coordinator::TermStart;
-use chronik_net::Connection;
+use chronik_net::{ClientSoftware, Connection};
 use chronik_types::{ProducerEpoch, ProducerId};
 use parking_lot::Mutex;
 
@@ -93,11 +93,12 @@ pub(crate) fn transaction_client<'c>(
     let coordinators = &ctx.broker.coordinators;
     let term = coordinators.transactions.term_start(coordinators, transactional_id);
 
-    // After a restart of the coordinator, other clients search for it again. librdkafka connects to the same address,
-    // so it can have sent the request for a term of the previous process.
-    let outlasts_restart = ctx.connection.software().is_some_and(is_librdkafka);
+    // A restart of this broker can have ended an earlier term, of which this process does not know. librdkafka then
+    // connects to the same address again, and sends its request without a search for the coordinator.
+    let ignores_restarts = ctx.connection.software().is_some_and(is_librdkafka);
     let spans_terms = term.is_some_and(|term| {
-        (!term.is_first || outlasts_restart) && is_older(&ctx.connection, term)
+        let can_have_earlier_term = !term.is_first || ignores_restarts;
+        can_have_earlier_term && is_suspect(&ctx.connection, term)
     });
 
     let connection = ClientConnection { number: ctx.connection.id, spans_terms };
@@ -114,7 +115,7 @@ pub(crate) fn are_offsets_late(
 ) -> bool {
     let broker = &ctx.broker;
     let term = broker.coordinators.groups.term_start(&broker.coordinators, group);
-    if term.is_some_and(|term| !term.is_first && is_older(&ctx.connection, term)) {
+    if term.is_some_and(|term| !term.is_first && is_suspect(&ctx.connection, term)) {
         return true;
     }
 
@@ -122,8 +123,15 @@ pub(crate) fn are_offsets_late(
     !broker.producer_connections.accept(write, transactional_id, producer, ctx.connection.id)
 }
 
-fn is_older(connection: &Connection, term: TermStart) -> bool {
-    connection.open_since.is_some_and(|since| since < term.at)
+/// Whether a request on this connection can be from before the term, and its client survives the end of the connection.
+fn is_suspect(connection: &Connection, term: TermStart) -> bool {
+    let is_older = connection.open_since.is_some_and(|since| since < term.at);
+    is_older && connection.software().is_some_and(repeats_requests)
+}
+
+/// kafkajs fails instead, and cannot continue after a failed commit. So it does not cause late copies either.
+fn repeats_requests(client: &ClientSoftware) -> bool {
+    is_librdkafka(client) || ["apache-kafka-java", "kgo", "sarama"].contains(&&*client.name)
 }
 
 /// Closes the connection of a late request.

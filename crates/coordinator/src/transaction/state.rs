@@ -89,7 +89,8 @@ pub(super) struct Transaction {
     pub(super) outstanding: PartitionSet,
     /// The newest connection with a V1 request of the current producer. The producer keeps its epoch from one
     /// transaction to the next, so only the connection distinguishes a late copy of an older request.
-    /// `None` from a load until the next such request: the producer can have used other coordinators.
+    /// `None` from a load until the next such request: the producer can have used other coordinators. A new
+    /// producer begins with `Some(0)`, which is below each connection.
     pub(super) connection: Option<u64>,
     /// In Ongoing, the time when the transaction is aborted. In Prepare, the time of the next attempt to append
     /// the Complete record, if the last one has failed.

@@ -5,9 +5,17 @@ use chronik_types::{BrokerId, Monotonic};
 
 use super::*;
 
-/// A connection that is newer than those with a lower `id`.
+/// A connection of Java that is newer than those with a lower `id`.
 fn connection(id: u64, open_since: Monotonic) -> Arc<Connection> {
+    connection_of_client(Some("apache-kafka-java"), id, open_since)
+}
+
+fn connection_of_client(name: Option<&str>, id: u64, open_since: Monotonic) -> Arc<Connection> {
     let mut connection = connection_of(None);
+    if let Some(name) = name {
+        connection.set_software(ClientSoftware { name: name.into(), version: "1".into() });
+    }
+
     let fields = Arc::get_mut(&mut connection).unwrap();
     fields.id = id;
     fields.open_since = Some(open_since);
@@ -91,6 +99,24 @@ async fn late_requests_are_discarded_after_the_coordinator_has_moved_back() {
     cluster.stop().await;
 }
 
+/// kafkajs does not name itself, and fails when its connection ends.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_that_may_not_repeat_requests_keeps_its_connection() {
+    let cluster = start().await;
+    let mut producer = start_producer(&cluster).await;
+    producer.connection = connection_of_client(None, 1, Monotonic::default());
+    producer.produce(&cluster, "one").await;
+    producer.commit_offset(&cluster, 4).await;
+    move_coordinator(&cluster, 1, 2).await;
+    move_coordinator(&cluster, 2, 1).await;
+
+    let healthy = Arc::clone(&producer.connection);
+    assert!(!is_discarded(&healthy, producer.commit_offset(&cluster, 5)).await);
+    assert!(!is_discarded(&healthy, producer.end(cluster.broker(1), true)).await);
+    assert_eq!(consume_all(&cluster).await, ["one"]);
+    cluster.stop().await;
+}
+
 /// After a restart, the next term of a broker is the first one of its process.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn late_request_of_librdkafka_is_discarded_in_the_first_term() {
@@ -99,13 +125,11 @@ async fn late_request_of_librdkafka_is_discarded_in_the_first_term() {
     producer.produce(&cluster, "one").await;
     move_coordinator(&cluster, 1, 2).await;
 
-    let software = || ClientSoftware { name: "librdkafka".into(), version: "2.12.0".into() };
+    producer.connection = connection_of_client(Some("librdkafka"), 1, Monotonic::default());
     let old = Arc::clone(&producer.connection);
-    old.set_software(software());
     assert!(is_discarded(&old, producer.end(cluster.broker(2), false)).await);
 
-    producer.connection = connection(2, cluster.broker(2).now());
-    producer.connection.set_software(software());
+    producer.connection = connection_of_client(Some("librdkafka"), 2, cluster.broker(2).now());
     assert_eq!(producer.end(cluster.broker(2), true).await, ErrorCode::None);
     assert_eq!(consume_all(&cluster).await, ["one"]);
     cluster.stop().await;
