@@ -7,6 +7,7 @@
 //! **Invariants**
 //! - Without a claim, no replica is elected before each one that could be better has reported its log, unless the
 //!   topic or an operator allows the loss of records.
+//! - The same permission is needed for an election that discards records which a replica knows to be committed.
 //! - A claim gives way only to a log that continues that of the claimant, so that election is clean.
 //!
 //! **Not here:** the requests for the logs (`chronik-core`), the election (`handlers::elect_leaders`).
@@ -14,7 +15,7 @@
 use chronik_metadata::{MetadataImage, Partition, StorageHealth};
 use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Offset, TopicPartition};
 
-use crate::features::{RECORD_VERSION, RECOVERY_LEVEL};
+use crate::features::{RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL};
 use crate::handlers::BestReplica;
 use crate::mutations;
 use crate::options::Options;
@@ -31,6 +32,8 @@ pub struct LogExtent {
     pub last_epoch: LeaderEpoch,
     /// The last epochs with their first offsets, in ascending order.
     pub epoch_starts: Vec<(LeaderEpoch, Offset)>,
+    /// The records below this offset are known to be committed. Releases before 0.14.0 report 0.
+    pub high_watermark: Offset,
 }
 
 impl LogExtent {
@@ -40,14 +43,29 @@ impl LogExtent {
         end: Offset::ZERO,
         last_epoch: LeaderEpoch::NONE,
         epoch_starts: Vec::new(),
+        high_watermark: Offset::ZERO,
     };
+
+    /// The epoch of the record before `end`, unless it is older than the reported epochs.
+    fn epoch_before(&self, end: Offset) -> Option<LeaderEpoch> {
+        self.epoch_starts.iter().rfind(|(_, start)| *start < end).map(|(epoch, _)| *epoch)
+    }
+
+    /// Whether `other` has committed records that this log lacks, and that neither a deletion nor the unclean election
+    /// of `unclean_epoch` has given up.
+    fn lacks_committed_of(&self, other: &Self, unclean_epoch: Option<LeaderEpoch>) -> bool {
+        let end = other.high_watermark;
+        let Some(epoch) = other.epoch_before(end) else { return false };
+        let is_given_up = end <= self.start.max(other.start) || unclean_epoch > Some(epoch);
+        let has_other_records = self.epoch_before(end).is_some_and(|own| own != epoch);
+        !is_given_up && (self.end < end || has_other_records)
+    }
 
     /// Whether this log has all records of `other` that were not deleted, and further ones. One leader has written the
     /// records of an epoch, so two logs are equal up to an offset that has the same epoch in both.
     fn continues(&self, other: &Self) -> bool {
-        let epoch = self.epoch_starts.iter().rfind(|(_, start)| *start < other.end);
         let has_all =
-            other.end <= self.start || epoch.is_some_and(|(epoch, _)| *epoch == other.last_epoch);
+            other.end <= self.start || self.epoch_before(other.end) == Some(other.last_epoch);
         has_all && self.end > other.end && self.start >= other.start
     }
 }
@@ -154,6 +172,26 @@ pub fn choose(
         broker_epoch: image.broker(broker_id)?.epoch,
         is_complete: !claimants.is_empty(),
     })
+}
+
+/// The replicas with committed records that the election of `elected` would discard. The logs have then diverged, and only
+/// an operator can give up one side. Before [`RELEASE_14_LEVEL`], an earlier election can already have given them up.
+#[must_use]
+pub fn diverged_from(
+    image: &MetadataImage,
+    elected: &BestReplica,
+    logs: &[(BrokerId, LogExtent)],
+) -> Vec<BrokerId> {
+    let elected_log = logs.iter().find(|(id, _)| *id == elected.broker_id);
+    let Some(((_, elected_log), partition)) = elected_log.zip(image.partition(elected.tp)) else {
+        return Vec::new();
+    };
+    if image.feature(RECORD_VERSION) < Some(RELEASE_14_LEVEL) {
+        return Vec::new();
+    }
+
+    let would_lose = |log| elected_log.lacks_committed_of(log, partition.unclean_epoch());
+    logs.iter().filter(|(_, log)| would_lose(log)).map(|(id, _)| *id).collect()
 }
 
 /// The replica with the best of these logs; of equal ones, the first.

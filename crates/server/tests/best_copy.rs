@@ -126,14 +126,28 @@ fn a_follower_keeps_the_committed_records_that_its_leader_lacks() {
 }
 
 #[test]
-fn committed_records_give_way_to_newer_ones_only_with_an_unclean_election_and_an_event() {
-    let mut cluster = led_by_a_snapshot("diverged-leader");
-    produce(&cluster, 1, "c");
-    cluster.start_node(3, &ONE_REPLICA);
-    cluster.run_until("events", "orders-0 although it can lack acknowledged records");
-    cluster.run_until("events", "at offsets 1 to 1. Node 3 discards them");
-    cluster.run("cluster health --nodes 4 --wait 40s");
-    assert_eq!(cluster.run("consume orders --all -f %s"), "ac");
+fn only_an_operator_chooses_between_two_logs_with_different_committed_records() {
+    for keeps_older in [false, true] {
+        let mut cluster = led_by_a_snapshot("diverged-leader");
+        produce(&cluster, 1, "c");
+        cluster.start_node(3, &ONE_REPLICA);
+        wait_for_problem(&cluster, "lacks committed records of node 3, so no leader is elected");
+
+        if keeps_older {
+            stop(&mut cluster, 4);
+        }
+        cluster.run("partition elect --unclean --yes");
+        if keeps_older {
+            let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
+            cluster.start_node(4, &["process.roles=broker", &listeners]);
+        }
+
+        let (loser, records) = if keeps_older { (4, "ab") } else { (3, "ac") };
+        cluster.run_until("events", "orders-0 although it can lack acknowledged records");
+        cluster.run_until("events", &format!("at offsets 1 to 1. Node {loser} discards them"));
+        cluster.run("cluster health --nodes 4 --wait 40s");
+        assert_eq!(cluster.run("consume orders --all -f %s"), records);
+    }
 }
 
 #[test]

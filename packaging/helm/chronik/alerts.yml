@@ -59,6 +59,15 @@ groups:
           description: >-
             Start the nodes that `chronik cluster health` names. If they are lost, run `chronik partition elect --unclean`.
 
+      - alert: ChronikReplicasDiverged
+        expr: max by (job) (chronik_problems{kind="replicas_diverged"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: an election would discard committed records"
+          description: >-
+            Save the records of the nodes that `chronik cluster health` names. Then run `chronik partition elect --unclean`.
+
       - alert: ChronikWritesRejected
         expr: max by (job) (chronik_problems{kind="below_min_isr"}) > 0
         for: 1m

@@ -360,6 +360,7 @@ fn recovery_samples(version: u32) -> [Sample; 15] {
         end: Offset(6),
         last_epoch: LeaderEpoch(7),
         epoch_starts: vec![(LeaderEpoch(7), Offset(1))],
+        high_watermark: Offset::ZERO,
     };
     let extents = LogExtents { broker_epoch, logs: vec![Some(log), None, Some(LogExtent::EMPTY)] };
     let best = vec![BestReplica { tp, leader_epoch, broker_id, broker_epoch, is_complete: true }];
@@ -651,7 +652,9 @@ fn role_samples(version: u32) -> Vec<Sample> {
     changes.into_iter().chain(others).collect()
 }
 
-fn incomplete_leader_samples(version: u32) -> [Sample; 2] {
+fn incomplete_leader_samples(version: u32) -> [Sample; 3] {
+    use chronik_controller::unclean_recovery::LogExtent;
+    use chronik_core::controller::unclean_recovery::logs::LogExtents;
     use chronik_types::{LeaderEpoch, TopicId, TopicPartition, Uuid};
 
     let request = Request::ReportIncompleteLeader(chronik_controller::ReportIncompleteLeader {
@@ -662,7 +665,10 @@ fn incomplete_leader_samples(version: u32) -> [Sample; 2] {
     });
     let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
     let response = completed(Response::ReportIncompleteLeader(Ok(())));
+    let log = LogExtent { high_watermark: Offset(5), ..LogExtent::EMPTY };
+    let extents = LogExtents { broker_epoch: BrokerEpoch(300), logs: vec![Some(log)] };
     [
+        sample(kind::LOG_EXTENTS, "high watermark", &Ok::<_, ErrorCode>(extents), version),
         sample(kind::FORWARD, "ReportIncompleteLeader", &request, version),
         sample(kind::FORWARDED, "ReportIncompleteLeader", &response, version),
     ]

@@ -67,12 +67,42 @@ pub(crate) fn the_last_in_sync_replica_has_no_claim_after_the_loss_of_its_disk()
 }
 
 #[test]
+fn only_committed_records_that_are_still_wanted_count_as_lacking() {
+    let log = |start, end, high_watermark, epochs: &[(i32, i64)]| LogExtent {
+        start: Offset(start),
+        end: Offset(end),
+        high_watermark: Offset(high_watermark),
+        epoch_starts: epochs.iter().map(|(epoch, at)| (LeaderEpoch(*epoch), Offset(*at))).collect(),
+        ..LogExtent::EMPTY
+    };
+    let best = log(5, 20, 0, &[(1, 5), (3, 10)]);
+    for (other, unclean_epoch, is_lacking) in [
+        (log(0, 15, 15, &[(1, 0)]), None, true),
+        (log(0, 30, 30, &[(1, 0)]), Some(1), true),
+        (log(0, 30, 30, &[(1, 0)]), Some(3), false),
+        (log(0, 30, 10, &[(1, 0)]), None, false),
+        (log(0, 30, 5, &[(0, 0)]), None, false),
+        (log(30, 30, 30, &[(1, 20)]), None, false),
+        (log(0, 15, 15, &[(1, 0), (3, 10)]), None, false),
+    ] {
+        let lacks = best.lacks_committed_of(&other, unclean_epoch.map(LeaderEpoch));
+        assert_eq!(lacks, is_lacking, "{other:?} {unclean_epoch:?}");
+    }
+}
+
+#[test]
 fn the_claim_of_a_crashed_broker_gives_way_only_to_a_better_log() {
     let log = |start, end, epochs: &[(i32, i64)]| {
         let epoch_starts: Vec<_> =
             epochs.iter().map(|(epoch, at)| (LeaderEpoch(*epoch), Offset(*at))).collect();
         let last_epoch = epoch_starts.last().unwrap().0;
-        LogExtent { start: Offset(start), end: Offset(end), last_epoch, epoch_starts }
+        LogExtent {
+            start: Offset(start),
+            end: Offset(end),
+            last_epoch,
+            epoch_starts,
+            ..LogExtent::EMPTY
+        }
     };
     let own = || (3, log(5, 10, &[(0, 0)]));
     let cases = [

@@ -148,7 +148,7 @@ messages! {
     struct ElectLeaders { 1 = election, 2 = partitions, 3 = best }
     struct BestReplica { 1 = tp, 2 = leader_epoch, 3 = broker_id, 4 = broker_epoch, 5 = is_complete }
     struct LogExtents { 1 = broker_epoch, 2 = logs }
-    struct LogExtent { 1 = start, 2 = end, 3 = last_epoch, 4 = epoch_starts }
+    struct LogExtent { 1 = start, 2 = end, 3 = last_epoch, 4 = epoch_starts, 5 = high_watermark }
     struct NewerImage { 1 = end, 2 = serves_clients }
     struct Detour { 1 = to, 2 = kind, 3 = head, 4 = timeout_ms }
     struct ElectLeaderResult { 1 = topic, 2 = partition, 3 = result }

@@ -37,13 +37,29 @@ pub struct UncleanRecovery {
     waiting: Mutex<Waiting>,
 }
 
-/// The partitions that have got no leader in the last round, because logs were missing.
+/// The partitions that have got no leader in the last round.
 #[derive(Clone, Debug, Default)]
 pub struct Waiting {
+    /// With the nodes whose logs are missing.
+    pub for_logs: WaitingPartitions,
+    /// With the nodes whose committed records the best log lacks.
+    pub for_operator: WaitingPartitions,
+}
+
+/// Partitions that wait for the same reason.
+#[derive(Clone, Debug, Default)]
+pub struct WaitingPartitions {
     pub partitions: usize,
     pub topics: BTreeSet<TopicId>,
-    /// The nodes of the missing logs.
     pub nodes: BTreeSet<BrokerId>,
+}
+
+impl WaitingPartitions {
+    fn add(&mut self, tp: TopicPartition, nodes: &[BrokerId]) {
+        self.partitions += 1;
+        self.topics.insert(tp.topic_id);
+        self.nodes.extend(nodes);
+    }
 }
 
 impl UncleanRecovery {
@@ -58,6 +74,8 @@ struct Comparison {
     logs: Vec<(BrokerId, LogExtent)>,
     /// The replicas that could be better.
     missing: Vec<BrokerId>,
+    /// The replicas with committed records that `best` lacks.
+    diverged: Vec<BrokerId>,
     best: Option<BestReplica>,
 }
 
@@ -118,14 +136,13 @@ async fn round(
             }
             let has_waited =
                 still_responding.get(&tp).is_some_and(|at| now.since(*at) >= GRACE_TIME);
-            // With all logs, no better one exists. The grace time runs only where a replica has a claim, or the topic
-            // allows the loss of records.
-            if comparison.missing.is_empty() || has_waited {
-                decided.push(comparison);
-            } else if required == Required::All {
-                waiting.partitions += 1;
-                waiting.topics.insert(tp.topic_id);
-                waiting.nodes.extend(comparison.missing);
+            let Comparison { missing, diverged, .. } = &comparison;
+            match required {
+                Required::All if !missing.is_empty() => waiting.for_logs.add(tp, missing),
+                Required::All if !diverged.is_empty() => waiting.for_operator.add(tp, diverged),
+                // The grace time runs only where a replica has a claim, or the topic allows the loss of records.
+                Required::Responding if !missing.is_empty() && !has_waited => {}
+                Required::All | Required::Responding => decided.push(comparison),
             }
         }
         elect(core, image, &decided).await;
@@ -274,5 +291,6 @@ fn comparison(
     }
 
     let best = rules::choose(image, tp, &logs);
-    Comparison { logs, missing, best }
+    let diverged = best.map_or_else(Vec::new, |best| rules::diverged_from(image, &best, &logs));
+    Comparison { logs, missing, diverged, best }
 }

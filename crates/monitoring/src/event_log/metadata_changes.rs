@@ -437,7 +437,7 @@ impl PartitionEvent {
             ),
             Self::Leaderless(id) => {
                 let text = format!(
-                    "No node can lead {partitions} because node {id} is not active and no other node has all records."
+                    "No node can lead {partitions} after node {id}, because no active node is known to have all records."
                 );
                 (vec![id], Severity::Bad, text)
             }

@@ -31,6 +31,10 @@ kinds! {
         "Start these nodes; their log output names logs that they cannot open. If they are lost for good, this command \
          elects the best running replica, and records that only they had are lost.",
         "chronik partition elect --unclean";
+    REPLICAS_DIVERGED: "replicas_diverged", Bad,
+        "Save the records of these nodes if you need them (docs/cluster.md#replicas-with-different-records). This \
+         command then elects the running replica with the newest records, and the others discard what it lacks.",
+        "chronik partition elect --unclean";
     BELOW_MIN_ISR: "below_min_isr", Bad,
         "Start the nodes of the missing replicas, or resolve their other problems. Writes continue when the \
          replicas have caught up.",

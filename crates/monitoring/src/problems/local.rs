@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
-use chronik_core::controller::unclean_recovery::Waiting;
+use chronik_core::controller::unclean_recovery::WaitingPartitions;
 use chronik_core::node::cleanup_pause;
 use chronik_core::problem::{Problem, by_count, name_nodes};
 use chronik_log::{Volume, VolumeHealth};
@@ -14,7 +14,8 @@ use chronik_types::{BrokerId, Timestamp, TopicPartition};
 use super::kinds::{
     CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, CLEANUP_PAUSED, DIRECTORY_OFFLINE,
     DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA, HANGING_TRANSACTION,
-    JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
+    JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, REPLICAS_DIVERGED, UNSUPPORTED_CLIENT,
+    VOTER_ABSTAINS,
 };
 use super::{slow_disk, topic_case, voters};
 use crate::Monitoring;
@@ -35,6 +36,7 @@ pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
     faults.extend(slow_disk::problems(&monitoring.core));
     faults.extend(offline_directories(monitoring));
     faults.extend(awaited_replicas(monitoring));
+    faults.extend(diverged_replicas(monitoring));
     faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.known_problems()));
     faults.extend(abstention(monitoring));
     faults.extend(voters::missing(&monitoring.core));
@@ -230,7 +232,8 @@ fn only_replicas(monitoring: &Monitoring, volume: &Volume) -> Option<String> {
 
 /// Partitions whose election waits for replicas that could be the best. Only the leader of the quorum knows them.
 fn awaited_replicas(monitoring: &Monitoring) -> Option<Problem> {
-    let Waiting { partitions, topics, nodes } = monitoring.core.unclean_recovery.waiting();
+    let WaitingPartitions { partitions, topics, nodes } =
+        monitoring.core.unclean_recovery.waiting().for_logs;
     if partitions == 0 {
         return None;
     }
@@ -244,6 +247,25 @@ fn awaited_replicas(monitoring: &Monitoring) -> Option<Problem> {
         name_nodes(&nodes)
     );
     Some(Problem::new(&REPLICAS_AWAITED, text).nodes(nodes).topics(topics))
+}
+
+/// Partitions whose election would discard committed records. Only the leader of the quorum knows them.
+fn diverged_replicas(monitoring: &Monitoring) -> Option<Problem> {
+    let WaitingPartitions { partitions, topics, nodes } =
+        monitoring.core.unclean_recovery.waiting().for_operator;
+    if partitions == 0 {
+        return None;
+    }
+
+    let image = monitoring.core.image();
+    let topics = topics.into_iter().filter_map(|id| Some(&*image.topic(id)?.name));
+    let text = format!(
+        "{partitions} {} replicas with different records. The log with the newest records lacks committed records of \
+         {}, so no leader is elected.",
+        by_count(partitions, "partition has", "partitions have"),
+        name_nodes(&nodes)
+    );
+    Some(Problem::new(&REPLICAS_DIVERGED, text).nodes(nodes).topics(topics))
 }
 
 /// The problem of each full directory, or else of the one with the least free space.

@@ -93,5 +93,11 @@ fn extent(core: &Core, tp: TopicPartition) -> Option<LogExtent> {
 
     let mut epoch_starts = partition.log.epoch_starts();
     epoch_starts.drain(..epoch_starts.len().saturating_sub(EPOCHS_MAX));
-    Some(LogExtent { start: offsets.start, end: offsets.end, last_epoch, epoch_starts })
+    Some(LogExtent {
+        start: offsets.start,
+        end: offsets.end,
+        last_epoch,
+        epoch_starts,
+        high_watermark: offsets.high_watermark,
+    })
 }
