@@ -197,7 +197,7 @@ impl Node {
         }
     }
 
-    /// Follows `pacing`.
+    /// The model of `pacing`.
     fn begin_group(&mut self, load: Load) {
         let distance_ms = self.group_time.as_millis() as u64 / GROUPS_IN_FLIGHT_MAX as u64;
         let is_early =
@@ -258,7 +258,7 @@ impl Node {
         }
     }
 
-    /// Follows the direct writes of `chronik-log`: all waiting records of a log are written, and then acknowledged.
+    /// The model of the direct writes of `chronik-log`: all waiting records of a log are written, and then acknowledged.
     fn write_segment(&mut self, index: usize, load: Load) {
         let writer = &mut self.segments[index];
         if writer.is_syncing {
