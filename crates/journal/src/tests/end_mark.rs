@@ -145,7 +145,8 @@ fn a_damaged_mark_costs_nothing() {
 
 #[test]
 fn after_a_skip_each_recovery_has_the_same_gap_and_the_later_records() {
-    let losses: [(fn(&TestJournal), i64); 3] = [
+    type Loss = fn(&TestJournal);
+    let losses: [(Loss, i64); 3] = [
         (|test| shorten(test, HEADER_BYTES + GROUP_BYTES + 100), 4),
         (|test| remove(test, &file(1)), 3),
         (|test| remove(test, "/data/journal/end".as_ref()), 6),
