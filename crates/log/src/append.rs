@@ -14,7 +14,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use chronik_protocol::batch::{
-    BatchHeader, EndTransactionMarker, TimestampType, assign_base_offset, batches, records,
+    BatchHeader, EndTransactionMarker, HEADER_BYTES, TimestampType, assign_base_offset, batches,
+    records,
 };
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{LeaderEpoch, Offset, Timestamp, TransactionProtocol};
@@ -24,7 +25,7 @@ use crate::direct_write::WithheldAppend;
 use crate::error::{AppendError, StorageStopped};
 use crate::log::{Log, LogState, WrittenLog};
 use crate::mutations;
-use crate::producers::{AppendedMarker, Producers, SequenceCheck};
+use crate::producers::{AppendedMarker, BatchMetadata, Producers, SequenceCheck};
 use crate::tail::TailBatch;
 use crate::write_caching::WriteCaching;
 
@@ -303,16 +304,14 @@ impl LogState {
         now: i64,
     ) -> Result<Option<AppendInfo>, AppendError> {
         let LeaderAppend { header, batch, marker, epoch, origin } = *append;
-        let unknown = Producers::default();
         let loaded = self.written.as_mut().and_then(|written| written.producers.loaded_mut());
-        let producers = match loaded {
-            Some(producers) => {
-                let expiration = self.config.producer_id_expiration_ms;
-                producers.expire_one(header.producer_id, now, expiration);
-                &*producers
-            }
-            None => &unknown,
-        };
+        if let Some(producers) = loaded {
+            producers.expire_one(header.producer_id, now, self.config.producer_id_expiration_ms);
+        }
+
+        let unknown = Producers::default();
+        let loaded = self.written.as_ref().and_then(|written| written.producers.loaded());
+        let producers = loaded.unwrap_or(&unknown);
         let duplicate = |base_offset, last_offset, timestamp| AppendInfo {
             base_offset,
             last_offset,
@@ -322,7 +321,9 @@ impl LogState {
         };
         match (origin, marker) {
             (AppendOrigin::Client, _) => {
-                if let SequenceCheck::Duplicate(first) = producers.check_sequence(header, batch)? {
+                let has_records_of = |stored: &_| self.has_same_records(stored, header, batch);
+                let checked = producers.check_sequence(header, has_records_of)?;
+                if let SequenceCheck::Duplicate(first) = checked {
                     let (base, last) = (first.base_offset(), first.last_offset);
                     return Ok(Some(duplicate(base, last, first.timestamp)));
                 }
@@ -339,13 +340,25 @@ impl LogState {
         {
             let is_known = producers.contains(header.producer_id);
             self.verifications.check(header, epoch, is_known)?;
-
-            let loaded = self.written.as_mut().and_then(|written| written.producers.loaded_mut());
-            if let Some(producers) = loaded {
-                producers.remember_batch_after_abort(header, batch);
-            }
         }
         Ok(None)
+    }
+
+    /// Whether a batch has the records of a `stored` one. The headers can differ: kafkajs gives a retry a new time.
+    fn has_same_records(&self, stored: &BatchMetadata, header: &BatchHeader, batch: &[u8]) -> bool {
+        let base = stored.base_offset();
+        let in_memory = self
+            .written
+            .as_ref()
+            .and_then(|written| written.tail.range(base, stored.last_offset.next()).next());
+        match in_memory {
+            Some(original) => original.bytes.get(HEADER_BYTES..) == batch.get(HEADER_BYTES..),
+            // The log is locked, so no segment is read. The append time differs for each copy.
+            None => {
+                header.attributes.timestamp_type() == TimestampType::LogAppendTime
+                    || header.max_timestamp == stored.timestamp
+            }
+        }
     }
 
     fn remember_marker(
@@ -359,13 +372,7 @@ impl LogState {
         if let Some(producers) = loaded {
             let coordinator_epoch = marker.coordinator_epoch;
             let offset = header.base_offset;
-            let marker = AppendedMarker {
-                coordinator_epoch,
-                prepare_offset,
-                offset,
-                result: marker.result,
-                batch_after_abort: None,
-            };
+            let marker = AppendedMarker { coordinator_epoch, prepare_offset, offset };
             producers.remember_marker(header.producer_id, marker);
         }
     }

@@ -14,10 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chronik_protocol::batch::{
-    BatchHeader, EndTransactionMarker as Marker, HEADER_BYTES, TimestampType, TransactionResult,
-};
-use chronik_types::crc32c;
+use chronik_protocol::batch::{BatchHeader, EndTransactionMarker as Marker, TransactionResult};
 use chronik_types::{Offset, ProducerEpoch, ProducerId, TransactionProtocol};
 
 use crate::append::MarkerChecks;
@@ -83,27 +80,6 @@ pub(crate) struct AppendedMarker {
     pub(crate) prepare_offset: Offset,
     /// The offset of the marker in this log.
     pub(crate) offset: Offset,
-    pub(crate) result: TransactionResult,
-    /// The first batch of the next transaction, if this marker is an abort.
-    pub(crate) batch_after_abort: Option<RecordsDigest>,
-}
-
-/// What distinguishes the records of two batches with the same sequence number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RecordsDigest {
-    crc: u32,
-    /// `None` for the append time, which differs for each copy.
-    max_timestamp: Option<i64>,
-}
-
-impl RecordsDigest {
-    fn of(header: &BatchHeader, batch: &[u8]) -> Self {
-        let has_create_time = header.attributes.timestamp_type() == TimestampType::CreateTime;
-        Self {
-            crc: crc32c(batch.get(HEADER_BYTES..).unwrap_or_default()),
-            max_timestamp: has_create_time.then_some(header.max_timestamp),
-        }
-    }
 }
 
 impl ProducerEntry {
@@ -127,17 +103,10 @@ impl ProducerEntry {
         }
     }
 
-    /// Whether a late batch of an aborted transaction has begun the open one, with the sequence number of this batch.
-    /// The log cannot recognize the late batch when it arrives, because librdkafka uses its sequence numbers again.
-    fn has_late_batch_instead_of(&self, header: &BatchHeader, batch: &[u8]) -> bool {
-        let digest = self.last_marker.and_then(|marker| marker.batch_after_abort);
+    /// The first batch of the open transaction, if it begins with this sequence number.
+    fn first_batch_with(&self, sequence: i32) -> Option<&BatchMetadata> {
         let is_first = |batch: &&BatchMetadata| self.transaction_start == Some(batch.base_offset());
-        let Some((first, digest)) = self.batches.iter().find(is_first).zip(digest) else {
-            return false;
-        };
-
-        // A retry has the same records.
-        header.base_sequence == first.first_sequence && RecordsDigest::of(header, batch) != digest
+        self.batches.iter().find(is_first).filter(|first| first.first_sequence == sequence)
     }
 
     fn expired(&self, now: i64, expiration_ms: i64) -> bool {
@@ -256,11 +225,12 @@ impl Producers {
         self.by_id.contains_key(&id.0)
     }
 
-    /// Checks the producer epoch and the sequence numbers of a client's batch.
+    /// Checks the producer epoch and the sequence numbers of a client's batch. `has_records_of` tells whether it has
+    /// the same records as a batch of the log.
     pub(crate) fn check_sequence(
         &self,
         header: &BatchHeader,
-        batch: &[u8],
+        has_records_of: impl Fn(&BatchMetadata) -> bool,
     ) -> Result<SequenceCheck, AppendError> {
         // An unknown producer can start at any sequence number: its state can have expired or been
         // deleted.
@@ -275,10 +245,14 @@ impl Producers {
             batch.first_sequence == first
                 && producer.transaction_start.is_none_or(|start| batch.last_offset < start)
         };
+        // If that batch arrives late, it begins the next transaction, and only its records show that this is no retry.
+        let is_displaced = || {
+            let stored = producer.first_batch_with(first);
+            stored.is_some_and(|stored| stored.last_sequence != last || !has_records_of(stored))
+        };
         if same_epoch
             && header.attributes.is_transactional()
-            && (producer.batches.iter().any(is_reused)
-                || producer.has_late_batch_instead_of(header, batch))
+            && (producer.batches.iter().any(is_reused) || is_displaced())
         {
             return Err(AppendError::SequenceOfEndedTransaction {
                 producer_id: header.producer_id.0,
@@ -348,17 +322,6 @@ impl Producers {
     pub(crate) fn remember_marker(&mut self, id: ProducerId, marker: AppendedMarker) {
         if let Some(producer) = self.by_id.get_mut(&id.0) {
             producer.last_marker = Some(marker);
-        }
-    }
-
-    /// Remembers the records of a batch that is about to be appended, if it is the first one after an abort.
-    pub(crate) fn remember_batch_after_abort(&mut self, header: &BatchHeader, batch: &[u8]) {
-        if let Some(producer) = self.by_id.get_mut(&header.producer_id.0)
-            && producer.transaction_start.is_none()
-            && let Some(marker) = &mut producer.last_marker
-            && marker.result == TransactionResult::Abort
-        {
-            marker.batch_after_abort = Some(RecordsDigest::of(header, batch));
         }
     }
 

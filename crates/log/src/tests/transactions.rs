@@ -473,12 +473,13 @@ fn late_batch_does_not_lower_the_first_sequence_of_the_next_transaction() {
 fn transaction_fails_if_a_late_batch_has_taken_its_first_sequence() {
     let test = open();
     test.begin_transaction(0, 0);
-    test.end_transaction(MARKER).unwrap();
+    // A leader remembers nothing of this marker, as if its predecessor had appended it.
+    test.end_transaction(TestMarker { prepare_offset: None, ..MARKER }).unwrap();
     // This batch was sent before the abort.
     test.begin_transaction(0, 1);
 
     // That batch has one record with the time 1 and the value `value`.
-    for (times, value) in [(&[2][..], b"value"), (&[1, 1], b"value"), (&[1], b"other")] {
+    for (times, value) in [(&[1, 1][..], b"value"), (&[1], b"other")] {
         let mut builder =
             BatchBuilder::new().producer(PRODUCER, ProducerEpoch(0), 1).transactional();
         for time in times {
