@@ -1,18 +1,22 @@
 //! Elections of partition leaders.
 
 use chronik_client::{Client, PartitionName, Rejection, Topics};
-use chronik_protocol::messages::{ElectLeadersRequest, ElectLeadersTopicPartitions};
-use chronik_types::ErrorCode;
+use chronik_protocol::messages::{
+    ElectLeadersRequest, ElectLeadersTopicPartitions, NAMED_LEADER_ELECTION,
+};
+use chronik_types::{BrokerId, ErrorCode};
 
 use crate::{Result, reassignments::Results};
 
-/// The kind of an election, with its number in the protocol.
+/// The kind of an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Election {
     /// Of the first replica.
-    Preferred = 0,
+    Preferred,
     /// Of a replica that may lack records.
-    Unclean = 1,
+    Unclean,
+    /// Of the replica on this node, which may lack records.
+    UncleanOf(BrokerId),
 }
 
 /// The partitions of one request. Clusters limit the size of a metadata change.
@@ -27,6 +31,12 @@ pub async fn elect(
     partitions: &[PartitionName],
     election: Election,
 ) -> Result<Results> {
+    let (election_type, leader) = match election {
+        Election::Preferred => (0, BrokerId::NONE),
+        Election::Unclean => (1, BrokerId::NONE),
+        Election::UncleanOf(leader) => (NAMED_LEADER_ELECTION, leader),
+    };
+
     let mut results = Vec::new();
     for partitions in partitions.chunks(PARTITIONS_PER_REQUEST) {
         let topics = partitions.chunk_by(|a, b| a.topic == b.topic).filter_map(|names| {
@@ -36,7 +46,8 @@ pub async fn elect(
             })
         });
         let request = ElectLeadersRequest {
-            election_type: election as i8,
+            election_type,
+            leader_id: leader.0,
             topic_partitions: Some(topics.collect()),
             timeout_ms: client.timeout_ms(),
         };

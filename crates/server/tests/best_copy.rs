@@ -133,14 +133,9 @@ fn only_an_operator_chooses_between_two_logs_with_different_committed_records() 
         cluster.start_node(3, &ONE_REPLICA);
         wait_for_problem(&cluster, "lacks committed records of node 3, so no leader is elected");
 
-        if keeps_older {
-            stop(&mut cluster, 4);
-        }
-        cluster.run("partition elect --unclean --yes");
-        if keeps_older {
-            let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
-            cluster.start_node(4, &["process.roles=broker", &listeners]);
-        }
+        let elect = "partition elect orders:0 --unclean --yes";
+        assert!(cluster.try_run(&format!("{elect} --leader 1")).is_err(), "node 1 has no replica");
+        cluster.run(&format!("{elect}{}", if keeps_older { " --leader 3" } else { "" }));
 
         let (loser, records) = if keeps_older { (4, "ab") } else { (3, "ac") };
         cluster.run_until("events", "orders-0 although it can lack acknowledged records");

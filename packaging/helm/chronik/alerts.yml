@@ -66,7 +66,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: an election would discard committed records"
           description: >-
-            Save the records of the nodes that `chronik cluster health` names. Then run `chronik partition elect --unclean`.
+            `chronik cluster health` names the nodes. Choose the log to keep with `chronik partition elect --unclean --leader NODE`.
 
       - alert: ChronikWritesRejected
         expr: max by (job) (chronik_problems{kind="below_min_isr"}) > 0

@@ -1,6 +1,7 @@
 //! `chronik partition elect`.
 
 use chronik_admin::elections::{self, Election};
+use chronik_types::BrokerId;
 use clap::Args;
 
 use super::{TopicPart, find};
@@ -20,6 +21,9 @@ pub struct ElectArgs {
     /// Elect the best running replica for partitions without a leader; records can be lost
     #[arg(long)]
     unclean: bool,
+    /// With --unclean, elect the replica on this node; the other replicas discard the records that it lacks
+    #[arg(long, value_name = "NODE", requires = "unclean", value_parser = clap::value_parser!(i32).range(0..))]
+    leader: Option<i32>,
     /// Only show which leaders would change
     #[arg(long)]
     dry_run: bool,
@@ -53,7 +57,11 @@ pub(super) async fn run(context: &Context, args: &ElectArgs) -> Result<()> {
         false => context.confirm_change(&format!("Elect leaders for {count}."), args.yes)?,
     }
     let names: Vec<_> = partitions.iter().map(|(name, _)| name.clone()).collect();
-    let election = if args.unclean { Election::Unclean } else { Election::Preferred };
+    let election = match args.leader {
+        Some(node) => Election::UncleanOf(BrokerId(node)),
+        None if args.unclean => Election::Unclean,
+        None => Election::Preferred,
+    };
     let failures = reassignment::failures(elections::elect(&client, &names, election).await?);
     let elected = partitions.len() - failures.len();
     context.output.message(&format!("Elected leaders for {}.\n", plural(elected, "partition")))?;

@@ -14,7 +14,7 @@ use chronik_controller::{
     BestReplica, ElectLeaders, ElectionType, Request, Response, unclean_recovery as rules,
 };
 use chronik_metadata::MetadataImage;
-use chronik_types::{BrokerId, Monotonic, TopicId, TopicPartition};
+use chronik_types::{BrokerEpoch, BrokerId, Monotonic, TopicId, TopicPartition};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 
@@ -138,8 +138,8 @@ async fn round(
                 still_responding.get(&tp).is_some_and(|at| now.since(*at) >= GRACE_TIME);
             let Comparison { missing, diverged, .. } = &comparison;
             match required {
-                Required::All if !missing.is_empty() => waiting.for_logs.add(tp, missing),
                 Required::All if !diverged.is_empty() => waiting.for_operator.add(tp, diverged),
+                Required::All if !missing.is_empty() => waiting.for_logs.add(tp, missing),
                 // The grace time runs only where a replica has a claim, or the topic allows the loss of records.
                 Required::Responding if !missing.is_empty() && !has_waited => {}
                 Required::All | Required::Responding => decided.push(comparison),
@@ -217,6 +217,33 @@ pub async fn best_replicas(
         return Vec::new();
     }
 
+    let mut partitions = requested(&image, named);
+    partitions.retain(|tp| image.partition(*tp).is_some_and(|state| !state.has_leader()));
+
+    let mut best = Vec::new();
+    for partitions in partitions.chunks(PARTITIONS_MAX) {
+        let comparisons = compare(core, &image, partitions).await;
+        best.extend(comparisons.into_iter().filter_map(|comparison| comparison.best));
+    }
+    best
+}
+
+/// For an unclean election by an operator who names the leader: makes `node` the only candidate of each partition.
+pub fn replicas_on(
+    image: &MetadataImage,
+    named: Option<&[(String, Vec<i32>)]>,
+    node: BrokerId,
+) -> Vec<BestReplica> {
+    let broker_epoch = image.broker(node).map_or(BrokerEpoch::NONE, |broker| broker.epoch);
+    let candidate = |tp| {
+        let leader_epoch = image.partition(tp)?.leader_epoch;
+        Some(BestReplica { tp, leader_epoch, broker_id: node, broker_epoch, is_complete: false })
+    };
+    requested(image, named).into_iter().filter_map(candidate).collect()
+}
+
+/// The named partitions, or all.
+fn requested(image: &MetadataImage, named: Option<&[(String, Vec<i32>)]>) -> Vec<TopicPartition> {
     let mut partitions = Vec::new();
     if let Some(named) = named {
         for (name, numbers) in named {
@@ -230,14 +257,7 @@ pub async fn best_replicas(
             partitions.push(TopicPartition { topic_id: topic.id, partition });
         }
     }
-    partitions.retain(|tp| image.partition(*tp).is_some_and(|state| !state.has_leader()));
-
-    let mut best = Vec::new();
-    for partitions in partitions.chunks(PARTITIONS_MAX) {
-        let comparisons = compare(core, &image, partitions).await;
-        best.extend(comparisons.into_iter().filter_map(|comparison| comparison.best));
-    }
-    best
+    partitions
 }
 
 /// Requests the logs of these partitions from their active replicas. Returns a comparison for each.

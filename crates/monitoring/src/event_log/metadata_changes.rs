@@ -344,8 +344,10 @@ fn partition_changes(
     let mut changes = Vec::new();
     // A reassignment removes the others.
     let left = old.isr.iter().filter(|id| !new.isr.contains(id) && new.replicas.contains(id));
-    changes.extend(left.map(|id| {
-        PartitionEvent::LeftInSyncSet(*id, inactivity(image, new, *id).unwrap_or(Cause::Lag))
+    changes.extend(left.filter_map(|id| {
+        // Without a leader, an active replica has not lagged: all claims have ended.
+        let cause = inactivity(image, new, *id).or(new.has_leader().then_some(Cause::Lag))?;
+        Some(PartitionEvent::LeftInSyncSet(*id, cause))
     }));
     let returned = new.isr.iter().filter(|id| !old.isr.contains(id));
     changes.extend(returned.map(|id| PartitionEvent::ReturnedToInSyncSet(*id)));

@@ -32,8 +32,8 @@ kinds! {
          elects the best running replica, and records that only they had are lost.",
         "chronik partition elect --unclean";
     REPLICAS_DIVERGED: "replicas_diverged", Bad,
-        "Save the records of these nodes if you need them (docs/cluster.md#replicas-with-different-records). This \
-         command then elects the running replica with the newest records, and the others discard what it lacks.",
+        "Choose a side (docs/cluster.md#replicas-with-different-records). This command keeps the newest records, and \
+         these nodes discard what that log lacks. With --leader NODE, it keeps the records of that node instead.",
         "chronik partition elect --unclean";
     BELOW_MIN_ISR: "below_min_isr", Bad,
         "Start the nodes of the missing replicas, or resolve their other problems. Writes continue when the \

@@ -4,6 +4,10 @@ use std::borrow::Cow;
 
 use crate::codec::messages;
 
+/// An election type of Chronik: unclean, with `leader_id` as the only candidate. Other brokers refuse the type, whereas
+/// they would ignore the field and elect another replica.
+pub const NAMED_LEADER_ELECTION: i8 = 100;
+
 messages! {
     api ElectLeaders: ElectLeadersRequest<'a> => ElectLeadersResponse<'r>;
 
@@ -12,6 +16,7 @@ messages! {
         election_type: i8, 1+;
         topic_partitions: Option<Vec<ElectLeadersTopicPartitions<'a>>>, default Some(Vec::new());
         timeout_ms: i32, default 60000;
+        leader_id: i32, 2+ ignorable, tag 10000, default -1;
     }
 
     struct ElectLeadersTopicPartitions<'a> {

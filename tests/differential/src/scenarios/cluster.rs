@@ -22,6 +22,7 @@ pub fn elect(election_type: i8, topics: Named<'_>) -> ElectLeadersRequest<'stati
         election_type,
         topic_partitions: Some(topics.iter().map(named).collect()),
         timeout_ms: 5000,
+        ..Default::default()
     }
 }
 

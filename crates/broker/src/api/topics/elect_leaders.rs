@@ -4,9 +4,9 @@ use chronik_controller::{ElectLeaderResult, ElectLeaders, ElectionType, Request,
 use chronik_core::controller::{code_of, unclean_recovery};
 use chronik_protocol::messages::{
     ElectLeadersPartitionResult, ElectLeadersRequest, ElectLeadersResponse,
-    ElectLeadersTopicPartitions, ReplicaElectionResult,
+    ElectLeadersTopicPartitions, NAMED_LEADER_ELECTION, ReplicaElectionResult,
 };
-use chronik_types::ErrorCode;
+use chronik_types::{BrokerId, ErrorCode};
 
 use crate::request::context::RequestContext;
 
@@ -28,7 +28,7 @@ pub(crate) async fn handle(
     }
     let election = match request.election_type {
         0 => ElectionType::Preferred,
-        1 => ElectionType::Unclean,
+        1 | NAMED_LEADER_ELECTION => ElectionType::Unclean,
         other => {
             let reason = format!("Unknown election type {other}");
             return all_failed(ctx, partitions.as_deref(), ErrorCode::InvalidRequest, Some(reason));
@@ -37,6 +37,10 @@ pub(crate) async fn handle(
     let deadline = broker.deadline(request.timeout_ms);
     let best = match election {
         ElectionType::Preferred => Vec::new(),
+        ElectionType::Unclean if request.election_type == NAMED_LEADER_ELECTION => {
+            let leader = BrokerId(request.leader_id);
+            unclean_recovery::replicas_on(&broker.image(), partitions.as_deref(), leader)
+        }
         ElectionType::Unclean => {
             unclean_recovery::best_replicas(&broker.core, partitions.as_deref()).await
         }
