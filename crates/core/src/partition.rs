@@ -32,6 +32,7 @@ pub(crate) mod table;
 
 pub mod topic_settings;
 
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -277,6 +278,12 @@ impl Partition {
         // A follower can have truncated its log since.
         let is_outdated = self.log.high_watermark() < self.recovered_end.min(self.log.end());
         !is_outdated && self.read_leader(LeaderPartition::shows_high_watermark).unwrap_or(true)
+    }
+
+    /// The records from before the start of this node that a truncation to `end` removes.
+    pub(crate) fn recovered_from(&self, end: Offset) -> Option<Range<Offset>> {
+        let recovered_end = self.recovered_end.min(self.log.end());
+        (end < recovered_end).then_some(end..recovered_end)
     }
 
     /// Ends the term: waits for appends and truncations in progress, refuses later ones, and wakes all

@@ -97,8 +97,10 @@ fn a_snapshot_of_the_running_node_does_not_erase_longer_logs() {
 }
 
 /// Node 4 leads with a snapshot of its disk, which has one record. Node 3 is down, and has two committed ones.
-fn led_by_a_snapshot(name: &str) -> Cluster {
-    let mut cluster = Cluster::start(name, &ONE_REPLICA);
+fn led_by_a_snapshot(name: &str, end_node_3: fn(&mut Cluster, usize)) -> Cluster {
+    // Only a clean stop stores the high watermark, however slow the test is.
+    let interval = "replica.high.watermark.checkpoint.interval.ms=3600000";
+    let mut cluster = Cluster::start(name, &[ONE_REPLICA[0], interval]);
     cluster.add_broker();
     let broker_4 = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
     cluster.run("topic create orders -p 1 -r 2 --if-missing");
@@ -108,7 +110,8 @@ fn led_by_a_snapshot(name: &str) -> Cluster {
     cluster.run("cluster health --nodes 4 --wait 40s");
     produce(&cluster, 1, "b");
 
-    stop(&mut cluster, 3);
+    end_node_3(&mut cluster, 3);
+    cluster.run_until("partition list orders -f %{in_sync}", "[4]");
     cluster.kill(4);
     restore_snapshot(&cluster, 4);
     cluster.start_node(4, &["process.roles=broker", &broker_4]);
@@ -118,7 +121,7 @@ fn led_by_a_snapshot(name: &str) -> Cluster {
 
 #[test]
 fn a_follower_keeps_the_committed_records_that_its_leader_lacks() {
-    let mut cluster = led_by_a_snapshot("incomplete-leader");
+    let mut cluster = led_by_a_snapshot("incomplete-leader", stop);
     cluster.start_node(3, &ONE_REPLICA);
     cluster.run_until("events", "lacks the committed records at offsets 1 to 1. Node 3 keeps them");
     cluster.run("cluster health --nodes 4 --wait 40s");
@@ -126,9 +129,17 @@ fn a_follower_keeps_the_committed_records_that_its_leader_lacks() {
 }
 
 #[test]
+fn a_crashed_follower_names_the_records_that_it_did_not_know_to_be_committed() {
+    let mut cluster = led_by_a_snapshot("uncertain-records", Cluster::kill);
+    cluster.start_node(3, &ONE_REPLICA);
+    // The flush a minute after the start of node 3 can have stored its high watermark, which gives another event.
+    cluster.run_until("events", "records at offsets 1 to 1");
+}
+
+#[test]
 fn only_an_operator_chooses_between_two_logs_with_different_committed_records() {
     for keeps_older in [false, true] {
-        let mut cluster = led_by_a_snapshot("diverged-leader");
+        let mut cluster = led_by_a_snapshot("diverged-leader", stop);
         produce(&cluster, 1, "c");
         cluster.start_node(3, &ONE_REPLICA);
         wait_for_problem(&cluster, "lacks committed records of node 3, so no leader is elected");

@@ -5,6 +5,8 @@
 //!   [`RELEASE_14_LEVEL`], the metadata does not show whether there was one.
 //! - Otherwise the follower keeps its log, and has the controller compare the logs of all replicas.
 //!
+//! After a crash, the high watermark is some seconds old. The removal of later records is usual, and only an event.
+//!
 //! **Not here:** which records a response would discard (`chronik-replication`), the election (`unclean_recovery`).
 
 use std::ops::Range;
@@ -68,6 +70,27 @@ pub(super) fn report_leader(
             () = send_report(&task_core, &partition) => {}
         }
     });
+}
+
+/// Adds an event if a truncation to `end` removes records that can have been committed just before this node stopped.
+pub(super) fn report_uncertain(core: &Core, partition: &Partition, leader: BrokerId, end: Offset) {
+    let is_above_committed = end >= partition.log.high_watermark();
+    let Some(removed) = partition.recovered_from(end).filter(|_| is_above_committed) else {
+        return;
+    };
+
+    let node = core.options.node_id;
+    let topic = &partition.topic;
+    let text = format!(
+        "Node {node} removes the records at offsets {} to {} of {topic}-{}, which it had before its start and which the \
+         leader, node {leader}, lacks. They were not acknowledged with acks=all, unless a disk has lost synced writes \
+         or was restored.",
+        removed.start,
+        removed.end.0 - 1,
+        partition.tp.partition,
+    );
+    let about = vec![format!("topic/{topic}"), format!("node/{node}")];
+    core.add_event(Event { about, severity: Severity::Info, text });
 }
 
 async fn send_report(core: &Arc<Core>, partition: &Partition) {

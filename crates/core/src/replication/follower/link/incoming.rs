@@ -15,6 +15,7 @@ use chronik_types::{ErrorCode, LeaderEpoch, Purged, TopicPartition};
 use crate::Core;
 use crate::partition::{Partition, Truncation};
 use crate::replication::codec::to_leader;
+use crate::replication::follower::committed_records::report_uncertain;
 use crate::replication::follower::follower_partition::{FollowerPartition, OpenReplica};
 use crate::replication::follower::leader_stream::{LeaderStream, Received};
 use crate::replication::follower::link::{Link, Outgoing, SessionEnd, TimedAppend};
@@ -227,6 +228,7 @@ impl Link {
             }
             SubscribeOutcome::Truncate { to } => {
                 tracing::info!(%tp, %to, "truncating the log");
+                report_uncertain(&self.core, &replica.partition, self.inbox.leader, to);
                 self.truncate(tp, Truncation::To(to), out).await;
             }
             SubscribeOutcome::Reset { start, purged } => {
