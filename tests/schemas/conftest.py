@@ -1,5 +1,5 @@
 import pytest
-from identity_provider import IdentityProvider
+from harness.identity_provider import IdentityProvider
 from nodes import RegistryCluster, secured
 
 

@@ -11,7 +11,7 @@ from urllib.parse import quote, urlsplit
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-from identity_provider import AUDIENCE, ISSUER
+from harness.identity_provider import AUDIENCE, ISSUER
 from runner.broker import Broker, RegistryNode
 from runner.common import REPOSITORY, await_state
 from runner.process import chronik_command

@@ -9,28 +9,14 @@ import subprocess
 import time
 from pathlib import Path
 
+from harness.errors import Failure, Late, NotStarted, SetupError
+
 HERE = Path(__file__).resolve().parent.parent
 REPOSITORY = HERE.parent.parent
 CACHE = Path(os.environ.get("CLIENTS_CACHE", HERE / ".cache"))
 KAFKA_SH = HERE / "kafka.sh"
 INSTALL_TIMEOUT_S = 900
 FIXED_SEED = 0
-
-
-class SetupError(Exception):
-    """The test cannot run on this machine; the text says what is missing."""
-
-
-class Failure(Exception):
-    """A broker did not behave as the test requires."""
-
-
-class Late(Failure):
-    """A state was not reached before its deadline."""
-
-
-class NotStarted(Failure):
-    """The broker exited during startup, or did not become ready."""
 
 
 def await_state(what, condition, timeout_s, every_s=0.01):

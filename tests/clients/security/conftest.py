@@ -9,7 +9,7 @@ import pytest
 from confluent_kafka.admin import AdminClient, ScramCredentialInfo, ScramMechanism, UserScramCredentialUpsertion
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from identity_provider import AUDIENCE, ISSUER, IdentityProvider  # noqa: E402
+from harness.identity_provider import AUDIENCE, ISSUER, IdentityProvider  # noqa: E402
 from runner.broker import ChronikNode, KafkaNode  # noqa: E402
 from runner.common import REPOSITORY  # noqa: E402
 from runner.process import free_ports  # noqa: E402

@@ -20,7 +20,7 @@ from confluent_kafka.admin import (
     AclBinding, AclOperation, AclPermissionType, AdminClient, NewTopic, OffsetSpec, ResourcePatternType, ResourceType,
 )
 from conftest import MECHANISMS, STORES
-from identity_provider import AUDIENCE, ISSUER
+from harness.identity_provider import AUDIENCE, ISSUER
 from runner.broker import OVERRIDES, REPLICATED, ChronikNode
 from runner.cluster import Cluster
 from runner.common import CACHE, HERE, await_state

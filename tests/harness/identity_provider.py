@@ -1,6 +1,6 @@
 """The identity provider of all Python and JavaScript suites, on a loopback port.
 
-`python3 -m security.identity_provider USER SECONDS` prints its URL, gives each browser tokens of USER with that
+`python3 -m harness.identity_provider USER SECONDS` prints its URL, gives each browser tokens of USER with that
 lifetime, and ends with its input.
 """
 
@@ -15,8 +15,8 @@ import uuid
 from pathlib import Path
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
-from runner.common import REPOSITORY
-from runner.http_server import Server
+from .http_server import Server
+from .paths import REPOSITORY
 
 ISSUER, AUDIENCE = "https://id.example", "events"
 # The example must run without the tests, so it has the functions for keys and signatures.

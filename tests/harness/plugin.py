@@ -1,0 +1,83 @@
+"""The pytest plugin of all suites: selection of cases, common fixtures, and the last line."""
+
+import random
+from collections import Counter
+
+import pytest
+
+from .options import OPTIONS
+
+
+def normalized(name: str) -> str:
+    return name.removeprefix("test_").replace("-", "_")
+
+
+def names_of(item: pytest.Item) -> set[str]:
+    """For `test_bank.py::test_transfers[java]`: that ID, `bank`, `transfers`, `java` and `transfers[java]`."""
+    function, _, parameters = item.name.partition("[")
+    names = [item.nodeid, item.path.stem, function, parameters.removesuffix("]"), item.name]
+    return {normalized(name) for name in names}
+
+
+def named(items: list[pytest.Item], name: str) -> list[pytest.Item]:
+    wanted = normalized(name)
+    exact = [item for item in items if wanted in names_of(item)]
+    found = exact or [item for item in items if wanted in normalized(item.nodeid)]
+    if not found:
+        raise pytest.UsageError(f"no case has {name!r} in its name; --list --long prints the cases")
+    return found
+
+
+def has_selected_length(item: pytest.Item) -> bool:
+    if item.get_closest_marker("long"):
+        return OPTIONS.long
+    return not (OPTIONS.quick and item.get_closest_marker("not_quick"))
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if OPTIONS.test:
+        selected = {item for name in OPTIONS.test for item in named(items, name)}
+    else:
+        selected = set(filter(has_selected_length, items))
+
+    config.hook.pytest_deselected(items=[item for item in items if item not in selected])
+    items[:] = [item for item in items if item in selected]
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """A case or a fixture with the argument `target` runs once for each `--target`."""
+    if "target" in metafunc.fixturenames and OPTIONS.target:
+        metafunc.parametrize("target", OPTIONS.target, scope="session")
+
+
+@pytest.fixture
+def rng(request: pytest.FixtureRequest) -> random.Random:
+    """Random choices that depend only on `--seed` and on the name of the case."""
+    return random.Random(f"{OPTIONS.seed} {request.node.name}")
+
+
+class Results:
+    """Counts each case once. A case with subtests counts by these, and itself only if it fails outside them."""
+
+    def __init__(self) -> None:
+        self.cases: dict[str, str] = {}
+        self.subtests: dict[str, list[str]] = {}
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if isinstance(report, pytest.SubtestReport):
+            self.subtests.setdefault(report.nodeid, []).append(report.outcome)
+        elif report.when == "call" or not report.passed:
+            self.cases[report.nodeid] = report.outcome
+
+    def summary(self, has_failed: bool) -> str:
+        counts: Counter[str] = Counter()
+        for case, outcome in self.cases.items():
+            subtests = self.subtests.get(case, [])
+            counts.update(subtests)
+            if not subtests or (outcome == "failed" and outcome not in subtests):
+                counts[outcome] += 1
+
+        # A run can fail without a failed case: by an error in an import, or by an interruption.
+        failed = max(counts["failed"], int(has_failed))
+        skipped = f", {counts['skipped']} skipped" if counts["skipped"] else ""
+        return f"{counts['passed']} passed, {failed} failed{skipped}"
