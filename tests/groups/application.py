@@ -1,28 +1,19 @@
 """A topic that receives records all the time, and three programs that read it: in Java, Python (librdkafka) and Go (franz-go).
 
 A program has one member in each group. Its arguments are `BOOTSTRAP TOPIC FOLDER NAME GROUP=KIND…`. KIND is `eager` or `cooperative`
-(both with the classic protocol), `consumer` or `share`. It writes the events of history.py to FOLDER/GROUP, and leaves after SIGTERM.
+(both with the classic protocol), `consumer` or `share`. It writes the events of `harness.group_history` to FOLDER/GROUP, and leaves after SIGTERM.
 """
 
 import threading
 from collections import Counter
-from pathlib import Path
 
-import clients
-import programs
 from confluent_kafka import Producer
-from history import SESSION_TIMEOUT_S, ConsumerHistory, ShareHistory
-from runner.common import Failure, Late, await_state
-from runner.suites import JAVA, PYTHON
+from harness import Failure, Late, await_state, clients, programs
+from harness.group_history import SESSION_TIMEOUT_S, ConsumerHistory, ShareHistory
 
 PARTITIONS = 6
 # Includes the start of a Java program on a busy machine.
 TIMEOUT_S = 180
-COMMANDS = {
-    "java": [*JAVA, "chronik.Member"],
-    "python": [PYTHON, "-B", Path(__file__).with_name("member.py")],
-    "go": programs.go("member"),
-}
 
 
 class Application:
@@ -57,7 +48,7 @@ class Application:
     def start(self, name, kinds):
         groups = (f"{group}={kind}" for group, kind in kinds.items())
         self.programs[name] = programs.Program(
-            self.folder / name, [*COMMANDS[name], self.bootstrap, self.topic, self.folder, name, *groups]
+            self.folder / name, [*programs.MEMBERS[name], self.bootstrap, self.topic, self.folder, name, *groups]
         )
         self.programs[name].launch()
 

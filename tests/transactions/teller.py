@@ -1,4 +1,4 @@
-"""Teller on librdkafka: executes the orders of `orders` in transactions. See bank.py.
+"""Teller on librdkafka: executes the orders of `orders` in transactions. See test_bank.py.
 
 teller.py BOOTSTRAP TRANSACTIONAL_ID classic|consumer
 """

@@ -14,7 +14,7 @@ import org.apache.kafka.connect.sink.SinkConnector;
 import org.apache.kafka.connect.sink.SinkRecord;
 import org.apache.kafka.connect.sink.SinkTask;
 
-/** Kafka Connect sink: appends records to {@code file}. See connect.py. */
+/** Kafka Connect sink: appends records to {@code file}. See test_connect.py. */
 public final class LineSink extends SinkConnector {
     private Map<String, String> config;
 

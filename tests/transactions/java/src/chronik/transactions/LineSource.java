@@ -15,7 +15,7 @@ import org.apache.kafka.connect.source.SourceConnector;
 import org.apache.kafka.connect.source.SourceRecord;
 import org.apache.kafka.connect.source.SourceTask;
 
-/** Kafka Connect source: writes the lines of {@code file} to {@code topic}. See connect.py. */
+/** Kafka Connect source: writes the lines of {@code file} to {@code topic}. See test_connect.py. */
 public final class LineSource extends SourceConnector {
     private Map<String, String> config;
 

@@ -23,7 +23,7 @@ import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Teller on Kafka's own client: executes the orders of {@code orders} in transactions. See bank.py. */
+/** Teller on Kafka's own client: executes the orders of {@code orders} in transactions. See test_bank.py. */
 public final class Teller {
     private static final int PARTITIONS = 4;
     private static final double ABORTED = 0.1;

@@ -17,9 +17,9 @@ from collections import Counter
 from confluent_kafka import IsolationLevel, Producer, TopicPartition
 from confluent_kafka.admin import OffsetSpec
 
-import clients
-import programs
-from runner.common import Failure, Late, await_state
+import applications
+from harness import Failure, Late, await_state, clients, programs
+from harness.installation import PYTHON
 
 ORDERS, ACCOUNTS, PARTITIONS, NUMBER_OF_ACCOUNTS = "orders", "accounts", 4, 10
 ORDERS_PER_ROUND = 200
@@ -30,7 +30,7 @@ START_TIMEOUT_S = 300
 FENCED = 3
 
 
-def run(environment):
+def test_bank(environment):
     bank = Bank(environment)
     try:
         bank.open()
@@ -47,8 +47,8 @@ class Bank:
         bootstrap = self.broker.bootstrap
         self.kill_leader_of = environment.kill_leader
         commands = {
-            "java": programs.java("chronik.transactions.Teller", bootstrap, "teller-java"),
-            "python": programs.python("teller.py", bootstrap, "teller-python"),
+            "java": applications.java("chronik.transactions.Teller", bootstrap, "teller-java"),
+            "python": [PYTHON, "-B", applications.HERE / "teller.py", bootstrap, "teller-python"],
             "go": programs.go("teller", bootstrap, "teller-go"),
         }
         self.tellers = {name: programs.Program(environment.dir / name, [*command, "consumer"]) for name, command in commands.items()}

@@ -10,22 +10,20 @@ import time
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
-import programs
-from runner.broker import new_broker
-from runner.common import REPOSITORY, Failure, await_state
-from runner.process import free_ports
+import applications
+from harness import REPOSITORY, Failure, await_state, free_ports, programs
+from harness.targets import new_cluster
 
 TOPIC, GROUP, PARTITIONS, RETENTION_MS = "sales", "billing", 3, "86400000"
 COPY_TIMEOUT_S = 300
 CALL_TIMEOUT_S = 30
 
 
-def run(environment):
-    programs.install_mirror_maker()
+def test_migration(environment):
+    applications.install_mirror_maker()
     orders = 200_000 if environment.long else 20_000
-    kafka = new_broker("kafka")
-    kafka.start()
-    try:
+    with new_cluster("kafka", environment.dir / "kafka") as kafka:
+        kafka.start()
         clusters = {"kafka": kafka.bootstrap, "chronik": environment.broker.bootstrap}
         admin = AdminClient({"bootstrap.servers": kafka.bootstrap, "log_level": 0})
         admin.create_topics([NewTopic(TOPIC, PARTITIONS, 1, config={"retention.ms": RETENTION_MS})])[TOPIC].result(CALL_TIMEOUT_S)
@@ -33,9 +31,6 @@ def run(environment):
         migrate(environment.dir, shop, orders, clusters, "kafka", "chronik")
         admin.delete_topics([TOPIC])[TOPIC].result(CALL_TIMEOUT_S)
         migrate(environment.dir, shop, orders, clusters, "chronik", "kafka")
-    finally:
-        kafka.kill()
-        kafka.discard()
 
 
 def migrate(folder, shop, orders, clusters, source, target):
@@ -45,7 +40,7 @@ def migrate(folder, shop, orders, clusters, source, target):
     shop.bill(clusters[source])
     file = folder / f"{source}-to-{target}.properties"
     file.write_text(mirror_settings(clusters, source, target))
-    mirror = programs.Program(folder / f"{source}-to-{target}", programs.mirror_maker(file))
+    mirror = programs.Program(folder / f"{source}-to-{target}", applications.mirror_maker(file))
     copy = Copy(clusters[target])
 
     def await_copy(what, condition):

@@ -1,7 +1,8 @@
-"""The checks of history.py detect each kind of fault in a made-up history, and accept the histories that only resemble one."""
+"""The checks of `harness.group_history` detect each kind of fault in a made-up history, and accept the histories that only resemble one."""
 
-from history import SESSION_TIMEOUT_S, ConsumerHistory, ShareHistory
-from runner.common import Failure
+import pytest
+from harness import Failure
+from harness.group_history import SESSION_TIMEOUT_S, ConsumerHistory, ShareHistory
 
 # Events, seconds since the last fault, and whether the history is correct.
 CONSUMERS = [
@@ -23,23 +24,24 @@ SHARES = [
 ]
 
 
-def run(environment):
-    for number, (events, seconds, is_correct) in enumerate(CONSUMERS):
-        history = ConsumerHistory(environment.dir / f"consumer-{number}", clock=lambda: 0)
-        history.fault_at -= seconds
-        expect(history, events, is_correct)
-    for number, (events, is_correct) in enumerate(SHARES):
-        expect(ShareHistory(environment.dir / f"share-{number}"), events, is_correct)
+@pytest.mark.parametrize(("events", "seconds", "is_correct"), CONSUMERS, ids=range(len(CONSUMERS)))
+def test_consumer_history(tmp_path, events, seconds, is_correct):
+    history = ConsumerHistory(tmp_path / "group", clock=lambda: 0)
+    history.fault_at -= seconds
+    expect(history, events, is_correct)
+
+
+@pytest.mark.parametrize(("events", "is_correct"), SHARES, ids=range(len(SHARES)))
+def test_share_history(tmp_path, events, is_correct):
+    expect(ShareHistory(tmp_path / "group"), events, is_correct)
 
 
 def expect(history, events, is_correct):
     for event in events.split(", "):
         history.append(event)
-    try:
+
+    if is_correct:
         history.update()
-    except Failure:
-        if is_correct:
-            raise
     else:
-        if not is_correct:
-            raise Failure(f"no fault was found in: {events}")
+        with pytest.raises(Failure):
+            history.update()

@@ -1,4 +1,4 @@
-"""Members on librdkafka. See application.py."""
+"""Members on librdkafka. See tests/groups/application.py."""
 
 import os
 import signal

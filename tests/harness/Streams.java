@@ -1,5 +1,3 @@
-package chronik.transactions;
-
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Properties;
@@ -13,7 +11,7 @@ import org.apache.kafka.streams.kstream.KStream;
 
 /**
  * Kafka Streams application with exactly_once_v2: a word count and a windowed join, both with repartition topics and changelogs. See
- * streams.py.
+ * streams_application.py.
  *
  * <p>Arguments: bootstrap servers, name of the instance, state directory, number of replicas, application ID, group protocol.
  */

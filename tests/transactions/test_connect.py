@@ -9,10 +9,8 @@ import time
 import urllib.error
 import urllib.request
 
-import clients
-import programs
-from runner.common import Failure, Late, await_state
-from runner.process import free_ports
+import applications
+from harness import Failure, Late, await_state, clients, free_ports, programs
 
 TOPIC = "connect-lines"
 LINES_PER_ROUND = 500
@@ -33,7 +31,7 @@ WORKER = {
 }
 
 
-def run(environment):
+def test_connect(environment):
     pipeline = Pipeline(environment)
     try:
         pipeline.open()
@@ -53,7 +51,7 @@ class Worker(programs.Program):
         settings = {**WORKER, "bootstrap.servers": bootstrap, "listeners": f"http://{self.address}"}
         file = folder.with_suffix(".properties")
         file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
-        super().__init__(folder, programs.java("org.apache.kafka.connect.cli.ConnectDistributed", file, heap="256m"))
+        super().__init__(folder, applications.java("org.apache.kafka.connect.cli.ConnectDistributed", file, heap="256m"))
 
     def call(self, method, path, body=None):
         """The response, or None while the worker is not ready or the group rebalances."""

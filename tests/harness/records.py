@@ -1,10 +1,10 @@
 """Records on either cluster: writing, reading, and the batches in segment files."""
 
 import struct
-import urllib.request
-from collections import namedtuple
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple, Protocol
 
-import clients
 from confluent_kafka import (
     Consumer,
     ConsumerGroupTopicPartitions,
@@ -13,13 +13,41 @@ from confluent_kafka import (
     Producer,
     TopicPartition,
 )
-from runner.common import Failure, await_state
+
+from . import clients
+from .errors import Failure
+from .node import Node
+from .settings import Settings
+from .waiting import await_state
 
 TIMEOUT_S = 120
-Batch = namedtuple("Batch", "first last count is_control")
+# The errors of a group whose coordinator is not ready yet.
+COORDINATOR_ERRORS = {
+    KafkaError.COORDINATOR_LOAD_IN_PROGRESS,
+    KafkaError.COORDINATOR_NOT_AVAILABLE,
+    KafkaError.NOT_COORDINATOR,
+    KafkaError._WAIT_COORD,
+}
+
+# Offset, key and value.
+Record = tuple[int, bytes | None, bytes | None]
 
 
-def producer(cluster, settings=None):
+class Brokers(Protocol):
+    """A node or a cluster."""
+
+    @property
+    def bootstrap(self) -> str: ...
+
+
+class Batch(NamedTuple):
+    first: int
+    last: int
+    records: int
+    is_control: bool
+
+
+def producer(cluster: Brokers, settings: Settings | None = None) -> Producer:
     new = Producer(
         {"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, "log_level": 0, **(settings or {})}
     )
@@ -28,16 +56,16 @@ def producer(cluster, settings=None):
     return new
 
 
-def write(writer, topic, pairs, **options):
+def write(writer: Producer, topic: str, pairs: Iterable[tuple[object, object]], **options: Any) -> None:
     """Writes keys and values to partition 0, and waits until they are acknowledged."""
-    errors = []
+    errors: list[KafkaError] = []
     for key, value in pairs:
-        writer.produce(topic, value, key, 0, lambda error, _: error and errors.append(error), **options)
+        writer.produce(topic, value, key, 0, lambda error, _: errors.append(error) if error else None, **options)
     if writer.flush(TIMEOUT_S) or errors:
         raise Failure(f"records of {topic} were not acknowledged: {errors[:1]}")
 
 
-def consumer(cluster, settings=None):
+def consumer(cluster: Brokers, settings: Settings | None = None) -> Consumer:
     return Consumer(
         {
             "bootstrap.servers": cluster.bootstrap,
@@ -51,14 +79,15 @@ def consumer(cluster, settings=None):
     )
 
 
-def read(cluster, topic, partition=0, isolation="read_committed"):
+def read(cluster: Brokers, topic: str, partition: int = 0, isolation: str = "read_committed") -> list[Record]:
     """Offset, key and value of all records of a partition."""
-    reader, found = consumer(cluster, {"isolation.level": isolation, "enable.partition.eof": True}), []
+    found: list[Record] = []
+    reader = consumer(cluster, {"isolation.level": isolation, "enable.partition.eof": True})
     reader.assign([TopicPartition(topic, partition, 0)])
     # A partition that receives records all the time does not report its end.
     end = ends(cluster, [topic], partition + 1)[topic, partition]
 
-    def has_ended():
+    def has_ended() -> bool:
         for message in reader.consume(10_000, 0.1):
             if not message.error():
                 found.append((message.offset(), message.key(), message.value()))
@@ -66,18 +95,20 @@ def read(cluster, topic, partition=0, isolation="read_committed"):
                 return True
             elif not message.error().retriable():
                 raise Failure(f"reading {topic}-{partition}: {message.error()}")
-        return found and 0 <= end <= found[-1][0]
+        return bool(found) and 0 <= end <= found[-1][0]
 
     await_state(f"the end of {topic}-{partition}", has_ended, TIMEOUT_S)
     reader.close()
     return found
 
 
-def ends(cluster, topics, partitions=1, isolation="read_uncommitted"):
+def ends(
+    cluster: Brokers, topics: Iterable[str], partitions: int = 1, isolation: str = "read_uncommitted"
+) -> dict[tuple[str, int], int]:
     """End offsets by topic and partition; -1 while a partition is not available."""
     reader = consumer(cluster, {"isolation.level": isolation})
 
-    def end(topic, partition):
+    def end(topic: str, partition: int) -> int:
         try:
             return reader.get_watermark_offsets(TopicPartition(topic, partition), 5)[1]
         except KafkaException:
@@ -88,39 +119,43 @@ def ends(cluster, topics, partitions=1, isolation="read_uncommitted"):
     return found
 
 
-def await_copy(source, target, topics, partitions=1):
-    def is_equal():
+def await_copy(source: Brokers, target: Brokers, topics: Sequence[str], partitions: int = 1) -> None:
+    def is_equal() -> bool:
         expected = ends(source, topics, partitions)
         return -1 not in expected.values() and ends(target, topics, partitions) == expected
 
     await_state(f"the copy of {', '.join(topics)}", is_equal, TIMEOUT_S, every_s=0.5)
 
 
-def commit(cluster, group, topic, offset):
+def await_commit(cluster: Brokers, group: str, topic: str, offset: int) -> None:
+    """Commits an offset of partition 0, as soon as the group has a coordinator."""
     member = consumer(cluster, {"group.id": group})
 
-    def is_accepted():
+    def is_accepted() -> bool:
         try:
-            return not member.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)[0].error
-        except KafkaException:
-            return False
+            error = member.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)[0].error
+        except KafkaException as refusal:
+            error = refusal.args[0]
+        if error and error.code() not in COORDINATOR_ERRORS:
+            raise Failure(f"the group {group} refused a commit: {error}")
+        return not error
 
-    await_state(f"a commit of the group {group}", is_accepted, TIMEOUT_S, every_s=0.1)
+    await_state(f"a coordinator of the group {group}", is_accepted, TIMEOUT_S, every_s=0.1)
     member.close()
 
 
-def committed(cluster, group, topic):
+def committed(cluster: Brokers, group: str, topic: str) -> int:
     """The offset of partition 0; negative without one."""
     admin = clients.admin(cluster.bootstrap)
     results = admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group, [TopicPartition(topic, 0)])])
     return results[group].result(TIMEOUT_S).topic_partitions[0].offset
 
 
-def segments(node, topic):
-    return sorted((node.folder / node.data_folder / f"{topic}-0").glob("*.log"))
+def segments(node: Node, topic: str) -> list[Path]:
+    return sorted((node.data / f"{topic}-0").glob("*.log"))
 
 
-def stored(node, topic):
+def stored(node: Node, topic: str) -> bytes:
     """The bytes of all segments of partition 0. The cleaner can replace a segment at any time."""
     while True:
         try:
@@ -129,14 +164,7 @@ def stored(node, topic):
             continue
 
 
-def flush(node):
-    """Makes Chronik write all records to segments."""
-    urllib.request.urlopen(
-        urllib.request.Request(f"http://127.0.0.1:{node.admin_port}/flush", method="POST"), timeout=TIMEOUT_S
-    ).close()
-
-
-def batches(data):
+def batches(data: bytes) -> Iterator[Batch]:
     at = 0
     while at + 61 <= len(data):
         first, length, attributes, delta, count = struct.unpack_from(">qi9xhi30xi", data, at)

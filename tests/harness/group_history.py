@@ -6,9 +6,11 @@ All members append their events to one file, each with one write, so the order o
 
 import time
 from collections import Counter, defaultdict
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
+from pathlib import Path
 
-from runner.common import Failure
+from .errors import Failure
 
 SESSION_TIMEOUT_S = 6
 
@@ -16,16 +18,16 @@ SESSION_TIMEOUT_S = 6
 class History:
     """`next_offsets` has, for each partition, the offset below which all records were processed."""
 
-    def __init__(self, path):
+    def __init__(self, path: Path) -> None:
         self.path, self.position = path, 0
-        self.next_offsets = Counter()
+        self.next_offsets: Counter[int] = Counter()
         path.touch()
 
-    def append(self, *words):
+    def append(self, *words: object) -> None:
         with self.path.open("a") as file:
             file.write(" ".join(map(str, words)) + "\n")
 
-    def update(self):
+    def update(self) -> None:
         """Checks the new events."""
         with self.path.open("rb") as file:
             file.seek(self.position)
@@ -56,19 +58,22 @@ class ConsumerHistory(History):
     - The session of the earlier member has expired: a session timeout has passed since the last fault, and it reports the partition as lost.
     """
 
-    def __init__(self, path, clock=time.monotonic):
+    def __init__(self, path: Path, clock: Callable[[], float] = time.monotonic) -> None:
         super().__init__(path)
         self.clock, self.fault_at = clock, clock()
-        self.owners = defaultdict(dict)  # partition: {member: ownership}
-        self.overlaps = defaultdict(list)  # partition: (earlier, later, whether a session can have expired)
-        self.commits = Counter()
-        self.releases = Counter()  # of each member: how often it gave up its last partition
-        self.reads = Counter()
+        # By partition and member.
+        self.owners: dict[int, dict[str, Ownership]] = defaultdict(dict)
+        # By partition: the earlier ownership, the later one, and whether a session can have expired.
+        self.overlaps: dict[int, list[tuple[Ownership, Ownership, bool]]] = defaultdict(list)
+        self.commits: Counter[int] = Counter()
+        # How often each member gave up its last partition.
+        self.releases: Counter[str] = Counter()
+        self.reads: Counter[str] = Counter()
 
-    def on_fault(self, _):
+    def on_fault(self, _: str) -> None:
         self.fault_at = self.clock()
 
-    def on_assigned(self, member, *partitions):
+    def on_assigned(self, member: str, *partitions: int) -> None:
         can_have_expired = self.clock() - self.fault_at >= SESSION_TIMEOUT_S
         for partition in set(partitions) - self.partitions(member):
             new = Ownership(member, self.commits[partition])
@@ -77,20 +82,20 @@ class ConsumerHistory(History):
             ]
             self.owners[partition][member] = new
 
-    def on_revoked(self, member, *partitions, end="revoked"):
+    def on_revoked(self, member: str, *partitions: int, end: str = "revoked") -> None:
         had = self.partitions(member)
         for partition in had & set(partitions):
             self.owners[partition].pop(member).end = end
             self.check_overlaps(partition)
         self.releases[member] += bool(had) and not self.partitions(member)
 
-    def on_lost(self, member, *partitions):
+    def on_lost(self, member: str, *partitions: int) -> None:
         self.on_revoked(member, *partitions, end="lost")
 
-    def on_ended(self, member):
+    def on_ended(self, member: str) -> None:
         self.on_revoked(member, *self.partitions(member))
 
-    def on_read(self, member, partition, offset):
+    def on_read(self, member: str, partition: int, offset: int) -> None:
         if not (ownership := self.owners[partition].get(member)):
             raise Failure("the member does not own the partition")
         if offset > self.next_offsets[partition]:
@@ -102,22 +107,22 @@ class ConsumerHistory(History):
         self.next_offsets[partition] = max(self.next_offsets[partition], offset + 1)
         self.reads[member] += 1
 
-    def on_committed(self, _, partition, offset):
+    def on_committed(self, _: str, partition: int, offset: int) -> None:
         self.commits[partition] = max(self.commits[partition], offset)
 
-    def check_overlaps(self, partition):
+    def check_overlaps(self, partition: int) -> None:
         for earlier, later, can_have_expired in self.overlaps[partition]:
             if earlier.has_read and later.has_read and (earlier.end == "revoked" or not can_have_expired):
                 raise Failure(f"{later.member} received partition {partition} while {earlier.member} owned it")
 
-    def partitions(self, member):
+    def partitions(self, member: str) -> set[int]:
         return {partition for partition, owners in self.owners.items() if member in owners}
 
-    def is_balanced(self, members, partitions):
+    def is_balanced(self, members: Collection[str], partitions: int) -> bool:
         parts = [self.partitions(member) for member in members]
         return len(set().union(*parts)) == partitions and all(len(part) == partitions // len(members) for part in parts)
 
-    def __str__(self):
+    def __str__(self) -> str:
         owners = {partition: list(owners) for partition, owners in self.owners.items()}
         return f"{self.path.name}: owners {owners}, read up to {dict(self.next_offsets)}"
 
@@ -129,20 +134,23 @@ class ShareHistory(History):
     broker must refuse its acknowledgement. Only confirmed acknowledgements are events.
     """
 
-    def __init__(self, path):
+    def __init__(self, path: Path) -> None:
         super().__init__(path)
-        self.delivered = defaultdict(set)  # partition: offsets
-        self.completions = {}  # (partition, offset): (event, member)
-        self.late = set()  # (member, partition, offset): deliveries after the completion
-        self.reads = Counter()
+        # The offsets of each partition.
+        self.delivered: dict[int, set[int]] = defaultdict(set)
+        # Event and member, by partition and offset.
+        self.completions: dict[tuple[int, int], tuple[str, str]] = {}
+        # Member, partition and offset of the deliveries after a completion.
+        self.late: set[tuple[str, int, int]] = set()
+        self.reads: Counter[str] = Counter()
         self.redeliveries = 0
 
-    def on_fault(self, _):
+    def on_fault(self, _: str) -> None:
         pass
 
     on_ended = on_fault
 
-    def on_read(self, member, partition, offset, delivery_count):
+    def on_read(self, member: str, partition: int, offset: int, delivery_count: int) -> None:
         self.delivered[partition].add(offset)
         while self.next_offsets[partition] in self.delivered[partition]:
             self.next_offsets[partition] += 1
@@ -151,27 +159,27 @@ class ShareHistory(History):
         self.reads[member] += 1
         self.redeliveries += delivery_count > 1
 
-    def on_released(self, member, partition, offset):
+    def on_released(self, member: str, partition: int, offset: int) -> None:
         if (member, partition, offset) in self.late:
             raise Failure(f"the record returned after {self.completions[partition, offset]}")
 
-    def on_accepted(self, member, partition, offset, event="accepted"):
+    def on_accepted(self, member: str, partition: int, offset: int, event: str = "accepted") -> None:
         if (partition, offset) in self.completions:
             raise Failure(f"the record returned after {self.completions[partition, offset]}")
         self.completions[partition, offset] = event, member
 
-    def on_rejected(self, member, partition, offset):
+    def on_rejected(self, member: str, partition: int, offset: int) -> None:
         self.on_accepted(member, partition, offset, "rejected")
 
-    def is_balanced(self, _members, _partitions):
+    def is_balanced(self, _members: Collection[str], _partitions: int) -> bool:
         return True
 
-    def missing_letters(self, letters):
+    def missing_letters(self, letters: set[tuple[int, int]]) -> set[tuple[int, int]]:
         """Checks the (partition, offset) of all dead letters. Returns the rejected records that have none."""
         for record in letters:
             if self.completions.get(record, [None])[0] == "accepted":
                 raise Failure(f"{self.path.name}: the accepted record {record} is a dead letter")
         return {record for record, (event, _) in self.completions.items() if event == "rejected"} - letters
 
-    def __str__(self):
+    def __str__(self) -> str:
         return f"{self.path.name}: delivered up to {dict(self.next_offsets)}, {self.redeliveries} redeliveries"

@@ -1,18 +1,16 @@
-"""`kafka-streams-groups` on the streams group of a running application (see streams.py), and after its end."""
+"""`kafka-streams-groups` on the streams group of a running application of `harness.streams_application`, and after its end."""
 
 import re
 import subprocess
 
-import clients
-import programs
-from runner.common import Failure, await_state
-from streams import INPUTS, LINES_PER_ROUND, PARTITIONS, ROUND_TIMEOUT_S, Application
+from harness import Failure, await_state, clients, programs
+from harness.streams_application import INPUTS, LINES_PER_ROUND, PARTITIONS, ROUND_TIMEOUT_S, Application
 
 GROUP = "tool"
 TOOL = "org.apache.kafka.tools.streams.StreamsGroupCommand"
 
 
-def run(environment):
+def test_streams_tool(environment):
     application = Application(environment, GROUP, "streams")
     tool = Tool(environment.broker.bootstrap)
     try:

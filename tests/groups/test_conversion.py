@@ -1,6 +1,6 @@
 """Two running classic groups change to the consumer protocol member by member, and back.
 
-history.py has the checks. In the cooperative group, the other members also never pause: each keeps a partition during the whole step.
+`harness.group_history` has the checks. In the cooperative group, the other members also never pause: each keeps a partition during the whole step.
 Members of the eager group give up all partitions in each rebalance, as long as they have the classic protocol.
 
 As leader of a cooperative group, librdkafka writes user data into the assignments, and brokers convert no such group. So its member
@@ -9,18 +9,18 @@ leaves first, and returns when another leader has assigned the partitions.
 
 import time
 
-import clients
-from application import COMMANDS, TIMEOUT_S, Application
-from runner.common import Failure, await_state
+from application import TIMEOUT_S, Application
+from harness import Failure, await_state, clients
+from harness.programs import MEMBERS
 
 CLASSIC = {"eager": "eager", "cooperative": "cooperative"}
 CONSUMER = dict.fromkeys(CLASSIC, "consumer")
 
 
-def run(environment):
+def test_conversion(environment):
     with Application(environment, "conversion", CLASSIC) as application:
-        kinds = dict.fromkeys(COMMANDS, CLASSIC)
-        for name in COMMANDS:
+        kinds = dict.fromkeys(MEMBERS, CLASSIC)
+        for name in MEMBERS:
             application.start(name, CLASSIC)
         application.await_work()
         for protocol, new in [("consumer", CONSUMER), ("classic", CLASSIC)] * (5 if environment.long else 1):

@@ -1,14 +1,15 @@
 """A classic group, a group with the consumer protocol and a share group, while members, coordinators and leaders are killed.
 
-history.py has the checks. At the end, the share group has no lag, and each rejected record has a dead letter.
+`harness.group_history` has the checks. At the end, the share group has no lag, and each rejected record has a dead letter.
 """
 
 import subprocess
 import time
 
-import clients
-from application import COMMANDS, PARTITIONS, TIMEOUT_S, Application
-from runner.common import KAFKA_SH, Failure, Late, await_state
+from application import PARTITIONS, TIMEOUT_S, Application
+from harness import Failure, Late, await_state, clients
+from harness.paths import KAFKA_SH
+from harness.programs import MEMBERS
 
 TOPIC, LETTERS = "faults", "dlq.faults"
 # The three names have the same coordinator.
@@ -17,7 +18,7 @@ KINDS = {"classic-3": "eager", "consumer-7": "consumer", SHARE_GROUP: "share"}
 INTERNAL_PARTITIONS = 8
 
 
-def run(environment):
+def test_faults(environment):
     bootstrap, random = environment.broker.bootstrap, environment.random
     clients.create_topics(bootstrap, [LETTERS], 1, {"errors.deadletterqueue.group.enable": "true"})
     clients.configure_group(
@@ -31,7 +32,7 @@ def run(environment):
     )
 
     def kill_member():
-        name = random.choice(list(COMMANDS))
+        name = random.choice(list(MEMBERS))
         application.kill(name)
         application.start(name, KINDS)
         return f"killed the {name} members"
@@ -60,7 +61,7 @@ def run(environment):
             [*faults, kill_member, kill_coordinator, kill_share_coordinator, environment.kill_all_nodes], k=60
         )
     with Application(environment, TOPIC, KINDS) as application:
-        for name in COMMANDS:
+        for name in MEMBERS:
             application.start(name, KINDS)
         application.await_work()
         for fault in faults:

@@ -1,9 +1,9 @@
-"""Clients of the tests themselves."""
+"""Clients of the tests themselves, on confluent-kafka: topics, groups, and a reader of committed records."""
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
-from runner.common import Failure
+from .errors import Failure
 
 TIMEOUT_S = 30
 

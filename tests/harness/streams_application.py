@@ -1,18 +1,16 @@
-"""Kafka Streams with exactly_once_v2, while its instances and the brokers are killed.
+"""An application of Kafka Streams with exactly_once_v2, its faults, and the check of its output.
 
-Two instances count words and join two topics in a window (java/src/chronik/transactions/Streams.java). Each update of a count is written,
+Two instances count words and join two topics in a window (Streams.java). Each update of a count is written,
 so the output of a word must be 1, 2, 3, … without a gap or a repetition, and each pair of the join must appear exactly once.
-
-The application starts in a classic group on one node, and in a streams group (`group.protocol=streams`) on a cluster. In the long form it
-changes between them with its state and offsets.
 """
 
 import time
 from collections import Counter, defaultdict
 
-import clients
-import programs
-from runner.common import Failure, Late, await_state
+from . import clients, programs
+from .errors import Failure, Late
+from .paths import CACHE, TESTS
+from .waiting import await_state
 
 INPUTS, OUTPUTS, PARTITIONS = ("lines", "left", "right"), ("counts", "joined"), 2
 WORDS = [f"word{number}" for number in range(20)]
@@ -23,15 +21,8 @@ ROUND_TIMEOUT_S = 120
 TOO_EARLY = 3
 
 
-def run(environment):
-    # The first protocol creates the internal topics.
-    application = Application(environment, "proof", "streams" if len(environment.broker.nodes) > 1 else "classic")
-    try:
-        application.open()
-        for fault in application.plan():
-            application.round(fault)
-    finally:
-        application.kill()
+def install():
+    programs.compile_java("streams", [TESTS / "harness/Streams.java"])
 
 
 class Application:
@@ -40,8 +31,9 @@ class Application:
         self.folder, self.name, self.protocol, self.instances = environment.dir, name, protocol, []
 
     def instance(self, name):
-        arguments = self.broker.bootstrap, name, self.folder / f"state-{name}", len(self.broker.nodes), self.name, self.protocol
-        return programs.Program(self.folder / name, programs.java("chronik.transactions.Streams", *arguments, heap="256m"))
+        arguments = self.broker.bootstrap, name, self.folder / f"state-{name}", len(self.broker.brokers), self.name, self.protocol
+        command = programs.java("Streams", *arguments, heap="256m", class_path=[CACHE / "streams/classes"])
+        return programs.Program(self.folder / name, command)
 
     def open(self):
         clients.create_topics(self.broker.bootstrap, [f"{self.name}.{topic}" for topic in (*INPUTS, *OUTPUTS)], PARTITIONS)
@@ -95,7 +87,9 @@ class Application:
 
     def restart_instance(self):
         instance = self.random.choice(self.instances)
-        instance.stop()
+        # Any exit code is possible, because the instance can still be starting.
+        instance.terminate()
+        instance.await_exit()
         instance.launch()
         return f"restarted instance {instance.folder.name}"
 

@@ -8,10 +8,9 @@ import threading
 import time
 from collections.abc import Callable
 
-import clients
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
-from runner.common import Failure, Late, await_state
-from suite import Environment
+from harness import Failure, Late, await_state, clients
+from harness.faults import Environment
 
 TOPIC, PARTITIONS, PRODUCERS = "restarts", 3, 9
 CALL_TIMEOUT_S = 10
@@ -19,7 +18,7 @@ RECOVERY_TIMEOUT_S = 90
 PAUSE_S = 0.05
 
 
-def run(environment: Environment) -> None:
+def test_restarts(environment: Environment) -> None:
     clients.create_topics(environment.broker.bootstrap, [TOPIC], PARTITIONS)
     workers = [Worker(environment.broker.bootstrap, number) for number in range(PRODUCERS)]
     faults = [environment.kill_all_nodes]
