@@ -11,7 +11,7 @@ import signal
 import sys
 import time
 
-import wire
+from harness import wire
 
 # Time limit of a step. One sync on a busy machine can take seconds.
 STEP_LIMIT_S = 10

@@ -3,7 +3,7 @@
 from confluent_kafka import KafkaError, KafkaException, TopicCollection
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from rig import await_state
+from harness import await_state
 from workload import COMMON
 
 CALL_TIMEOUT_S = 10

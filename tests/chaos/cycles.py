@@ -12,7 +12,7 @@ from checker import check
 from churn import Churn
 from finalread import final_read
 from history import Writer, load
-from rig import Failure, Late, await_state
+from harness import Failure, Late, await_state
 from workload import Workload, standard
 
 TOPICS = {"chaos-a": 4, "chaos-b": 4}
@@ -45,6 +45,12 @@ class Result:
 
     def good(self):
         return not self.report.counts and not self.faults
+
+    def require_good(self):
+        for line in self.lines():
+            print(f"    {line}")
+        if not self.good():
+            raise Failure("the history has violations")
 
     def lines(self):
         yield self.report.summary()
@@ -96,8 +102,11 @@ class Cycles:
         return Result(self.judge(load(self.folder)), self.faults, self.recoveries, time.monotonic() - began)
 
     def finish(self):
-        if self.plan.target == "chronik" and (code := self.broker.stop()) != 0:
-            self.faults.append(f"SIGTERM at the end: exit code {code}")
+        if self.plan.target == "chronik":
+            try:
+                self.broker.stop()
+            except Failure as failure:
+                self.faults.append(f"SIGTERM at the end: {failure}")
         self.faults += self.broker.panics()
 
     def cycle(self, workload):

@@ -1,29 +1,22 @@
 """Random damage to the files of three nodes under load: every record is read correctly, and the replicas become equal.
 
-    damage.py [--damages N] [--only KIND] [--seed S] [--keep]
-
 Each round damages files of all kinds on all nodes, of which one can be stopped. Each record stays intact on one replica; one replica of a
 compacted log stays intact as a whole. The next round begins when the cluster has repaired everything.
 """
 
-import argparse
 import contextlib
 import random
 import subprocess
-import sys
 import time
 from collections import Counter
 from pathlib import Path
 
-from brokers import Chronik
+from brokers import FLUSH_TIMEOUT_S
 from damaged_files import HOW, KINDS, Damages, Log
-from hosts import enter_private_network
+from harness import Cluster, Failure, Late, await_state
+from harness.disks import SMALL_JOURNAL, Workspace
+from harness.host_cluster import FAULT_TESTS, THREE_REPLICAS
 from numbered_load import COMPACTED, PARTITIONS, TOPICS, Load
-from outage_rows import cli
-from powercut import SMALL_JOURNAL
-from rig import Failure, Late, NotStarted, SetupError, Workspace, await_state
-from runner.cluster import Cluster
-from runner.process import free_ports
 
 DAMAGES_PER_ROUND = 50
 # Each round reads all records, so a long run uses several clusters.
@@ -31,10 +24,7 @@ DAMAGES_PER_CLUSTER = 200
 REPAIR_TIMEOUT_S = 120
 # The time in which only clients and the scrubber find damage. The scrubber has a low priority, so on a busy machine it can take minutes.
 VERIFY_AFTER_S = 2
-SETTINGS = SMALL_JOURNAL | {
-    "default.replication.factor": "3",
-    "min.insync.replicas": "2",
-    "offsets.topic.replication.factor": "3",
+SETTINGS = {
     "offsets.topic.num.partitions": "1",
     "transaction.state.log.replication.factor": "3",
     "transaction.state.log.num.partitions": "1",
@@ -54,24 +44,11 @@ class DamagedCluster(Cluster):
     """Three nodes on the loopback interface."""
 
     def __init__(self, folder: Path) -> None:
-        ports = dict(enumerate(free_ports(3), 1))
-        super().__init__()
-        for number, port in ports.items():
-            node = Chronik(folder / f"node{number}", folder / f"data{number}", SETTINGS)
-            node.overrides |= {
-                "node.id": str(number),
-                "process.roles": "broker,controller",
-                "controller.listener.names": "CONTROLLER",
-                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
-                "listeners": f"PLAINTEXT://{node.bootstrap},CONTROLLER://127.0.0.1:{port}",
-                "controller.quorum.voters": ",".join(f"{n}@127.0.0.1:{p}" for n, p in ports.items()),
-            }
-            self.nodes.append(node)
+        super().__init__(folder, 3, FAULT_TESTS | THREE_REPLICAS | SMALL_JOURNAL | SETTINGS)
 
-    def start(self) -> None:
+    def create_topics(self) -> None:
         from confluent_kafka.admin import AdminClient, NewTopic
 
-        super().start()
         self.admin = AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0})
         await_state("three brokers", lambda: len(self.admin.list_topics(timeout=30).brokers) == 3, 60, every_s=0.1)
         topics = [
@@ -89,15 +66,14 @@ class DamagedCluster(Cluster):
             if not node.alive():
                 raise Failure(f"a node has exited:\n{node.tail()}")
             try:
-                node.flush()
+                node.flush(FLUSH_TIMEOUT_S)
             except OSError:
                 continue  # A log cannot be flushed while its last segment is damaged.
 
     def verify(self) -> None:
         """Scrubs now. The files show the result."""
-        command = [cli(), "-b", self.bootstrap, "partition", "verify", *TOPICS, "__transaction_state"]
         with contextlib.suppress(subprocess.TimeoutExpired):
-            subprocess.run(command, check=False, capture_output=True, timeout=REPAIR_TIMEOUT_S / 4)
+            self.attempt("partition", "verify", *TOPICS, "__transaction_state", timeout_s=REPAIR_TIMEOUT_S / 4)
 
     def out_of_sync(self) -> list[str]:
         topics = self.admin.list_topics(timeout=30).topics.values()
@@ -170,7 +146,7 @@ def run(
         )
     records = load.finish()
     await_repair(cluster, load, Damages(cluster.logs(), rng))
-    if panics := [line for node in cluster.nodes for line in node.panics()]:
+    if panics := cluster.panics():
         raise Failure("\n".join(panics))
     rebuilt = cluster.metric("chronik_rebuilt_files_total")
     if not rebuilt and set(kinds) != {".log"}:
@@ -179,40 +155,22 @@ def run(
     return done
 
 
-def run_cluster(count: int, kinds: list[str], rng: random.Random, keep: bool) -> Counter[tuple[str, str]]:
-    with Workspace("damage", keep) as workspace, DamagedCluster(workspace.dir) as cluster:
+def run_cluster(count: int, kinds: list[str], rng: random.Random) -> Counter[tuple[str, str]]:
+    with Workspace("damage") as workspace, DamagedCluster(workspace.dir) as cluster:
         cluster.start()
+        cluster.create_topics()
         with Load(cluster.bootstrap) as load:
             return run(cluster, load, count, kinds, rng)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    parser.add_argument("--damages", type=int, default=1000)
-    parser.add_argument(
-        "--only", action="append", metavar="KIND", choices=KINDS, help="only this kind of file; may be repeated"
-    )
-    parser.add_argument("--seed", type=int, default=time.time_ns() % 10**6)
-    parser.add_argument("--keep", action="store_true", help="keep logs and data")
-    options = parser.parse_args()
-    print(f"seed {options.seed}", flush=True)
-    try:
-        enter_private_network()
-        # Two of five damages are in records.
-        kinds, rng = options.only or [*KINDS, *[".log"] * 4], random.Random(options.seed)
-        done: Counter[tuple[str, str]] = Counter()
-        while done.total() < options.damages:
-            done += run_cluster(min(DAMAGES_PER_CLUSTER, options.damages - done.total()), kinds, rng, options.keep)
-        for kind in dict.fromkeys(kinds):
-            print(f"{kind}: " + ", ".join(f"{done[kind, how]} {how}" for how in HOW))
-    except (Failure, NotStarted) as failure:
-        print(f"FAILED: {failure}")
-        return 1
-    except SetupError as missing:
-        print(f"not run: {missing}")
-        return 3
-    return 0
+def run_clusters(count: int, only: list[str], seed: int) -> None:
+    assert set(only) <= set(KINDS), f"the kinds are {list(KINDS)}"
+    # Two of five damages are in records.
+    kinds = only or [*KINDS, *[".log"] * 4]
+    rng = random.Random(seed)
 
-
-if __name__ == "__main__":
-    sys.exit(main())
+    done: Counter[tuple[str, str]] = Counter()
+    while done.total() < count:
+        done += run_cluster(min(DAMAGES_PER_CLUSTER, count - done.total()), kinds, rng)
+    for kind in dict.fromkeys(kinds):
+        print(f"{kind}: " + ", ".join(f"{done[kind, how]} {how}" for how in HOW))

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from wire import COVERED_FROM, crc32c
+from harness.wire import COVERED_FROM, crc32c
 
 KINDS = [
     ".log",

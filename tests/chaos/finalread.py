@@ -3,7 +3,7 @@
 import time
 
 from history import now
-from rig import Failure
+from harness import Failure
 from workload import COMMON, collect, join, split
 
 PASSES = 4

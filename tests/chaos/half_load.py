@@ -15,7 +15,7 @@ from confluent_kafka import (
     Producer,
     TopicPartition,
 )
-from rig import Failure, await_state
+from harness import Failure, await_state
 
 ALL, LEADER, TRANSACTIONS = TOPICS = "acks-all", "acks-1", "transactions"
 PARTITIONS = range(3)

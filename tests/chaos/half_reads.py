@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 
 import outage_places as places
-from clusterfaults import Node
 from confluent_kafka import (
     OFFSET_BEGINNING,
     Consumer,
@@ -15,9 +14,10 @@ from confluent_kafka import (
     TopicPartition,
 )
 from confluent_kafka.admin import AdminClient, NewTopic
-from diskfaults import MIB, fill
-from half_faults import HalfDeadCluster
-from rig import Failure, Late, await_state
+from harness import Failure, Late, await_state
+from harness.disks import fill
+from harness.half_faults import HalfDeadCluster
+from harness.host_cluster import HostNode
 
 TOPIC = "orders"
 DEADLINE_S = 60
@@ -101,10 +101,10 @@ def read_to_end(cluster: HalfDeadCluster, acknowledged: list[int]) -> str:
     return f"read {sum(counts)} records"
 
 
-def fill_disks(cluster: HalfDeadCluster, *nodes: Node) -> None:
+def fill_disks(cluster: HalfDeadCluster, *nodes: HostNode) -> None:
     """Returns when the cluster reports the full disks."""
     for node in nodes:
-        fill(node.disk, 3 * MIB)
+        fill(node.disk, 3 << 20)
 
     def reports_all() -> bool:
         report = places.run(cluster.first, "cluster", "health").stdout
@@ -116,7 +116,7 @@ def fill_disks(cluster: HalfDeadCluster, *nodes: Node) -> None:
 def read_full_disks(cluster: HalfDeadCluster) -> str:
     """Two disks fill at almost the same time. The third node then leads alone, with records that only one other node has stored."""
     partitions = 6
-    cluster.chronik("topic", "create", TOPIC, "-p", str(partitions))
+    cluster.run("topic", "create", TOPIC, "-p", str(partitions))
     writer = Writer(cluster.bootstrap, partitions)
 
     with writer.running():
@@ -130,9 +130,9 @@ def read_full_disks(cluster: HalfDeadCluster) -> str:
 def read_hung_leader(cluster: HalfDeadCluster, is_second_disk: bool) -> str:
     """The partitions have two replicas, so the replica on the hung disk cannot leave the in-sync set."""
     partitions = 4
-    _, leader, follower = cluster.leader_and_followers()
+    _, leader, follower = cluster.await_leader_and_followers()
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
-    replicas = [leader.host.number, follower.host.number]
+    replicas = [leader.number, follower.number]
     admin.create_topics([NewTopic(TOPIC, partitions, replica_assignment=[replicas] * partitions)])[TOPIC].result(
         DEADLINE_S
     )
@@ -140,9 +140,9 @@ def read_hung_leader(cluster: HalfDeadCluster, is_second_disk: bool) -> str:
     writer = Writer(cluster.bootstrap, partitions)
 
     def leads_all() -> bool:
-        cluster.chronik("partition", "elect", TOPIC)
+        cluster.run("partition", "elect", TOPIC)
         states = admin.list_topics(TOPIC, DEADLINE_S).topics[TOPIC].partitions.values()
-        return all(state.leader == leader.host.number for state in states)
+        return all(state.leader == leader.number for state in states)
 
     def reports_stall() -> bool:
         _, problems = places.health(follower)

@@ -1,6 +1,5 @@
 """Cases of `half_dead.py` with slow syncs: one slow node leaves the in-sync sets, and nothing moves if all are slow."""
 
-import json
 import os
 import re
 import subprocess
@@ -8,17 +7,16 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from pathlib import Path
 from typing import NamedTuple
 
 import outage_places as places
-from clusterfaults import Node
-from half_faults import HalfDeadCluster
 from half_load import ALL, PARTITIONS, TOPICS, Load, SteadyWriter
-from rig import Failure, await_state, command
-from runner.process import WITH_PARENT
+from harness import Failure, Node, await_state, command
+from harness.half_faults import HalfDeadCluster
+from harness.paths import TESTS
+from harness.process import WITH_PARENT
 
-LIBRARY_SOURCE = Path(__file__).resolve().parents[2] / "bench/slow_sync.c"
+LIBRARY_SOURCE = TESTS / "harness/slow_sync.c"
 DELAY_FILE = "sync_delay"
 SLOW_SYNC_US = 300_000
 DEADLINE_S = 90
@@ -38,7 +36,7 @@ class Placement(NamedTuple):
 def preload_delays(cluster: HalfDeadCluster) -> None:
     """Lets `delay_syncs` slow down the nodes. Takes effect when they start."""
     library = cluster.folder / "slow_sync.so"
-    command("cc", "-shared", "-fPIC", "-o", library, LIBRARY_SOURCE)
+    command(["cc", "-shared", "-fPIC", "-o", library, LIBRARY_SOURCE])
 
     for node in cluster.nodes:
         (node.folder / DELAY_FILE).write_bytes(bytes(4))
@@ -61,7 +59,7 @@ def await_writes(load: Load, what: str) -> None:
 def steady_load(cluster: HalfDeadCluster) -> Iterator[Load]:
     """In the end, the cluster must be healthy, and have each record that was acknowledged with `acks=all`."""
     for topic in TOPICS:
-        cluster.chronik("topic", "create", topic, "-p", str(len(PARTITIONS)))
+        cluster.run("topic", "create", topic, "-p", str(len(PARTITIONS)))
     load = Load(cluster.bootstrap)
     settings = {**load.settings, "enable.idempotence": True}
     load.writers += [SteadyWriter(f"steady-{number}", ALL, [number], settings) for number in PARTITIONS]
@@ -77,7 +75,7 @@ def steady_load(cluster: HalfDeadCluster) -> Iterator[Load]:
 
 
 def placements(cluster: HalfDeadCluster) -> list[Placement]:
-    partitions = json.loads(cluster.chronik("partition", "list", "-f", "json"))
+    partitions = cluster.json("partition", "list")
     found = [Placement(one["leader"], set(one["in_sync"])) for one in partitions if one["topic"] in TOPICS]
     if len(found) != len(TOPICS) * len(PARTITIONS):
         raise Failure(f"partitions are missing in {partitions}")
@@ -86,7 +84,7 @@ def placements(cluster: HalfDeadCluster) -> list[Placement]:
 
 def await_in_sync(cluster: HalfDeadCluster, nodes: list[Node]) -> None:
     """Waits until exactly these nodes lead and are in sync."""
-    numbers = {node.host.number for node in nodes}
+    numbers = {node.number for node in nodes}
 
     def is_reached() -> bool:
         return all(one.in_sync == numbers and one.leader in numbers for one in placements(cluster))
@@ -122,9 +120,8 @@ def stop_without_refusals(cluster: HalfDeadCluster, load: Load, stopped: Node) -
     remaining = [node for node in cluster.nodes if node is not stopped]
     before = list(map(refusals, remaining))
 
-    cluster.chronik("cluster", "can-stop", str(stopped.host.number))
-    if code := stopped.stop():
-        raise Failure(f"the stopped node has the exit code {code}")
+    cluster.run("cluster", "can-stop", str(stopped.number))
+    stopped.stop()
     await_in_sync(cluster, remaining)
     await_writes(load, "after the stop")
 
@@ -150,7 +147,7 @@ def exclude_slow_disk(cluster: HalfDeadCluster) -> str:
         await_in_sync(cluster, [observer, stopped])
         check_ready(slow)
 
-        cluster.chronik("config", "set", "cluster", "slow.disk.exclusion.enable=false")
+        cluster.run("config", "set", "cluster", "slow.disk.exclusion.enable=false")
         await_in_sync(cluster, cluster.nodes)
         await_problem(observer, slow)
 

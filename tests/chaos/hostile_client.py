@@ -1,27 +1,22 @@
 """Hostile clients against the real binary: malformed, incomplete, oversized and unread data must not affect other clients.
 
-    hostile_client.py [--seed N] [CASE …]      runs the cases whose names contain a word, or all
-
 Every case must end with Kafka's error code or a closed connection. During the test a normal client must work without errors, the memory of
 the broker must stay within its limits, and at the end all connections must be closed.
 """
 
-import argparse
 import json
 import os
 import random
 import resource
-import signal
-import socket
 import struct
 import subprocess
 import sys
 import time
-import urllib.request
+from pathlib import Path
 
-import wire
 from brokers import Chronik
-from rig import HERE, Failure, Workspace, await_state
+from harness import Failure, await_state, wire
+from harness.disks import Workspace
 
 MIB = 1 << 20
 REQUEST_MEMORY = 32 * MIB
@@ -64,7 +59,7 @@ class HostileClient:
         with self.connect() as connection:
             self.served = wire.served(connection)
             require(wire.created(connection.ask(wire.CREATE_TOPICS, 2, wire.create_topics([TOPIC, "hostile"]))) == [0, 0], "no topics")
-        self.bystander = subprocess.Popen([sys.executable, "-B", HERE / "bystander.py", str(self.port), TOPIC, self.report_path], stdout=subprocess.PIPE)
+        self.bystander = subprocess.Popen([sys.executable, "-B", Path(__file__).with_name("bystander.py"), str(self.port), TOPIC, self.report_path], stdout=subprocess.PIPE)
         require(self.bystander.stdout.readline() == b"working\n", f"the normal client failed to start: {self.heard()}")
         self.files_at_first = len(self.files())
 
@@ -75,8 +70,7 @@ class HostileClient:
         return os.listdir(f"/proc/{self.broker.process.pid}/fd")
 
     def metric(self, name):
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.broker.other_port}/metrics", timeout=wire.TIMEOUT_S) as response:
-            lines = response.read().decode().splitlines()
+        lines = self.broker.http("/metrics", timeout_s=wire.TIMEOUT_S).splitlines()
         return next(float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith(name))
 
     def now_ms(self):
@@ -134,7 +128,7 @@ class HostileClient:
             require(self.metric(name) > 0, f"{name} counts nothing")
         with self.connect() as halfway:
             halfway.send(b"\0\0")
-            require(self.broker.stop() == 0, f"it did not stop in order:\n{self.broker.tail()}")
+            self.broker.stop()
         require(not self.broker.panics(), f"{self.broker.panics()}")
         print(f"    the normal client: {report['rounds']} rounds, slowest step {report['slowest_ms']} ms ({report['step']})")
 
@@ -399,11 +393,12 @@ CASES = {name.removeprefix("case_"): case for name, case in list(globals().items
 CASES["half_frames_end"] = CASES.pop("half_frames_end")
 
 
-def run(seed, words=(), keep=False):
+def run(seed, words=()):
+    require(all(any(word in name for name in CASES) for word in words), f"the kinds are {list(CASES)}")
     files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files[1], files[1]))
     require(files[1] > SILENT + 1_000, f"{files[1]} open files are too few")
-    with Workspace("hostile", keep) as workspace:
+    with Workspace("hostile") as workspace:
         test = HostileClient(workspace, seed)
         try:
             test.begin()
@@ -419,22 +414,3 @@ def run(seed, words=(), keep=False):
         finally:
             test.close()
             resource.setrlimit(resource.RLIMIT_NOFILE, files)
-
-
-def main():
-    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    parser.add_argument("cases", nargs="*", metavar="CASE", help="a part of a case's name")
-    parser.add_argument("--seed", type=int, default=time.time_ns() % 10**6)
-    parser.add_argument("--keep", action="store_true")
-    options = parser.parse_args()
-    print(f"seed {options.seed}")
-    try:
-        run(options.seed, options.cases, options.keep)
-    except Failure as failure:
-        print(f"FAILED: {failure}")
-        return 1
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

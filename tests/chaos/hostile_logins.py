@@ -1,13 +1,10 @@
 """Floods of TLS handshakes, logins and connections against the real binary: a normal client must continue to write, read and log in.
 
-    hostile_logins.py [--keep] [CASE …]      runs the cases whose names contain a word, or all
-
 A flood lasts until the normal client has completed its rounds, so the speed of the machine does not matter. The 99th percentile of
 the time in which a connected client writes a record and reads it back is printed, not asserted; it is meaningful on a quiet machine only.
 All traffic stays on the loopback interface of a private network namespace.
 """
 
-import argparse
 import asyncio
 import math
 import multiprocessing
@@ -18,18 +15,15 @@ import signal
 import socket
 import ssl
 import struct
-import sys
 import time
 from contextlib import suppress
 
-import wire
 from brokers import Chronik
 from cycles import create_topics
 from hostile_client import MEMORY, MIB, RSS_MAX, require
-from hosts import enter_private_network
-from rig import Failure, SetupError, Workspace, await_state
+from harness import Failure, await_state, wire
+from harness.disks import Workspace
 from rotation import Authority
-from runner.process import free_ports
 
 ROUNDS = 5
 # Of each write, read and login of the normal client.
@@ -62,16 +56,15 @@ class Target(Chronik):
 
     def __init__(self, folder):
         self.authority = RsaAuthority(folder)
-        self.ports = dict(zip(("PLAINTEXT", "LIMITED", "LOGIN", "CLIENTS"), free_ports(4)))
         super().__init__(folder / "broker", folder / "data", {
-            **MEMORY, "listeners": ",".join(f"{name}://127.0.0.1:{port}" for name, port in self.ports.items()),
+            **MEMORY,
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,LIMITED:PLAINTEXT,LOGIN:SASL_PLAINTEXT,CLIENTS:SASL_SSL",
             "ssl.keystore.location": self.authority.store, "sasl.enabled.mechanisms": "PLAIN",
             "listener.name.login.plain.sasl.jaas.config": USERS, "listener.name.clients.plain.sasl.jaas.config": USERS,
             "listener.name.limited.max.connections": CONNECTIONS_MAX,
             "max.connections.per.ip.overrides": f"{LIMITED_ADDRESS}:{CONNECTIONS_MAX}",
         })
-        self.bootstrap = f"127.0.0.1:{self.ports['PLAINTEXT']}"
+        self.listeners += ["LIMITED", "LOGIN", "CLIENTS"]
 
 
 class NormalClient:
@@ -80,7 +73,7 @@ class NormalClient:
     def __init__(self, target):
         from confluent_kafka import Consumer, TopicPartition
         self.config = {
-            "bootstrap.servers": f"127.0.0.1:{target.ports['CLIENTS']}", "security.protocol": "sasl_ssl", "sasl.mechanism": "PLAIN",
+            "bootstrap.servers": target.address_of("CLIENTS"), "security.protocol": "sasl_ssl", "sasl.mechanism": "PLAIN",
             "sasl.username": "alice", "sasl.password": "secret", "ssl.ca.location": str(target.authority.trusted),
             "ssl.endpoint.identification.algorithm": "none", "log_level": 0,
         }
@@ -127,7 +120,7 @@ class Flood:
     listener, addresses, at_once, attacks_min = None, ADDRESSES, 3_000, 6_000
 
     def __init__(self, target):
-        self.port, self.attacks = target.ports[self.listener], PROCESSES.RawValue("q")
+        self.port, self.attacks = target.port_of(self.listener), PROCESSES.RawValue("q")
         self.started = PROCESSES.RawValue("b")
 
     async def attack(self, reader, writer):
@@ -321,10 +314,11 @@ CASES = {"half-open handshakes": HalfOpenHandshakes, "handshake overload": Hands
          "limit of an address": LimitOfAddress, "limit of a listener": LimitOfListener}
 
 
-def run(words, keep):
+def run(words):
+    require(all(any(word in name for name in CASES) for word in words), f"the kinds are {list(CASES)}")
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
-    with Workspace("logins", keep) as workspace, Target(workspace.dir) as target:
+    with Workspace("logins") as workspace, Target(workspace.dir) as target:
         target.start()
         create_topics(target.bootstrap, {TOPIC: 1}, {})
         client = NormalClient(target)
@@ -334,7 +328,7 @@ def run(words, keep):
         for name, case in CASES.items():
             if not words or any(word in name for word in words):
                 print(f"{name}: {check(target, client, case(target), quiet_ms)}", flush=True)
-        require(target.stop() == 0, f"it did not stop in order:\n{target.tail()}")
+        target.stop()
 
 
 def check(target, client, flood, quiet_ms):
@@ -344,26 +338,3 @@ def check(target, client, flood, quiet_ms):
     peak = target.memory("VmHWM")
     require(peak <= RSS_MAX, f"{peak // MIB} MiB of memory, {RSS_MAX // MIB} are allowed")
     return f"p99 {p99_ms:.1f} ms ({p99_ms / quiet_ms:.1f} times), {summary}, peak {peak // MIB} MiB"
-
-
-def main():
-    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    parser.add_argument("cases", nargs="*", metavar="CASE", help="a part of a case's name")
-    parser.add_argument("--keep", action="store_true")
-    parser.add_argument("--seed", help="passed by the suite; nothing here is random")
-    options = parser.parse_args()
-    try:
-        enter_private_network()
-        run(options.cases, options.keep)
-    except SetupError as missing:
-        print(f"not run: {missing}")
-        return 3
-    except Failure as failure:
-        print(f"FAILED: {failure}")
-        return 1
-    print("passed")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

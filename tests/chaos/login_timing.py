@@ -4,19 +4,17 @@ Attempts come in pairs, in random order, so that load on the machine affects bot
 interval of the median difference is inside or outside the tolerance. Load only prolongs this; a run without a result fails.
 """
 
-import argparse
 import base64
 import math
 import random
 import struct
-import sys
 import time
 
-import wire
 from brokers import Chronik
 from hostile_client import require
 from hostile_logins import LOGIN_FAILED, SASL_AUTHENTICATE, SASL_HANDSHAKE, USERS
-from rig import Failure, Workspace
+from harness import wire
+from harness.disks import Workspace
 
 KNOWN, UNKNOWN = "alice", "carol"
 SCRAM = "SCRAM-SHA-512"
@@ -98,25 +96,10 @@ def require_known_user(broker):
                      "sasl.username": KNOWN, "sasl.password": "secret"}).list_topics(timeout=60)
 
 
-def main():
-    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    parser.add_argument("--keep", action="store_true")
-    parser.add_argument("--seed", type=int, default=random.getrandbits(32))
-    options = parser.parse_args()
-    print(f"seed {options.seed}")
-    random.seed(options.seed)
-    try:
-        with Workspace("timing", options.keep) as workspace, Chronik(workspace.dir / "broker", workspace.dir / "data", SETTINGS) as broker:
-            broker.start()
-            require_known_user(broker)
-            for case in CASES:
-                print(compare(broker.port, *case), flush=True)
-    except Failure as failure:
-        print(f"FAILED: {failure}")
-        return 1
-    print("passed")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def run(seed):
+    random.seed(seed)
+    with Workspace("timing") as workspace, Chronik(workspace.dir / "broker", workspace.dir / "data", SETTINGS) as broker:
+        broker.start()
+        require_known_user(broker)
+        for case in CASES:
+            print(compare(broker.port, *case), flush=True)

@@ -5,8 +5,8 @@ import time
 from collections.abc import Callable
 from typing import Any, Self
 
+from harness import Failure, Late, await_state
 from payload import pack, unpack
-from rig import Failure, Late, await_state
 from workload import COMMON
 
 PLAIN, TRANSACTIONAL, COMPACTED = "plain", "transactional", "compacted"

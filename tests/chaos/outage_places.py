@@ -3,14 +3,12 @@
 import json
 import re
 import subprocess
-import urllib.request
 from pathlib import Path
 
-from clusterfaults import ADMIN_PORT, Node
-from outage_rows import cli
-from rig import Failure, command
+from harness import REPOSITORY, Failure, Node
+from harness.paths import program_under_test
 
-ALERTS = Path(__file__).resolve().parents[2] / "packaging/prometheus/alerts.yml"
+ALERTS = REPOSITORY / "packaging/prometheus/alerts.yml"
 TIMEOUT_S = 30
 # Longer than the delay of each alert. promtool evaluates once per hour, because each evaluation is slow.
 OUTAGE_HOURS = 7
@@ -18,15 +16,13 @@ OUTAGE_HOURS = 7
 
 def run(node: Node, *arguments: str) -> subprocess.CompletedProcess[str]:
     """With a short timeout, because parts of some commands wait for failed nodes."""
-    return subprocess.run(
-        [cli(), "-b", node.bootstrap, "--timeout", "5s", *arguments], check=False, capture_output=True, text=True
-    )
+    return node.attempt("--timeout", "5s", *arguments)
 
 
 def shows(node: Node, sentence: str, *arguments: str) -> bool:
     """Whether the command prints the sentence. It is ended at that line, as a user stops reading."""
     with subprocess.Popen(
-        [cli(), "-b", node.bootstrap, "--timeout", "5s", *arguments],
+        [program_under_test(), "-b", node.bootstrap, "--timeout", "5s", *arguments],
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
@@ -43,8 +39,7 @@ def health(node: Node) -> tuple[int, list[dict]]:
 
 
 def get(node: Node, path: str) -> str:
-    with urllib.request.urlopen(f"http://{node.host.address}:{ADMIN_PORT}{path}", timeout=TIMEOUT_S) as response:
-        return response.read().decode()
+    return node.http(path, timeout_s=TIMEOUT_S)
 
 
 def console(node: Node) -> list[str]:
@@ -91,4 +86,6 @@ def check_alert(alert: str, during: dict[str, float], after: dict[str, float], f
     test = folder / "alerts-test.yml"
     tests = [{"interval": "1h", "input_series": series, "promql_expr_test": checks}]
     test.write_text(json.dumps({"rule_files": [str(ALERTS)], "evaluation_interval": "1h", "tests": tests}))
-    command("promtool", "test", "rules", test)
+    done = subprocess.run(["promtool", "test", "rules", test], capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise Failure(f"the alert {alert} does not fire and end:\n{done.stdout}{done.stderr}")

@@ -6,16 +6,13 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from types import SimpleNamespace
 
-from clusterfaults import DISK_MB, NODES, SETTINGS, NamespaceCluster, Node
-from hosts import Host
-from powercut import SMALL_JOURNAL
-from rig import LoopDisk, Workspace, await_state, command
+from clusterfaults import SETTINGS
+from harness import Node, command
+from harness.host_cluster import HostCluster
 from syncfault import SyncFault
 
 FLOOR_BYTES = 256 << 20
-TLS_PORT = 9094
 
 
 @dataclass
@@ -34,75 +31,14 @@ class Outage:
     has_event_log: bool = True
 
 
-class OutageNode(Node):
-    """A node that can run another program, and have a listener with TLS."""
-
-    program: Path | None = None
-    key_store: Path | None = None
-
-    def arguments(self) -> list:
-        arguments = super().arguments()
-        if self.program:
-            arguments[len(self.host.enter())] = self.program
-        if self.key_store:
-            keys = {"listeners": f",SSL://{self.host.address}:{TLS_PORT}", "listener.security.protocol.map": ",SSL:SSL"}
-            for key, more in keys.items():
-                arguments[arguments.index(f"{key}={self.overrides[key]}")] += more
-            arguments += [
-                "--override",
-                "ssl.keystore.type=PEM",
-                "--override",
-                f"ssl.keystore.location={self.key_store}",
-            ]
-        return arguments
-
-
-class OutageCluster(NamespaceCluster):
+class OutageCluster(HostCluster):
     """Three nodes. Only node 3 has a filesystem of its own, and a disk that can stall."""
 
-    def __init__(self, workspace: Workspace, settings: dict[str, str]) -> None:
-        self.folder, self.nodes = workspace.dir, []
-        self.stall = SyncFault(self.folder, "stall", ".journal", armed=False)
-        for number in NODES:
-            name = f"disk{number}"
-            disk = LoopDisk(self.folder, name, DISK_MB) if number == 3 else SimpleNamespace(path=self.folder / name)
-            overrides = {
-                **SETTINGS,
-                **SMALL_JOURNAL,
-                "console.public": "true",
-                "journal.free.bytes.floor": str(FLOOR_BYTES),
-                **settings,
-            }
-            self.nodes.append(
-                OutageNode(
-                    Host(number), disk, self.folder / f"node{number}", overrides, self.stall.env if number == 3 else {}
-                )
-            )
-        self.first, self.second, self.third = self.nodes
-
-    def chronik(self, *arguments: str) -> str:
-        return command(cli(), "-b", self.first.bootstrap, "--timeout", "60s", *arguments)
-
-    def create_event_log(self, topic: str) -> None:
-        """A rebalance is the first event. The topic must have a record."""
-        self.chronik("consume", topic, "-g", "billing", "--from", "start", "-n", "1")
-        await_state(
-            "the event log",
-            lambda: "group/billing" in command(cli(), "-b", self.first.bootstrap, "events", check=False),
-            60,
-            0.3,
-        )
-
-    def leader_and_followers(self) -> tuple[Node, Node, Node]:
-        leader = self.controller()
-        one, other = (node for node in self.nodes if node is not leader)
-        return leader, one, other
-
-
-def cli() -> Path:
-    return Path(
-        os.environ.get("CHRONIK_BIN", Path(__file__).resolve().parents[2] / "target/release/chronik-server")
-    ).with_name("chronik")
+    def __init__(self, folder: Path, settings: dict[str, str], program: Path | None) -> None:
+        common = {"console.public": "true", "journal.free.bytes.floor": str(FLOOR_BYTES)}
+        super().__init__(folder, SETTINGS | common | settings, with_disk=[3], program=program)
+        self.stall = SyncFault(folder, "stall", ".journal", armed=False)
+        self.third.env = self.stall.env
 
 
 Steps = Iterator[Outage]
@@ -112,9 +48,7 @@ Steps = Iterator[Outage]
 class Row:
     steps: Callable[[OutageCluster], Steps]
     settings: dict[str, str] = field(default_factory=dict)
-    # Runs before the nodes start.
-    prepare: Callable[[OutageCluster], None] = lambda _: None
-    only_full: bool = False
+    starts_with_previous_release: bool = False
 
 
 def dead_node(cluster: OutageCluster) -> Steps:
@@ -124,9 +58,9 @@ def dead_node(cluster: OutageCluster) -> Steps:
 
 
 def paused_node(cluster: OutageCluster) -> Steps:
-    leader, follower, _ = cluster.leader_and_followers()
+    leader, follower, _ = cluster.await_leader_and_followers()
     leader.signal(signal.SIGSTOP)
-    yield Outage(follower, f"Node {leader.host.number} does not respond.", "node_down", "ChronikNodeDown")
+    yield Outage(follower, f"Node {leader.number} does not respond.", "node_down", "ChronikNodeDown")
     leader.signal(signal.SIGCONT)
 
 
@@ -134,22 +68,22 @@ def lost_quorum(cluster: OutageCluster, survivor: Node) -> Steps:
     lost = [node for node in cluster.nodes if node is not survivor]
     for node in lost:
         node.kill()
-    cause = f"Nodes {lost[0].host.number} and {lost[1].host.number} do not respond."
+    cause = f"Nodes {lost[0].number} and {lost[1].number} do not respond."
     yield Outage(survivor, cause, "no_quorum", "ChronikNoActiveController", has_event_log=False)
-    cluster.start_nodes(lost)
+    cluster.start(*lost)
 
 
 def one_way_partition(cluster: OutageCluster) -> Steps:
-    _, one, other = cluster.leader_and_followers()
-    one.host.deaf_to([other.host])
-    cause = f"The network fails between nodes {one.host.number} and {other.host.number}, although the nodes run."
+    _, one, other = cluster.await_leader_and_followers()
+    one.machine.deaf_to([other.machine])
+    cause = f"The network fails between nodes {one.number} and {other.number}, although the nodes run."
     yield Outage(one, cause, "network_partition", "ChronikNetworkPartition", has_event_log=False)
-    one.host.heal()
+    one.machine.heal()
 
 
 def without_third(cluster: OutageCluster, replicas: str, kind: str, alert: str) -> Steps:
-    cluster.chronik("topic", "create", "narrow", "-p", "1", "-r", str(len(replicas.split(","))))
-    cluster.chronik("partition", "move", "narrow:0", "--to", replicas, "--yes")
+    cluster.run("topic", "create", "narrow", "-p", "1", "-r", str(len(replicas.split(","))))
+    cluster.run("partition", "move", "narrow:0", "--to", replicas, "--yes")
     cluster.third.kill()
     yield Outage(cluster.first, "Node 3 does not respond.", kind, alert, topic="narrow")
     cluster.third.start()
@@ -158,7 +92,7 @@ def without_third(cluster: OutageCluster, replicas: str, kind: str, alert: str) 
 def filled_disk(cluster: OutageCluster, free_bytes: int, state: str, kind: str, alert: str) -> Steps:
     disk = cluster.third.disk.path
     space = os.statvfs(disk)
-    command("fallocate", "--length", space.f_bavail * space.f_frsize - free_bytes, disk / "filler")
+    command(["fallocate", "--length", space.f_bavail * space.f_frsize - free_bytes, disk / "filler"])
     yield Outage(
         cluster.first, f"The disk of node 3 ({disk}/data) {state}", kind, alert, is_healthy=free_bytes > FLOOR_BYTES
     )
@@ -168,7 +102,7 @@ def filled_disk(cluster: OutageCluster, free_bytes: int, state: str, kind: str, 
 def stalled_disk(cluster: OutageCluster) -> Steps:
     cluster.stall.arm()
     # Each node writes a change of the metadata to its journal.
-    command(cli(), "-b", cluster.first.bootstrap, "--timeout", "1s", "topic", "create", "new", check=False)
+    cluster.first.attempt("--timeout", "1s", "topic", "create", "new")
     yield Outage(
         cluster.first,
         "The disk of node 3 does not complete writes.",
@@ -181,18 +115,18 @@ def stalled_disk(cluster: OutageCluster) -> Steps:
 
 def damaged_log(cluster: OutageCluster) -> Steps:
     """The only replica is damaged, because any other would repair it at once."""
-    cluster.chronik("topic", "create", "single", "-p", "1", "-r", "1")
-    cluster.chronik("partition", "move", "single:0", "--to", "3", "--yes")
-    cluster.chronik("produce", "single", "lost")
+    cluster.run("topic", "create", "single", "-p", "1", "-r", "1")
+    cluster.run("partition", "move", "single:0", "--to", "3", "--yes")
+    cluster.run("produce", "single", "lost")
     cluster.third.flush()
     segment = cluster.third.disk.path / "data/single-0" / f"{0:020}.log"
     with segment.open("r+b") as file:
         file.seek(-2, os.SEEK_END)
         file.write(b"!")
-    command(cli(), "-b", cluster.first.bootstrap, "partition", "verify", "single", check=False)
+    cluster.first.attempt("partition", "verify", "single")
     cause = f"The log of single-0 on node 3 is damaged (offset 0 in {segment}): no replica has an intact copy."
     yield Outage(cluster.first, cause, "lost_records", "ChronikLostRecords", topic="single")
-    cluster.chronik("partition", "repair", "single:0", "--skip", "--yes")
+    cluster.run("partition", "repair", "single:0", "--skip", "--yes")
 
 
 def hanging_transaction(cluster: OutageCluster) -> Steps:
@@ -208,8 +142,8 @@ def hanging_transaction(cluster: OutageCluster) -> Steps:
         }
     )
     producer.init_transactions(60)
-    cluster.chronik("partition", "move", "__transaction_state:0", "--to", "3", "--yes")
-    cluster.chronik("partition", "move", "orders:0", "--to", "1,2", "--yes")
+    cluster.run("partition", "move", "__transaction_state:0", "--to", "3", "--yes")
+    cluster.run("partition", "move", "orders:0", "--to", "1,2", "--yes")
     leader = producer.list_topics("orders", 60).topics["orders"].partitions[0].leader
     producer.begin_transaction()
     producer.produce("orders", b"open", partition=0)
@@ -235,75 +169,36 @@ def write_certificate(cluster: OutageCluster, days_left: int) -> None:
     start, end = (
         time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + days * 86_400)) for days in (-100, days_left + 0.5)
     )
-    command(
-        "openssl",
-        "req",
-        "-new",
-        "-newkey",
-        "rsa:2048",
-        "-nodes",
-        "-subj",
-        "/CN=node3",
-        "-addext",
-        "subjectAltName=DNS:node3",
-        "-keyout",
-        key,
-        "-out",
-        request,
-    )
-    command(
-        "openssl",
-        "ca",
-        "-batch",
-        "-notext",
-        "-config",
-        folder / "ca.cnf",
-        "-selfsign",
-        "-keyfile",
-        key,
-        "-in",
-        request,
-        "-startdate",
-        start,
-        "-enddate",
-        end,
-        "-extfile",
-        folder / "ca.cnf",
-        "-extensions",
-        "leaf",
-        "-out",
-        certificate,
-    )
+    subject = ["-subj", "/CN=node3", "-addext", "subjectAltName=DNS:node3"]
+    command(["openssl", "req", "-new", "-newkey", "rsa:2048", "-nodes", *subject, "-keyout", key, "-out", request])
+    sign = ["openssl", "ca", "-batch", "-notext", "-config", folder / "ca.cnf", "-selfsign", "-keyfile", key]
+    fields = ["-startdate", start, "-enddate", end, "-extfile", folder / "ca.cnf", "-extensions", "leaf"]
+    command([*sign, "-in", request, *fields, "-out", certificate])
     (folder / "store").write_text(key.read_text() + certificate.read_text())
-    cluster.third.key_store = (folder / "store").replace(cluster.folder / "store.pem")
+    (folder / "store").replace(cluster.folder / "store.pem")
 
 
 def expiring_certificate(cluster: OutageCluster) -> Steps:
     write_certificate(cluster, 3)
     cluster.third.kill()
+    cluster.third.listeners.append("SSL")
+    cluster.third.settings |= {"ssl.keystore.type": "PEM", "ssl.keystore.location": cluster.folder / "store.pem"}
     cluster.third.start()
     cause = "The certificate of listener SSL of node 3 expires in 3 days."
     yield Outage(cluster.first, cause, "certificate_expiring", "ChronikCertificateExpiring", is_healthy=True)
     write_certificate(cluster, 300)
 
 
-def start_with_previous_release(cluster: OutageCluster) -> None:
-    import releases
-
-    for node in cluster.nodes:
-        node.program = releases.program(releases.commits()[-1])
-
-
 def mixed_versions(cluster: OutageCluster) -> Steps:
-    def upgrade(node: OutageNode) -> None:
+    def upgrade(node: Node) -> None:
         node.stop()
         node.program = None
         node.start()
-        cluster.chronik("cluster", "health", "--wait", "60s")
+        cluster.run("cluster", "health", "--wait", "60s")
 
     upgrade(cluster.first)
     upgrade(cluster.second)
-    previous = command(cluster.third.program, "--version").split()[1]
+    previous = command([cluster.third.program, "--version"]).split()[1]
     yield Outage(cluster.first, f"{previous} on node 3", "mixed_versions", "ChronikMixedVersions", is_healthy=True)
     upgrade(cluster.third)
 
@@ -311,8 +206,8 @@ def mixed_versions(cluster: OutageCluster) -> Steps:
 ROWS = {
     "dead-node": Row(dead_node),
     "paused-node": Row(paused_node),
-    "lost-quorum-at-leader": Row(lambda cluster: lost_quorum(cluster, cluster.leader_and_followers()[0])),
-    "lost-quorum-at-follower": Row(lambda cluster: lost_quorum(cluster, cluster.leader_and_followers()[1])),
+    "lost-quorum-at-leader": Row(lambda cluster: lost_quorum(cluster, cluster.await_leader_and_followers()[0])),
+    "lost-quorum-at-follower": Row(lambda cluster: lost_quorum(cluster, cluster.await_leader_and_followers()[1])),
     "one-way-partition": Row(one_way_partition),
     "offline-partition": Row(
         lambda cluster: without_third(cluster, "3", "partitions_offline", "ChronikPartitionsOffline")
@@ -343,5 +238,5 @@ ROWS = {
         },
     ),
     "expiring-certificate": Row(expiring_certificate),
-    "mixed-versions": Row(mixed_versions, prepare=start_with_previous_release, only_full=True),
+    "mixed-versions": Row(mixed_versions, starts_with_previous_release=True),
 }

@@ -16,12 +16,11 @@ import time
 
 import checker
 from cycles import Cycles, Plan
-from rig import Failure, LoopDisk, NotStarted, SetupError, Workspace
+from harness import Failure, NotStarted, SetupError
+from harness.disks import SMALL_JOURNAL, LoopDisk, Workspace
 from syncfault import SyncFault
 
 DISK_MB = 1024
-# Small files, so that journal files are reused and segments roll within a short run.
-SMALL_JOURNAL = {"journal.file.bytes": str(16 << 20), "journal.max.bytes": str(512 << 20), "journal.free.bytes.floor": str(32 << 20)}
 # Recovery reads segments only for records that were flushed. So little memory causes a flush every few seconds.
 FREQUENT_FLUSHES = SMALL_JOURNAL | {"memory.unflushed.bytes": str(1 << 20)}
 # A loop device has no write cache: direct writes survive the power cut without a sync. Missing syncs are only detected with
@@ -44,9 +43,9 @@ class PowerCut:
             self.disk.sync()
 
     def strike(self, run, number):
-        kind = self.KINDS[number % len(self.KINDS)] if run.broker.can_flush else "cut"
+        kind = self.KINDS[number % len(self.KINDS)] if run.plan.target == "chronik" else "cut"
         if self.alternate:
-            run.broker.overrides[DIRECT] = self.direct(number + 1)
+            run.broker.settings[DIRECT] = self.direct(number + 1)
         if kind == "cut-after-flush":
             run.flush()
         if kind == "cut-in-flush":

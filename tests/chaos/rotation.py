@@ -1,21 +1,18 @@
 """Rotation of certificates and of the cluster secret while real clients write with acks=all: no write may fail.
 
-    rotation.py [--rounds N] [--seed S] [--keep]
-
 Each round replaces the certificate of three running nodes, adds a new cluster secret in a rolling restart, and removes the old one in another.
 """
 
-import argparse
 import secrets
 import ssl
-import sys
 import time
 
-from clusterfaults import CLIENT_PORT, CONTROLLER_PORT, NODES, NamespaceCluster, ClusterCycles, ClusterFaults, Node, plan_of
-from hosts import NETWORK, enter_private_network
-from rig import Failure, NotStarted, SetupError, Workspace, await_state, command
+from clusterfaults import ClusterCycles, ClusterFaults, plan_of
+from harness import await_state, command
+from harness.disks import Workspace
+from harness.host_cluster import NODES, HostCluster
+from harness.hosts import NETWORK
 
-TLS_PORT = 9094
 # Nodes check their stores every 10 s.
 RELOAD_TIMEOUT_S = 60
 FAILED_WRITE = "write-without-acknowledgement"
@@ -28,49 +25,35 @@ class Authority:
 
     def __init__(self, folder):
         self.folder, self.trusted, self.store = folder, folder / "ca.pem", folder / "server.pem"
-        command(*self.NEW_KEY, "-subj", "/CN=Test CA", "-keyout", folder / "ca.key", "-out", self.trusted)
+        command([*self.NEW_KEY, "-subj", "/CN=Test CA", "-keyout", folder / "ca.key", "-out", self.trusted])
         self.replace_certificate()
 
     def replace_certificate(self):
         """Returns the new certificate."""
         key, certificate, store = (self.folder / name for name in ("new.key", "new.crt", "new.pem"))
         names = ",".join(f"IP:{NETWORK}.{number}" for number in NODES)
-        command(*self.NEW_KEY, "-CA", self.trusted, "-CAkey", self.folder / "ca.key", "-subj", "/CN=node", "-keyout", key, "-out", certificate,
-                "-addext", f"subjectAltName={names}", "-addext", "basicConstraints=critical,CA:FALSE")
+        command([*self.NEW_KEY, "-CA", self.trusted, "-CAkey", self.folder / "ca.key", "-subj", "/CN=node", "-keyout", key, "-out", certificate,
+                 "-addext", f"subjectAltName={names}", "-addext", "basicConstraints=critical,CA:FALSE"])
         store.write_text(key.read_text() + certificate.read_text())
         store.rename(self.store)
         return certificate.read_text()
 
 
-class SecuredNode(Node):
-    """A node with the cluster secrets `secrets`, and an additional listener with TLS."""
-
-    secrets, store = (), None
-
-    def arguments(self):
-        at = self.host.address
-        settings = {
-            "listeners": f"PLAINTEXT://{at}:{CLIENT_PORT},SSL://{at}:{TLS_PORT},CONTROLLER://{at}:{CONTROLLER_PORT}",
-            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
-            "ssl.keystore.location": self.store, "cluster.secret": ",".join(self.secrets),
-        }
-        return [*super().arguments(), *(word for key, value in settings.items() for word in ("--override", f"{key}={value}"))]
-
-
-class SecuredCluster(NamespaceCluster):
-    node_type = SecuredNode
+class SecuredCluster(HostCluster):
+    """The nodes have a cluster secret, and an additional listener with TLS."""
 
     def __init__(self, workspace, overrides, env):
-        super().__init__(workspace, overrides, env)
         self.authority = Authority(workspace.dir)
+        super().__init__(workspace.dir, {**overrides, "ssl.keystore.location": self.authority.store}, env=env)
         for node in self.nodes:
-            node.store = self.authority.store
+            node.listeners.append("SSL")
         self.use_secrets(secrets.token_hex(32))
 
     def use_secrets(self, *accepted):
         """Applies to nodes that start later. The first secret is the newest."""
+        self.secrets = accepted
         for node in self.nodes:
-            node.secrets = accepted
+            node.settings["cluster.secret"] = ",".join(accepted)
 
 
 class Rotation(ClusterFaults):
@@ -91,15 +74,15 @@ class Rotation(ClusterFaults):
         certificate = cluster.authority.replace_certificate()
 
         def is_active():
-            return all(ssl.get_server_certificate((node.host.address, TLS_PORT)) == certificate for node in cluster.nodes)
+            return all(ssl.get_server_certificate((node.host, node.port_of("SSL"))) == certificate for node in cluster.nodes)
         await_state("the new certificate on all nodes", is_active, RELOAD_TIMEOUT_S, every_s=0.5)
 
     def add_secret(self, run, cluster):
-        cluster.use_secrets(secrets.token_hex(32), *cluster.nodes[0].secrets)
+        cluster.use_secrets(secrets.token_hex(32), *cluster.secrets)
         self.rolling_restart(run, cluster, None)
 
     def remove_old_secret(self, run, cluster):
-        cluster.use_secrets(cluster.nodes[0].secrets[0])
+        cluster.use_secrets(cluster.secrets[0])
         self.rolling_restart(run, cluster, None)
 
 
@@ -110,7 +93,7 @@ class RotationCycles(ClusterCycles):
     def workers(self):
         """Clients that connect with TLS. Producers without retries are left out, because their writes fail when a leader stops."""
         workers = [worker for worker in super().workers() if worker.kind != "producer" or worker.idempotent]
-        addresses = ",".join(f"{node.host.address}:{TLS_PORT}" for node in self.broker.nodes)
+        addresses = ",".join(node.address_of("SSL") for node in self.broker.nodes)
         for worker in workers:
             worker.config |= {"bootstrap.servers": addresses, "security.protocol": "ssl", "ssl.ca.location": str(self.broker.authority.trusted)}
         return workers
@@ -124,33 +107,8 @@ class RotationCycles(ClusterCycles):
         return report
 
 
-def run(rounds, seed, keep=False):
+def run(rounds, seed):
     """The calling process must be in a private network namespace."""
-    with Workspace("rotation", keep) as workspace:
+    with Workspace("rotation") as workspace:
         rotation = Rotation()
         return RotationCycles(plan_of(rounds * len(rotation.steps), seed), workspace, None, rotation).run()
-
-
-def main():
-    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    parser.add_argument("--rounds", type=int, default=2)
-    parser.add_argument("--seed", type=int, default=time.time_ns() % 10**6)
-    parser.add_argument("--keep", action="store_true", help="keep histories, logs and data")
-    options = parser.parse_args()
-    try:
-        enter_private_network()
-        result = run(options.rounds, options.seed, options.keep)
-    except (Failure, NotStarted) as failure:
-        print(f"FAILED: {failure}")
-        return 1
-    except SetupError as missing:
-        print(f"not run: {missing}")
-        return 3
-    for line in result.lines():
-        print(line)
-    print(f"{'passed' if result.good() else 'FAILED'} in {result.seconds:.1f} s")
-    return 0 if result.good() else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())

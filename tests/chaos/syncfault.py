@@ -7,7 +7,7 @@ import struct
 import subprocess
 from pathlib import Path
 
-from rig import SetupError
+from harness import SetupError
 
 HERE = Path(__file__).resolve().parent
 CACHE = Path(os.environ.get("CHAOS_CACHE", HERE / ".cache"))

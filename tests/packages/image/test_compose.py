@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 import pytest
-from conftest import TIMEOUT_S, until
+from harness.containers import TIMEOUT_S, until
 
 SASL = {
     "KAFKA_CFG_LISTENERS": "CLIENT://:9092",

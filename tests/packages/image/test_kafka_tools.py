@@ -11,7 +11,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from conftest import ROOT, TIMEOUT_S
+from harness import REPOSITORY
+from harness.containers import TIMEOUT_S
 
 HERE = Path(__file__).parent
 SHORTHANDS = {
@@ -68,7 +69,7 @@ def test_the_tools_have_the_results_of_kafka(start, tmp_path, file):
         tool = tmp_path / f"kafka-{name}"
         if os.environ.get("TOOLS") == "kafka":
             tool.write_text(
-                f'#!/bin/sh\nexec "{ROOT}/tests/clients/kafka.sh" tool org.apache.kafka.tools.{kind} "$@"\n'
+                f'#!/bin/sh\nexec "{REPOSITORY}/tests/clients/kafka.sh" tool org.apache.kafka.tools.{kind} "$@"\n'
             )
             tool.chmod(0o755)
         else:

@@ -1,6 +1,6 @@
 """Kafka's tools while a broker is down: they use the other brokers, and a partial result is no success."""
 
-from conftest import TIMEOUT_S, until
+from harness.containers import TIMEOUT_S, until
 
 B = "--bootstrap-server 127.0.0.1:19092"
 CONSUMER = f"kafka-console-consumer {B}"

@@ -1,7 +1,7 @@
 """Kafka's tools beyond the transcripts: warnings, refusals with their remedies, and changes while a tool runs."""
 
 import pytest
-from conftest import TIMEOUT_S, until
+from harness.containers import TIMEOUT_S, until
 
 B = "--bootstrap-server :9092"
 OPEN_ACCESS = {

@@ -54,7 +54,7 @@ pub const SUITES: &[Stage] = &[
     .privileged(),
     suite("image", "tests/packages/run image", &["programs", "clients"]).privileged(),
     suite("chaos", "tests/chaos/run --quick", &["programs", "clients"]).privileged(),
-    suite("slow-disk", "tests/chaos/half_dead.py --only slow-disk", &["programs", "clients"])
+    suite("slow-disk", "tests/chaos/half_dead.py --test slow-disk", &["programs", "clients"])
         .privileged(),
     suite(
         "releases",
@@ -184,10 +184,10 @@ pub const SOAK: &[Stage] = &[
         &["programs", "clients", "readers", "faketime"],
     ),
     campaign("upgrade", 60, "tests/upgrade/run").needs(&["clients"]),
-    campaign("chaos-full", 180, "tests/chaos/run --full")
+    campaign("chaos-full", 180, "tests/chaos/run --long")
         .needs(&["programs", "clients"])
         .privileged(),
-    campaign("outages-full", 90, "tests/chaos/outages.py --full")
+    campaign("outages-full", 90, "tests/chaos/outages.py --long")
         .needs(&["programs", "clients", "promtool"])
         .privileged(),
     campaign("half-dead", 30, "tests/chaos/half_dead.py")
@@ -297,7 +297,7 @@ mod tests {
     fn soak_has_the_whole_of_each_shortened_stage() {
         let is_in_soak = |command: &str| SOAK.iter().any(|stage| stage.command == command);
         for whole in SUITES.iter().filter_map(|stage| stage.command.strip_suffix(" --quick")) {
-            assert!(is_in_soak(whole) || is_in_soak(&format!("{whole} --full")), "{whole}");
+            assert!(is_in_soak(whole) || is_in_soak(&format!("{whole} --long")), "{whole}");
         }
         assert!(is_in_soak(&TESTS.command.replace("PROPTEST_RNG_SEED", "CHRONIK_ALL_ROUNDS")));
     }

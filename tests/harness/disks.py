@@ -1,5 +1,6 @@
-"""Test environment: working directory, loop filesystems with a power switch, and cleanup."""
+"""Loop filesystems with a power switch, and the working directory that releases them."""
 
+import errno
 import fcntl
 import os
 import re
@@ -11,36 +12,36 @@ import sys
 import tempfile
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "clients"))
-
-from runner.common import KAFKA_SH, Failure, Late, NotStarted, SetupError, await_state  # noqa: E402,F401 (re-exported)
+from .errors import Failure, SetupError
+from .installation import command
+from .options import OPTIONS
+from .waiting import await_state
 
 PREFIX = "chronik-chaos-"
 # _IOR('X', 125, u32) of linux/fs.h; flag 2: neither data nor the filesystem's own journal is written out.
 FS_IOC_SHUTDOWN = 0x8004587D
 NO_FLUSH = 2
 UNMOUNT_TIMEOUT_S = 10
+# Small files, so that they fit on a loop filesystem, and journal files are reused within a short run.
+SMALL_JOURNAL = {"journal.file.bytes": str(16 << 20), "journal.max.bytes": str(512 << 20), "journal.free.bytes.floor": str(32 << 20)}
 
 
-def command(*arguments, check=True):
-    done = subprocess.run([str(a) for a in arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    if check and done.returncode:
-        raise Failure(f"`{' '.join(map(str, arguments))}` failed: {done.stdout.strip()}")
-    return done.stdout
+def attempt(*arguments):
+    """Runs a step of a cleanup, which fails if it is not needed."""
+    subprocess.run(arguments, capture_output=True)
 
 
 class Workspace:
     """Working directory of a run. Entering it removes leftovers of killed runs; leaving it unmounts and removes everything."""
 
     def __init__(self, name, keep=False):
-        self.name, self.keep = name, keep
+        self.name, self.keep = name, keep or OPTIONS.keep
 
     def __enter__(self):
         sweep()
         # Signals must raise an exception, so that mounts and processes are cleaned up.
         for number in (signal.SIGTERM, signal.SIGHUP):
-            signal.signal(number, lambda received, _: sys.exit(128 + received))
+            signal.signal(number, signal.default_int_handler)
         self.dir = Path(tempfile.mkdtemp(prefix=f"{PREFIX}{os.getpid()}-{self.name}-"))
         return self
 
@@ -65,9 +66,9 @@ def unmount_below(folder):
     found = False
     for device, where in reversed(list(mounts())):
         if folder in (where, *where.parents):
-            command("fsfreeze", "--unfreeze", where, check=False)
-            command("umount", "--lazy", where, check=False)
-            command("losetup", "--detach", device, check=False)  # normally `umount` detaches the device
+            attempt("fsfreeze", "--unfreeze", where)
+            attempt("umount", "--lazy", where)
+            attempt("losetup", "--detach", device)  # normally `umount` detaches the device
             found = True
     return found
 
@@ -100,15 +101,12 @@ class LoopDisk:
         self.path.mkdir()
         with self.image.open("wb") as image:
             image.truncate(megabytes << 20)
-        command(f"mkfs.{fs}", *self.OPTIONS[fs], self.image)
+        command([f"mkfs.{fs}", *self.OPTIONS[fs], self.image])
         self.mount()
 
     def mount(self):
         """Mounts the filesystem, which replays its own journal, as after a real power cut."""
-        try:
-            command("mount", "-t", self.fs, "-o", "loop", self.image, self.path)
-        except Failure as error:
-            raise SetupError(f"cannot mount a loop device: {error}") from error
+        command(["mount", "-t", self.fs, "-o", "loop", self.image, self.path])
 
     def unmount(self):
         def gone():
@@ -126,16 +124,16 @@ class LoopDisk:
 
     def freeze(self):
         """All writes wait until `thaw`."""
-        self.fsfreeze("--freeze", check=True)
+        command(self.fsfreeze("--freeze"))
 
     def thaw(self):
-        self.fsfreeze("--unfreeze", check=False)
+        attempt(*self.fsfreeze("--unfreeze"))
 
-    def fsfreeze(self, action, check):
+    def fsfreeze(self, action):
         # Otherwise the command would act on the filesystem of the machine.
         if not self.path.is_mount():
             raise Failure(f"{self.path} is not mounted")
-        command("fsfreeze", action, self.path, check=check)
+        return ["fsfreeze", action, self.path]
 
     def remount(self):
         self.unmount()
@@ -145,6 +143,26 @@ class LoopDisk:
         fd = os.open(self.path, os.O_RDONLY)
         try:
             os.fsync(fd)
-            command("sync", "--file-system", self.path)
+            command(["sync", "--file-system", self.path])
         finally:
             os.close(fd)
+
+
+def fill(disk, leave):
+    """Creates a file that leaves only `leave` bytes free."""
+    ballast = disk.path / "ballast"
+    with ballast.open("wb") as file:
+        while (free := free_bytes(disk)) > leave:
+            size = file.seek(0, os.SEEK_END)
+            try:
+                os.posix_fallocate(file.fileno(), size, max(4096, min(free - leave, 8 << 20)))
+            except OSError as error:
+                if error.errno != errno.ENOSPC:
+                    raise
+                break
+    return ballast
+
+
+def free_bytes(disk):
+    about = os.statvfs(disk.path)
+    return about.f_bavail * about.f_frsize

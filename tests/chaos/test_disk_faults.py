@@ -1,25 +1,19 @@
-"""Disk fault tests of the real binary: failed syncs, full filesystem, damaged files, second process.
+"""Disk fault tests of the real binary: failed syncs, full filesystem, damaged files, second process."""
 
-    diskfaults.py [NAME …]      runs the named tests, or all
-"""
-
-import argparse
-import errno
 import os
 import struct
-import sys
 import time
-import traceback
 from contextlib import contextmanager
 
+import pytest
 from brokers import Chronik
 from checker import check
 from cycles import TOPIC_CONFIG, TOPICS, create_topics
 from finalread import final_read
 from history import Writer, load
-from powercut import SMALL_JOURNAL
-from rig import Failure, LoopDisk, SetupError, Workspace, await_state
-from runner.process import free_ports
+from harness import Cluster, Failure, await_state
+from harness.disks import SMALL_JOURNAL, LoopDisk, fill, free_bytes
+from harness.host_cluster import FAULT_TESTS
 from syncfault import SyncFault
 from workload import COMMON, Workload, join, standard, unpack
 
@@ -160,10 +154,12 @@ def test_a_failed_sync_of_any_file_ends_the_broker(workspace):
     failed_sync(workspace, lambda disk: str(disk.path))
 
 
+@pytest.mark.not_quick
 def test_a_failed_sync_of_a_segment_ends_the_broker(workspace):
     failed_sync(workspace, lambda disk: "/chaos-a-")
 
 
+@pytest.mark.not_quick
 def test_a_disk_that_goes_away_ends_the_broker(workspace):
     """All disk operations start to fail. The broker must exit by itself."""
     disk = LoopDisk(workspace.dir, "disk", 768)
@@ -183,26 +179,6 @@ def test_a_disk_that_goes_away_ends_the_broker(workspace):
 
 
 # No space.
-
-def fill(disk, leave):
-    """Creates a file that leaves only `leave` bytes free."""
-    ballast = disk.path / "ballast"
-    with ballast.open("wb") as file:
-        while (free := free_bytes(disk)) > leave:
-            size = file.seek(0, os.SEEK_END)
-            try:
-                os.posix_fallocate(file.fileno(), size, max(4096, min(free - leave, 8 * MIB)))
-            except OSError as error:
-                if error.errno != errno.ENOSPC:
-                    raise
-                break
-    return ballast
-
-
-def free_bytes(disk):
-    about = os.statvfs(disk.path)
-    return about.f_bavail * about.f_frsize
-
 
 def full_disk(workspace, leave):
     from confluent_kafka import Consumer, TopicPartition
@@ -236,6 +212,7 @@ def full_disk(workspace, leave):
         s.judge()
 
 
+@pytest.mark.not_quick
 def test_a_disk_at_its_floor_refuses_writes_only(workspace):
     full_disk(workspace, leave=32 * MIB)
 
@@ -244,31 +221,14 @@ def test_a_disk_without_any_space_refuses_writes_only(workspace):
     full_disk(workspace, leave=0)
 
 
-class ThreeNodes:
-    """Three nodes on loopback, each with a small filesystem, with the interface of one broker."""
+class ThreeNodes(Cluster):
+    """Three nodes on loopback, each with a small filesystem."""
 
     def __init__(self, workspace, overrides):
-        self.disks = [LoopDisk(workspace.dir, f"disk{n}", 400) for n in (1, 2, 3)]
-        self.nodes = [Chronik(workspace.dir / f"node{n}", disk.path / "data", overrides) for n, disk in enumerate(self.disks, 1)]
-        ports = free_ports(3)
-        voters = ",".join(f"{n}@127.0.0.1:{port}" for n, port in enumerate(ports, 1))
-        for n, (node, port) in enumerate(zip(self.nodes, ports), 1):
-            node.overrides.update({"node.id": str(n), "controller.listener.names": "CONTROLLER", "controller.quorum.voters": voters,
-                                   "listeners": f"PLAINTEXT://{node.bootstrap},CONTROLLER://127.0.0.1:{port}"})
-        self.bootstrap = ",".join(node.bootstrap for node in self.nodes)
-
-    def start(self):
-        for node in self.nodes:
-            node.launch()
-        for node in self.nodes:
-            node.await_ready()
-
-    def kill(self):
-        for node in self.nodes:
-            node.kill()
-
-    def panics(self):
-        return [line for node in self.nodes for line in node.panics()]
+        super().__init__(workspace.dir, 3, FAULT_TESTS | overrides)
+        self.disks = [LoopDisk(workspace.dir, f"disk{node.number}", 400) for node in self.nodes]
+        for node, disk in zip(self.nodes, self.disks):
+            node.data = disk.path / "data"
 
 
 def full_controller(workspace, leave):
@@ -306,16 +266,19 @@ def full_controller(workspace, leave):
         s.judge()
 
 
+@pytest.mark.long
 def test_a_node_at_its_floor_leaves_its_partitions_and_returns(workspace):
     full_controller(workspace, leave=32 * MIB)
 
 
+@pytest.mark.long
 def test_a_node_without_any_space_leaves_its_partitions_and_returns(workspace):
     full_controller(workspace, leave=0)
 
 
 # Two processes, one directory.
 
+@pytest.mark.not_quick
 def test_a_second_process_refuses_the_directory(workspace):
     data = workspace.dir / "data"
     with session(workspace, data) as s:
@@ -398,13 +361,14 @@ def test_a_damaged_journal_stops_the_start(workspace):
         s.judge()
 
 
+@pytest.mark.not_quick
 def test_a_damaged_segment_is_reported_and_others_are_served(workspace):
     data = workspace.dir / "data"
     with session(workspace, data) as s:
         s.begin()
         s.stop_workload()
         s.broker.flush()
-        require(s.broker.stop() == 0, "the broker did not stop in order")
+        s.broker.stop()
         segments = list(data.rglob("chaos-a-0/*.log"))
         require(segments, f"no segment of chaos-a-0 below {data}")
         segment = max(segments, key=lambda path: path.stat().st_size)
@@ -461,44 +425,3 @@ def read_whole(broker, partitions):
                 offset += 1
         finally:
             client.close()
-
-
-TESTS = {name.removeprefix("test_"): test for name, test in list(globals().items()) if name.startswith("test_")}
-# They take 20 s each, so the suite runs them only with --full.
-WITH_CLUSTER = {name for name in TESTS if name.endswith("leaves_its_partitions_and_returns")}
-
-
-def run(name):
-    """Runs a test. Returns the failure or None. Raises SetupError."""
-    try:
-        with Workspace("disk") as workspace:
-            TESTS[name](workspace)
-    except Failure as failure:
-        return str(failure)
-    except SetupError:
-        raise
-    except Exception:
-        return traceback.format_exc()
-    return None
-
-
-def main():
-    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
-    parser.add_argument("tests", nargs="*", metavar="NAME", help="a part of a test's name")
-    options = parser.parse_args()
-    failed = 0
-    for name in TESTS:
-        if options.tests and not any(part in name for part in options.tests):
-            continue
-        began = time.monotonic()
-        try:
-            wrong = run(name)
-        except SetupError as missing:
-            wrong = f"not run: {missing}"
-        failed += wrong is not None
-        print(f"{name}: {'passed' if wrong is None else f'FAILED: {wrong}'} ({time.monotonic() - began:.1f} s)", flush=True)
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

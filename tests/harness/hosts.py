@@ -8,7 +8,9 @@ import os
 import shutil
 import subprocess
 
-from rig import Failure, SetupError, await_state, command
+from .errors import Failure, SetupError
+from .installation import command
+from .waiting import await_state
 
 CLONE_NEWNET = 0x40000000
 NETWORK = "10.77.0"
@@ -23,10 +25,10 @@ def enter_private_network():
             raise SetupError(f"needs `{tool}` (Debian packages iproute2, iptables, util-linux)")
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET):
         raise SetupError(f"cannot make a network namespace: {os.strerror(ctypes.get_errno())}")
-    command("ip", "link", "set", "lo", "up")
-    command("ip", "link", "add", BRIDGE, "type", "bridge")
-    command("ip", "addr", "add", f"{DRIVER}/24", "dev", BRIDGE)
-    command("ip", "link", "set", BRIDGE, "up")
+    command(["ip", "link", "set", "lo", "up"])
+    command(["ip", "link", "add", BRIDGE, "type", "bridge"])
+    command(["ip", "addr", "add", f"{DRIVER}/24", "dev", BRIDGE])
+    command(["ip", "link", "set", BRIDGE, "up"])
 
 
 class Host:
@@ -38,8 +40,8 @@ class Host:
         own = os.readlink("/proc/self/ns/net")
         await_state(f"the namespace of host {number}", lambda: self.namespace() not in (None, own), 10)
         cable = f"cable{number}"
-        command("ip", "link", "add", cable, "type", "veth", "peer", "name", "eth0", "netns", self.holder.pid)
-        command("ip", "link", "set", cable, "master", BRIDGE, "up")
+        command(["ip", "link", "add", cable, "type", "veth", "peer", "name", "eth0", "netns", self.holder.pid])
+        command(["ip", "link", "set", cable, "master", BRIDGE, "up"])
         self.inside("ip", "addr", "add", f"{self.address}/24", "dev", "eth0")
         self.inside("ip", "link", "set", "eth0", "up")
         self.inside("ip", "link", "set", "lo", "up")
@@ -56,8 +58,8 @@ class Host:
         """Command prefix that runs a command on this host."""
         return ["nsenter", f"--net=/proc/{self.holder.pid}/ns/net"]
 
-    def inside(self, *arguments, check=True):
-        return command(*self.enter(), *arguments, check=check)
+    def inside(self, *arguments):
+        return command([*self.enter(), *arguments])
 
     # Network faults. They do not affect clients, which are on the bridge itself.
 
@@ -74,9 +76,9 @@ class Host:
 
     def heal(self):
         self.inside("iptables", "-F")
-        self.inside("tc", "qdisc", "del", "dev", "eth0", "root", check=False)
+        # This fails if the host is not slow.
+        subprocess.run([*self.enter(), "tc", "qdisc", "del", "dev", "eth0", "root"], capture_output=True)
 
     def close(self):
         self.holder.kill()
         self.holder.wait()
-

@@ -1,4 +1,4 @@
-"""Minimal Kafka protocol code for hostile clients: frames, some requests, record batches with arbitrary defects."""
+"""Minimal Kafka protocol code: frames, some requests, record batches with arbitrary defects."""
 
 import gzip
 import socket
