@@ -23,10 +23,6 @@ from store import ACCESS_KEY, REGION, SECRET_KEY
 # In place of a proxy: the node uses its folder `remote`.
 NO_STORE = SimpleNamespace(settings={})
 SETTINGS = {"table.commit.interval.ms": 300, "log.retention.ms": -1, "log.message.timestamp.after.max.ms": 2**63 - 1}
-PLACE = ["_kafka_partition", "_kafka_offset"]
-# A reader that lacks keys must fail, and not ask the metadata service of a cloud.
-os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
-os.environ.setdefault("POLARS_ICEBERG_PLANNER", "pyiceberg")
 
 
 def password(user):
@@ -190,115 +186,6 @@ class LoginCluster(TableCluster):
         self.run("user", "create", user, "--password-file", self.dir / "password", "--yes")
         for topic in topics:
             self.run("acl", "grant", user, operations, f"topic:{topic}", "--yes")
-
-
-class Reader:
-    def rows(self, topic, where=None):
-        return rows(self.scan(topic, where))
-
-
-class DuckDb(Reader):
-    name = "duckdb"
-
-    def __init__(self, statements):
-        self.connection = duckdb.connect(config={"autoinstall_known_extensions": "false", "threads": 2})
-        for extension in "httpfs", "avro", "iceberg":
-            self.connection.load_extension(
-                str(next(Path(sysconfig.get_path("purelib")).glob(f"duckdb_extension_{extension}/extensions/*/*")))
-            )
-        self.connection.execute(f"SET GLOBAL ca_cert_file = '{os.environ['SSL_CERT_FILE']}'; SET TimeZone = 'UTC'")
-        self.connection.execute(statements)
-
-    def add_keys(self, store):
-        self.connection.execute(
-            f"CREATE SECRET (TYPE s3, KEY_ID '{ACCESS_KEY}', SECRET '{SECRET_KEY}', REGION '{REGION}', ENDPOINT '{store.address}', "
-            "URL_STYLE 'path', USE_SSL false)"
-        )
-
-    def scan(self, topic, where=None):
-        return self.connection.sql(f'SELECT * FROM c.topics."{topic}" WHERE {where or "true"}').to_arrow_table()
-
-    def summary(self, topic, columns):
-        return self.connection.sql(f'SELECT {columns} FROM c.topics."{topic}"').to_arrow_table()
-
-
-class PyIceberg(Reader):
-    name = "pyiceberg"
-
-    def __init__(self, code):
-        names = {}
-        exec(code, names)  # noqa: S102
-        self.catalog = names["catalog"]
-
-    def load(self, topic):
-        return self.catalog.load_table(("topics", topic))
-
-    def scan(self, topic, where=None):
-        return self.load(topic).scan(where or "true").to_arrow()
-
-
-class Polars(Reader):
-    name = "polars"
-
-    def __init__(self, code):
-        names = {}
-        exec(code, names)  # noqa: S102
-        self.catalog = names["catalog"]
-        self.frame = names["scan"]
-
-    def scan(self, topic, where=None):
-        return self.frame(topic).sql(f"SELECT * FROM self WHERE {where or 'true'}").collect().to_arrow()
-
-    def summary(self, topic, columns):
-        return self.frame(topic).sql(f"SELECT {columns} FROM self").collect().to_arrow()
-
-
-class ClickHouse(Reader):
-    """A process has one instance of ClickHouse, so each reader gives its database another name."""
-
-    name = "clickhouse"
-    numbers = itertools.count()
-
-    def __init__(self, statements):
-        self.database = f"c{next(self.numbers)}"
-        self.statements = statements.replace("DATABASE c ", f"DATABASE {self.database} ")
-
-    @staticmethod
-    @functools.cache
-    def session():
-        # The import takes a second, and most tests do not need it.
-        from chdb.session import Session
-
-        return Session()
-
-    def query(self, text):
-        self.session().query(self.statements)
-        try:
-            return pa.ipc.open_file(self.session().query(text, "Arrow").bytes()).read_all()
-        finally:
-            # When the process ends, ClickHouse asks the catalog of each database that is left, and retries for minutes if it is gone.
-            self.session().query(f"DROP DATABASE {self.database} SYNC")
-
-    def scan(self, topic, where=None):
-        table = self.query(f"SELECT * FROM {self.database}.`topics.{topic}` WHERE {where or 'true'}")
-
-        # ClickHouse has one type for text and bytes.
-        for name in "_kafka_key", "_kafka_value":
-            table = table.set_column(table.schema.get_field_index(name), name, table[name].cast(pa.binary()))
-        return table
-
-    def summary(self, topic, columns):
-        return self.query(f"SELECT {columns} FROM {self.database}.`topics.{topic}`")
-
-
-READERS = [DuckDb, PyIceberg, ClickHouse, Polars]
-
-
-def rows(table):
-    """The rows of an Arrow table in the order of the log. `_kafka_timestamp` is in microseconds, because Python's years end at 9999."""
-    at = table.schema.get_field_index("_kafka_timestamp")
-    table = table.set_column(at, "_kafka_timestamp", table[at].cast(pa.int64()))
-    return sorted(table.to_pylist(maps_as_pydicts="strict"), key=lambda row: [row[name] for name in PLACE])
 
 
 def project(found, names):

@@ -1,14 +1,15 @@
 """The list of releases, and their programs, built from git."""
 
 import os
-import shutil
 import subprocess
 import tempfile
 from pathlib import Path
 
-from runner.common import REPOSITORY, SetupError, command
+from .errors import SetupError
+from .installation import command
+from .paths import REPOSITORY, TESTS
 
-LIST = Path(__file__).with_name("releases.txt")
+LIST = TESTS / "upgrade/releases.txt"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik/releases"
 BUILD_TIMEOUT_S = 3600
 # The tests put little load on a release, so the time of its build matters more than its speed.
@@ -27,7 +28,7 @@ def add(commit: str) -> None:
 
 def resolve(name: str) -> str:
     """The abbreviated hash of a commit or tag."""
-    git = ["git", "-C", REPOSITORY, "rev-parse"]
+    git: list[str | Path] = ["git", "-C", REPOSITORY, "rev-parse"]
     found = subprocess.run(
         [*git, "--quiet", "--verify", f"{name}^{{commit}}"], check=False, capture_output=True, text=True
     )
@@ -61,12 +62,4 @@ def program(commit: str) -> Path:
             timeout=BUILD_TIMEOUT_S,
         )
         (target / "debug" / binary.name).rename(binary)
-    return binary
-
-
-def program_under_test() -> Path:
-    name = os.environ.get("CHRONIK_BIN", REPOSITORY / "target/release/chronik-server")
-    binary = Path(name).absolute()
-    if not (shutil.which(binary) and shutil.which(binary.with_name("chronik"))):
-        raise SetupError(f"{binary} and `chronik` beside it are needed: `cargo build --release`, or set CHRONIK_BIN")
     return binary

@@ -10,13 +10,17 @@ import sys
 import threading
 import time
 from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from typing import Any, Self
 from urllib.parse import parse_qsl, quote, urlsplit
 
-from runner.common import REPOSITORY, Failure, await_state, command
-from runner.process import Process, free_ports
+from .errors import Failure
+from .installation import install_tools
+from .process import Process, free_ports
+from .waiting import await_state
 
 MINIO = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik/minio-2025.01.20/bin/minio"
 BUCKET, REGION, ACCESS_KEY, SECRET_KEY = "records", "us-east-1", "chronik-test", "chronik-test-secret"
@@ -24,28 +28,19 @@ TIMEOUT_S = 120
 ERRORS = {403: "AccessDenied", 503: "SlowDown"}
 
 
-def install():
-    command([REPOSITORY / "tests/install", "minio"])
+def install() -> None:
+    install_tools("minio")
 
 
-def is_isolated():
-    return "TIER_ISOLATED" in os.environ
-
-
-def isolate():
-    """Continues without variables of AWS and proxies, and in a network namespace that has only loopback."""
+def remove_cloud_variables() -> None:
+    """No node and no reader gets the credentials of the developer, or asks the metadata service of a cloud."""
     for name in list(os.environ):
-        if name.startswith(("AWS_", "MINIO_")) or name.lower().endswith("_proxy"):
+        if name.startswith(("AWS_", "MINIO_")):
             del os.environ[name]
-    if not is_isolated():
-        os.environ["TIER_ISOLATED"] = "1"
-        os.execvp(
-            "unshare",
-            ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-B", *sys.argv],
-        )
+    os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
 
-def signed(method, target, host, body, more=None):
+def signed(method: str, target: str, host: str, body: bytes, more: dict[str, str] | None = None) -> dict[str, str]:
     """The headers of a request with AWS Signature Version 4."""
     now, url = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), urlsplit(target)
     headers = {"host": host, "x-amz-content-sha256": hashlib.sha256(body).hexdigest(), "x-amz-date": now}
@@ -80,7 +75,7 @@ def signed(method, target, host, body, more=None):
 class Store(Process):
     """A running MinIO with one bucket."""
 
-    def __init__(self, folder):
+    def __init__(self, folder: Path) -> None:
         super().__init__(
             folder,
             {
@@ -95,12 +90,12 @@ class Store(Process):
         )
         self.address = f"127.0.0.1:{free_ports(1)[0]}"
 
-    def __enter__(self):
+    def __enter__(self) -> Self:
         self.start()
         self.call("PUT", f"/{BUCKET}")
         return self
 
-    def arguments(self):
+    def arguments(self) -> Sequence[object]:
         return [
             MINIO,
             "server",
@@ -112,32 +107,35 @@ class Store(Process):
             "--quiet",
         ]
 
-    def await_ready(self):
-        def is_ready():
+    def await_ready(self) -> None:
+        def is_ready() -> bool:
             if not self.alive():
                 raise Failure(f"MinIO has ended:\n{self.tail()}")
             with suppress(OSError, Failure):
-                return self.call("GET", "/")
+                return bool(self.call("GET", "/"))
+            return False
 
         await_state("the start of MinIO", is_ready, TIMEOUT_S, every_s=0.05)
 
-    def exchange(self, method, target, body, headers):
+    def exchange(
+        self, method: str, target: str, body: bytes, headers: Mapping[str, str]
+    ) -> tuple[http.client.HTTPResponse, bytes]:
         with closing(http.client.HTTPConnection(self.address, timeout=TIMEOUT_S)) as connection:
             connection.request(method, target, body, headers)
             response = connection.getresponse()
             return response, response.read()
 
-    def call(self, method, target, body=b""):
+    def call(self, method: str, target: str, body: bytes = b"") -> bytes:
         response, content = self.exchange(method, target, body, signed(method, target, self.address, body))
         if response.status >= 300:
             raise Failure(f"{method} {target}: {response.status} {content!r}")
         return content
 
-    def object(self, method, name, body=b""):
+    def object(self, method: str, name: str, body: bytes = b"") -> bytes:
         return self.call(method, f"/{BUCKET}/{name}", body)
 
-    def names(self, prefix=""):
-        found = []
+    def names(self, prefix: str = "") -> list[str]:
+        found: list[str] = []
         while True:
             page = self.call(
                 "GET", f"/{BUCKET}?list-type=2&prefix={prefix}&start-after={found[-1] if found else ''}"
@@ -151,14 +149,22 @@ class Proxy(ThreadingHTTPServer):
     """The endpoint of a cluster. `requests` counts by operation and folder, such as ("put", "data"). Each request waits for `delay_s`."""
 
     request_queue_size = 256
-    delay_s = 0
+    delay_s: float = 0
 
-    def __init__(self, store, signs=False):
+    def __init__(self, store: Store, signs: bool = False) -> None:
         """With `signs`, the proxy replaces the signatures, which MinIO refuses from a node with a shifted clock."""
         super().__init__(("127.0.0.1", 0), Forwarder)
-        self.store, self.signs, self.requests, self.lock = store, signs, Counter(), threading.Lock()
-        self.fault, self.affected, self.changed = None, 0, threading.Condition()
-        self.settings = {
+        self.store = store
+        self.signs = signs
+        self.requests: Counter[tuple[str, str]] = Counter()
+        self.lock = threading.Lock()
+
+        self.fault: str | None = None
+        # The number of requests during the last fault.
+        self.affected = 0
+        self.changed = threading.Condition()
+
+        self.settings: dict[str, object] = {
             "remote.log.storage.url": f"s3://{BUCKET}",
             "remote.log.storage.endpoint": f"http://127.0.0.1:{self.server_port}",
             "remote.log.storage.region": REGION,
@@ -166,21 +172,21 @@ class Proxy(ThreadingHTTPServer):
             "remote.log.storage.secret.key": SECRET_KEY,
         }
 
-    def __enter__(self):
+    def __enter__(self) -> Self:
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         self.shutdown()
         self.server_close()
 
-    def handle_error(self, request, client_address):
+    def handle_error(self, request: Any, client_address: Any) -> None:
         """Killed nodes and a stopped MinIO end connections."""
         if not isinstance(sys.exception(), OSError | http.client.HTTPException):
             super().handle_error(request, client_address)
 
     @contextmanager
-    def failing(self, fault):
+    def failing(self, fault: str | None) -> Iterator[None]:
         """
         `stopped`: MinIO is killed. `hanging`: requests wait until the end of the fault. `slow`: they take a second. `503`.
         `unanswered`: they take effect without a response. `deny put`, and so on: 403 for one operation.
@@ -201,11 +207,12 @@ class Proxy(ThreadingHTTPServer):
 class Forwarder(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
+    server: Proxy
 
-    def log_message(self, *_):
+    def log_message(self, *_: object) -> None:
         pass
 
-    def forward(self):
+    def forward(self) -> None:
         proxy, length = self.server, int(self.headers.get("content-length", 0))
         if len(body := self.rfile.read(length)) < length:
             return self.disconnect()
@@ -240,11 +247,11 @@ class Forwarder(BaseHTTPRequestHandler):
 
     do_GET = do_PUT = do_POST = do_DELETE = forward
 
-    def disconnect(self):
+    def disconnect(self) -> None:
         self.close_connection = True
         self.connection.shutdown(socket.SHUT_RDWR)
 
-    def respond(self, status, headers, content):
+    def respond(self, status: int, headers: Iterable[tuple[str, str]], content: bytes) -> None:
         self.send_response_only(status)
         for name, value in headers:
             if name.lower() not in ("content-length", "transfer-encoding", "connection"):
