@@ -14,8 +14,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use chronik_protocol::batch::{
-    BatchHeader, EndTransactionMarker, HEADER_BYTES, TimestampType, assign_base_offset, batches,
-    records,
+    BatchHeader, EndTransactionMarker, TimestampType, assign_base_offset, batches, records,
 };
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{LeaderEpoch, Offset, Timestamp, TransactionProtocol};
@@ -25,7 +24,7 @@ use crate::direct_write::WithheldAppend;
 use crate::error::{AppendError, StorageStopped};
 use crate::log::{Log, LogState, WrittenLog};
 use crate::mutations;
-use crate::producers::{AppendedMarker, BatchMetadata, Producers, SequenceCheck};
+use crate::producers::{AppendedMarker, Producers, SequenceCheck};
 use crate::tail::TailBatch;
 use crate::write_caching::WriteCaching;
 
@@ -84,7 +83,7 @@ struct PreparedBatch {
 impl Log {
     /// Appends a validated batch as the leader in `epoch`. The batch is readable when this returns;
     /// the listener reports when it is durable. The first append of an idempotent producer after a
-    /// start can read the producer state from disk.
+    /// start can read the producer state from disk, and a retry in a transaction can read its original.
     ///
     /// # Errors
     /// See [`AppendError`]. Nothing has been written in this case.
@@ -100,8 +99,12 @@ impl Log {
         if batch.header.is_idempotent() || state.config.write_caching != WriteCaching::Off {
             state = self.load_producers(state)?;
         }
+        let (mut state, has_stored_records) = match origin {
+            AppendOrigin::Client => self.compare_with_stored(state, &batch.header, &batch.batch)?,
+            _ => (state, false),
+        };
         let checked =
-            LeaderAppend { header: &batch.header, batch: &batch.batch, marker, epoch, origin };
+            LeaderAppend { header: &batch.header, has_stored_records, marker, epoch, origin };
         if let Some(duplicate) = self.check(&mut state, &checked)? {
             return Ok(duplicate);
         }
@@ -303,7 +306,7 @@ impl LogState {
         append: &LeaderAppend<'_>,
         now: i64,
     ) -> Result<Option<AppendInfo>, AppendError> {
-        let LeaderAppend { header, batch, marker, epoch, origin } = *append;
+        let LeaderAppend { header, has_stored_records, marker, epoch, origin } = *append;
         let loaded = self.written.as_mut().and_then(|written| written.producers.loaded_mut());
         if let Some(producers) = loaded {
             producers.expire_one(header.producer_id, now, self.config.producer_id_expiration_ms);
@@ -321,8 +324,7 @@ impl LogState {
         };
         match (origin, marker) {
             (AppendOrigin::Client, _) => {
-                let has_records_of = |stored: &_| self.has_same_records(stored, header, batch);
-                let checked = producers.check_sequence(header, has_records_of)?;
+                let checked = producers.check_sequence(header, has_stored_records)?;
                 if let SequenceCheck::Duplicate(first) = checked {
                     let (base, last) = (first.base_offset(), first.last_offset);
                     return Ok(Some(duplicate(base, last, first.timestamp)));
@@ -342,23 +344,6 @@ impl LogState {
             self.verifications.check(header, epoch, is_known)?;
         }
         Ok(None)
-    }
-
-    /// Whether a batch has the records of a `stored` one. The headers can differ: kafkajs gives a retry a new time.
-    fn has_same_records(&self, stored: &BatchMetadata, header: &BatchHeader, batch: &[u8]) -> bool {
-        let base = stored.base_offset();
-        let in_memory = self
-            .written
-            .as_ref()
-            .and_then(|written| written.tail.range(base, stored.last_offset.next()).next());
-        match in_memory {
-            Some(original) => original.bytes.get(HEADER_BYTES..) == batch.get(HEADER_BYTES..),
-            // The log is locked, so no segment is read. The append time differs for each copy.
-            None => {
-                header.attributes.timestamp_type() == TimestampType::LogAppendTime
-                    || header.max_timestamp == stored.timestamp
-            }
-        }
     }
 
     fn remember_marker(
@@ -381,7 +366,8 @@ impl LogState {
 /// An append of the leader before offsets are assigned.
 struct LeaderAppend<'a> {
     header: &'a BatchHeader,
-    batch: &'a [u8],
+    /// Whether it has the records of the stored batch with its sequence numbers.
+    has_stored_records: bool,
     marker: Option<EndTransactionMarker>,
     epoch: LeaderEpoch,
     origin: AppendOrigin,

@@ -62,6 +62,7 @@ mod producer_state;
 mod producers;
 mod read;
 mod recovery;
+mod repeated_batch;
 mod replay;
 mod retention;
 mod segment;

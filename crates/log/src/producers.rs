@@ -14,7 +14,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chronik_protocol::batch::{BatchHeader, EndTransactionMarker as Marker, TransactionResult};
+use chronik_protocol::batch::{
+    BatchHeader, EndTransactionMarker as Marker, TimestampType, TransactionResult,
+};
 use chronik_types::{Offset, ProducerEpoch, ProducerId, TransactionProtocol};
 
 use crate::append::MarkerChecks;
@@ -103,10 +105,25 @@ impl ProducerEntry {
         }
     }
 
-    /// The first batch of the open transaction, if it begins with this sequence number.
-    fn first_batch_with(&self, sequence: i32) -> Option<&BatchMetadata> {
-        let is_first = |batch: &&BatchMetadata| self.transaction_start == Some(batch.base_offset());
-        self.batches.iter().find(is_first).filter(|first| first.first_sequence == sequence)
+    /// The stored batch whose first sequence number a transactional batch has.
+    fn batch_like(&self, header: &BatchHeader) -> Option<&BatchMetadata> {
+        if !header.attributes.is_transactional() || header.producer_epoch != self.epoch {
+            return None;
+        }
+        self.batches.iter().find(|batch| batch.first_sequence == header.base_sequence)
+    }
+
+    /// Whether a batch with this header can be a retry of `stored`, as far as the headers tell.
+    fn can_be_retry(&self, stored: &BatchMetadata, header: &BatchHeader) -> bool {
+        let is_open = self.transaction_start.is_some_and(|start| start <= stored.last_offset);
+
+        // An application can produce the aborted records again, but not all of them. Then only the time shows that the
+        // later batches are not its own. kafkajs gives a retry a new time, but it has one batch in flight.
+        let has_same_time = header.max_timestamp == stored.timestamp
+            || header.attributes.timestamp_type() == TimestampType::LogAppendTime;
+        let is_last = self.batches.last() == Some(stored);
+
+        is_open && stored.last_sequence == header.last_sequence() && (has_same_time || is_last)
     }
 
     fn expired(&self, now: i64, expiration_ms: i64) -> bool {
@@ -225,12 +242,18 @@ impl Producers {
         self.by_id.contains_key(&id.0)
     }
 
-    /// Checks the producer epoch and the sequence numbers of a client's batch. `has_records_of` tells whether it has
-    /// the same records as a batch of the log.
+    /// The batch of the open transaction of which a batch with this header can be a retry.
+    pub(crate) fn original_of(&self, header: &BatchHeader) -> Option<BatchMetadata> {
+        let producer = self.by_id.get(&header.producer_id.0)?;
+        producer.batch_like(header).filter(|stored| producer.can_be_retry(stored, header)).copied()
+    }
+
+    /// Checks the producer epoch and the sequence numbers of a client's batch. `has_stored_records` tells whether it has
+    /// the records of the batch that [`Self::original_of`] returns.
     pub(crate) fn check_sequence(
         &self,
         header: &BatchHeader,
-        has_records_of: impl Fn(&BatchMetadata) -> bool,
+        has_stored_records: bool,
     ) -> Result<SequenceCheck, AppendError> {
         // An unknown producer can start at any sequence number: its state can have expired or been
         // deleted.
@@ -241,19 +264,7 @@ impl Producers {
         let (first, last) = (header.base_sequence, header.last_sequence());
         // After an abort, librdkafka reuses the sequence numbers of a batch whose response was lost. If the new records
         // were acknowledged as a duplicate, the next transaction would commit without them.
-        let is_reused = |batch: &BatchMetadata| {
-            batch.first_sequence == first
-                && producer.transaction_start.is_none_or(|start| batch.last_offset < start)
-        };
-        // If that batch arrives late, it begins the next transaction, and only its records show that this is no retry.
-        let is_displaced = || {
-            let stored = producer.first_batch_with(first);
-            stored.is_some_and(|stored| stored.last_sequence != last || !has_records_of(stored))
-        };
-        if same_epoch
-            && header.attributes.is_transactional()
-            && (producer.batches.iter().any(is_reused) || is_displaced())
-        {
+        if producer.batch_like(header).is_some() && !has_stored_records {
             return Err(AppendError::SequenceOfEndedTransaction {
                 producer_id: header.producer_id.0,
                 found: first,

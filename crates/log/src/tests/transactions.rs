@@ -34,9 +34,13 @@ fn valid(batch: bytes::BytesMut) -> ValidBatch {
 
 /// One transactional record of the producer in this epoch.
 fn record(epoch: i16, sequence: i32) -> ValidBatch {
+    record_with(epoch, sequence, Timestamp(1), b"value")
+}
+
+fn record_with(epoch: i16, sequence: i32, time: Timestamp, value: &[u8]) -> ValidBatch {
     let mut builder =
         BatchBuilder::new().producer(PRODUCER, ProducerEpoch(epoch), sequence).transactional();
-    builder.append(Timestamp(1), None, Some(b"value"), &[]).unwrap();
+    builder.append(time, None, Some(value), &[]).unwrap();
     valid(builder.build().unwrap())
 }
 
@@ -493,4 +497,50 @@ fn transaction_fails_if_a_late_batch_has_taken_its_first_sequence() {
         );
     }
     assert!(test.produce(0, 1).unwrap().duplicate, "a retry is still acknowledged");
+}
+
+/// Whether a batch with these values passes for a retry. Otherwise its transaction must fail.
+fn is_retry(test: &TestStorage, sequence: i32, time: i64, value: &[u8]) -> bool {
+    let batch = record_with(0, sequence, Timestamp(time), value);
+    match test.append_as_leader(batch, 1, AppendOrigin::Client) {
+        Ok(AppendInfo { duplicate: true, .. }) => true,
+        Err(AppendError::SequenceOfEndedTransaction { .. }) => false,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn each_repeated_batch_is_compared_with_the_stored_one() {
+    for is_in_memory in [true, false] {
+        let mut test = open();
+        test.begin_transaction(0, 0);
+        test.produce(0, 1).unwrap();
+        if !is_in_memory {
+            test.sync_journal();
+            test.storage.flush_all().unwrap();
+            test.sync_journal();
+            test = test.crash();
+        }
+        let limit = ReadLimit { max_bytes: 1, end: Offset(2), at_least_one: true };
+        let read = test.log.read(Offset(1), limit).unwrap();
+        assert_eq!(matches!(read, LogRead::Memory(_)), is_in_memory);
+
+        for sequence in [0, 1] {
+            assert!(!is_retry(&test, sequence, 1, b"other"), "{sequence} {is_in_memory}");
+            assert!(is_retry(&test, sequence, 1, b"value"), "{sequence} {is_in_memory}");
+        }
+        assert!(is_retry(&test, 1, 2, b"value"), "kafkajs gives a retry a new time");
+        assert!(!is_retry(&test, 0, 2, b"value"), "the second batch would stay in the transaction");
+    }
+}
+
+#[test]
+fn repeated_batch_fails_its_transaction_if_the_stored_one_is_deleted() {
+    let mut test = open();
+    test.begin_transaction(0, 0);
+    test.sync_journal();
+    test.log.advance_high_watermark(Offset(1));
+    test.log.set_start(Offset(1)).unwrap();
+
+    assert!(!is_retry(&test, 0, 1, b"value"));
 }

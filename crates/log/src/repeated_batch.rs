@@ -1,0 +1,67 @@
+//! Batches of a transaction that have the sequence numbers of a stored batch.
+//!
+//! After an abort, librdkafka uses the sequence numbers of its unanswered batches again. If those batches arrive late, they
+//! begin the next transaction, and only the records show that its valid batches are no retries. As duplicates they would be
+//! acknowledged, and the transaction would commit with the aborted records.
+//!
+//! **Not here:** the decision about sequence numbers (`producers`).
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use chronik_protocol::batch::{BatchHeader, HEADER_BYTES};
+use parking_lot::MutexGuard;
+
+use crate::error::{AppendError, ReadError};
+use crate::log::{Log, LogState};
+use crate::producers::BatchMetadata;
+use crate::read::{LogRead, ReadLimit};
+
+impl Log {
+    /// Whether the open transaction has a batch with the sequence numbers and the records of `batch`. The log is unlocked
+    /// while that batch is read, and the answer holds for the returned state.
+    pub(crate) fn compare_with_stored<'l>(
+        self: &'l Arc<Self>,
+        mut state: MutexGuard<'l, LogState>,
+        header: &BatchHeader,
+        batch: &[u8],
+    ) -> Result<(MutexGuard<'l, LogState>, bool), AppendError> {
+        while let Some(stored) = state.original_of(header) {
+            drop(state);
+            let original = self.read_batch(&stored)?;
+            state = self.lock_with_producers()?;
+
+            if state.original_of(header) == Some(stored) {
+                let records = original.as_ref().and_then(|original| original.get(HEADER_BYTES..));
+                let has_same_records = records == batch.get(HEADER_BYTES..);
+                return Ok((state, has_same_records));
+            }
+        }
+        Ok((state, false))
+    }
+
+    /// `None` if the batch was deleted.
+    fn read_batch(self: &Arc<Self>, stored: &BatchMetadata) -> Result<Option<Bytes>, AppendError> {
+        let limit = ReadLimit { max_bytes: 0, end: stored.last_offset.next(), at_least_one: true };
+        let fetched = self.read(stored.base_offset(), limit).and_then(|read| match read {
+            LogRead::Memory(fetched) => Ok(fetched),
+            LogRead::Segment(read) => read.run(),
+        });
+
+        match fetched {
+            Ok(fetched) => Ok(fetched.chunks.into_iter().next()),
+            Err(ReadError::OutOfRange { .. }) => Ok(None),
+            Err(ReadError::Disk(error)) => Err(error.into()),
+            // Clients retry after this error.
+            Err(ReadError::Closed | ReadError::Changed | ReadError::UnreadableBatch { .. }) => {
+                Err(AppendError::Closed)
+            }
+        }
+    }
+}
+
+impl LogState {
+    fn original_of(&self, header: &BatchHeader) -> Option<BatchMetadata> {
+        self.written.as_ref()?.producers.loaded()?.original_of(header)
+    }
+}
