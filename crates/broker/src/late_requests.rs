@@ -7,8 +7,8 @@
 //! After a move of a coordinator, a connection can only be suspected. That is done for clients that connect again and
 //! repeat the request, so that a wrong suspicion costs no transaction.
 //!
-//! **Not here:** the newest connection for requests to the transaction coordinator (`chronik-coordinator`); batches that
-//! their sequence numbers show as late (`chronik-log`).
+//! **Not here:** the newest connection for requests to the transaction coordinator, and late offsets that come before the
+//! valid ones (`chronik-coordinator`); batches that their sequence numbers show as late (`chronik-log`).
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -18,6 +18,7 @@ mod consumer;
 mod deadline;
 mod error;
 mod group_type;
+mod late_offsets;
 mod load;
 mod mirrored_offsets;
 mod modern;

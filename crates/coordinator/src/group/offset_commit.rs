@@ -19,6 +19,8 @@ use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response
 const GROUP_ID_NOT_FOUND_FROM: i16 = 9;
 /// The same for TxnOffsetCommit.
 const TRANSACTIONAL_GROUP_ID_NOT_FOUND_FROM: i16 = 6;
+/// From this version of TxnOffsetCommit on, each transaction has its own epoch (KIP-890).
+const EPOCH_PER_TRANSACTION_FROM: i16 = 5;
 
 /// An offset commit in a transaction (TxnOffsetCommit), only with partitions that exist.
 #[derive(Clone, Copy, Debug)]
@@ -39,9 +41,19 @@ impl Request<GroupShard> for TransactionalOffsetCommit<'_> {
         id: RequestId<Self::Response>,
         client: &ClientInfo<'_>,
     ) -> Effects {
+        let producer = self.producer.id;
+        let connection = client.connection.number;
+        if client.api_version < EPOCH_PER_TRANSACTION_FROM
+            && shard.can_keep_late_offsets(producer, connection, self.request)
+        {
+            // After this code, all clients abort the transaction and can continue.
+            let response = self.request.error_response(ErrorCode::IllegalGeneration, 0);
+            return shard.call(ctx, |call, _| call.respond(id, response));
+        }
+
         let group = GroupId::from(&*self.request.group_id);
-        shard.transactions.entry(self.producer.id).or_default().insert(group);
-        shard.call(ctx, |call, groups| {
+        shard.transactions.entry(producer).or_default().insert(group);
+        let effects = shard.call(ctx, |call, groups| {
             call.effects.transaction = Some(self.producer);
             let group = validate(call, groups, self.request, client.api_version);
             let response = match group {
@@ -49,7 +61,12 @@ impl Request<GroupShard> for TransactionalOffsetCommit<'_> {
                 Ok(group) => commit(call, group, self.request),
             };
             call.respond(id, response);
-        })
+        });
+
+        if !effects.records.is_empty() {
+            shard.aborted_producers.accept(producer, connection);
+        }
+        effects
     }
 
     fn error_response(&self, code: ErrorCode, version: i16) -> Self::Response {

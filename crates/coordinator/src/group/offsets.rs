@@ -167,6 +167,15 @@ impl Offsets {
         if self.pending.is_empty() { None } else { self.pending.get(&(topic.into(), partition)) }
     }
 
+    /// The partitions with a commit in the open transaction of the producer.
+    pub(super) fn pending_of(
+        &self,
+        producer: ProducerId,
+    ) -> impl Iterator<Item = (&str, PartitionId)> {
+        let own = self.pending.iter().filter(move |(_, pending)| pending.contains_key(&producer));
+        own.map(|((topic, partition), _)| (&**topic, *partition))
+    }
+
     /// The producers with an open transaction that commits an offset.
     pub(super) fn producers(&self) -> impl Iterator<Item = ProducerId> {
         self.pending.values().flat_map(|pending| pending.keys().copied())

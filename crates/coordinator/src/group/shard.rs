@@ -11,6 +11,7 @@ use chronik_types::{ErrorCode, Monotonic, Offset, ProducerId, TopicPartition};
 use super::call::Call;
 use super::classic::{self, ClassicGroup};
 use super::deadline::{self, Timer};
+use super::late_offsets::AbortedProducers;
 use super::load::LoadedRecords;
 use super::record::{self, DecodedRecord};
 use super::state::{Group, Groups};
@@ -37,6 +38,7 @@ pub struct GroupShard {
     /// The groups with an offset commit in the open transaction of each producer. Can contain groups whose
     /// commits were removed since.
     pub(super) transactions: BTreeMap<ProducerId, BTreeSet<GroupId>>,
+    pub(super) aborted_producers: AbortedProducers,
     topics: TopicHistory,
     timers: Timers<Timer>,
 }
@@ -55,6 +57,7 @@ impl Shard for GroupShard {
             groups: Groups::default(),
             loaded: LoadedRecords::default(),
             transactions: BTreeMap::new(),
+            aborted_producers: AbortedProducers::default(),
             topics: TopicHistory::default(),
             timers: Timers::default(),
         }
@@ -97,6 +100,7 @@ impl Shard for GroupShard {
     }
 
     fn end_transaction(&mut self, producer: ProducerId, is_committed: bool) {
+        self.aborted_producers.end_transaction(producer, is_committed);
         let groups = self.groups.committed_mut();
         for id in self.transactions.remove(&producer).unwrap_or_default() {
             let Some(group) = groups.get_mut(&id) else { continue };

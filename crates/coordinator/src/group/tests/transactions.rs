@@ -68,6 +68,61 @@ pub(crate) fn the_last_commit_is_valid_in_any_order_of_markers() {
     assert_eq!(committed(7, 8), committed(8, 7));
 }
 
+/// Commits offsets of these partitions in a transaction of the first protocol.
+fn commit_on(harness: &mut Harness, connection: u64, partitions: &[i32]) -> Option<ErrorCode> {
+    let partitions = partitions.iter().map(|index| OffsetCommitRequestPartition {
+        partition_index: *index,
+        ..Default::default()
+    });
+    let request = commit_request("g", "t", partitions.collect());
+    let producer = ProducerIdentity::first(ProducerId(7));
+    let commit = TransactionalOffsetCommit { request: &request, producer };
+
+    let events = harness.send_on("x", connection, &commit);
+    let response = last_response::<OffsetCommitResponse<'_>>(&events);
+    ErrorCode::from_code(response.topics[0].partitions[0].error_code)
+}
+
+#[test]
+fn a_transaction_fails_if_it_can_have_offsets_of_the_aborted_one() {
+    for is_loaded_again in [false, true] {
+        let mut harness = Harness::new();
+        harness.end_transaction(ProducerId(7), false);
+        // This request was sent before the abort.
+        assert_eq!(commit_on(&mut harness, 1, &[0, 1]), Some(ErrorCode::None));
+        if is_loaded_again {
+            harness.restart();
+        }
+
+        assert_eq!(commit_on(&mut harness, 2, &[1]), Some(ErrorCode::IllegalGeneration));
+        assert_eq!(commit_on(&mut harness, 2, &[1]), Some(ErrorCode::IllegalGeneration));
+
+        harness.end_transaction(ProducerId(7), false);
+        assert_eq!(commit_on(&mut harness, 2, &[1]), Some(ErrorCode::None));
+    }
+}
+
+#[test]
+fn offsets_that_cannot_be_late_or_are_replaced_do_not_fail_a_transaction() {
+    let mut harness = Harness::new();
+    let accepts = |harness: &mut Harness, connection, partitions: &[i32]| {
+        assert_eq!(commit_on(harness, connection, partitions), Some(ErrorCode::None));
+    };
+
+    harness.end_transaction(ProducerId(7), false);
+    accepts(&mut harness, 1, &[0]);
+    accepts(&mut harness, 1, &[1]);
+    accepts(&mut harness, 2, &[0, 1]);
+    accepts(&mut harness, 2, &[2]);
+
+    // A client commits only after the responses to all its requests.
+    harness.end_transaction(ProducerId(7), true);
+    accepts(&mut harness, 2, &[0]);
+    accepts(&mut harness, 3, &[1]);
+    harness.restart();
+    accepts(&mut harness, 4, &[2]);
+}
+
 #[derive(Clone, Debug)]
 enum Step {
     Commit { producer: Option<i64>, offset: i64 },
