@@ -5,7 +5,7 @@ Each row has three nodes in a private network. Rows run side by side, with a gen
 one at a time, each place must name the cause within 15 s, and the row that needs the previous release runs too.
 """
 
-from harness import OPTIONS, installation, launcher
+from harness import OPTIONS, installation, launcher, releases
 
 
 def add_options(parser):
@@ -16,6 +16,7 @@ def prepare():
     installation.need("promtool", "`tests/install promtool`")
     if OPTIONS.long:
         OPTIONS.jobs = 1
+        releases.program(releases.commits()[-1])
 
 
 launcher.main(

@@ -63,12 +63,10 @@ metadata_is_replicated() {
 # Some node has logged a line that matches the pattern.
 logged() { grep -qE "$1" "$logs"/node?.log; }
 
-write() { seq "$1" "$2" | kcat -q -b "$bootstrap" -P -t "$topic" -p 0 -X acks=all -X message.timeout.ms=30000; }
+write() { seq "$1" "$2" | kcat -q -b "$bootstrap" -P -t "$topic" -p 0 -X acks=all -X enable.idempotence=true -X message.timeout.ms=30000; }
 
 read_back() { # from which node, how many
-  local got
-  got=$(kcat -q -b "127.0.0.1:$1" -C -t "$topic" -p 0 -o beginning -e | sort -n | uniq | wc -l)
-  [[ $got == "$2" ]] || { echo "$got of $2 records"; return 1; }
+  diff <(seq "$2") <(kcat -q -b "127.0.0.1:$1" -C -t "$topic" -p 0 -o beginning -e)
 }
 
 check "three nodes start" "$here/start.sh" --clean --override log.level=debug

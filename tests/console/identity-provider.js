@@ -1,4 +1,4 @@
-// The process of tests/clients/security/identity_provider.py, which logs every browser in as the same user.
+// The process of tests/harness/identity_provider.py, which logs every browser in as the same user.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -12,8 +12,8 @@ export const CLIENT_ID = "console";
  * @returns {Promise<{ issuer: string, stop: () => Promise<void> }>}
  */
 export async function startIdentityProvider(user, seconds = 600) {
-  const child = spawn("python3", ["-B", "-m", "security.identity_provider", user, String(seconds)], {
-    cwd: new URL("../clients", import.meta.url),
+  const child = spawn("python3", ["-B", "-m", "harness.identity_provider", user, String(seconds)], {
+    cwd: new URL("..", import.meta.url),
     stdio: ["pipe", "pipe", "inherit"],
   });
   const ended = once(child, "exit");

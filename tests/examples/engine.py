@@ -1,4 +1,4 @@
-"""A substitute for a container engine: the services of a Compose file as containers of tests/packages.
+"""A substitute for a container engine: the services of a Compose file as containers of `harness.containers`.
 
 Compose itself reads the file. Each container has its own network namespace on a bridge, and its name in /etc/hosts.
 """
@@ -6,17 +6,16 @@ Compose itself reads the file. Each container has its own network namespace on a
 import ctypes
 import json
 import os
-import runpy
 import shlex
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from example import TOOLS
-from runner.common import REPOSITORY, Failure, command
+from harness import Failure, command
+from harness.containers import Container
+from harness.paths import TOOLS
 
-IMAGE = runpy.run_path(str(REPOSITORY / "tests/packages/image/conftest.py"))
 COMPOSE = TOOLS / "compose/bin/docker-compose"
 CLONE_NEWNET = 0x40000000
 SUBNET = "10.77.0"
@@ -61,20 +60,6 @@ def network(pid: int | None = None) -> Iterator[None]:
 def call_libc(function: str, *arguments: int) -> None:
     if ctypes.CDLL(None, use_errno=True)[function](*arguments) != 0:
         raise Failure(f"{function} failed: {os.strerror(ctypes.get_errno())}")
-
-
-@contextmanager
-def storage(folder: Path) -> Iterator[Path]:
-    """A filesystem for containers and volumes, with the files of the image."""
-    folder.mkdir()
-    command(["mount", "-t", "tmpfs", "none", folder])
-    try:
-        copy = shlex.join(["cp", "-r", str(REPOSITORY / "packaging/image"), "root/tmp/chronik-image"])
-        install = "sed -i '/:x:1000:/d' /etc/passwd /etc/group; /tmp/chronik-image/install; touch /usr/bin/chronik"
-        command(IMAGE["in_root"](folder / "image", "/", copy, "chroot", "root", "sh", "-ec", install))
-        yield folder
-    finally:
-        command(["umount", "--lazy", folder])
 
 
 class Project(ExitStack):
@@ -128,9 +113,7 @@ class Project(ExitStack):
                 ip address add {self.addresses[name]}/24 dev eth0
                 ip link set eth0 up
             """)
-            container = IMAGE["Container"](
-                self.store, *(service["command"] or []), variables=variables, before="; ".join(steps)
-            )
+            container = Container(self.store, *(service["command"] or []), variables=variables, before="; ".join(steps))
 
         self.callback(container.remove)
         self.containers[name] = container

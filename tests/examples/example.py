@@ -9,15 +9,12 @@ import subprocess
 from contextlib import suppress
 from pathlib import Path
 
-from runner.common import REPOSITORY, Failure, await_state
-from runner.process import Process
+from harness import REPOSITORY, Failure, Node, await_state
 
 TIMEOUT_S = 300
-# The folder of `tests/install`.
-TOOLS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik"
 
 
-class DefaultBroker(Process):
+class DefaultBroker(Node):
     """The program without arguments, as `cargo run` starts it."""
 
     def arguments(self) -> list[str]:
@@ -132,3 +129,9 @@ def expect_text(found: str, expected: str) -> None:
     )
     if lines := list(difference):
         raise Failure("the output differs:\n" + "\n".join(lines))
+
+
+def by_job(output: str) -> str:
+    """Only the lines of one job have a fixed sequence."""
+    lines = sorted(output.splitlines(), key=lambda line: re.split("[ ,]", line)[0])
+    return "\n".join(lines)

@@ -13,7 +13,7 @@ from release import PROGRAM, VERSION, Release
 
 @pytest.fixture(scope="session")
 def folder(tmp_path_factory):
-    assert os.getpid() == 1, "the tests change mounts and links; start them with `tests/packages/run kubernetes`"
+    assert os.getpid() == 1, "the tests change mounts and links; start them with `tests/kubernetes/run`"
     return tmp_path_factory.mktemp("kubernetes")
 
 

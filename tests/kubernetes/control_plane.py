@@ -8,7 +8,7 @@ import subprocess
 from contextlib import ExitStack, contextmanager
 from functools import partial
 
-from runner.common import await_state
+from harness import await_state
 
 ADDRESS = "10.77.0.1"
 TIMEOUT_S = 180

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from harness import await_state, command
 from libraries import HERE, KAFKA_JARS, MAVEN_REPOSITORY, NODE_MODULES, PACKAGING, copy, maven
-from runner.common import await_state, command
 
 TIMEOUT_S = 300
 QUICK_JVM = "-XX:+UseSerialGC -XX:TieredStopAtLevel=1"

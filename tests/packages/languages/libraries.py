@@ -1,14 +1,11 @@
-"""The downloads of the tests in this folder. As a script, it installs them."""
+"""The downloads of the tests in this folder."""
 
 import shutil
-import sys
 import tempfile
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "clients"))
-
-from runner.common import CACHE, KAFKA_SH, REPOSITORY, command, once
-from runner.suites import install_node, install_python
+from harness.installation import command, install_kafka, install_node, once
+from harness.paths import CACHE, REPOSITORY
 
 HERE = Path(__file__).resolve().parent
 PACKAGING = REPOSITORY / "packaging"
@@ -43,13 +40,8 @@ def download_java() -> None:
 
 
 def install() -> None:
-    install_python()
-    command([KAFKA_SH, "install"])
+    install_kafka()
     once(MAVEN_REPOSITORY.name, [PACKAGING / "java/pom.xml", HERE / "java/pom.xml"], download_java)
     install_node(HERE / "node", NODE_MODULES.parent.name)
     # This downloads the client, and compiles it into Go's cache.
     command(["go", "build", "github.com/twmb/franz-go/pkg/kgo"], cwd=HERE / "go")
-
-
-if __name__ == "__main__":
-    install()

@@ -45,7 +45,7 @@ pub const SUITES: &[Stage] = &[
         &["clients", "schemas", "minio"],
     )
     .privileged(),
-    suite("examples", "tests/examples/run", &["programs", "examples"]).privileged(),
+    suite("examples", "tests/examples/run", &["programs", "pytest", "examples"]).privileged(),
     suite(
         "tables",
         "tests/tables/run --test example --test faults --test rights",
@@ -64,17 +64,17 @@ pub const SUITES: &[Stage] = &[
     suite("languages", "tests/packages/run languages", &["languages"]),
     suite("connect", "tests/connect/run", &["connect"]),
     suite("http", "tests/http/run", &["programs", "http"]),
-    suite("differential", "tests/differential/run", &["kafka"]),
+    suite("differential", "tests/differential/run --test open", &["kafka", "pytest"]),
     suite("histories", "tests/histories/run", &["clients"]),
     suite("schemas", "tests/schemas/run", &["programs", "schemas"]),
     suite("tier", "tests/tier/run", &["clients", "minio"]).privileged(),
     suite("outages", "tests/chaos/outages.py", &["programs", "clients", "promtool"]).privileged(),
-    suite("authorization", "tests/differential/run --secured", &["kafka"]),
+    suite("authorization", "tests/differential/run --test secured", &["kafka", "pytest"]),
     suite("mirror", "tests/mirror/run", &["clients"]),
     suite("groups", "tests/groups/run", &["clients"]),
-    suite("cluster", "tests/cluster/check.sh", &["programs", "clients"]),
+    suite("cluster", "tests/cluster/run --test check", &["programs", "clients"]),
     suite("fixture", "tests/packages/run fixture", &["clients"]),
-    suite("secure", "tests/cluster/secure.sh", &["programs"]).privileged(),
+    suite("secure", "tests/cluster/run --test secure", &["programs", "pytest"]).privileged(),
 ];
 
 pub const RELEASE: Stage = Stage::new("release", 60, "cargo build --release");
@@ -214,19 +214,23 @@ pub const SOAK: &[Stage] = &[
         .isolated()
         .privileged(),
     suite("schemas-long", "tests/schemas/run --long", &["programs", "schemas"]),
-    suite("examples-long", "tests/examples/run --long", &["programs", "examples", "examples-long"])
-        .privileged(),
+    suite(
+        "examples-long",
+        "tests/examples/run --long",
+        &["programs", "pytest", "examples", "examples-long"],
+    )
+    .privileged(),
     Stage::new("wheel", 60, "tests/packages/run wheel").needs(&["programs", "python"]).privileged(),
     Stage::new("cargo-install", 60, "tests/packages/run cargo").needs(&["programs"]).privileged(),
     Stage::new("deb", 90, "tests/packages/run deb").needs(&["programs", "cargo-deb"]).privileged(),
     suite(
         "kafka-tools",
-        "env TOOLS=kafka PYTEST_ADDOPTS=-kkafka_tools tests/packages/run image",
+        "env TOOLS=kafka tests/packages/run image --test kafka_tools",
         &["programs", "clients"],
     )
     .privileged(),
     suite("helm", "tests/packages/run helm", &["helm"]),
-    suite("kubernetes", "tests/packages/run kubernetes", &["programs", "clients", "kubernetes"])
+    suite("kubernetes", "tests/kubernetes/run", &["programs", "clients", "kubernetes"])
         .privileged(),
     suite("keycloak", "tests/keycloak/run", &["programs", "clients", "console", "keycloak"])
         .privileged(),

@@ -10,17 +10,18 @@ from pathlib import Path
 
 import engine
 from example import TIMEOUT_S, Example, expect_text
-from runner.common import REPOSITORY, await_state
+from harness import await_state
+from harness.containers import storage
 
 EXIT_INCOMPLETE = 9
 
 
-def run(folder: Path) -> None:
-    example = Example("compose-cluster", folder, programs=folder)
+def test_compose_cluster(tmp_path: Path) -> None:
+    example = Example("compose-cluster", tmp_path, programs=tmp_path)
     copy = example.continue_in_copy()
 
-    with engine.storage(folder / "store") as store:
-        write_docker(folder / "docker", store)
+    with storage(tmp_path / "store") as store:
+        write_docker(tmp_path / "docker", store)
         expect_text(normalized(example.run()), normalized(example.documented))
         expect_text(normalized(example.run()), normalized(example.documented.replace("offset 0", "offset 1")))
 
@@ -36,7 +37,6 @@ def write_docker(path: Path, store: Path) -> None:
     variables = [
         f"CHRONIK_BIN={os.environ['CHRONIK_BIN']}",
         f"ENGINE_STORE={store}",
-        f"PYTHONPATH={REPOSITORY}/tests/clients",
     ]
     program = shlex.join([*variables, sys.executable, "-B", str(Path(__file__).with_name("docker.py"))])
     path.write_text(f'#!/bin/sh\nexec env {program} "$@"\n')

@@ -5,8 +5,8 @@ from pathlib import Path
 from example import Example, expect_text
 
 
-def run(folder: Path) -> None:
-    example = Example("two-teams", folder)
+def test_two_teams(tmp_path: Path) -> None:
+    example = Example("two-teams", tmp_path)
     expect_text(example.run(), example.documented)
 
     example.continue_in_copy()

@@ -2,15 +2,18 @@
 
 from pathlib import Path
 
-from example import TOOLS, DefaultBroker, Example, expect_text
+import pytest
+from example import DefaultBroker, Example, expect_text
+from harness.paths import TOOLS
 
 
-def run(folder: Path) -> None:
+@pytest.mark.long
+def test_postgres_to_sql(tmp_path: Path) -> None:
     postgres = next(TOOLS.glob("postgres/usr/lib/postgresql/*/bin"))
-    example = Example("postgres-to-sql", folder, programs=postgres)
+    example = Example("postgres-to-sql", tmp_path, programs=postgres)
     example.expect_error("no broker listens")
 
-    with DefaultBroker(folder / "broker"):
+    with DefaultBroker(tmp_path / "broker"):
         example.interrupt_at("Debezium's snapshot")
         expect_text(example.run(), example.documented)
 

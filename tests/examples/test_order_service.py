@@ -5,14 +5,14 @@ from decimal import Decimal
 from pathlib import Path
 
 from example import DefaultBroker, Example, expect_text
-from runner.common import REPOSITORY, command
+from harness import REPOSITORY, command
 
 
-def run(folder: Path) -> None:
-    example = Example("order-service", folder)
+def test_order_service(tmp_path: Path) -> None:
+    example = Example("order-service", tmp_path)
     example.expect_error("no broker listens")
 
-    with DefaultBroker(folder / "broker"):
+    with DefaultBroker(tmp_path / "broker"):
         expect_text(normalized(example.run()), normalized(example.documented))
 
         # The state of a copy that was made before the first run, after the downloads.

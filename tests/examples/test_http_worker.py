@@ -2,12 +2,11 @@
 
 from pathlib import Path
 
-from example import Example, expect_text
-from work_queue import by_job
+from example import Example, by_job, expect_text
 
 
-def run(folder: Path) -> None:
-    example = Example("http-worker", folder)
+def test_http_worker(tmp_path: Path) -> None:
+    example = Example("http-worker", tmp_path)
     expect_text(by_job(example.run()), by_job(example.documented))
 
     example.continue_in_copy()
