@@ -76,7 +76,7 @@ class Parallel:
             if waiting and len(running) < self.jobs and not session.shouldfail:
                 item = waiting.pop(0)
                 receiver, sender = FORK.Pipe(duplex=False)
-                child = FORK.Process(target=run_in_child, args=(item, sender))
+                child: BaseProcess = FORK.Process(target=run_in_child, args=(item, sender))
                 child.start()
                 sender.close()
                 running[receiver] = (item, child)

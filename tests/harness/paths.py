@@ -10,6 +10,8 @@ REPOSITORY = TESTS.parent
 CLIENTS = TESTS / "clients"
 KAFKA_SH = CLIENTS / "kafka.sh"
 CACHE = Path(os.environ.get("CLIENTS_CACHE", CLIENTS / ".cache")).absolute()
+# The folder of tests/install.
+TOOLS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik"
 
 
 def program_under_test() -> Path:
