@@ -1,12 +1,12 @@
 import pytest
-from nodes import TIMEOUT_S, Cluster
+from connect_cluster import ConnectCluster
 
 
 @pytest.fixture(scope="session")
 def nodes(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
+    with ConnectCluster(tmp_path_factory.mktemp("cluster")) as cluster:
         cluster.start()
-        cluster.chronik("cluster", "health", "--wait", f"{TIMEOUT_S}s")
+        cluster.await_health()
         yield cluster
 
 

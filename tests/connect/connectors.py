@@ -2,7 +2,7 @@
 
 import json
 
-from nodes import PASSWORD, wait_for
+from connect_cluster import PASSWORD, wait_for
 from workers import SINK, SOURCE
 
 
@@ -53,7 +53,7 @@ class Sink(Connector):
     """Its task fails while `folder` is missing."""
 
     def __init__(self, cluster, name, keys=None):
-        self.folder = cluster.dir / name
+        self.folder = cluster.folder / name
         self.folder.mkdir()
         self.file = self.folder / "output"
         config = {"connector.class": SINK, "topics": name, "file": str(self.file), "door.code": PASSWORD}
@@ -85,7 +85,7 @@ class Source(Connector):
     PARTITION = '{"file":"input"}'
 
     def __init__(self, cluster, name, lines):
-        file = cluster.dir / name
+        file = cluster.folder / name
         file.write_text("".join(f"{line}\n" for line in lines))
         super().__init__(cluster, name, {"connector.class": SOURCE, "topic": name, "file": str(file)})
 

@@ -3,8 +3,8 @@
 import json
 from concurrent.futures import ThreadPoolExecutor
 
+from connect_cluster import FAILED, INVALID, MASK, NOT_FOUND, PARTIAL, PASSWORD, UNEXPECTED_STATE, USAGE
 from connectors import Sink
-from nodes import FAILED, INVALID, MASK, NOT_FOUND, PARTIAL, PASSWORD, UNEXPECTED_STATE, USAGE
 from workers import SINK, SOURCE
 
 

@@ -3,8 +3,8 @@
 import json
 
 import pytest
+from connect_cluster import MASK, RIGHTS, wait_for
 from connectors import Sink, Source
-from nodes import MASK, RIGHTS, wait_for
 from workers import SINK
 
 

@@ -3,8 +3,8 @@
 import re
 import shlex
 
+from connect_cluster import MASK, UNEXPECTED_STATE
 from connectors import Sink
-from nodes import MASK, UNEXPECTED_STATE
 
 
 def commands_in(output):

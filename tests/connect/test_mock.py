@@ -5,9 +5,9 @@ import signal
 import subprocess
 
 import pytest
-from nodes import FAILED, PASSWORD, UNREACHABLE, wait_for
-from runner.http_server import Handler, Server
-from runner.process import chronik_command
+from connect_cluster import FAILED, PASSWORD, UNREACHABLE, wait_for
+from harness.http_server import Handler, Server
+from harness.paths import program_under_test
 from workers import TIMEOUT_S
 
 LIST = "GET /connectors?expand=status&expand=info"
@@ -248,7 +248,7 @@ def test_an_interrupted_reset_restores_the_state(nodes, worker):
     stop, resume = "PUT /connectors/old/stop", "PUT /connectors/old/resume"
     worker.add_connector(status_of("RUNNING"))
     worker.routes |= {stop: [ok({})], resume: [ok({})]}
-    command = [chronik_command("", {})[0], "connector", "reset", "old", "--yes", "--connect", worker.url]
+    command = [program_under_test(), "connector", "reset", "old", "--yes", "--connect", worker.url]
 
     with subprocess.Popen(command, env={"HOME": nodes.dir, "CHRONIK_BOOTSTRAP": nodes.bootstrap}) as reset:
         wait_for("the stop", lambda: stop in worker.requests)

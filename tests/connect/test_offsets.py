@@ -1,7 +1,7 @@
 """`seek` and `reset` stop a connector, and give it its previous state."""
 
+from connect_cluster import FAILED, MASK, NOT_FOUND, USAGE
 from connectors import Sink, Source
-from nodes import FAILED, MASK, NOT_FOUND, USAGE
 
 
 def test_a_sink_repeats_records(cluster):

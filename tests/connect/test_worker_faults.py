@@ -1,8 +1,8 @@
 """Workers that hang or are killed, and the problems that the nodes report."""
 
+from connect_cluster import UNREACHABLE, wait_for
 from connectors import Sink
-from nodes import UNREACHABLE, wait_for
-from runner.cluster import DIRECT, metric
+from harness.node import DIRECT
 from workers import exchange
 
 FAILED = "connector_failed"
@@ -19,7 +19,7 @@ def await_metrics(cluster, *kinds):
     """Waits until a node that does not watch the workers counts exactly these kinds of problems."""
 
     def counted():
-        return [kind for kind in (FAILED, SILENT) if metric(cluster.nodes[2], f'chronik_problems{{kind="{kind}"')]
+        return [kind for kind in (FAILED, SILENT) if cluster.nodes[2].metric(f'chronik_problems{{kind="{kind}"')]
 
     wait_for(lambda: f"the problems are {counted()} and not {kinds}", lambda: counted() == list(kinds))
 

@@ -7,9 +7,9 @@ import urllib.request
 from contextlib import contextmanager
 from pathlib import Path
 
-from runner.common import CACHE, KAFKA_SH, await_state, command, need, once
-from runner.common import HERE as CLIENTS
-from runner.process import Process
+from harness import CACHE, Process, await_state, command
+from harness.installation import install_kafka, need, once
+from harness.paths import CLIENTS
 
 HERE = Path(__file__).resolve().parent
 CLASSES = CACHE / "connect"
@@ -43,7 +43,7 @@ SETTINGS = {
 
 def install_plugins():
     need("javac", "a Java 17 JDK (Debian package openjdk-17-jdk-headless)")
-    command([KAFKA_SH, "install"])
+    install_kafka()
     sources = [
         HERE / "java/src/chronik/connect/FragileSink.java",
         HERE.parent / "transactions/java/src/chronik/transactions/LineSource.java",
@@ -118,8 +118,8 @@ class Worker(Process):
     @contextmanager
     def frozen(self):
         """The worker accepts connections, and answers none."""
-        self.process.send_signal(signal.SIGSTOP)
+        self.signal(signal.SIGSTOP)
         try:
             yield
         finally:
-            self.process.send_signal(signal.SIGCONT)
+            self.signal(signal.SIGCONT)

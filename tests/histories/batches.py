@@ -7,9 +7,9 @@ from io import BytesIO
 from typing import NamedTuple
 
 from aiokafka.record.util import calc_crc32c
+from harness import Failure
+from harness.wire import varint
 from kafka import codec
-from runner.common import Failure
-from wire import varint
 
 NO_TIMESTAMP = -1
 # In the order of their numbers in the attributes.

@@ -6,8 +6,8 @@ from itertools import pairwise, zip_longest
 import differences
 from batches import ABORT_KEY, DELETE_HORIZON, Batch, Record
 from contents import Contents, delivered
+from harness import Failure
 from partition import FETCH_BYTES, MAX_TIMESTAMP, Isolation, ListedOffset, Partition
-from runner.common import Failure
 from writer import BEGAN_MS, DAY_MS, HOUR_MS
 
 # One batch, a few batches, and all.

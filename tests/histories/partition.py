@@ -7,12 +7,11 @@ from enum import IntEnum
 from typing import Any, NamedTuple, Self
 
 from batches import Batch, decode_all
+from harness import Cluster, Failure, await_state
+from harness.wire import Connection
 from kafka import errors
 from kafka.protocol import admin, consumer, metadata
 from kafka.protocol.api_message import ApiMessage, ResponseClassRegistry
-from runner.broker import Broker
-from runner.common import Failure, await_state
-from wire import Connection
 
 TIMEOUT_S = 60
 TIMEOUT_MS = TIMEOUT_S * 1000
@@ -64,7 +63,7 @@ class Fetched:
 class Partition:
     """Has its own connections, and belongs to one thread."""
 
-    def __init__(self, cluster: Broker, topic: str) -> None:
+    def __init__(self, cluster: Cluster, topic: str) -> None:
         self.cluster = cluster
         self.topic = topic
         self.connections = {node.number: Connection(node.port, 2 * TIMEOUT_S) for node in cluster.nodes}
@@ -108,7 +107,7 @@ class Partition:
             time.sleep(0.01)
 
     def create(self, settings: Settings) -> None:
-        topic = (self.topic, 1, self.cluster.replicas, [], [(key, str(value)) for key, value in settings.items()])
+        topic = (self.topic, 1, len(self.cluster.brokers), [], [(key, str(value)) for key, value in settings.items()])
         self.call(
             admin.CreateTopicsRequest[4](topics=[topic], timeout_ms=TIMEOUT_MS), lambda response: response.topics[0]
         )

@@ -12,11 +12,9 @@ from pathlib import Path
 from batches import Record
 from comparison import expect
 from contents import Contents
+from harness import CACHE, Cluster, Failure, paths
+from harness.installation import JAVA, PYTHON
 from partition import TIMEOUT_S, Isolation
-from runner.broker import Broker
-from runner.common import CACHE, HERE, Failure
-from runner.main import shortened
-from runner.suites import JAVA, PYTHON
 
 
 @dataclass
@@ -32,11 +30,11 @@ class Client:
 CLIENTS = [
     Client("java", [*JAVA, "chronik.Ranges"], has_position=True),
     *(
-        Client(name, [PYTHON, "-B", HERE / "python/ranges.py", name], has_position=True)
+        Client(name, [PYTHON, "-B", paths.CLIENTS / "python/ranges.py", name], has_position=True)
         for name in ("confluent-kafka", "kafka-python", "aiokafka")
     ),
-    Client("kcat", [HERE / "kcat/ranges.sh"], has_position=True),
-    Client("kafkajs", ["node", HERE / "node/ranges.js"]),
+    Client("kcat", [paths.CLIENTS / "kcat/ranges.sh"], has_position=True),
+    Client("kafkajs", ["node", paths.CLIENTS / "node/ranges.js"]),
     Client("franz-go", [CACHE / "go/ranges", "franz"]),
     Client("sarama", [CACHE / "go/ranges", "sarama"]),
     Client("kafka-go", [CACHE / "go/ranges", "kafkago"], knows_transactions=False),
@@ -63,7 +61,12 @@ def line(topic: str, record: Record) -> str:
     return "\t".join([topic, str(record.offset), *texts])
 
 
-def check(client: Client, reading: Reading, cluster: Broker, logs: dict[str, Contents]) -> None:
+def shortened(text: str, each: int = 300) -> str:
+    """Both ends of a long text: some clients name the failure first, some last."""
+    return text if len(text) <= 2 * each else f"{text[:each]}\n…\n{text[-each:]}"
+
+
+def check(client: Client, reading: Reading, cluster: Cluster, logs: dict[str, Contents]) -> None:
     """The client must deliver exactly the records of `logs`."""
     ranges = []
     expected = {}
@@ -83,7 +86,7 @@ def check(client: Client, reading: Reading, cluster: Broker, logs: dict[str, Con
     command = ["timeout", "--verbose", str(TIMEOUT_S), *client.command, reading.isolation.name.lower(), *ranges]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, errors="replace", check=False)
 
-    faults = [f"exit code {done.returncode}: {shortened(done.stderr, 300)}"] if done.returncode else []
+    faults = [f"exit code {done.returncode}: {shortened(done.stderr)}"] if done.returncode else []
     printed = done.stdout.splitlines()
     for topic, lines in expected.items():
         try:

@@ -5,8 +5,8 @@ from random import Random
 from typing import TypeVar
 
 from batches import ENCODERS, NO_TIMESTAMP, Record, sized
+from harness.wire import varint
 from partition import Settings
-from wire import varint
 from writer import DAY_MS, HOUR_MS, Kind, Producer, Writer, day
 
 T = TypeVar("T")
@@ -105,7 +105,7 @@ class SeededHistory:
             if self.chance(0.05) and self.trims:
                 self.start = self.random.randint(self.start, (self.start + self.writer.end) // 2)
                 self.writer.partition.trim(self.start)
-            if self.chance(0.08) and self.writer.partition.cluster.replicas > 1:
+            if self.chance(0.08) and len(self.writer.partition.cluster.brokers) > 1:
                 self.writer.partition.change_leader()
 
     def end_transactions(self) -> None:

@@ -1,11 +1,10 @@
 """A run: writes the histories to both brokers, and checks each place from which Chronik serves them."""
 
-import subprocess
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
@@ -14,6 +13,8 @@ import contents
 import readers
 from comparison import Log
 from contents import Contents
+from harness import Cluster, Failure, KafkaNode, Late, await_state
+from harness.settings import common_settings
 from partition import (
     EARLIEST_LOCAL,
     LATEST_TIERED,
@@ -25,10 +26,7 @@ from partition import (
     Settings,
 )
 from readers import Client, Reading
-from runner.broker import Broker, ChronikNode, KafkaNode
-from runner.common import Failure, Late, await_state
-from runner.process import chronik_command
-from writer import DAY_MS, TRANSACTION_TIMEOUT_MS, Writer, flush
+from writer import DAY_MS, TRANSACTION_TIMEOUT_MS, Writer
 
 History = Callable[[Writer], None]
 
@@ -57,23 +55,24 @@ CHRONIK_SETTINGS: Settings = {
 }
 # See `end_compaction`.
 COPY_SETTINGS: Settings = {"log.cleaner.enable": "false"}
+LOG_OUTPUT = "log output"
 READINGS = [Reading(Isolation.READ_COMMITTED, from_middle=False), Reading(Isolation.READ_UNCOMMITTED, from_middle=True)]
 LONG_READINGS = [Reading(isolation, from_middle) for isolation in Isolation for from_middle in (False, True)]
 
 
-@dataclass
 class Results:
-    passed: list[str] = field(default_factory=list)
-    failed: list[str] = field(default_factory=list)
+    def __init__(self) -> None:
+        # The name and the failure of each check, by its subject: a history, a client, or LOG_OUTPUT.
+        self.checks: dict[str, list[tuple[str, Failure | None]]] = defaultdict(list)
 
-    def attempt(self, name: str, check: Callable[[], None]) -> bool:
+    def attempt(self, subject: str, name: str, check: Callable[[], None]) -> bool:
         try:
             check()
         except Failure as failure:
-            print(f"FAILED {name}: {failure}\n", end="", flush=True)
-            self.failed.append(name)
+            print(f"FAILED {subject}, {name}: {failure}\n", end="", flush=True)
+            self.checks[subject].append((name, failure))
             return False
-        self.passed.append(name)
+        self.checks[subject].append((name, None))
         return True
 
 
@@ -85,23 +84,20 @@ def stage(name: str) -> Iterator[None]:
 
 
 class Run:
-    def __init__(self, folder: Path, clients: list[Client], results: Results, *, long: bool) -> None:
+    def __init__(self, folder: Path, clients: list[Client], *, long: bool) -> None:
         self.folder = folder
         self.clients = clients
-        self.results = results
+        self.results = Results()
         self.readings = LONG_READINGS if long else READINGS
 
         nodes = 3 if long else 1
-        self.kafka = Broker(KafkaNode, nodes, SETTINGS | KAFKA_SETTINGS, folder / "kafka")
+        settings = common_settings(nodes) | SETTINGS
+        self.kafka = Cluster(folder / "kafka", nodes, settings | KAFKA_SETTINGS, node_type=KafkaNode)
 
         store = folder / "store"
         store.mkdir()
-        self.chronik = Broker(
-            ChronikNode,
-            nodes,
-            SETTINGS | CHRONIK_SETTINGS | {"remote.log.storage.url": store.as_uri()},
-            folder / "chronik",
-        )
+        tier = {"remote.log.storage.url": store.as_uri()}
+        self.chronik = Cluster(folder / "chronik", nodes, settings | CHRONIK_SETTINGS | tier)
         # Kafka's logs, for the histories that both brokers have completed.
         self.expected: dict[str, Contents] = {}
 
@@ -116,23 +112,23 @@ class Run:
                 self.read("original", self.chronik, self.compare("original", self.chronik, self.await_bounds))
             with stage("restarted"):
                 self.chronik.stop()
-                self.chronik.start_nodes(self.chronik.nodes)
+                self.chronik.start()
                 self.compare("restarted", self.chronik, self.await_bounds)
             self.check_copy("copy-of-chronik", self.chronik)
             self.check_copy("copy-of-kafka", self.kafka)
             with stage("tier"):
-                flush(self.chronik)
+                self.chronik.flush()
                 self.read("tier", self.chronik, self.compare("tier", self.chronik, move_to_tier))
-            self.results.attempt("original, log output", partial(check_log_output, self.chronik))
+            self.results.attempt(LOG_OUTPUT, "original", partial(check_log_output, self.chronik))
 
     def for_each(
-        self, place: str, topics: list[str], cluster: Broker, action: Callable[[Partition], None]
+        self, place: str, topics: list[str], cluster: Cluster, action: Callable[[Partition], None]
     ) -> list[str]:
         """Returns the topics for which the action succeeded."""
 
         def attempt(topic: str) -> bool:
             with Partition(cluster, topic) as partition:
-                return self.results.attempt(f"{place}, {topic}", partial(action, partition))
+                return self.results.attempt(topic, place, partial(action, partition))
 
         with ThreadPoolExecutor(PARALLEL_HISTORIES) as pool:
             return [topic for topic, succeeded in zip(topics, pool.map(attempt, topics), strict=True) if succeeded]
@@ -159,7 +155,7 @@ class Run:
                 "Kafka's bounds", lambda: partition.bounds() == self.expected[partition.topic].bounds, TIMEOUT_S, POLL_S
             )
 
-    def compare(self, place: str, cluster: Broker, prepare: Callable[[Partition], None]) -> dict[str, Contents]:
+    def compare(self, place: str, cluster: Cluster, prepare: Callable[[Partition], None]) -> dict[str, Contents]:
         """Returns the logs that could be read."""
         logs = {}
 
@@ -172,41 +168,28 @@ class Run:
                 ours = Log(partition, logs[topic])
                 kafka = Log(reference, self.expected[topic])
                 for check in comparison.CHECKS:
-                    self.results.attempt(f"{place}, {topic}, {check.__name__}", partial(check, ours, kafka))
+                    self.results.attempt(topic, f"{place}, {check.__name__}", partial(check, ours, kafka))
 
         self.for_each(place, sorted(self.expected), cluster, compare_one)
         return logs
 
-    def read(self, place: str, cluster: Broker, logs: dict[str, Contents]) -> None:
-        checks = {
-            f"{place}, {client.name}, {reading}": partial(readers.check, client, reading, cluster, logs)
-            for reading in self.readings
-            for client in self.clients
-        }
-        with ThreadPoolExecutor(PARALLEL_CLIENTS) as pool:
-            list(pool.map(self.results.attempt, checks, checks.values()))
+    def read(self, place: str, cluster: Cluster, logs: dict[str, Contents]) -> None:
+        def read_one(client: Client, reading: Reading) -> None:
+            check = partial(readers.check, client, reading, cluster, logs)
+            self.results.attempt(client.name, f"{place}, {reading}", check)
 
-    def check_copy(self, place: str, source: Broker) -> None:
-        with stage(place), Broker(ChronikNode, 1, SETTINGS | COPY_SETTINGS, self.folder / place) as copy:
+        with ThreadPoolExecutor(PARALLEL_CLIENTS) as pool:
+            reads = [pool.submit(read_one, client, reading) for reading in self.readings for client in self.clients]
+        for read in reads:
+            read.result()
+
+    def check_copy(self, place: str, source: Cluster) -> None:
+        with stage(place), Cluster(self.folder / place, 1, common_settings(1) | SETTINGS | COPY_SETTINGS) as copy:
             copy.start()
-            command = [
-                chronik_command("", {})[0],
-                "-b",
-                copy.bootstrap,
-                "mirror",
-                "create",
-                "source",
-                "--from",
-                source.bootstrap,
-            ]
-            done = subprocess.run(
-                command, env={"HOME": self.folder}, capture_output=True, text=True, timeout=TIMEOUT_S, check=False
-            )
-            if done.returncode:
-                raise Failure(f"the mirror was not created:\n{done.stdout}{done.stderr}")
+            copy.run("mirror", "create", "source", "--from", source.bootstrap)
 
             self.read(place, copy, self.compare(place, copy, self.await_bounds))
-            self.results.attempt(f"{place}, log output", partial(check_log_output, copy))
+            self.results.attempt(LOG_OUTPUT, place, partial(check_log_output, copy))
 
 
 def end_compaction(partition: Partition) -> None:
@@ -214,9 +197,9 @@ def end_compaction(partition: Partition) -> None:
     partition.configure({"min.compaction.lag.ms": 100 * 365 * DAY_MS})
 
 
-def check_log_output(cluster: Broker) -> None:
+def check_log_output(cluster: Cluster) -> None:
     """No history damages a file, so each report of damage is a false alarm."""
-    lines = [line for node in cluster.nodes for line in node.log_path.read_text().splitlines()]
+    lines = [line for node in cluster.nodes for line in node.whole_log().splitlines()]
     # This report is true while all nodes restart, which can last long enough on a busy machine.
     lines = [line for line in lines if 'kind="partitions_offline"' not in line]
     if alarms := [line for line in lines if " ERROR " in line or (" WARN " in line and "damaged" in line)]:

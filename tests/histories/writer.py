@@ -1,18 +1,15 @@
 """The steps of a history, applied to one topic of one cluster."""
 
 import time
-import urllib.request
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
 import batches
 from batches import ProducerState, Record
+from harness import Failure, await_state
 from kafka.protocol import admin, metadata
 from kafka.protocol import producer as requests
 from partition import EARLIEST, POLL_S, TIMEOUT_MS, TIMEOUT_S, Partition, Settings
-from runner.broker import Broker
-from runner.cluster import DIRECT
-from runner.common import Failure, await_state
 
 HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS
@@ -34,12 +31,6 @@ COMPACTION_TIMEOUT_S = 3 * TIMEOUT_S
 def day(number: int) -> int:
     assert number != 0, "the present is reserved for the timestamps that brokers assign"
     return BEGAN_MS + number * DAY_MS
-
-
-def flush(cluster: Broker) -> None:
-    """Makes Chronik write its records to segments, where Kafka has them from the start."""
-    for url in cluster.admin_urls:
-        DIRECT.open(urllib.request.Request(f"{url}/flush", method="POST"), timeout=TIMEOUT_S).close()
 
 
 class Kind(Enum):
@@ -171,7 +162,7 @@ class Writer:
         time.sleep(0.003)
 
     def flush(self) -> None:
-        flush(self.partition.cluster)
+        self.partition.cluster.flush()
 
     def await_compacted(self, offset: int) -> None:
         def is_removed() -> bool:

@@ -1,5 +1,5 @@
 import pytest
-from nodes import ProxyCluster
+from proxy_cluster import ProxyCluster
 
 
 @pytest.fixture(scope="module")

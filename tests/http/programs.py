@@ -4,8 +4,7 @@ import json
 import sys
 from pathlib import Path
 
-from runner.common import CACHE, REPOSITORY
-from runner.process import Process
+from harness import CACHE, REPOSITORY, Process
 
 HERE = Path(__file__).resolve().parent
 CLIENTS = HERE / "clients"
@@ -31,7 +30,8 @@ class Program(Process):
 
     def __exit__(self, *_):
         # The driver of Chromium needs the chance to end the browser.
-        self.stop()
+        self.terminate()
+        self.await_exit()
 
     def events(self, kind):
         """The reports of this kind so far. Fails if the program has failed."""

@@ -5,8 +5,8 @@ import re
 import subprocess
 
 import pytest
-from nodes import TIMEOUT_S, Record
-from runner.common import REPOSITORY, await_state
+from harness import REPOSITORY, await_state
+from proxy_cluster import TIMEOUT_S, Record
 
 MANUAL = (REPOSITORY / "docs/http.md").read_text()
 ORDER = {"key": "ann", "value": {"id": 1}, "partition": 0, "offset": 0}

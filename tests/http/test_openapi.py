@@ -3,10 +3,10 @@
 import json
 
 import requests
+from harness import REPOSITORY, await_state
 from jsonschema import Draft202012Validator
-from nodes import TIMEOUT_S
 from openapi_spec_validator import OpenAPIV31SpecValidator
-from runner.common import REPOSITORY, await_state
+from proxy_cluster import TIMEOUT_S
 
 DESCRIPTION = json.loads((REPOSITORY / "crates/rest/openapi.json").read_text())
 OPERATIONS = {
@@ -123,7 +123,7 @@ def create_topic(api, cluster):
 
     # Each node learns of a topic by itself.
     for node in cluster.nodes:
-        direct = Api(f"http://127.0.0.1:{node.proxy_port}", **api.names)
+        direct = Api(f"http://{node.address_of('proxy')}", **api.names)
         await_state("the topic at each node", lambda direct=direct: direct.send("getPartitionOffsets").ok, TIMEOUT_S)
 
     api.call("describeTopic")

@@ -6,10 +6,9 @@ from collections import Counter
 from contextlib import ExitStack
 
 import pytest
-from nodes import TIMEOUT_S, Record
+from harness import await_state, free_ports
 from programs import CLIENTS, EXAMPLE, HERE, Program
-from runner.common import await_state
-from runner.process import free_ports
+from proxy_cluster import TIMEOUT_S, Record
 
 TOPIC = "parcels"
 POLL_S = 0.2
@@ -42,7 +41,7 @@ class Load:
         self.producer = self.launch("producer", CLIENTS / "producer.py", url, TOPIC)
 
     def launch(self, name, script, *arguments, **variables):
-        return self.stack.enter_context(Program(self.cluster.dir / name, script, *arguments, **variables))
+        return self.stack.enter_context(Program(self.cluster.folder / name, script, *arguments, **variables))
 
     def open_page(self):
         port = str(free_ports(1)[0])
@@ -109,15 +108,15 @@ def ids_of(records):
 @pytest.fixture(scope="module")
 def load(cluster):
     """The clients after the restarts. Only the producer has ended."""
-    cluster.chronik("apply", HERE / "setup.yaml")
-    cluster.chronik("apply", EXAMPLE / "setup.yaml")
+    cluster.run("apply", HERE / "setup.yaml")
+    cluster.run("apply", EXAMPLE / "setup.yaml")
 
     with ExitStack() as stack:
         load = Load(cluster, stack)
         load.await_progress()
         load.submit_in_page()
 
-        for end in (cluster.stop, lambda node: node.kill()):
+        for end in (cluster.stop, cluster.kill):
             for node in cluster.nodes:
                 end(node)
                 load.await_progress()
@@ -127,7 +126,7 @@ def load(cluster):
                 load.await_progress()
                 load.submit_in_page()
 
-        assert load.producer.stop() == 0
+        load.producer.stop()
         yield load
 
 
@@ -206,5 +205,6 @@ def test_the_page_shows_each_record_once_as_text(cluster, load, section, topic):
 
     wait(lambda: f"the rows {expected()} in {load.shown()}", lambda: load.shown()[section] == expected())
 
+    # Half of the jobs end in each section. A job that is delivered again during a restart can have two rows.
     assert len(load.shown()[section]) >= load.submitted // 2
     assert load.shown()["images"] == 0

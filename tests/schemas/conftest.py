@@ -1,6 +1,6 @@
 import pytest
 from harness.identity_provider import IdentityProvider
-from nodes import RegistryCluster, secured
+from registry_cluster import RegistryCluster, secured
 
 
 @pytest.fixture(scope="session")
@@ -11,14 +11,14 @@ def provider(tmp_path_factory):
 
 
 @pytest.fixture(scope="session")
-def cluster(provider):
+def cluster(tmp_path_factory, provider):
     """Three secured nodes."""
-    with RegistryCluster(3, secured(provider)) as cluster:
+    with RegistryCluster(tmp_path_factory.mktemp("cluster"), 3, secured(provider)) as cluster:
         yield cluster
 
 
 @pytest.fixture
-def single():
+def single(tmp_path):
     """A new node without logins."""
-    with RegistryCluster(1) as cluster:
+    with RegistryCluster(tmp_path / "cluster", 1) as cluster:
         yield cluster

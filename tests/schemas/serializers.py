@@ -9,7 +9,6 @@ A failed job has the result `error`, and `code` if the registry has rejected it.
 """
 
 import base64
-import importlib
 import json
 import os
 import subprocess
@@ -30,9 +29,9 @@ from confluent_kafka.schema_registry.protobuf import (
     ProtobufSerializer,
 )
 from confluent_kafka.serialization import MessageField, SerializationContext
-from google.protobuf import json_format
-from nodes import ADMIN, STORES
-from runner.common import CACHE, command
+from google.protobuf import descriptor_pb2, json_format, message_factory
+from harness import CACHE, command
+from registry_cluster import ADMIN, STORES
 
 HERE = Path(__file__).resolve().parent
 HEADER = "__value_schema_id"
@@ -62,8 +61,8 @@ def to_bytes(text):
 
 
 def compile_protobuf(folder):
-    """Writes the classes for Python and the descriptors for JavaScript."""
-    outputs = [f"--python_out={folder}", f"--descriptor_set_out={folder}/descriptors", "--include_imports"]
+    """Writes the descriptors for Python and JavaScript."""
+    outputs = [f"--descriptor_set_out={folder}/descriptors", "--include_imports"]
     command(
         [sys.executable, "-m", "grpc_tools.protoc", "-I.", *outputs, "shop/order.proto", "shop/customer.proto"],
         cwd=HERE / "files",
@@ -72,8 +71,8 @@ def compile_protobuf(folder):
 
 class Python:
     def __init__(self, folder):
-        sys.path.append(str(folder))
-        self.order = importlib.import_module("shop.order_pb2").Order
+        files = descriptor_pb2.FileDescriptorSet.FromString((folder / "descriptors").read_bytes())
+        self.order = message_factory.GetMessages(files.file)["shop.Order"]
 
     def __call__(self, job):
         settings = {"url": job["url"], "ssl.ca.location": str(STORES / "ca.pem"), "basic.auth.user.info": ADMIN}

@@ -15,8 +15,8 @@ from confluent_kafka.admin import (
     UserScramCredentialDeletion,
     UserScramCredentialUpsertion,
 )
-from nodes import GUEST, STORES, TIMEOUT_S, fixed, versions
-from runner.common import await_state
+from harness import await_state
+from registry_cluster import GUEST, STORES, TIMEOUT_S, fixed, versions
 
 
 def await_code(registry, expected, *request):
@@ -35,7 +35,7 @@ def await_audit(cluster, event, principal, text):
     def is_recorded():
         if "__chronik_audit" not in cluster.administrator.list_topics(timeout=TIMEOUT_S).topics:
             return False
-        events = map(json.loads, cluster.chronik("consume", "__chronik_audit", "--all", "-f", "%s\n").splitlines())
+        events = map(json.loads, cluster.run("consume", "__chronik_audit", "--all", "-f", "%s\n").splitlines())
         return any((one["event"], one["principal"]) == (event, principal) and text in one["action"] for one in events)
 
     await_state(f"{event} of {text} in the audit log", is_recorded, TIMEOUT_S, every_s=0.3)
@@ -116,4 +116,4 @@ def test_foreign_web_pages_are_rejected_without_logins(single):
 
     assert code("GET", Host="evil.example") == code("PUT", Origin="http://evil.example") == 40301
     assert single.registry().ok("GET", "/config")["compatibilityLevel"] == "BACKWARD"
-    assert code("GET", Host="localhost") == code("PUT", Origin=single.nodes[0].url) == 200
+    assert code("GET", Host="localhost") == code("PUT", Origin=single.nodes[0].registry_url) == 200

@@ -4,10 +4,10 @@ import http.client
 import itertools
 from concurrent.futures import ThreadPoolExecutor
 
-from nodes import LONG, TIMEOUT_S, RegistryCluster, fixed, versions
-from runner.common import await_state
+from harness import OPTIONS, await_state
+from registry_cluster import TIMEOUT_S, RegistryCluster, fixed, versions
 
-KILLS = 12 if LONG else 1
+KILLS = 12 if OPTIONS.long else 1
 SETTINGS = {"min.insync.replicas": 2, "broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 500}
 
 
@@ -19,7 +19,7 @@ def all_versions(registry):
     return found
 
 
-def test_acknowledged_versions_keep_their_ids():
+def test_acknowledged_versions_keep_their_ids(tmp_path):
     acknowledged, is_running = [[], [], []], True
 
     def write(node):
@@ -44,16 +44,16 @@ def test_acknowledged_versions_keep_their_ids():
         def have_written():
             for writer in writers:
                 assert not writer.done(), writer.result()
-            return all(len(acknowledged[node]) >= before[node] + (20 if LONG else 4) for node in nodes)
+            return all(len(acknowledged[node]) >= before[node] + (20 if OPTIONS.long else 4) for node in nodes)
 
         await_state(f"registrations at the nodes {nodes}", have_written, TIMEOUT_S)
 
-    with RegistryCluster(3, SETTINGS) as cluster, ThreadPoolExecutor(3) as pool:
+    with RegistryCluster(tmp_path, 3, SETTINGS) as cluster, ThreadPoolExecutor(3) as pool:
         writers = [pool.submit(write, node) for node in range(3)]
         try:
             await_writes([0, 1, 2])
             for _ in range(KILLS):
-                cluster.chronik("cluster", "health", "--wait", f"{TIMEOUT_S - 10}s")
+                cluster.run("cluster", "health", "--wait", f"{TIMEOUT_S - 10}s")
                 leader = (
                     cluster.administrator.list_topics("_schemas", TIMEOUT_S).topics["_schemas"].partitions[0].leader - 1
                 )

@@ -1,14 +1,12 @@
 """Requests beyond the limits get an error, while the node has little memory."""
 
 import json
-import re
 import resource
 import socket
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-from nodes import LONG, TIMEOUT_S, fixed, versions
-from runner.common import await_state
+from harness import OPTIONS, await_state
+from registry_cluster import TIMEOUT_S, fixed, versions
 
 DEPTH = 100_000
 # The memory that the node can add to that after its start. The limit counts reserved addresses, not only used ones.
@@ -16,14 +14,10 @@ MEMORY_BYTES = 1 << 30
 RESIDENT_BYTES = 400 << 20
 
 
-def memory(node, field):
-    return int(re.search(rf"{field}:\s+(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]) << 10
-
-
 def test_large_and_deep_requests_are_refused(single):
     [node], registry = single.nodes, single.registry()
     registry.register("first", fixed("first"))
-    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (memory(node, "VmData") + MEMORY_BYTES,) * 2)
+    resource.prlimit(node.pid, resource.RLIMIT_DATA, (node.memory("VmData") + MEMORY_BYTES,) * 2)
     deep = [
         ("AVRO", '{"type":"array","items":' * DEPTH + '"int"' + "}" * DEPTH),
         ("AVRO", "[" * 10 * DEPTH),
@@ -50,7 +44,7 @@ def test_large_and_deep_requests_are_refused(single):
             503,
         }
     assert registry.ok("GET", "/subjects") == ["first"]
-    assert memory(node, "VmHWM") < RESIDENT_BYTES
+    assert node.memory("VmHWM") < RESIDENT_BYTES
 
 
 def test_a_schema_causes_no_request_and_reads_no_file(single, tmp_path):
@@ -79,15 +73,14 @@ def test_a_schema_causes_no_request_and_reads_no_file(single, tmp_path):
 def test_silent_connections_displace_each_other_and_are_closed(single):
     [node] = single.nodes
     # With this limit of open files, a listener holds 64 connections.
-    command = ["prlimit", "--nofile=1024", *node.arguments()]
-    node.arguments = lambda: command
+    node.prefix = ["prlimit", "--nofile=1024"]
     node.stop()
     node.start()
     registry = single.registry()
     registry.ok("GET", "/subjects")
-    silent = [socket.create_connection(("127.0.0.1", node.registry_port), TIMEOUT_S) for _ in range(100)]
+    silent = [socket.create_connection(("127.0.0.1", node.port_of("registry")), TIMEOUT_S) for _ in range(100)]
     assert silent[0].recv(1) == b""
     await_state("the warning", lambda: "the limit of connections is reached" in node.log(), TIMEOUT_S)
     assert registry.ok("GET", "/subjects") == single.registry().ok("GET", "/subjects") == []
-    if LONG:
+    if OPTIONS.long:
         assert silent[-1].recv(1) == b"" and registry.ok("GET", "/subjects") == []

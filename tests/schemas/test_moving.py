@@ -5,8 +5,8 @@ import socket
 
 import pytest
 from confluent_kafka import Producer
-from nodes import TIMEOUT_S, Registry, fixed, versions
-from runner.common import await_state
+from harness import await_state
+from registry_cluster import TIMEOUT_S, Registry, fixed, versions
 
 
 def record(subject, version, number, body, deleted=False):
@@ -40,10 +40,10 @@ def test_a_copied_topic_keeps_its_ids_and_is_adopted(single):
     )
     await_state("the copy", lambda: registry.ok("GET", "/subjects") == ["orders-value"], TIMEOUT_S)
     assert single.produce("orders", b"\0" + (100_041).to_bytes(4) + b"\x54") is None
-    assert single.chronik("consume", "orders", "--all", "-f", "%s\n") == "42\n"
+    assert single.run("consume", "orders", "--all", "-f", "%s\n") == "42\n"
     assert registry.code("POST", versions("new"), fixed("new")) == 42205
 
-    single.chronik("schema", "adopt", "--yes")
+    single.run("schema", "adopt", "--yes")
     assert single.produce("_schemas", b"{}", b"{}") is not None
     assert registry.register("new", fixed("new"))["id"] == 100_042
     assert registry.register("orders-value", number)["id"] == 100_041
@@ -62,7 +62,7 @@ def test_the_default_port_is_left_to_another_registry(single):
         return socket.create_server(("127.0.0.1", 8081))
 
     [node] = single.nodes
-    del node.settings["schema.registry.listener"]
+    node.has_registry = False
     try:
         other = listen()
     except OSError:

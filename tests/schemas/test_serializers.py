@@ -25,14 +25,16 @@ def register_files(cluster, kind, topic):
 
 def encode(client, cluster, kind, topic, register, in_header=False):
     schema, referenced = schemas(kind)
-    job = {"action": "encode", "url": cluster.nodes[0].url, "format": kind, "topic": topic, "record": ORDER}
+    job = {"action": "encode", "url": cluster.nodes[0].registry_url, "format": kind, "topic": topic, "record": ORDER}
     return client(job | {"register": register, "in_header": in_header, "schema": schema, "referenced": referenced})
 
 
 def assert_all_decode(clients, cluster, kind, topic, encoded):
     """They ask another node than the writer."""
     for language, client in clients.items():
-        result = client({"action": "decode", "url": cluster.nodes[1].url, "format": kind, "topic": topic} | encoded)
+        result = client(
+            {"action": "decode", "url": cluster.nodes[1].registry_url, "format": kind, "topic": topic} | encoded
+        )
         assert "record" in result, f"{language}: {result}"
         # The JSON of Protobuf has 64-bit integers as strings.
         assert result["record"] | {"id": int(result["record"]["id"])} == ORDER, language
@@ -60,7 +62,16 @@ def test_all_read_the_records_of_a_client(clients, cluster, register, language, 
         assert "value" in encoded and bool(encoded.get("header")) == in_header, encoded
         assert produce(cluster, topic, encoded) is None
         assert_all_decode(clients, cluster, kind, topic, encoded)
-    output = cluster.chronik("consume", topic, "--all", "--filter", ".value.amount > 900", "-f", "%s\n", node=2)
+    output = cluster.run(
+        "consume",
+        topic,
+        "--all",
+        "--filter",
+        ".value.amount > 900",
+        "-f",
+        "%s\n",
+        variables={"CHRONIK_REGISTRY": cluster.nodes[2].registry_url},
+    )
     assert [json.loads(line) for line in output.splitlines()] == [ORDER, ORDER]
     assert cluster.registry().ok("GET", f"/subjects/{topic}-value/versions") == [1]
 
@@ -70,7 +81,7 @@ def test_clients_read_the_records_of_the_command_line(clients, cluster, kind):
     topic = f"command-{kind}"
     cluster.create_topic(topic, VALIDATED)
     register_files(cluster, kind, topic)
-    cluster.chronik(
+    cluster.run(
         "produce",
         topic,
         json.dumps(ORDER),
@@ -104,7 +115,7 @@ def test_the_broker_rejects_other_records(clients, cluster, kind):
 
 def test_franz_go_manages_a_subject(clients, cluster):
     registered = register_files(cluster, "AVRO", "managed")
-    found = clients["go"]({"action": "manage", "url": cluster.nodes[1].url, "topic": "managed"})
+    found = clients["go"]({"action": "manage", "url": cluster.nodes[1].registry_url, "topic": "managed"})
     assert "error" not in found, found
     assert (found["level"], found["mode"], found["compatible"], found["deleted"]) == ("FULL", "READONLY", False, [1])
     assert (

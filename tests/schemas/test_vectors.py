@@ -4,17 +4,17 @@ import json
 import re
 
 import pytest
-from nodes import LONG, RegistryCluster, versions
-from runner.common import REPOSITORY
+from harness import OPTIONS, REPOSITORY
+from registry_cluster import RegistryCluster, versions
 
 VECTORS = json.loads((REPOSITORY / "crates/schema/src/tests/vectors.json").read_text())
 # Without --long, every seventh pair of schemas is compared.
-STEP = 1 if LONG else 7
+STEP = 1 if OPTIONS.long else 7
 
 
 @pytest.fixture(scope="module")
-def registry():
-    with RegistryCluster(1) as cluster:
+def registry(tmp_path_factory):
+    with RegistryCluster(tmp_path_factory.mktemp("cluster"), 1) as cluster:
         yield cluster.registry()
 
 

@@ -4,18 +4,13 @@
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 import unittest
 from pathlib import Path
 from unittest import mock
 
-REPOSITORY = Path(__file__).resolve().parents[2]
-sys.dont_write_bytecode = True
-sys.path.append(str(REPOSITORY / "tests/clients"))
-
-from runner import common
+from harness import REPOSITORY, await_state, installation
 
 PROJECT = {
     ".cargo/config.toml": '[alias]\nxtask = "run --"',
@@ -61,7 +56,7 @@ class Caches(unittest.TestCase):
         with subprocess.Popen([self.first / ".ci/run", "exec sleep 90"], stdout=subprocess.PIPE, text=True) as run:
             self.assertEqual(run.stdout.readline(), "built from original\n")
             built_at = time.time()
-            common.await_state("a new record", lambda: record.exists() and record.stat().st_mtime > built_at, 60)
+            await_state("a new record", lambda: record.exists() and record.stat().st_mtime > built_at, 60)
             run.kill()
         shutil.rmtree(self.first)
 
@@ -88,16 +83,16 @@ class Caches(unittest.TestCase):
         self.assertIn(f"{self.folder}/chronik/clients", self.run_in(self.first, "echo $CLIENTS_CACHE"))
 
     def test_an_interrupted_installation_of_other_sources_is_replaced(self) -> None:
-        self.enterContext(mock.patch.object(common, "CACHE", self.folder))
+        self.enterContext(mock.patch.object(installation, "CACHE", self.folder))
         client = self.folder / "client"
 
         def install_partly() -> None:
             (client / "other").mkdir(parents=True)
             raise InterruptedError
 
-        common.once("client", [], client.mkdir)
-        self.assertRaises(InterruptedError, common.once, "client", [self.second / "word"], install_partly)
-        common.once("client", [], client.mkdir)
+        installation.once("client", [], client.mkdir)
+        self.assertRaises(InterruptedError, installation.once, "client", [self.second / "word"], install_partly)
+        installation.once("client", [], client.mkdir)
         self.assertEqual(list(client.iterdir()), [])
 
 

@@ -3,21 +3,17 @@
 import base64
 import http.client
 import json
-import os
 import secrets
 import ssl
-import subprocess
 from urllib.parse import quote, urlsplit
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
+from harness import REPOSITORY, Cluster, await_state
 from harness.identity_provider import AUDIENCE, ISSUER
-from runner.broker import Broker, RegistryNode
-from runner.common import REPOSITORY, await_state
-from runner.process import chronik_command
+from harness.settings import SHORT_SESSIONS, common_settings
 
 STORES = REPOSITORY / "crates/net/src/tls/tests/stores"
-LONG = bool(os.environ.get("LONG"))
 TIMEOUT_S = 60
 ADMIN = "admin:admin-secret"
 # A user of PLAIN without rights.
@@ -96,21 +92,21 @@ def secured(provider):
         "super.users": f"User:{user}",
         "audit.enable": "true",
         "min.insync.replicas": 2,
-        "broker.session.timeout.ms": 3000,
-        "broker.heartbeat.interval.ms": 500,
+        **SHORT_SESSIONS,
     }
 
 
-class RegistryCluster(Broker):
+class RegistryCluster(Cluster):
     """Started nodes. All clients are those of the administrator."""
 
-    def __init__(self, replicas, settings=None):
-        super().__init__(RegistryNode, replicas, {"journal.file.bytes": 16 << 20, **(settings or {})})
+    def __init__(self, folder, size, settings=None):
+        settings = {**common_settings(size), "journal.file.bytes": 16 << 20, **(settings or {})}
+        super().__init__(folder, size, settings, has_registry=True)
         self.start()
         user, password = ADMIN.split(":")
         self.security = (
             {}
-            if self.nodes[0].url.startswith("http:")
+            if self.nodes[0].registry_url.startswith("http:")
             else {
                 "security.protocol": "SASL_SSL",
                 "ssl.ca.location": str(STORES / "ca.pem"),
@@ -125,19 +121,16 @@ class RegistryCluster(Broker):
             self.client | {"group.id": "unused", "enable.auto.commit": False, "fetch.wait.max.ms": 20}
         )
         await_state(
-            "all nodes", lambda: len(self.administrator.list_topics(timeout=TIMEOUT_S).brokers) == replicas, TIMEOUT_S
+            "all nodes", lambda: len(self.administrator.list_topics(timeout=TIMEOUT_S).brokers) == size, TIMEOUT_S
         )
 
     def __exit__(self, *_):
         self.consumer.close()
         del self.administrator, self.producer
-        try:
-            super().__exit__()
-        finally:
-            self.discard()
+        super().__exit__()
 
     def registry(self, node=0, **login):
-        return Registry(self.nodes[node].url, **login)
+        return Registry(self.nodes[node].registry_url, **login)
 
     def create_topic(self, name, config=None):
         self.administrator.create_topics([NewTopic(name, 1, config=config or {})])[name].result(TIMEOUT_S)
@@ -161,27 +154,9 @@ class RegistryCluster(Broker):
         assert len(messages) == count and not any(message.error() for message in messages)
         return messages
 
-    def chronik(self, *arguments, node=0, succeeds=True, variables=None):
-        """The output of a command: standard error if it fails."""
+    def command_words(self, arguments):
         settings = dict(self.security)
         if settings:
             settings |= {"basic.auth.user.info": ADMIN, "schema.registry.ssl.ca.location": STORES / "ca.pem"}
         options = [word for key, value in settings.items() for word in ("-X", f"{key}={value}")]
-        variables = {
-            "HOME": self.dir,
-            "CHRONIK_BOOTSTRAP": self.bootstrap,
-            "CHRONIK_REGISTRY": self.nodes[node].url,
-            **(variables or {}),
-        }
-        done = subprocess.run(
-            [chronik_command("", {})[0], *arguments, *options],
-            env=variables,
-            check=False,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            errors="replace",
-            timeout=TIMEOUT_S,
-        )
-        assert (done.returncode == 0) == succeeds, done.stdout + done.stderr
-        return done.stdout if succeeds else done.stderr
+        return super().command_words([*arguments, *options])

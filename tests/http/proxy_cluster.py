@@ -2,23 +2,19 @@
 
 import json
 import shutil
-import subprocess
 from contextlib import closing
 from typing import NamedTuple
 
 from confluent_kafka import Consumer, KafkaError, TopicPartition
-from runner.broker import Broker, RegistryNode
-from runner.common import Failure, await_state
-from runner.process import Process, chronik_command, free_ports
+from harness import Cluster, Failure, Node, Process, await_state, free_ports
+from harness.settings import SHORT_SESSIONS, common_settings
 
 TIMEOUT_S = 60
 SETTINGS = {
     "journal.file.bytes": 16 << 20,
     "min.insync.replicas": 2,
     "share.coordinator.state.topic.num.partitions": 8,
-    # The cluster replaces a killed leader soon.
-    "broker.session.timeout.ms": 3000,
-    "broker.heartbeat.interval.ms": 500,
+    **SHORT_SESSIONS,
 }
 
 
@@ -28,12 +24,9 @@ class Record(NamedTuple):
     value: object
 
 
-class ProxyNode(RegistryNode):
-    def join(self, nodes):
-        super().join(nodes)
-        used = {port for node in nodes for name, port in vars(node).items() if name.endswith("port")}
-        self.proxy_port = next(port for port in free_ports(len(used) + 1) if port not in used)
-        self.settings["http.proxy.listener"] = f"127.0.0.1:{self.proxy_port}"
+class ProxyNode(Node):
+    def derived_settings(self):
+        return super().derived_settings() | {"http.proxy.listener": self.address_of("proxy")}
 
 
 class Balancer(Process):
@@ -49,7 +42,7 @@ class Balancer(Process):
 
     def arguments(self):
         # By default, nginx avoids a node for 10 s after a failure. Quick restarts in turn would leave it no node.
-        servers = " ".join(f"server 127.0.0.1:{node.proxy_port} max_fails=0;" for node in self.nodes)
+        servers = " ".join(f"server {node.address_of('proxy')} max_fails=0;" for node in self.nodes)
         kinds = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
         paths = " ".join(f"{kind}_temp_path {self.folder};" for kind in kinds)
 
@@ -69,11 +62,11 @@ class Balancer(Process):
         return ["nginx", "-e", "stderr", "-c", config]
 
 
-class ProxyCluster(Broker):
+class ProxyCluster(Cluster):
     """`url` is the address of the balancer. The logs stay in the folder."""
 
     def __init__(self, folder):
-        super().__init__(ProxyNode, 3, SETTINGS, folder)
+        super().__init__(folder, 3, common_settings(3) | SETTINGS, node_type=ProxyNode, has_registry=True)
         self.start()
         self.await_health()
 
@@ -85,18 +78,10 @@ class ProxyCluster(Broker):
         self.balancer.kill()
         super().__exit__()
         for node in self.nodes:
-            shutil.rmtree(node.folder / node.data_folder)
+            shutil.rmtree(node.data)
 
-    def chronik(self, *arguments):
-        program = chronik_command("", {})[0]
-        variables = {"HOME": self.dir, "CHRONIK_BOOTSTRAP": self.bootstrap, "CHRONIK_REGISTRY": "none"}
-        done = subprocess.run(
-            [program, *arguments], env=variables, check=False, capture_output=True, text=True, timeout=2 * TIMEOUT_S
-        )
-        assert done.returncode == 0, done.stdout + done.stderr
-
-    def await_health(self):
-        self.chronik("cluster", "health", "--wait", f"{TIMEOUT_S}s")
+    def command_variables(self):
+        return super().command_variables() | {"CHRONIK_REGISTRY": "none"}
 
     def consumer(self, group="unused"):
         settings = {"enable.auto.commit": False, "enable.partition.eof": True, "fetch.wait.max.ms": 20}

@@ -2,12 +2,10 @@
 
 import json
 import shutil
-import subprocess
 import urllib.request
 
-from runner.broker import Broker, ChronikNode
-from runner.common import await_state
-from runner.process import chronik_command, free_ports
+from harness import Cluster, await_state, free_ports
+from harness.settings import common_settings
 from workers import GROUP, POLL_S, TIMEOUT_S, Worker, exchange
 
 PASSWORD = "sesame-4711-opens"
@@ -52,21 +50,6 @@ def wait_for(what, condition):
     return await_state(what, condition, TIMEOUT_S, POLL_S)
 
 
-class ConsoleNode(ChronikNode):
-    """Node 1 watches the workers, node 2 has a read-only console, and node 3 knows no Connect cluster."""
-
-    def join(self, nodes):
-        super().join(nodes)
-        used = {port for node in nodes for name, port in vars(node).items() if name.endswith("port")}
-        self.login_port = next(port for port in free_ports(len(used) + 1) if port not in used)
-        self.settings["listeners"] += f",SASL_PLAINTEXT://{self.host}:{self.login_port}"
-
-        if self.number == 2:
-            self.settings["console.mode"] = "read-only"
-        if self.number == 3:
-            del self.settings["connect.cluster.main.urls"]
-
-
 class Console:
     """The API of a node, in the session of a user."""
 
@@ -88,13 +71,19 @@ class Console:
         return self.call("GET", path, status=status)
 
 
-class Cluster(Broker):
+class ConnectCluster(Cluster):
     """The nodes, and two workers that start on demand. The logs stay in the folder."""
 
     def __init__(self, folder):
         self.workers = [Worker(folder / f"worker{number}", port) for number, port in enumerate(free_ports(2), 1)]
         self.urls = ",".join(worker.url for worker in self.workers)
-        super().__init__(ConsoleNode, 3, {**SETTINGS, "connect.cluster.main.urls": self.urls}, folder)
+        super().__init__(folder, 3, {**common_settings(3), **SETTINGS, "connect.cluster.main.urls": self.urls})
+
+        for node in self.nodes:
+            node.listeners.append("SASL_PLAINTEXT")
+        # Node 1 watches the workers, node 2 has a read-only console, and node 3 knows no Connect cluster.
+        self.node(2).settings["console.mode"] = "read-only"
+        del self.node(3).settings["connect.cluster.main.urls"]
 
     def __exit__(self, *_):
         for worker in self.workers:
@@ -103,12 +92,13 @@ class Cluster(Broker):
 
         without_password(self.log())
         for node in self.nodes:
-            shutil.rmtree(node.folder / node.data_folder)
+            shutil.rmtree(node.data)
 
     def start_workers(self):
         for worker in self.workers:
             worker.bootstrap = self.bootstrap
-        self.start_nodes([worker for worker in self.workers if not worker.alive()])
+        if stopped := [worker for worker in self.workers if not worker.alive()]:
+            self.start(*stopped)
 
     def rest(self, method, path, body=None):
         """A request to a worker that runs."""
@@ -125,33 +115,23 @@ class Cluster(Broker):
     def console(self, user="admin", node=1):
         return Console(self.nodes[node - 1], user)
 
-    def run(self, *arguments, code=0, connect=None, stdin=""):
+    def attempt(self, *arguments, connect=None, **options):
         """`connect` replaces the URLs of the workers; an empty text selects no Connect cluster."""
-        program = chronik_command("", {})[0]
-        variables = {"HOME": self.dir, "CHRONIK_BOOTSTRAP": self.bootstrap, "CHRONIK_REGISTRY": "none"}
-        if connect != "":
-            variables["CHRONIK_CONNECT"] = connect or self.urls
+        variables = {} if connect == "" else {"CHRONIK_CONNECT": connect or self.urls}
+        done = super().attempt(*arguments, variables=variables, **options)
 
-        command = [program, *map(str, arguments)]
-        done = subprocess.run(
-            command, env=variables, input=stdin, check=False, capture_output=True, text=True, timeout=TIMEOUT_S
-        )
-        output = without_password(done.stdout + done.stderr)
         # pytest shows this after a failure.
-        print("$ chronik", *arguments, f"\n{output}")
-        assert done.returncode == code, output
+        print("$ chronik", *arguments, f"\n{without_password(done.stdout + done.stderr)}")
         return done
 
-    def chronik(self, *arguments, **options):
+    def chronik(self, *arguments, code=0, **options):
         """All output of a command."""
-        done = self.run(*arguments, **options)
+        done = self.attempt(*arguments, **options)
+        assert done.returncode == code, done.stdout + done.stderr
         return done.stdout + done.stderr
 
-    def json(self, *arguments, **options):
-        return json.loads(self.run(*arguments, "-f", "json", **options).stdout)
-
     def values(self, topic):
-        return self.run("consume", topic, "--all", "-f", "%s\\n").stdout.splitlines()
+        return self.run("consume", topic, "--all", "-f", "%s\\n").splitlines()
 
     def audit(self):
         return [json.loads(value) for value in self.values("__chronik_audit")]
