@@ -7,21 +7,16 @@ The Python clients run in this process; the others are one process each that spe
 import base64
 import os
 import subprocess
-from pathlib import Path
 
 import adapters
 from adapters.base import CODECS, T0, Record
+from harness import CACHE, paths
+from harness.installation import JAVA
 
-SUITES = Path(__file__).resolve().parent.parent
-CACHE = Path(os.environ["CLIENTS_CACHE"])
 PROCESS_TIMEOUT_S = 90
-JAVA = [
-    "java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", f"-Dlog4j2.configurationFile={SUITES / 'kafka/log4j2.properties'}",
-    "-cp", f"{os.environ['JAVA_CLASSES']}:{CACHE / 'kafka/lib'}/*", "chronik.Interop",
-]
 PROCESSES = {
-    "java": JAVA,
-    "kafkajs": ["node", str(SUITES / "node/interop.js")],
+    "java": [*JAVA, "chronik.Interop"],
+    "kafkajs": ["node", str(paths.CLIENTS / "node/interop.js")],
     "franz-go": [str(CACHE / "go/interop"), "franz"],
     "sarama": [str(CACHE / "go/interop"), "sarama"],
     "kafka-go": [str(CACHE / "go/interop"), "kafkago"],

@@ -1,21 +1,21 @@
 """What one client writes, every other reads: whichever library compressed it, and what the broker itself compressed."""
 
-import os
 import subprocess
 import uuid
 from itertools import cycle
 
 import pytest
 
-import exchange
 from adapters import Confluent
 from adapters.waiting import await_partitions
+from harness import OPTIONS
 
-BOOTSTRAP = os.environ["BOOTSTRAP"]
+from . import exchange
+
 # kcat cannot set timestamps or binary keys, so its records are simple ones.
 KCAT_LINES = [f"key-{i}\tvalue-{i}" for i in range(exchange.RECORDS)]
 WRITERS = [*exchange.CLIENTS, "kcat"]
-if os.environ.get("QUICK"):
+if OPTIONS.quick:
     CODECS_BY_WRITER = {writer: [codec] for writer, codec in zip(WRITERS, cycle(exchange.CODECS[1:]))}
 else:
     CODECS_BY_WRITER = dict.fromkeys(WRITERS, exchange.CODECS)
@@ -25,12 +25,12 @@ SOURCES = [
 ]
 
 
-@pytest.fixture(scope="session")
-def written(tmp_path_factory):
+@pytest.fixture(scope="module")
+def written(cluster, tmp_path_factory):
     """Every source's topic, and what was sent to all of them."""
     run, sent = uuid.uuid4().hex[:8], exchange.records()
     topics = {source: f"interop-{run}-{source}" for source in SOURCES}
-    admin = Confluent(BOOTSTRAP)
+    admin = Confluent(cluster.bootstrap)
     admin.probe = admin
     for source, topic in topics.items():
         client, _, codec = source.rpartition("-")
@@ -41,26 +41,26 @@ def written(tmp_path_factory):
         await_partitions(admin, topic, 1)
     for client in exchange.CLIENTS:
         batches = {topics[f"{client}-{codec}"]: (codec, sent) for codec in CODECS_BY_WRITER[client]}
-        exchange.write(client, batches, tmp_path_factory.mktemp(client), BOOTSTRAP)
+        exchange.write(client, batches, tmp_path_factory.mktemp(client), cluster.bootstrap)
     for codec in CODECS_BY_WRITER["kcat"]:
         subprocess.run(
-            ["kcat", "-b", BOOTSTRAP, "-P", "-t", topics[f"kcat-{codec}"], "-p", "0", "-z", codec, "-K", "\t"],
+            ["kcat", "-b", cluster.bootstrap, "-P", "-t", topics[f"kcat-{codec}"], "-p", "0", "-z", codec, "-K", "\t"],
             input="\n".join(KCAT_LINES).encode(), check=True, timeout=30,
         )
     recompressed = {topics[f"broker-{codec}"]: ("none" if codec != "gzip" else "lz4", sent) for codec in exchange.CODECS[1:]}
-    exchange.write("confluent-kafka", recompressed, tmp_path_factory.mktemp("broker"), BOOTSTRAP)
+    exchange.write("confluent-kafka", recompressed, tmp_path_factory.mktemp("broker"), cluster.bootstrap)
     return topics, sent
 
 
-@pytest.fixture(scope="session")
-def seen(written):
+@pytest.fixture(scope="module")
+def seen(cluster, written):
     """What each reader makes of all topics, read once when first asked for."""
     topics, cache = list(written[0].values()), {}
 
     def by(reader):
         if reader not in cache:
             try:
-                cache[reader] = exchange.read(reader, topics, BOOTSTRAP)
+                cache[reader] = exchange.read(reader, topics, cluster.bootstrap)
             except Exception as error:
                 cache[reader] = error
         if isinstance(cache[reader], Exception):

@@ -10,7 +10,7 @@ from adapters.waiting import await_partitions
 KCAT_TIMEOUT_S = 30
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def client():
     """The admin side that kcat lacks."""
     client = Confluent(os.environ["BOOTSTRAP"])
@@ -37,7 +37,7 @@ def arguments_of(arguments):
     return ["kcat", "-b", os.environ["BOOTSTRAP"], *map(str, arguments)]
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def kcat():
     """Runs kcat to its end and returns its standard output as bytes; `fails` expects failure and returns all output."""
 

@@ -9,7 +9,7 @@ import threading
 import pytest
 
 from adapters.base import NODES, T0, BrokerError, Record
-from runner.common import await_state
+from harness import await_state
 
 FORMAT = r"%p\t%o\t%T\t%k\t%s\t%h\n"
 
@@ -121,7 +121,7 @@ def test_two_members_share_commit_and_resume(kcat, client, member, topic):
     produce(100)
     third_read = Lines(member(group, name).stdout)
     await_state("the new records", lambda: len(third_read.so_far()) >= 20, 20)
-    assert {f"{p}:{i}" for p in range(4) for i in range(100, 105)} == set(third_read.all)
+    assert [f"{p}:{i}" for p in range(4) for i in range(100, 105)] == sorted(third_read.all)
 
 
 def test_a_message_too_large(kcat, client, topic):

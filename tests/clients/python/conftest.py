@@ -1,4 +1,3 @@
-import os
 import uuid
 
 import pytest
@@ -8,14 +7,12 @@ from adapters.waiting import await_partitions
 
 
 
-@pytest.fixture(scope="session")
-def bootstrap():
-    if "BOOTSTRAP" not in os.environ:
-        pytest.exit("BOOTSTRAP is not set: run the suite through tests/clients/run", returncode=2)
-    return os.environ["BOOTSTRAP"]
+@pytest.fixture(scope="package")
+def bootstrap(cluster):
+    return cluster.bootstrap
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def clients(bootstrap):
     started = {name: client(bootstrap) for name, client in adapters.ALL_PROTOCOLS.items()}
     for client in started.values():

@@ -4,7 +4,7 @@ import pytest
 
 from adapters.base import NODES, BrokerError, Record
 from adapters.waiting import WAIT_S, await_partitions
-from runner.common import await_state
+from harness import await_state
 
 
 def code_of(call, *arguments, **named):

@@ -5,7 +5,7 @@ import pytest
 import adapters
 from adapters.base import BrokerError, Record, closing, drive
 from adapters.waiting import WAIT_S
-from runner.common import await_state
+from harness import await_state
 
 
 @pytest.fixture(params=list(adapters.ALL_PROTOCOLS))
@@ -33,7 +33,7 @@ def test_two_members_share_the_partitions_and_one_inherits_all(client, topic, na
             assert first.assignment() | second.assignment() == {0, 1, 2, 3}
             wanted = numbered(client, name, 40, 4)
             seen = drive([first, second], lambda seen: sum(map(len, seen.values())) >= 40)
-            assert set(values(seen[first])) | set(values(seen[second])) == wanted
+            assert sorted([*values(seen[first]), *values(seen[second])]) == sorted(wanted)
             assert {r.partition for r in seen[first]} == first.assignment()
             assert {r.partition for r in seen[second]} == second.assignment()
             await_state("the stable group", lambda: client.group(f"g-{name}") == ("Stable", 2), WAIT_S)

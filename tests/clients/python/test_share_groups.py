@@ -5,7 +5,7 @@ from adapters import Confluent
 from adapters.base import CALL_TIMEOUT_S, Record
 from adapters.waiting import WAIT_S, await_partitions
 from confluent_kafka import AcknowledgeType, ShareConsumer
-from runner.common import await_state
+from harness import await_state
 
 ACCEPT, RELEASE, REJECT = AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE, AcknowledgeType.REJECT
 

@@ -1,24 +1,17 @@
 """A broker with one listener for each way to secure it, in the configuration that Kafka and Chronik share."""
 
-import os
 import subprocess
-import sys
-from pathlib import Path
 
 import pytest
+import suites
 from confluent_kafka.admin import AdminClient, ScramCredentialInfo, ScramMechanism, UserScramCredentialUpsertion
-
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from harness.identity_provider import AUDIENCE, ISSUER, IdentityProvider  # noqa: E402
-from runner.broker import ChronikNode, KafkaNode  # noqa: E402
-from runner.common import REPOSITORY  # noqa: E402
-from runner.process import free_ports  # noqa: E402
+from harness import REPOSITORY, KafkaNode, Node
+from harness.identity_provider import AUDIENCE, ISSUER, IdentityProvider
+from harness.paths import KAFKA_SH
 
 STORES = REPOSITORY / "crates/net/src/tls/tests/stores"
 TOOL_TIMEOUT_S = 60
 MECHANISMS = {"SCRAM-SHA-256": ScramMechanism.SCRAM_SHA_256, "SCRAM-SHA-512": ScramMechanism.SCRAM_SHA_512}
-# Chronik would read the variable as a configuration key.
-KAFKA_SH = os.environ.pop("KAFKA_SH")
 
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
 PLAIN_USERS = {
@@ -56,13 +49,10 @@ LISTENERS = {
 
 
 class SecuredBroker:
-    """The port of each listener, by name."""
+    """A node with all `LISTENERS`."""
 
     def __init__(self, directory, provider):
-        *ports, controller, admin = free_ports(len(LISTENERS) + 2)
-        self.ports = dict(zip(LISTENERS, ports))
         self.settings = {
-            "listeners": ",".join(f"{name}://127.0.0.1:{port}" for name, port in self.ports.items()),
             "listener.security.protocol.map": ",".join(f"{name}:{protocol}" for name, (protocol, _) in LISTENERS.items()),
             "offsets.topic.replication.factor": 1,
             "group.initial.rebalance.delay.ms": 0,
@@ -74,47 +64,41 @@ class SecuredBroker:
             "sasl.oauthbearer.jwks.endpoint.url": f"{provider.url}/keys",
             "sasl.oauthbearer.expected.issuer": ISSUER, "sasl.oauthbearer.expected.audience": AUDIENCE,
         }
-        self.is_kafka = os.environ["TARGET"] == "kafka"
-        node_type = KafkaNode if self.is_kafka else ChronikNode
-        self.node = node_type(directory / "node", 1, (ports[0], controller, admin), self.settings)
+        self.is_kafka = suites.is_kafka()
         if self.is_kafka:
             self.settings |= {
-                "advertised.listeners": self.settings["listeners"],
-                "listeners": f"{self.settings['listeners']},CONTROLLER://127.0.0.1:{controller}",
                 "listener.security.protocol.map": self.settings["listener.security.protocol.map"] + ",CONTROLLER:PLAINTEXT",
                 "inter.broker.listener.name": "PLAINTEXT",
             }
-            self.node.join([self.node])
         else:
-            self.settings |= {"admin.listener": f"127.0.0.1:{admin}", "audit.enable": "true"}
-        self.node.start()
+            self.settings["audit.enable"] = "true"
+        self.node = (KafkaNode if self.is_kafka else Node)(directory / "node", settings=self.settings)
+        self.node.listeners = list(LISTENERS)
 
     def address(self, listener):
-        return f"localhost:{self.ports[listener]}"
-
-    def stop(self):
-        self.node.terminate()
-        self.node.await_clean_exit()
+        return f"localhost:{self.node.port_of(listener)}"
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def provider(tmp_path_factory):
     provider = IdentityProvider(tmp_path_factory.mktemp("provider"))
     # Java programs request only these URLs.
     urls = f"{provider.url}/keys,{provider.url}/token"
-    os.environ["JAVA_TOOL_OPTIONS"] = f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={urls}"
-    with provider:
+    with provider, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("JAVA_TOOL_OPTIONS", f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={urls}")
         yield provider
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def broker(tmp_path_factory, provider):
     broker = SecuredBroker(tmp_path_factory.mktemp("broker"), provider)
-    yield broker
-    broker.stop()
+    with broker.node:
+        broker.node.start()
+        yield broker
+        broker.node.stop()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def users(broker):
     """The user alice of both SCRAM mechanisms."""
     admin = AdminClient({"bootstrap.servers": broker.address("PLAINTEXT")})

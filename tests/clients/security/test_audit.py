@@ -5,8 +5,8 @@ import json
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-from runner.common import await_state
-from test_tls import certificate, librdkafka
+from harness import await_state
+from .test_tls import certificate, librdkafka
 
 TOPIC = "__chronik_audit"
 # Different events of one kind in a minute; the test can touch two of them.

@@ -15,19 +15,19 @@ import time
 from contextlib import closing, contextmanager
 
 import pytest
+import suites
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import (
     AclBinding, AclOperation, AclPermissionType, AdminClient, NewTopic, OffsetSpec, ResourcePatternType, ResourceType,
 )
-from conftest import MECHANISMS, STORES
+from harness import CACHE, Cluster, await_state, paths
 from harness.identity_provider import AUDIENCE, ISSUER
-from runner.broker import OVERRIDES, REPLICATED, ChronikNode
-from runner.cluster import Cluster
-from runner.common import CACHE, HERE, await_state
-from runner.process import free_ports
-from runner.suites import JAVA
+from harness.installation import JAVA
+from harness.settings import common_settings
 
-pytestmark = pytest.mark.skipif(os.environ["TARGET"].startswith("kafka"), reason="Kafka has no cluster.secret")
+from .conftest import MECHANISMS, STORES
+
+pytestmark = pytest.mark.skipif(suites.is_kafka(), reason="Kafka has no cluster.secret")
 
 TIMEOUT_S = 60
 CA = STORES / "ca.pem"
@@ -37,7 +37,7 @@ SASL = ["PLAIN", *MECHANISMS, "OAUTHBEARER"]
 NOT_IN_KCAT = [*MECHANISMS, "OAUTHBEARER"]
 PARTITIONS = {0, 1, 2}
 JAVA_SECURITY = "org.apache.kafka.common.security"
-SETTINGS = OVERRIDES | REPLICATED | {
+SETTINGS = common_settings(3) | {
     "cluster.secret": secrets.token_hex(32),
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin",
     "listener.security.protocol.map": "SASL_SSL:SASL_SSL,SSL:SSL,CONTROLLER:PLAINTEXT",
@@ -54,22 +54,18 @@ class SecuredCluster(Cluster):
     """Each node has another format of key store."""
 
     def __init__(self, folder, provider):
-        ports = free_ports(12)
-        self.nodes = [ChronikNode(folder / f"node{n + 1}", n + 1, ports[n:9:3], dict(SETTINGS)) for n in range(3)]
-        self.ports, self.provider = {"SASL_SSL": ports[:3], "SSL": ports[9:]}, provider
-        for node, port, store in zip(self.nodes, self.ports["SSL"], ["server.pem", "server-keytool.p12", "server.jks"]):
-            node.join(self.nodes)
-            node.settings |= {
-                "listeners": f"SASL_SSL://{node.address},SSL://127.0.0.1:{port},CONTROLLER://127.0.0.1:{node.controller_port}",
-                "ssl.keystore.location": STORES / store, "sasl.oauthbearer.jwks.endpoint.url": f"{provider.url}/keys",
-            }
+        super().__init__(folder, 3, SETTINGS | {"sasl.oauthbearer.jwks.endpoint.url": f"{provider.url}/keys"})
+        self.provider = provider
+        for node, store in zip(self.nodes, ["server.pem", "server-keytool.p12", "server.jks"]):
+            node.listeners = ["SASL_SSL", "SSL"]
+            node.settings["ssl.keystore.location"] = STORES / store
 
     def start(self):
         super().start()
         self.admin = AdminClient(self.librdkafka("PLAIN", "admin"))
 
     def address(self, listener):
-        return ",".join(f"127.0.0.1:{port}" for port in self.ports[listener])
+        return ",".join(node.address_of(listener) for node in self.nodes)
 
     def connection(self, method):
         protocol = "SSL" if method == "certificate" else "SASL_SSL"
@@ -129,10 +125,7 @@ def broker(tmp_path_factory, provider):
         cluster.await_metadata()
         yield cluster
         del cluster.admin
-        for node in cluster.nodes:
-            node.terminate()
-        for node in cluster.nodes:
-            node.await_clean_exit()
+        cluster.stop()
 
 
 @contextmanager
@@ -141,9 +134,9 @@ def round_trip(cluster, client, method, secret, output):
     arguments = {
         "franz-go": [CACHE / "go/roundtrip"],
         "java": [*JAVA, "chronik.RoundTrip", *(word for pair in cluster.java(method, "alice", secret).items() for word in pair)],
-        "kafka-python": [sys.executable, HERE / "python/round_trip.py"],
-        "kafkajs": ["node", HERE / "node/round_trip.js"],
-        "kcat": ["sh", HERE / "kcat/round_trip.sh", *(f"-X{key}={value}" for key, value in cluster.librdkafka(method, "alice", secret).items())],
+        "kafka-python": [sys.executable, paths.CLIENTS / "python/round_trip.py"],
+        "kafkajs": ["node", paths.CLIENTS / "node/round_trip.js"],
+        "kcat": ["sh", paths.CLIENTS / "kcat/round_trip.sh", *(f"-X{key}={value}" for key, value in cluster.librdkafka(method, "alice", secret).items())],
     }[client]
     env = {**os.environ, "BOOTSTRAP": cluster.connection(method)["bootstrap.servers"], "CA": CA, "METHOD": method, "SECRET": secret,
            "TOPIC": cluster.new_topic()}

@@ -1,13 +1,9 @@
 """The `chronik` command line on secured listeners, with the properties of Kafka's clients."""
 
-import os
-import subprocess
-
 import pytest
-from conftest import STORES, TOOL_TIMEOUT_S
-from runner.common import REPOSITORY
 
-BINARY = os.environ.get("CHRONIK_BIN", REPOSITORY / "target/release/chronik-server")
+from .conftest import STORES
+
 JKS = {"ssl.truststore.location": STORES / "trust.jks", "ssl.truststore.password": "secret"}
 PEM = {"ssl.truststore.location": STORES / "ca.pem"}
 ALICE = {"sasl.username": "alice", "sasl.password": "secret"}
@@ -16,9 +12,7 @@ PLAIN_LOGIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required 
 
 def chronik(broker, listener, properties, *arguments):
     options = [word for key, value in properties.items() for word in ("-X", f"{key}={value}")]
-    return subprocess.run(
-        [BINARY, *arguments, "-b", broker.address(listener), *options], capture_output=True, text=True, timeout=TOOL_TIMEOUT_S,
-    )
+    return broker.node.attempt(*arguments, "-b", broker.address(listener), *options)
 
 
 @pytest.mark.parametrize("listener, properties", [

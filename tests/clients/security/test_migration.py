@@ -3,54 +3,57 @@
 The environment variables are those that the SSL and SASL files in Kafka's `docker/examples` set, with other ports, hosts and paths.
 """
 
-import os
 import re
-from contextlib import ExitStack, closing
+from contextlib import closing
 
 import pytest
+import suites
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
-from conftest import STORES
-from runner.common import await_state
-from runner.process import Process, chronik_command, free_ports
+from harness import Cluster, Node, await_state
 
-pytestmark = pytest.mark.skipif(os.environ["TARGET"].startswith("kafka"), reason="Kafka has no cluster.secret")
+from .conftest import STORES
+
+pytestmark = pytest.mark.skipif(suites.is_kafka(), reason="Kafka has no cluster.secret")
 
 TIMEOUT_S = 60
-ROLES = {"single": ["broker,controller"], "combined": ["broker,controller"] * 3, "isolated": ["controller"] * 3 + ["broker"] * 3}
+# The numbers of brokers and of separate controllers.
+LAYOUTS = {"single": (1, 0), "combined": (3, 0), "isolated": (3, 3)}
 USERS = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret" user_alice="secret";'
 LOGIN = {"sasl.mechanism": "PLAIN", "sasl.username": "alice", "sasl.password": "secret"}
 CERTIFICATE = {"ssl.certificate.location": STORES / "alice.pem", "ssl.key.location": STORES / "alice.pem"}
 
 
-class Node(Process):
+class MigratedNode(Node):
     """Its listeners bind all interfaces, as in a container: on loopback, nodes need no secret."""
 
-    def __init__(self, folder, number, roles, ports):
-        super().__init__(folder / f"node{number}")
-        self.number, self.roles, self.options = number, roles, []
-        self.port, self.internal_port, self.controller_port, self.admin_port = ports
+    options = ()
+
+    def derived_settings(self):
+        """All other settings come from the environment or from a file."""
+        return {"admin.listener": self.admin_address}
 
     def arguments(self):
-        return [*chronik_command(self.folder / "data", {"admin.listener": f"127.0.0.1:{self.admin_port}"}), *self.options]
+        return [*super().arguments(), *self.options]
 
     def file(self, name, text):
         (self.folder / name).write_text(text)
         return self.folder / name
 
-    def settings(self, voters, protocol, security):
-        listeners = [f"CONTROLLER://:{self.controller_port}"] if "controller" in self.roles else []
+    def kafka_settings(self, voters, protocol, security):
+        roles = ["broker"] * self.is_broker + ["controller"] * self.is_controller
+        listeners = [f"CONTROLLER://:{self.controller_port}"] if self.is_controller else []
         settings = {
-            "node.id": self.number, "process.roles": self.roles, "log.dirs": self.folder / "data",
+            "node.id": self.number, "process.roles": ",".join(roles), "log.dirs": self.data,
             "controller.quorum.voters": voters, "controller.listener.names": "CONTROLLER",
             "group.initial.rebalance.delay.ms": 0, "offsets.topic.replication.factor": 1,
             **{f"{topic}.{key}": 1 for topic in ("transaction.state.log", "share.coordinator.state.topic") for key in ("replication.factor", "min.isr")},
         }
-        if "broker" in self.roles:
+        if self.is_broker:
             external, internal = ("SSL", "SSL-INTERNAL") if protocol == "SSL" else (f"{protocol}_HOST", protocol)
-            listeners += [f"{internal}://:{self.internal_port}", f"{external}://:{self.port}"]
+            listeners += [f"{internal}://:{self.port_of('internal')}", f"{external}://:{self.port}"]
             settings |= {
-                "advertised.listeners": f"{internal}://127.0.0.1:{self.internal_port},{external}://127.0.0.1:{self.port}",
+                "advertised.listeners": f"{internal}://127.0.0.1:{self.port_of('internal')},{external}://127.0.0.1:{self.port}",
                 "listener.security.protocol.map": f"{external}:{protocol},{internal}:{protocol},CONTROLLER:PLAINTEXT",
                 "inter.broker.listener.name": internal, **security,
             }
@@ -62,7 +65,7 @@ def container(settings):
 
 
 def container_with_ssl(node, voters):
-    node.env = container(node.settings(voters, "SSL", {
+    node.env = container(node.kafka_settings(voters, "SSL", {
         "security.protocol": "SSL", "ssl.client.auth": "required", "ssl.endpoint.identification.algorithm": "",
         "ssl.keystore.filename": STORES / "server.jks", "ssl.truststore.filename": STORES / "trust.jks",
         **{f"ssl.{name}.credentials": node.file(name, "secret\n") for name in ("key", "keystore", "truststore")},
@@ -71,14 +74,14 @@ def container_with_ssl(node, voters):
 
 def container_with_sasl(node, voters):
     jaas = node.file("jaas.conf", f"// Users\nKafkaServer {{\n  {USERS}\n}};\n")
-    node.env = container(node.settings(voters, "SASL_PLAINTEXT", {
+    node.env = container(node.kafka_settings(voters, "SASL_PLAINTEXT", {
         "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "opts": f"-Djava.security.auth.login.config={jaas}",
     }))
 
 
 def file_with_sasl_ssl(node, voters):
     names = ("SASL_SSL", "SASL_SSL_HOST", "CONTROLLER")
-    settings = node.settings(voters, "SASL_SSL", {
+    settings = node.kafka_settings(voters, "SASL_SSL", {
         "listener.security.protocol.map": ",".join(f"{name}:SASL_SSL" for name in names),
         "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN",
         **{f"listener.name.{name.lower()}.plain.sasl.jaas.config": USERS for name in names},
@@ -93,14 +96,14 @@ def file_with_sasl_ssl(node, voters):
 PROTOCOLS = {"SSL": (container_with_ssl, CERTIFICATE), "SASL_PLAINTEXT": (container_with_sasl, LOGIN), "SASL_SSL": (file_with_sasl_ssl, LOGIN)}
 
 
-def add_suggested_secret(nodes):
-    broker = nodes[-1]
+def add_suggested_secret(cluster):
+    broker = cluster.brokers[-1]
     broker.launch()
     assert broker.await_exit(TIMEOUT_S) != 0
     line = re.search(r"cluster\.secret=\S{32,}", broker.log())
     assert line, broker.log()
-    for node in nodes:
-        node.options += ["--override", line[0]]
+    for node in cluster.nodes:
+        node.options = [*node.options, "--override", line[0]]
 
 
 def produce_and_consume(client, replicas):
@@ -118,21 +121,17 @@ def produce_and_consume(client, replicas):
 
 
 @pytest.mark.parametrize("protocol, layout", [
-    (protocol, layout) for protocol in PROTOCOLS for layout in ROLES if (protocol, layout) != ("SASL_SSL", "isolated")
+    (protocol, layout) for protocol in PROTOCOLS for layout in LAYOUTS if (protocol, layout) != ("SASL_SSL", "isolated")
 ])
 def test_configuration_of_kafka_serves_clients(tmp_path, protocol, layout):
     configure, credentials = PROTOCOLS[protocol]
-    ports = free_ports(4 * len(ROLES[layout]))
-    with ExitStack() as running:
-        nodes = [running.enter_context(Node(tmp_path, n + 1, roles, ports[4 * n:4 * n + 4])) for n, roles in enumerate(ROLES[layout])]
-        voters = ",".join(f"{node.number}@127.0.0.1:{node.controller_port}" for node in nodes if "controller" in node.roles)
-        for node in nodes:
+    brokers, controllers = LAYOUTS[layout]
+    with Cluster(tmp_path, brokers, controllers=controllers, node_type=MigratedNode) as cluster:
+        voters = ",".join(f"{node.number}@127.0.0.1:{node.controller_port}" for node in cluster.controllers)
+        for node in cluster.nodes:
             configure(node, voters)
-        if len(nodes) > 1:
-            add_suggested_secret(nodes)
-        for node in nodes:
-            node.launch()
-        for node in nodes:
-            node.await_ready()
-        client = {"bootstrap.servers": f"127.0.0.1:{nodes[-1].port}", "security.protocol": protocol, "ssl.ca.location": STORES / "ca.pem"}
-        produce_and_consume(client | credentials, sum("broker" in node.roles for node in nodes))
+        if len(cluster.nodes) > 1:
+            add_suggested_secret(cluster)
+        cluster.start()
+        client = {"bootstrap.servers": cluster.brokers[-1].address, "security.protocol": protocol, "ssl.ca.location": STORES / "ca.pem"}
+        produce_and_consume(client | credentials, brokers)

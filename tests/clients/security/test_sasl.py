@@ -7,9 +7,9 @@ from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import (
     AdminClient, ScramCredentialInfo, ScramMechanism, UserScramCredentialDeletion, UserScramCredentialUpsertion,
 )
-from conftest import MECHANISMS, STORES
+from .conftest import MECHANISMS, STORES
 from kafka import KafkaProducer
-from runner.common import await_state
+from harness import await_state
 
 TOPICS = "org.apache.kafka.tools.TopicCommand"
 CA = str(STORES / "ca.pem")

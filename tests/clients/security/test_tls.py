@@ -3,7 +3,7 @@
 import pytest
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
-from conftest import STORES
+from .conftest import STORES
 from kafka import KafkaConsumer, KafkaProducer
 from kafka.errors import KafkaError
 

@@ -7,7 +7,7 @@ import time
 import pytest
 from confluent_kafka import KafkaException, Producer
 from confluent_kafka.admin import AdminClient
-from runner.common import await_state
+from harness import await_state
 
 TOPICS = "org.apache.kafka.tools.TopicCommand"
 

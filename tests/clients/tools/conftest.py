@@ -1,6 +1,5 @@
 import os
 import subprocess
-import urllib.request
 import uuid
 
 import pytest
@@ -9,11 +8,12 @@ from confluent_kafka import Producer
 from adapters import Confluent
 from adapters.base import CALL_TIMEOUT_S
 from adapters.waiting import await_partitions
+from harness.paths import KAFKA_SH
 
 TOOL_TIMEOUT_S = 60
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def client():
     """librdkafka makes and fills what the tools then look at; each tool is one short Java process."""
     client = Confluent(os.environ["BOOTSTRAP"])
@@ -44,14 +44,14 @@ def producer(client, name):
     return made
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def tool():
     """Runs one of Kafka's tools and returns its standard output; `fails` expects a non-zero exit and returns all output."""
 
     def run(kind, *arguments, bootstrap="--bootstrap-server", stdin=None, fails=False):
         where = [bootstrap, os.environ["BOOTSTRAP"]] if bootstrap else []
         done = subprocess.run(
-            [os.environ["KAFKA_SH"], "tool", kind, *where, *map(str, arguments)],
+            [KAFKA_SH, "tool", kind, *where, *map(str, arguments)],
             input=stdin, capture_output=True, text=True, timeout=TOOL_TIMEOUT_S,
         )
         everything = done.stdout + done.stderr
@@ -61,14 +61,7 @@ def tool():
     return run
 
 
-@pytest.fixture(scope="session")
-def flushed():
+@pytest.fixture(scope="package")
+def flushed(cluster):
     """Makes the broker write to its segment files what it has: Kafka always has, Chronik does when asked."""
-
-    def flush():
-        for url in os.environ["ADMIN_URLS"].split():
-            request = urllib.request.Request(url + "/flush", method="POST")
-            with urllib.request.urlopen(request, timeout=30) as answer:
-                assert answer.status // 100 == 2
-
-    return flush
+    return cluster.flush

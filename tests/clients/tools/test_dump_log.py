@@ -9,7 +9,7 @@ import pytest
 
 from adapters.base import T0, Record, closing, drive
 from adapters.waiting import WAIT_S
-from runner.common import await_state
+from harness import await_state
 
 DUMP = "org.apache.kafka.tools.DumpLogSegments"
 BATCH = re.compile(r"^baseOffset: (\d+) lastOffset: (\d+) count: (\d+) .*", re.M)

@@ -1,21 +1,21 @@
 """Kafka's tools for groups with the consumer protocol and for share groups."""
 
 import json
-import os
 
 import pytest
 from adapters.base import closing, drive
 from adapters.confluent import ConfluentConsumerProtocol
 from adapters.waiting import WAIT_S
 from confluent_kafka import ShareConsumer
-from runner.common import await_state
-from test_tools import CONSUMER, GROUPS, events, numbers
+from harness import OPTIONS, await_state
+
+from .test_tools import CONSUMER, GROUPS, events, numbers
 
 ALL_GROUPS = "org.apache.kafka.tools.GroupsCommand"
 SHARE_GROUPS = "org.apache.kafka.tools.consumer.group.ShareGroupCommand"
 SHARE_CONSUMER = "org.apache.kafka.tools.consumer.ConsoleShareConsumer"
 # Each call starts a JVM.
-LONG = bool(os.environ.get("LONG"))
+LONG = OPTIONS.long
 
 
 def rows(output, group):

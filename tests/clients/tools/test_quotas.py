@@ -11,7 +11,7 @@ from confluent_kafka import Producer
 
 from adapters.base import CALL_TIMEOUT_S, NODES, Record
 from adapters.waiting import WAIT_S
-from runner.common import await_state
+from harness import await_state
 
 CONFIGS = "org.apache.kafka.tools.ConfigCommand"
 REASSIGN = "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"

@@ -8,7 +8,7 @@ import pytest
 
 from adapters.base import NODES, T0, Record, closing, drive
 from adapters.waiting import WAIT_S
-from runner.common import await_state
+from harness import await_state
 
 TOPICS = "org.apache.kafka.tools.TopicCommand"
 CONFIGS = "org.apache.kafka.tools.ConfigCommand"

@@ -1,4 +1,4 @@
-"""The selection of `run --quick`, as a plugin of pytest. It does not change the suites that are not named here."""
+"""The selection of `run --quick`. It does not change the suites that are not named here."""
 
 from fnmatch import fnmatchcase
 
@@ -42,13 +42,15 @@ def matching(items: list[pytest.Item], patterns: list[str]) -> set[pytest.Item]:
         matches = {item for item in items if fnmatchcase(item.name, pattern)}
         # A renamed test must not leave the quick run unnoticed.
         if not matches:
-            raise pytest.UsageError(f"no test matches {pattern}; correct tests/clients/runner/quick.py")
+            raise pytest.UsageError(f"no test matches {pattern}; correct tests/clients/quick.py")
         found |= matches
     return found
 
 
-@pytest.hookimpl(tryfirst=True)
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    suite = config.rootpath.name
-    selected = matching(items, ONLY.get(suite, ["*"])) - matching(items, EXCEPT.get(suite, []))
-    items[:] = [item for item in items if item in selected]
+def omitted(items: list[pytest.Item]) -> set[pytest.Item]:
+    found: set[pytest.Item] = set()
+    for suite in {item.path.parent.name for item in items}:
+        cases = [item for item in items if item.path.parent.name == suite]
+        found |= set(cases) - matching(cases, ONLY.get(suite, ["*"]))
+        found |= matching(cases, EXCEPT.get(suite, []))
+    return found

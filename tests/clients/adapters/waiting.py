@@ -1,6 +1,6 @@
 """Waiting for a state by asking for it, never by time."""
 
-from runner.common import await_state
+from harness import await_state
 
 from .base import BrokerError
 

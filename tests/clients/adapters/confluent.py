@@ -199,6 +199,6 @@ class ConfluentConsumerProtocol(Confluent):
     membership = {"group.protocol": "consumer"}
 
     def join(self, group, topic, **options):
-        # See QUICK_GROUPS of the runner.
+        # See QUICK_GROUPS of the harness.
         self.configure_group(group, {"consumer.heartbeat.interval.ms": "1000"})
         return super().join(group, topic, **options)

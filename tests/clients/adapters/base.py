@@ -6,16 +6,17 @@ Each adapter implements `Client` and `Member` with its library's own public call
 
 import abc
 import contextlib
-import os
 import time
 from dataclasses import dataclass
+
+import suites
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 CALL_TIMEOUT_S = 20
 SESSION_TIMEOUT_MS = 10_000
 HEARTBEAT_MS = 300
 # How many nodes there are, and so how many replicas a topic has.
-NODES = len(os.environ.get("BOOTSTRAP", "").split(","))
+NODES = suites.brokers()
 # The first timestamp of test data, ms since the epoch: two hours ago, for older records would soon fall to the retention.
 T0 = (int(time.time()) - 7200) * 1000
 

@@ -1,8 +1,8 @@
-"""Test results of every ecosystem's runner as one list of cases."""
+"""The results of the test runners of other languages, as one list of cases."""
 
 import json
-import xml.etree.ElementTree as ElementTree
 from dataclasses import dataclass
+from xml.etree import ElementTree
 
 PASSED, FAILED, SKIPPED = "passed", "failed", "skipped"
 
@@ -11,12 +11,11 @@ PASSED, FAILED, SKIPPED = "passed", "failed", "skipped"
 class Case:
     name: str
     outcome: str
-    seconds: float
     detail: str = ""
 
 
 def from_junit(folder):
-    """All cases of the JUnit XML files in a folder (pytest, the JUnit console, node's test runner)."""
+    """All cases of the JUnit XML files in a folder (the JUnit console, node's test runner)."""
     return [case for path in sorted(folder.glob("*.xml")) for case in _junit_file(path)]
 
 
@@ -29,7 +28,7 @@ def _junit_file(path):
             elif child.tag == "skipped":
                 outcome, detail = SKIPPED, child.get("message") or ""
         name = ".".join(filter(None, (element.get("classname"), element.get("name"))))
-        yield Case(name, outcome, float(element.get("time") or 0), detail)
+        yield Case(name, outcome, detail)
 
 
 def from_go_json(text):
@@ -44,16 +43,16 @@ def from_go_json(text):
         if event["Action"] in ("output", "build-output"):
             output.setdefault(name, []).append(event["Output"])
         elif name and event["Action"] in ("pass", "fail", "skip"):
-            outcomes[name] = (event["Action"], event.get("Elapsed", 0), event.get("Package", ""))
+            outcomes[name] = (event["Action"], event.get("Package", ""))
         elif event["Action"] == "fail":
-            outcomes.setdefault(None, ("fail", event.get("Elapsed", 0), event.get("Package", "")))
+            outcomes.setdefault(None, ("fail", event.get("Package", "")))
     words = {"pass": PASSED, "fail": FAILED, "skip": SKIPPED}
     names = [name for name in outcomes if name]
     cases = []
     for name in names:
         if not any(other.startswith(name + "/") for other in names):
-            action, seconds, package = outcomes[name]
-            cases.append(Case(f"{package.rsplit('/', 1)[-1]}.{name}", words[action], seconds, "".join(output.get(name, []))))
+            action, package = outcomes[name]
+            cases.append(Case(f"{package.rsplit('/', 1)[-1]}.{name}", words[action], "".join(output.get(name, []))))
     if None in outcomes and not any(case.outcome == FAILED for case in cases):
-        cases.append(Case("the package", FAILED, 0, "".join(output.get(None, []))))
+        cases.append(Case("the package", FAILED, "".join(output.get(None, []))))
     return cases
