@@ -1,4 +1,4 @@
-"""The same backup and restore on Azure Blob Storage, Google Cloud Storage, and S3 with each of its options."""
+"""Emulators and mocks of Azure Blob Storage, Google Cloud Storage, and S3 with each of its options."""
 
 import base64
 import hmac
@@ -9,55 +9,17 @@ import threading
 from contextlib import closing, contextmanager, suppress
 from email.utils import formatdate
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from types import SimpleNamespace
 from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 
-import clients
-import readers
-import store
-from nodes import MIB, TIERED, TIMEOUT_S, TierCluster, expect
-from runner.common import REPOSITORY, Failure, await_state, command
-from runner.process import Process, free_ports
-from writers import Writer, ends
+from harness import Failure, Process, await_state, command, expect, free_ports, object_store
+from harness.tier import TIMEOUT_S
 
-AZURITE = store.MINIO.parents[2] / "azurite-3.37.0/node_modules/.bin/azurite-blob"
+AZURITE = object_store.MINIO.parents[2] / "azurite-3.37.0/node_modules/.bin/azurite-blob"
 ACCOUNT, ACCOUNT_KEY = "chronik", base64.b64encode(b"the key of a test").decode()
 
 
-def install():
-    command([REPOSITORY / "tests/install", "azurite"])
-
-
-def run(environment):
-    for name, place in ("azure", azure), ("google", google), ("s3-locked", locked_s3), ("s3-tenant", tenant_s3):
-        folder = environment.dir / name
-        folder.mkdir(parents=True)
-        with place(folder) as settings:
-            check(
-                environment,
-                folder,
-                SimpleNamespace(settings={f"remote.log.storage.{key}": value for key, value in settings.items()}),
-            )
-
-
-def check(environment, folder, place):
-    with TierCluster(folder / "old", 1, place, {"remote.log.backup.enable": "true"}) as old:
-        # This also deletes.
-        old.run("doctor")
-        clients.create_topics(old.bootstrap, ["orders"], 1, TIERED)
-        writer = Writer(old, environment.random)
-        writer.write("orders", 0, 4 * MIB)
-        old.await_tiered(ends(writer.acknowledged))
-        old.await_catalog()
-        old_id = old.id
-    with TierCluster(folder / "new", 1, place) as new:
-        expect("whether the catalogs have the cluster", old_id in new.run("tier", "catalogs"), True)
-        new.run("tier", "restore", old_id, "--take-over", "--yes")
-        readers.check(new, writer.acknowledged)
-        new.run("tier", "verify", "--deep")
-        url = place.settings["remote.log.storage.url"]
-        new.restart({"remote.log.storage.url": url.replace(store.BUCKET, "missing")})
-        new.await_cause("store_failed", "tier_unavailable", "the bucket does not exist")
+def storage_settings(keys):
+    return {f"remote.log.storage.{key}": value for key, value in keys.items()}
 
 
 class Azurite(Process):
@@ -82,7 +44,7 @@ class Azurite(Process):
 
     def create_container(self):
         path, headers = (
-            f"/{ACCOUNT}/{store.BUCKET}",
+            f"/{ACCOUNT}/{object_store.BUCKET}",
             {"x-ms-date": formatdate(usegmt=True), "x-ms-version": "2023-11-03"},
         )
         text = (
@@ -111,7 +73,7 @@ def azure(folder):
     with Azurite(folder / "azurite") as server:
         server.start()
         yield {
-            "url": f"azure://{store.BUCKET}/prefix",
+            "url": f"azure://{object_store.BUCKET}/prefix",
             "endpoint": f"http://127.0.0.1:{server.port}/{ACCOUNT}",
             "account": ACCOUNT,
             "secret.key": ACCOUNT_KEY,
@@ -241,27 +203,31 @@ def google(folder):
         claims = request.headers["authorization"].removeprefix("Bearer ").split(".")[1]
         return json.loads(base64.urlsafe_b64decode(claims + "=="))["iss"] == account["client_email"]
 
-    with mock(store.BUCKET, accepts) as port:
-        yield {"url": f"gs://{store.BUCKET}", "endpoint": f"http://127.0.0.1:{port}", "key.file": folder / "key.json"}
+    with mock(object_store.BUCKET, accepts) as port:
+        yield {
+            "url": f"gs://{object_store.BUCKET}",
+            "endpoint": f"http://127.0.0.1:{port}",
+            "key.file": folder / "key.json",
+        }
 
 
 @contextmanager
 def locked_s3(folder):
     """MinIO with Object Lock checks the checksums."""
-    with store.Store(folder / "minio") as minio, store.Proxy(minio) as proxy:
-        minio.call("DELETE", f"/{store.BUCKET}")
-        headers = store.signed(
-            "PUT", f"/{store.BUCKET}", minio.address, b"", {"x-amz-bucket-object-lock-enabled": "true"}
+    with object_store.Store(folder / "minio") as minio, object_store.Proxy(minio) as proxy:
+        minio.call("DELETE", f"/{object_store.BUCKET}")
+        headers = object_store.signed(
+            "PUT", f"/{object_store.BUCKET}", minio.address, b"", {"x-amz-bucket-object-lock-enabled": "true"}
         )
         expect(
             "the status of a bucket with Object Lock",
-            minio.exchange("PUT", f"/{store.BUCKET}", b"", headers)[0].status,
+            minio.exchange("PUT", f"/{object_store.BUCKET}", b"", headers)[0].status,
             200,
         )
         rule = b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>GOVERNANCE</Mode>"
         minio.call(
             "PUT",
-            f"/{store.BUCKET}?{urlencode({'object-lock': ''})}",
+            f"/{object_store.BUCKET}?{urlencode({'object-lock': ''})}",
             rule + b"<Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>",
         )
         yield {key.removeprefix("remote.log.storage."): value for key, value in proxy.settings.items()} | {
@@ -285,9 +251,9 @@ def tenant_s3(folder):
             and (request.command != "PUT" or encryption == ["aws:kms", "alias/k"])
         )
 
-    with mock(f"team:{store.BUCKET}", accepts, context) as port:
+    with mock(f"team:{object_store.BUCKET}", accepts, context) as port:
         yield {
-            "url": f"s3://team:{store.BUCKET}",
+            "url": f"s3://team:{object_store.BUCKET}",
             "endpoint": f"https://127.0.0.1:{port}",
             "ca.location": public,
             "access.key": "id",

@@ -3,40 +3,13 @@
 import subprocess
 import zlib
 from contextlib import closing
-from pathlib import Path
 
-import programs
-import records
 from confluent_kafka import TopicPartition
-from nodes import TIMEOUT_S, expect
-from runner.common import CACHE, KAFKA_SH, Failure, await_state, command, need, once
-from writers import Record
+from harness import CACHE, Failure, await_state, expect, programs, records
+from harness.tier import TIMEOUT_S
+from harness.writers import Record
 
-SOURCE, CLASSES = Path(__file__).resolve().parent / "java/TierReader.java", CACHE / "tier/classes"
-
-
-def install():
-    need("javac", "a Java 17 JDK (Debian package openjdk-17-jdk-headless)")
-    command([KAFKA_SH, "install"])
-    once(
-        "tier",
-        [SOURCE],
-        lambda: command(
-            [
-                "javac",
-                "--release",
-                "17",
-                "-Xlint:all,-processing,-classfile",
-                "-Werror",
-                "-proc:none",
-                "-d",
-                CLASSES,
-                "-cp",
-                f"{programs.LIBRARIES}/*",
-                SOURCE,
-            ]
-        ),
-    )
+CLASSES = CACHE / "tier/classes"
 
 
 class Reader:
@@ -83,7 +56,7 @@ class Java:
         arguments = programs.java_command(
             "256m", [CLASSES, programs.LIBRARIES / "*"], "TierReader", [cluster.bootstrap]
         )
-        self.log = cluster.dir / "java.log"
+        self.log = cluster.folder / "java.log"
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(
                 arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True

@@ -1,12 +1,11 @@
 """Wrong settings, missing permissions, and missing or damaged objects. Each is reported, and no record is deleted or skipped."""
 
-import clients
+import pytest
 import readers
-import records
-from nodes import MIB, TIERED, TIMEOUT_S, TierCluster, expect
-from runner.common import Failure, await_state
-from store import SECRET_KEY, Proxy, Store
-from writers import Writer, ends
+from harness import Failure, await_state, clients, expect
+from harness.object_store import SECRET_KEY, Proxy, Store
+from harness.tier import MIB, TIERED, TIMEOUT_S, TierCluster
+from harness.writers import Writer, ends
 
 KEY = ("orders", 0)
 # A setting, its wrong value, the cause, and a word of its text.
@@ -20,15 +19,16 @@ WRONG = [
 PERMISSIONS = {"put": "s3:PutObject", "get": "s3:GetObject", "list": "s3:ListBucket", "delete": "s3:DeleteObject"}
 
 
-def run(environment):
+@pytest.mark.long
+def test_bad_input(tmp_path, rng):
     with (
-        Store(environment.dir / "minio") as store,
+        Store(tmp_path / "minio") as store,
         Proxy(store) as proxy,
-        TierCluster(environment.dir / "cluster", 1, proxy) as cluster,
+        TierCluster(tmp_path / "cluster", 1, proxy.settings) as cluster,
     ):
         store.call("PUT", "/empty")
         clients.create_topics(cluster.bootstrap, [KEY[0]], 1, TIERED)
-        writer = Writer(cluster, environment.random)
+        writer = Writer(cluster, rng)
         writer.write(*KEY, 4 * MIB)
         cluster.await_tiered(ends(writer.acknowledged))
         first_object = store.names(f"{cluster.id}/data/")[0]
@@ -39,8 +39,8 @@ def run(environment):
         for wrong in WRONG:
             check_setting(cluster, proxy, writer, *wrong)
         expect("the content of the wrong bucket", b"/data/" in store.call("GET", "/empty?list-type=2"), False)
-        check_restore(environment, cluster, proxy)
-        for path in cluster.nodes[0].log_path, cluster.dir / "commands.log":
+        check_restore(tmp_path / "new", cluster, proxy)
+        for path in cluster.nodes[0].log_path, cluster.folder / "commands.log":
             if SECRET_KEY in path.read_text():
                 raise Failure(f"{path} contains the secret key")
 
@@ -49,7 +49,7 @@ def check_setting(cluster, proxy, writer, key, value, cause, naming):
     key, tier_end = f"remote.log.storage.{key}", ends(writer.acknowledged)[KEY]
     cluster.restart({key: value})
     writer.write(*KEY, 3 * MIB)
-    records.flush(cluster.nodes[0])
+    cluster.nodes[0].flush()
     cluster.await_cause(cause, "tier_unavailable", naming)
     reader = readers.Reader(cluster, writer.acknowledged)
     await_state(
@@ -83,9 +83,9 @@ def check_objects(cluster, store, writer, name):
         cluster.await_status("the end of the damage", lambda status: not status["causes"])
 
 
-def check_restore(environment, old, proxy):
+def check_restore(folder, old, proxy):
     old.await_catalog()
-    with TierCluster(environment.dir / "new", 1, proxy) as new:
+    with TierCluster(folder, 1, proxy.settings) as new:
         new.refused("tier", "restore", "A" * 22, "--yes", naming="catalog")
         new.refused("tier", "restore", old.id, "--at", "2020-01-01T00:00:00Z", "--yes", naming="catalog")
         new.run("tier", "restore", old.id, "--dry-run")

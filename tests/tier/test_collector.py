@@ -1,41 +1,27 @@
 """Deletion of objects, and a second cluster from a copy of the disks. The first hours of the cluster pass with a shifted clock."""
 
 import shutil
-from pathlib import Path
 
-import clients
+import pytest
 import readers
-from nodes import MIB, TIERED, TIMEOUT_S, Node, TierCluster, expect
-from runner.common import Failure, SetupError, await_state
-from store import Proxy, Store
-from writers import Writer, ends
+from harness import Failure, await_state, clients, expect
+from harness.faketime import shifted_clock
+from harness.object_store import Proxy, Store
+from harness.tier import MIB, SHORT_DELETE_DELAY, TIERED, TIMEOUT_S, TierCluster
+from harness.writers import Writer, ends
 
-SETTINGS = {"remote.log.delete.delay.ms": 3_600_000}
 KEPT, TRIMMED, DELETED = ("kept", 0), ("trimmed", 0), ("deleted", 0)
 
 
-def clock(hours):
-    library = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
-    if library is None:
-        raise SetupError("libfaketime is not installed: `tests/install faketime`")
-    return {"LD_PRELOAD": str(library), "FAKETIME": f"{hours:+}h", "FAKETIME_DONT_FAKE_MONOTONIC": "1"} if hours else {}
-
-
-class EarlyNode(Node):
-    def join(self, nodes):
-        super().join(nodes)
-        self.env = clock(-6)
-
-
-def run(environment):
-    folder = environment.dir
+@pytest.mark.long
+def test_collector(tmp_path, rng):
     with (
-        Store(folder / "minio") as store,
+        Store(tmp_path / "minio") as store,
         Proxy(store, signs=True) as proxy,
         Proxy(store) as clone_proxy,
-        TierCluster(folder / "first", 1, proxy, SETTINGS, EarlyNode) as first,
+        TierCluster(tmp_path / "first", 1, proxy.settings, SHORT_DELETE_DELAY, env=shifted_clock(hours=-6)) as first,
     ):
-        node, writer, data = first.nodes[0], Writer(first, environment.random), f"{first.id}/data/"
+        node, writer, data = first.nodes[0], Writer(first, rng), f"{first.id}/data/"
 
         def add(key):
             """Returns the new objects."""
@@ -45,14 +31,14 @@ def run(environment):
             return set(store.names(data)) - before
 
         def continue_at(hours):
-            node.env = clock(hours)
+            node.env = shifted_clock(hours=hours)
             first.restart()
             first.await_catalog()
 
         clients.create_topics(first.bootstrap, [KEPT[0], TRIMMED[0], DELETED[0]], 1, TIERED)
         needed, unneeded = add(KEPT), add(TRIMMED) | add(DELETED)
         first.stop()
-        shutil.copytree(node.folder / node.data_folder, folder / "clone/node1" / node.data_folder)
+        shutil.copytree(node.data, tmp_path / "clone/node1/data")
         continue_at(-4)
         start = ends(writer.acknowledged)[TRIMMED]
         needed |= add(KEPT) | add(TRIMMED)
@@ -66,8 +52,8 @@ def run(environment):
         )
         expected = {KEPT: writer.acknowledged[KEPT], TRIMMED: writer.acknowledged[TRIMMED][start:]}
         readers.check(first, expected)
-        with TierCluster(folder / "clone", 1, clone_proxy, SETTINGS) as clone:
-            check_clone(environment, first, clone, clone_proxy)
+        with TierCluster(tmp_path / "clone", 1, clone_proxy.settings, SHORT_DELETE_DELAY) as clone:
+            check_clone(rng, first, clone, clone_proxy)
             expect("deleted objects of the first cluster", needed - set(store.names(data)), set())
             add(KEPT)
             first.restart()
@@ -76,12 +62,12 @@ def run(environment):
             check_claim(first, clone)
 
 
-def check_clone(environment, first, clone, proxy):
+def check_clone(rng, first, clone, proxy):
     """The clone does not know the newer objects, and its delete delay has passed."""
     clone.await_cause("foreign_catalog", "tier_foreign_catalog")
     local_start = clone.partitions(TRIMMED[0])[0]["local_start"]
     clone.run("topic", "delete", KEPT[0], "--yes")
-    writer = Writer(clone, environment.random)
+    writer = Writer(clone, rng)
     writer.write(*TRIMMED, 4 * MIB)
     listings = proxy.requests["list", "catalogs"]
     await_state(

@@ -5,9 +5,7 @@ import shutil
 import time
 from datetime import UTC, datetime
 
-import clients
 import readers
-import records
 from confluent_kafka import TopicCollection
 from confluent_kafka.admin import (
     AclBinding,
@@ -17,10 +15,10 @@ from confluent_kafka.admin import (
     ResourcePatternType,
     ResourceType,
 )
-from nodes import MIB, SMALL_DISK, TIMEOUT_S, TierCluster, expect, partitions
-from runner.common import Failure
-from store import Proxy, Store
-from writers import Writer, ends, merged
+from harness import OPTIONS, Failure, clients, expect, records
+from harness.object_store import Proxy, Store
+from harness.tier import MIB, SMALL_DISK, TIMEOUT_S, TierCluster, partitions
+from harness.writers import Writer, ends, merged
 
 SETTINGS = {
     "remote.log.backup.enable": "true",
@@ -31,20 +29,20 @@ COMPACTION = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.d
 TOPICS = ["orders", "payments", "prices", "scratch"]
 
 
-def run(environment):
-    with Store(environment.dir / "minio") as store, Proxy(store) as proxy:
-        with TierCluster(environment.dir / "lost", 3, proxy, SETTINGS) as lost:
-            contents, lost_id = Contents(lost, environment.random), lost.id
+def test_restore(tmp_path, rng):
+    with Store(tmp_path / "minio") as store, Proxy(store) as proxy:
+        with TierCluster(tmp_path / "lost", 3, proxy.settings, SETTINGS) as lost:
+            contents, lost_id = Contents(lost, rng), lost.id
             await_backup(lost)
             before_deletion, state = time.time(), describe(lost)
             lost.run("topic", "delete", "drafts", "--yes")
             lost.await_catalog()
         for node in lost.nodes:
-            shutil.rmtree(node.folder / node.data_folder)
+            shutil.rmtree(node.data)
         objects = store.names(f"{lost_id}/")
 
         def restored(name, size):
-            return TierCluster(environment.dir / name, size, proxy, SETTINGS)
+            return TierCluster(tmp_path / name, size, proxy.settings, SETTINGS)
 
         with restored("three", 3) as cluster:
             cluster.run("tier", "restore", lost_id, "--yes")
@@ -55,7 +53,7 @@ def run(environment):
                 False,
             )
             continued = contents.check_writes(cluster)
-            if environment.long:
+            if OPTIONS.long:
                 await_backup(cluster)
                 cluster.restart()
                 readers.check(cluster, continued)
@@ -72,7 +70,7 @@ def run(environment):
             contents.check(cluster, state)
             readers.check(cluster, contents.drafts)
             contents.check_writes(cluster)
-        if environment.long:
+        if OPTIONS.long:
             # The backup of a restored cluster also has the objects of the first one. This restore is interrupted.
             with restored("again", 3) as cluster:
                 interrupt_restore(cluster, proxy, second_id)
@@ -157,9 +155,9 @@ class Contents:
         records.write(writer.producer, "prices", [(b"0", None), (b"last", b"value")])
         self.teller.begin()
         self.teller.write("payments", 0, MIB // 16)
-        records.commit(cluster, "billing", "orders", 17)
+        records.await_commit(cluster, "billing", "orders", 17)
         # This group has read the open transaction, which the backup lacks.
-        records.commit(cluster, "ahead", "payments", ends(self.teller.acknowledged)["payments", 0])
+        records.await_commit(cluster, "ahead", "payments", ends(self.teller.acknowledged)["payments", 0])
         self.drafts = {("drafts", 0): writer.acknowledged["drafts", 0]}
         self.records = merged(
             {key: found for key, found in writer.acknowledged.items() if key[0] == "orders"}, self.teller.committed
@@ -168,10 +166,12 @@ class Contents:
 
     def add_metadata(self, cluster):
         for fields in [], [{"name": "amount", "type": "long", "default": 0}]:
-            (cluster.dir / "order.avsc").write_text(json.dumps({"type": "record", "name": "Order", "fields": fields}))
-            cluster.run("schema", "register", "orders-value", cluster.dir / "order.avsc", "--yes")
-        (cluster.dir / "password").write_text("a password of the test")
-        cluster.run("user", "create", "alice", "--password-file", cluster.dir / "password", "--yes")
+            (cluster.folder / "order.avsc").write_text(
+                json.dumps({"type": "record", "name": "Order", "fields": fields})
+            )
+            cluster.run("schema", "register", "orders-value", cluster.folder / "order.avsc", "--yes")
+        (cluster.folder / "password").write_text("a password of the test")
+        cluster.run("user", "create", "alice", "--password-file", cluster.folder / "password", "--yes")
         cluster.run("quota", "set", "user/alice", "producer_byte_rate=1000000", "--yes")
         admin = clients.admin(cluster.bootstrap)
         for created in admin.create_acls(

@@ -5,27 +5,26 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
-import clients
 import readers
-import records
 from confluent_kafka import ShareConsumer, TopicPartition
-from nodes import MIB, TIERED, TIMEOUT_S, TierCluster, expect
-from runner.common import Failure, await_state
-from store import Proxy, Store
-from writers import Writer, ends, merged
+from harness import OPTIONS, Failure, await_state, clients, expect, records
+from harness.faults import Environment
+from harness.object_store import Proxy, Store
+from harness.tier import MIB, TIERED, TIMEOUT_S, TierCluster
+from harness.writers import Writer, ends, merged
 
 PLAIN, TRANSACTIONS = ("plain", 0), ("transactions", 0)
 # The fault of the store, and whether a leader is killed during it.
 ROUNDS = [("hanging", True), ("503", False), ("slow", True), ("stopped", False), ("unanswered", False)]
 
 
-def run(environment):
+def test_faults(tmp_path, rng):
     with (
-        Store(environment.dir / "minio") as store,
+        Store(tmp_path / "minio") as store,
         Proxy(store) as proxy,
-        TierCluster(environment.dir / "cluster", 3, proxy) as cluster,
+        TierCluster(tmp_path / "cluster", 3, proxy.settings) as cluster,
     ):
-        environment.broker = cluster
+        environment = Environment(cluster, tmp_path, rng, OPTIONS.long)
         clients.create_topics(cluster.bootstrap, [PLAIN[0], TRANSACTIONS[0]], 1, TIERED)
         load = Load(environment)
         load.write(3 * MIB)
@@ -83,7 +82,7 @@ class Load:
 def write_with_faults(environment, proxy, load):
     """A fault lasts until its records are acknowledged, so a producer or a start that waits for the store fails the test."""
     rounds, stopping, old = list(ROUNDS), threading.Event(), load.committed()
-    if environment.long:
+    if OPTIONS.long:
         rounds += environment.random.sample([(fault, True) for fault, _ in ROUNDS] * 2, 2 * len(ROUNDS))
 
     def read_old_records():
@@ -103,7 +102,7 @@ def write_with_faults(environment, proxy, load):
                 with proxy.failing(fault):
                     await_state(f"a request to the store ({fault})", lambda: proxy.affected, TIMEOUT_S)
                     load.write(3 * MIB // 2, kill if kills else lambda: None)
-                if environment.long:
+                if OPTIONS.long:
                     environment.broker.await_tiered(ends(load.writer.acknowledged))
         finally:
             stopping.set()
@@ -112,7 +111,7 @@ def write_with_faults(environment, proxy, load):
 
 def check_replicas(cluster, java, load):
     """A consumer that names a rack must get all bytes from that node."""
-    cluster.run("cluster", "health", "--wait", "60s")
+    cluster.await_health()
     for isolation, expected in (
         ("read_committed", load.committed()),
         ("read_uncommitted", {TRANSACTIONS: load.acknowledged()[TRANSACTIONS]}),
@@ -181,7 +180,7 @@ def check_deletion(environment, proxy, java, written):
             [TopicPartition(*PLAIN, kept[0].offset)], request_timeout=TIMEOUT_S
         ).values():
             expect("the start after DeleteRecords", result.result(TIMEOUT_S).low_watermark, kept[0].offset)
-    if environment.long:
+    if OPTIONS.long:
         environment.kill_all_nodes()
     expect("the earliest offset", java.offset(*PLAIN, -2), kept[0].offset)
     expect("the offset for the time of a deleted record", java.offset(*PLAIN, written[0].timestamp), kept[0].offset)

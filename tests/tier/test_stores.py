@@ -9,46 +9,28 @@ from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from random import Random
-from types import SimpleNamespace
 
-import clients
 import clouds
 import readers
-import records
-from nodes import MIB, TIERED, Node, TierCluster, expect, partitions
-from runner.common import Failure
-from store import BUCKET
-from suite import Environment
-from writers import Writer, ends
+from harness import Failure, clients, expect
+from harness.object_store import BUCKET
+from harness.tier import MIB, TIERED, TierCluster, partitions
+from harness.writers import Writer, ends
 
 TOPIC = "orders"
 S3 = {"url": f"s3://{BUCKET}", "access.key": "id", "secret.key": "secret"}
 ENTRA_REASON = "AADSTS700213: No matching federated identity record found for presented assertion subject"
 
 
-def run(environment: Environment) -> None:
-    failures = []
-    for check in check_refused_delete, check_certificate_file, check_refused_login:
-        folder = environment.dir / check.__name__
-        folder.mkdir()
-        try:
-            check(folder, environment.random)
-        except Failure as failure:
-            failures.append(f"{check.__name__}: {failure}")
-
-    if failures:
-        raise Failure("\n".join(failures))
-
-
-def check_refused_delete(folder: Path, random: Random) -> None:
+def test_refused_delete(tmp_path: Path, rng: Random) -> None:
     """Local retention continues while the status shows the fault."""
     with (
         clouds.mock(BUCKET, lambda request: request.command != "DELETE") as port,
-        single_node(folder, S3 | {"endpoint": f"http://127.0.0.1:{port}"}, {}) as cluster,
+        single_node(tmp_path, S3 | {"endpoint": f"http://127.0.0.1:{port}"}, {}) as cluster,
     ):
         cluster.refused("doctor", naming="s3:DeleteObject")
-        writer = fill_topic(cluster, random)
-        records.flush(cluster.nodes[0])
+        writer = fill_topic(cluster, rng)
+        cluster.nodes[0].flush()
 
         def has_left_disk(status: dict) -> bool:
             return any(one["local_start"] > 0 and one["local_bytes"] < 3 * MIB for one in partitions(status, TOPIC))
@@ -60,13 +42,13 @@ def check_refused_delete(folder: Path, random: Random) -> None:
         readers.check(cluster, writer.acknowledged)
 
 
-def check_certificate_file(folder: Path, random: Random) -> None:
+def test_certificate_file(tmp_path: Path, rng: Random) -> None:
     """A self-signed certificate is trusted if SSL_CERT_FILE has it, and not if that file has another one with the same name."""
-    key, certificate = clouds.certificate(folder)
+    key, certificate = clouds.certificate(tmp_path)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
 
-    other_folder = folder / "other"
+    other_folder = tmp_path / "other"
     other_folder.mkdir()
     _, other_certificate = clouds.certificate(other_folder)
 
@@ -75,15 +57,15 @@ def check_certificate_file(folder: Path, random: Random) -> None:
         with single_node(other_folder, storage, {"SSL_CERT_FILE": str(other_certificate)}) as cluster:
             cluster.refused("doctor", naming="certificate")
 
-        with single_node(folder, storage, {"SSL_CERT_FILE": str(certificate)}) as cluster:
+        with single_node(tmp_path, storage, {"SSL_CERT_FILE": str(certificate)}) as cluster:
             cluster.run("doctor")
-            writer = fill_topic(cluster, random)
+            writer = fill_topic(cluster, rng)
             cluster.await_tiered(ends(writer.acknowledged))
 
 
-def check_refused_login(folder: Path, _: Random) -> None:
+def test_refused_login(tmp_path: Path) -> None:
     """`doctor` shows the reason of Entra. A role in the storage account would not help."""
-    token_file = folder / "token"
+    token_file = tmp_path / "token"
     token_file.write_text("the token of a test")
 
     with refusing_entra() as authority, clouds.mock(BUCKET, lambda _: False) as port:
@@ -99,7 +81,7 @@ def check_refused_login(folder: Path, _: Random) -> None:
             "AZURE_CLIENT_ID": "client",
             "AZURE_TENANT_ID": "tenant",
         }
-        with single_node(folder, storage, variables) as cluster:
+        with single_node(tmp_path, storage, variables) as cluster:
             doctor = cluster.attempt("doctor")
 
     output = " ".join((doctor.stdout + doctor.stderr).split())
@@ -112,13 +94,7 @@ def check_refused_login(folder: Path, _: Random) -> None:
 def single_node(folder: Path, storage: dict[str, str], variables: dict[str, str]) -> TierCluster:
     """`storage` has the keys after `remote.log.storage.`. Only the node gets the variables."""
 
-    class NodeWithVariables(Node):
-        def launch(self) -> None:
-            self.env |= variables
-            super().launch()
-
-    place = SimpleNamespace(settings={f"remote.log.storage.{key}": value for key, value in storage.items()})
-    return TierCluster(folder / "cluster", 1, place, node_type=NodeWithVariables)
+    return TierCluster(folder / "cluster", 1, clouds.storage_settings(storage), env=variables)
 
 
 def fill_topic(cluster: TierCluster, random: Random) -> Writer:
