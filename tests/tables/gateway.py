@@ -5,9 +5,9 @@ import ssl
 import time
 from contextlib import closing
 
-from nodes import TIMEOUT_S
-from runner.http_server import Server
-from security.identity_provider import AUDIENCE, ISSUER, IdentityProvider
+from harness.http_server import Server
+from harness.identity_provider import AUDIENCE, ISSUER, IdentityProvider
+from harness.tier import TIMEOUT_S
 from tables import key_store, password
 
 PREFIX = "/teams/kafka"

@@ -11,10 +11,9 @@ from decimal import Decimal
 from typing import NamedTuple
 
 import fastavro
-import records
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
-from nodes import TIMEOUT_S, expect
-from runner.common import await_state
+from harness import await_state, expect, records
+from harness.tier import TIMEOUT_S
 
 # The first commits with a later version of a schema.
 RETYPED_FROM = 2
@@ -129,7 +128,7 @@ def write(cluster, random):
 
 
 def write_commits(cluster, histories):
-    registry = SchemaRegistryClient({"url": cluster.nodes[0].url})
+    registry = SchemaRegistryClient({"url": cluster.nodes[0].registry_url})
     registry.set_compatibility(level="NONE")
     producer = records.producer(cluster)
     for history in histories:

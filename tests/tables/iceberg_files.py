@@ -7,6 +7,7 @@ from decimal import Decimal
 
 import pyarrow as pa
 import pyarrow.parquet as pq
+from harness import expect
 from iceberg_schemas import (
     can_become,
     decimal_digits,
@@ -14,7 +15,6 @@ from iceberg_schemas import (
     partition_type,
     require,
 )
-from nodes import expect
 
 FILE_PATH_ID = 2147483546
 POSITION_ID = 2147483545

@@ -4,8 +4,7 @@ import re
 from itertools import pairwise
 from typing import NamedTuple
 
-from nodes import expect
-from runner.common import Failure
+from harness import Failure, expect
 
 FIELD_ID_MAX = 2147483447
 PRIMITIVES = {

@@ -1,28 +1,24 @@
-"""Clusters with tables, and readers in this process with the settings that `chronik table connect` prints."""
+"""Clusters with tables, and comparisons of the rows that readers find in them."""
 
-import functools
-import itertools
 import json
 import os
-import sysconfig
 import urllib.error
 import urllib.request
 from contextlib import contextmanager
 from pathlib import Path
-from types import SimpleNamespace
 
-import clients
-import duckdb
-import pyarrow as pa
-import records
-from nodes import TIMEOUT_S, Node, TierCluster, expect
-from runner.cluster import DIRECT
-from runner.common import Failure, await_state, command
-from store import ACCESS_KEY, REGION, SECRET_KEY
+from harness import Failure, await_state, clients, command, expect, records
+from harness.node import DIRECT
+from harness.table_readers import READERS, DuckDb, PyIceberg
+from harness.tier import TIMEOUT_S, TierCluster
 
-# In place of a proxy: the node uses its folder `remote`.
-NO_STORE = SimpleNamespace(settings={})
-SETTINGS = {"table.commit.interval.ms": 300, "log.retention.ms": -1, "log.message.timestamp.after.max.ms": 2**63 - 1}
+SETTINGS = {
+    # Commits follow the records closely.
+    "table.commit.interval.ms": 300,
+    # Records have timestamps far in the past and in the future.
+    "log.retention.ms": -1,
+    "log.message.timestamp.after.max.ms": 2**63 - 1,
+}
 
 
 def password(user):
@@ -65,8 +61,10 @@ def key_store(folder):
 
 
 class TableCluster(TierCluster):
-    def __init__(self, folder, replicas=1, proxy=NO_STORE, settings=None, node_type=Node):
-        super().__init__(folder, replicas, proxy, SETTINGS | (settings or {}), node_type)
+    """Without `storage`, the node uses its folder `remote`."""
+
+    def __init__(self, folder, size=1, storage=None, settings=None, **options):
+        super().__init__(folder, size, storage or {}, SETTINGS | (settings or {}), **options)
         self.printed = {}
 
     def create(self, topic, partitions=1, config=None):
@@ -93,7 +91,7 @@ class TableCluster(TierCluster):
         return self.await_output(what, ["table", "status"], matching)
 
     def status(self, topic):
-        return self.await_table(f"the status of {topic}", topic)
+        return {table["name"]: table for table in self.report("table", "status")}[topic]
 
     def await_problem(self, kind):
         await_state(
@@ -130,27 +128,14 @@ class TableCluster(TierCluster):
         await_state(f"a snapshot of {topic} with {operation}", has_operation, TIMEOUT_S, every_s=0.2)
 
 
-class LoginNode(Node):
-    """Has TLS on all listeners if it has a key store."""
-
-    def join(self, nodes):
-        super().join(nodes)
-        has_tls = "ssl.keystore.location" in self.settings
-        self.protocol = "SASL_SSL" if has_tls else "SASL_PLAINTEXT"
-        self.settings |= {
-            "listeners": f"{self.protocol}://{self.address}",
-            "admin.listener": "https://" * has_tls + self.admin_address,
-        }
-
-
 class LoginCluster(TableCluster):
-    """One node with logins and rights. Commands run as `user`."""
+    """One node with logins and rights. Commands run as `user`. With a key store, all listeners have TLS."""
 
-    def __init__(self, folder, proxy=NO_STORE, settings=None):
+    def __init__(self, folder, storage=None, settings=None):
         super().__init__(
             folder,
             1,
-            proxy,
+            storage,
             {
                 "sasl.enabled.mechanisms": "SCRAM-SHA-512",
                 "super.users": "User:admin",
@@ -158,10 +143,16 @@ class LoginCluster(TableCluster):
                 "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             }
             | (settings or {}),
-            LoginNode,
         )
         self.user = "admin"
         self.sasl = None
+
+        node = self.nodes[0]
+        has_tls = "ssl.keystore.location" in self.settings
+        self.protocol = "SASL_SSL" if has_tls else "SASL_PLAINTEXT"
+        node.listeners = [self.protocol]
+        if has_tls:
+            node.settings["admin.listener"] = f"https://{node.admin_address}"
 
     @contextmanager
     def logged_in(self, sasl):
@@ -170,20 +161,20 @@ class LoginCluster(TableCluster):
         yield
         self.sasl = None
 
-    def begin(self, *arguments):
+    def command_words(self, arguments):
         sasl = self.sasl or {
             "sasl.mechanism": "SCRAM-SHA-512",
             "sasl.username": self.user,
             "sasl.password": password(self.user),
         }
-        login = {"security.protocol": self.nodes[0].protocol} | sasl
-        if self.nodes[0].protocol == "SASL_SSL":
+        login = {"security.protocol": self.protocol} | sasl
+        if self.protocol == "SASL_SSL":
             login["ssl.truststore.location"] = os.environ["SSL_CERT_FILE"]
-        return super().begin(*arguments, *(f"-X{key}={value}" for key, value in login.items()))
+        return super().command_words([*arguments, *(f"-X{key}={value}" for key, value in login.items())])
 
     def add_user(self, user, operations, *topics):
-        (self.dir / "password").write_text(password(user))
-        self.run("user", "create", user, "--password-file", self.dir / "password", "--yes")
+        (self.folder / "password").write_text(password(user))
+        self.run("user", "create", user, "--password-file", self.folder / "password", "--yes")
         for topic in topics:
             self.run("acl", "grant", user, operations, f"topic:{topic}", "--yes")
 

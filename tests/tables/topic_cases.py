@@ -1,36 +1,33 @@
-"""Cases that share a node, each with its own topic: its records, queries of its table, and its problems."""
+"""Fixtures for the cases of a file that share a node, each with its own topic: its records, queries of its table, and its problems."""
 
-import json
 import re
 import shlex
 import struct
-import traceback
 
+import pytest
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
-from nodes import expect
-from runner.common import Failure
+from harness import Failure, expect
 from tables import TableCluster
 
 # A printed command with one of these keys accepts a problem. The other commands cure it.
 ACCEPTING = re.compile(r"table\.accepted\.columns|table\.error\.percent\.max")
 
 
-def run_cases(environment, cases):
-    """Runs all cases, also after a failure. No case may leave a problem."""
-    failures = []
-    with TableCluster(environment.dir / "cluster") as cluster:
-        readers = cluster.readers()
-        for case in cases:
-            try:
-                case(Topic(cluster, readers, case.__name__))
-            except Failure as failure:
-                failures.append(f"{case.__name__}: {failure}")
-            except Exception:  # noqa: BLE001 (each reader has its own errors)
-                failures.append(f"{case.__name__}: {traceback.format_exc()}")
+@pytest.fixture(scope="module")
+def shared_cluster(tmp_path_factory, request):
+    with TableCluster(tmp_path_factory.mktemp(request.path.stem)) as cluster:
+        yield cluster
 
-        if failures:
-            raise Failure("\n".join([f"{len(failures)} of {len(cases)} cases", *failures]))
-        check_no_problem(cluster, readers)
+
+@pytest.fixture(scope="module")
+def readers(shared_cluster):
+    return shared_cluster.readers()
+
+
+@pytest.fixture
+def topic(shared_cluster, readers, request):
+    """It has the name of the case, and is not created yet."""
+    return Topic(shared_cluster, readers, request.node.name.removeprefix("test_"))
 
 
 def check_no_problem(cluster, readers):
@@ -40,7 +37,7 @@ def check_no_problem(cluster, readers):
     marker.add([{"value": "{"}] * 100)
     marker.await_problem("table_error_rows")
 
-    health = json.loads(cluster.attempt("cluster", "health", "-f", "json").stdout)
+    health = cluster.report("cluster", "health")
     others = [
         problem for problem in health["details"] if problem["kind"].startswith("table_") and not marker.has(problem)
     ]
@@ -62,7 +59,7 @@ class Topic:
 
     def register(self, kind, text, subject=None):
         """Returns the bytes that precede a value of this schema."""
-        registry = SchemaRegistryClient({"url": self.cluster.nodes[0].url})
+        registry = SchemaRegistryClient({"url": self.cluster.nodes[0].registry_url})
         return struct.pack(">bi", 0, registry.register_schema(subject or f"{self.name}-value", Schema(text, kind)))
 
     def add(self, messages):

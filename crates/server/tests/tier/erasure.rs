@@ -1,4 +1,4 @@
-//! Erasure of journals and of the rows of tables. `tests/tables/erasure.py` also searches the store.
+//! Erasure of journals and of the rows of tables. `tests/tables/test_erasure.py` also searches the store.
 
 use std::{fs, path::Path};
 

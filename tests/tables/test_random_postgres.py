@@ -11,8 +11,8 @@ from functools import partial
 from typing import NamedTuple
 
 import debezium
-from nodes import expect
-from runner.common import Failure, eventually
+import pytest
+from harness import Failure, eventually, expect
 from tables import TableCluster
 from topic_cases import Topic, check_no_problem
 
@@ -145,12 +145,13 @@ class Source:
         self.execute(self.insert(self.new_key()), "TRUNCATE {0}", *(self.insert(row["id"]) for row in self.rows()[::2]))
 
 
-def run(environment):
+@pytest.mark.long
+def test_random_postgres(tmp_path, rng):
     with (
-        debezium.Database(environment.dir / "postgres") as database,
-        TableCluster(environment.dir / "cluster") as cluster,
+        debezium.Database(tmp_path / "postgres") as database,
+        TableCluster(tmp_path / "cluster") as cluster,
     ):
-        source = Source(database, environment.random, environment.dir / "statements.sql")
+        source = Source(database, rng, tmp_path / "statements.sql")
         source.create()
 
         readers = cluster.readers()
@@ -159,7 +160,7 @@ def run(environment):
             topic.create({"table.mode": "debezium"}, partitions=3)
 
         with debezium.worker(
-            environment.dir, cluster, database, {table: {"skipped.operations": "none"} for table in TABLES}
+            tmp_path, cluster, database, {table: {"skipped.operations": "none"} for table in TABLES}
         ) as connect:
             connect.launch()
             for table in TABLES:

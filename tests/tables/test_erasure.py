@@ -6,17 +6,16 @@ import json
 import time
 
 import pyarrow.parquet as pq
-from collector import SETTINGS as COLLECTOR
-from collector import clock
-from nodes import TIMEOUT_S, expect
-from runner.common import Failure, Late, await_state
-from store import Proxy, Store
+import pytest
+from harness import Failure, Late, await_state, expect
+from harness.faketime import shifted_clock
+from harness.object_store import Proxy, Store
+from harness.tier import SHORT_DELETE_DELAY, TIMEOUT_S
 from tables import TableCluster
-from take_over import node_at
 
 ERASED, KEPT = "erased.person@example.com", "kept.person@example.com"
 FIRST_HOUR = -130
-SETTINGS = COLLECTOR | {
+SETTINGS = SHORT_DELETE_DELAY | {
     "remote.log.backup.enable": "true",
     "journal.erase.interval.ms": 1000,
     "log.segment.delete.delay.ms": 0,
@@ -37,7 +36,7 @@ def texts(name, content):
 def places(cluster, store, value):
     files = {f"object {name}": store.object("GET", name) for name in store.names("")}
     for node in cluster.nodes:
-        for path in (node.folder / node.data_folder).rglob("*"):
+        for path in node.data.rglob("*"):
             try:
                 files[str(path)] = path.read_bytes()
             except OSError:
@@ -51,11 +50,12 @@ def person(mail, key, hour=FIRST_HOUR):
     return {"key": key, "value": mail and json.dumps({"mail": mail}), "timestamp": timestamp_ms}
 
 
-def run(environment):
+@pytest.mark.long
+def test_erasure(tmp_path):
     with (
-        Store(environment.dir / "minio") as store,
+        Store(tmp_path / "minio") as store,
         Proxy(store, signs=True) as proxy,
-        TableCluster(environment.dir / "main", 3, proxy, SETTINGS, node_at(FIRST_HOUR)) as cluster,
+        TableCluster(tmp_path / "main", 3, proxy.settings, SETTINGS, env=shifted_clock(hours=FIRST_HOUR)) as cluster,
     ):
         topics = {"orders": {}, "people": COMPACTED, "deleted": {}, "scratch": {"table.enable": "false"}}
         for topic, config in topics.items():
@@ -90,7 +90,7 @@ def run(environment):
 
 def continue_at(cluster, hours):
     for node in cluster.nodes:
-        node.env = clock(hours)
+        node.env = shifted_clock(hours=hours)
     cluster.restart()
     cluster.write("people", [person(KEPT, "2", hours)])
     cluster.sync("orders", "people")

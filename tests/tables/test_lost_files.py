@@ -2,19 +2,21 @@
 
 import re
 
-from nodes import TIMEOUT_S, expect
-from runner.common import await_state
-from store import Proxy, Store
+import pytest
+from harness import await_state, expect
+from harness.object_store import Proxy, Store
+from harness.tier import TIMEOUT_S
 from tables import TableCluster, check, consumed, objects
 
 SETTINGS = {"remote.log.check.interval.ms": 1000}
 
 
-def run(environment):
+@pytest.mark.long
+def test_lost_files(tmp_path):
     with (
-        Store(environment.dir / "minio") as store,
+        Store(tmp_path / "minio") as store,
         Proxy(store) as proxy,
-        TableCluster(environment.dir / "cluster", 1, proxy, SETTINGS) as cluster,
+        TableCluster(tmp_path / "cluster", 1, proxy.settings, SETTINGS) as cluster,
     ):
         readers = cluster.readers()
 

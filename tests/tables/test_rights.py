@@ -8,11 +8,12 @@ from pathlib import Path
 from urllib.parse import urlencode
 
 import duckdb
-from nodes import TIMEOUT_S, expect
+from harness import Failure, await_state, expect
+from harness.object_store import ACCESS_KEY, BUCKET, SECRET_KEY, Proxy, Store
+from harness.table_readers import DuckDb, PyIceberg
+from harness.tier import TIMEOUT_S
 from pyiceberg.exceptions import ForbiddenError
-from runner.common import Failure, await_state
-from store import ACCESS_KEY, BUCKET, SECRET_KEY, Proxy, Store
-from tables import DuckDb, LoginCluster, PyIceberg, check, password, request
+from tables import LoginCluster, check, password, request
 
 TABLES = "/v1/namespaces/topics/tables"
 
@@ -45,14 +46,14 @@ class Session:
         )
 
 
-def run(environment):
+def test_rights(tmp_path):
     certificate = Path(os.environ["SSL_CERT_FILE"])
-    (environment.dir / "node.pem").write_text(certificate.with_name("key.pem").read_text() + certificate.read_text())
-    settings = {"ssl.keystore.location": environment.dir / "node.pem", "remote.log.backup.enable": "true"}
+    (tmp_path / "node.pem").write_text(certificate.with_name("key.pem").read_text() + certificate.read_text())
+    settings = {"ssl.keystore.location": tmp_path / "node.pem", "remote.log.backup.enable": "true"}
     with (
-        Store(environment.dir / "minio") as store,
+        Store(tmp_path / "minio") as store,
         Proxy(store) as proxy,
-        LoginCluster(environment.dir / "cluster", proxy, settings) as cluster,
+        LoginCluster(tmp_path / "cluster", proxy.settings, settings) as cluster,
     ):
         for topic in "orders", "salaries":
             cluster.run("topic", "create", topic, "-c", "table.enable=true")

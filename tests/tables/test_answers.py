@@ -7,11 +7,10 @@ from decimal import Decimal
 import connect_json
 from confluent_kafka.schema_registry.confluent.type import decimal_pb2
 from connect_json import decimal, scalar, struct
-from evolution import compiled
-from nodes import expect
-from runner.common import eventually
+from harness import eventually, expect
+from protobuf_messages import compiled
 from tables import objects
-from topic_cases import run_cases
+from topic_cases import check_no_problem
 
 HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS
@@ -36,27 +35,7 @@ ORDER = struct(
 )
 
 
-def run(environment):
-    run_cases(
-        environment,
-        [
-            protobuf_decimals,
-            envelope,
-            envelope_alone,
-            protobuf_without_id,
-            protobuf_before_its_schema,
-            text,
-            binary,
-            backlog,
-            backlog_without_partitions,
-            backlog_by_value,
-            day_of_field,
-            hour_of_field,
-        ],
-    )
-
-
-def protobuf_decimals(topic):
+def test_protobuf_decimals(topic):
     topic.create()
     header = topic.register("PROTOBUF", PRICE)
 
@@ -72,12 +51,12 @@ def protobuf_decimals(topic):
     expect("the columns", topic.columns(), {"price": "decimal(38, 9)"})
 
 
-def envelope(topic):
+def test_envelope(topic):
     topic.create()
     check_envelope(topic, [*ORDER.payload, "schema", "payload"])
 
 
-def envelope_alone(topic):
+def test_envelope_alone(topic):
     topic.create({"table.value.format": "json"})
     check_envelope(topic, ORDER.payload)
 
@@ -90,10 +69,10 @@ def check_envelope(topic, columns):
     topic.check_answer("epoch_ms(created)", ORDER.payload["created"])
 
 
-def protobuf_without_id(topic):
+def test_protobuf_without_id(topic):
     topic.create({"table.value.format": "protobuf:logs.LogsData"})
     topic.register("PROTOBUF", LOGS)
-    logs_data = compiled(topic.cluster.dir, LOGS, "logs.LogsData")
+    logs_data = compiled(topic.cluster.folder, LOGS, "logs.LogsData")
 
     log_records = [
         {"time_unix_nano": 1_700_000_000_123_456_789, "body": {"string_value": "started"}, "trace_id": b"\x00\xff"},
@@ -109,7 +88,7 @@ def protobuf_without_id(topic):
     expect(f"whether {third} has the recursive value", "inner" in str(third), True)
 
 
-def protobuf_before_its_schema(topic):
+def test_protobuf_before_its_schema(topic):
     """The table waits for the schema. A message with only defaults has no bytes."""
     topic.create({"table.value.format": "protobuf"})
     topic.cluster.write(topic.name, [{"value": b""}, {"value": b"\x08\x07"}])
@@ -122,12 +101,12 @@ def protobuf_before_its_schema(topic):
     topic.check_rows([{"number": 0}, {"number": 7}])
 
 
-def text(topic):
+def test_text(topic):
     """Lines stay text even if they look like JSON or begin like a schema ID."""
     check_values(topic, "text", ["", "\0\0\0\0\1a", '"quoted"', "404", "GET /größe 200", '{"level": "warn"}'])
 
 
-def binary(topic):
+def test_binary(topic):
     check_values(topic, "binary", [b"", b"\0\0\0\0\1a", b"{}", b"\xff\xfe"])
 
 
@@ -155,7 +134,7 @@ def add_backlog(topic, config):
     return {message["timestamp"] // DAY_MS for message in messages}
 
 
-def backlog(topic):
+def test_backlog(topic):
     days = add_backlog(topic, {})
     await_partitions(topic, dict.fromkeys(days, 10))
 
@@ -166,11 +145,11 @@ def backlog(topic):
     await_partitions(topic, dict.fromkeys(sorted(days)[-7:], 10))
 
 
-def backlog_without_partitions(topic):
+def test_backlog_without_partitions(topic):
     check_retention(topic, "none")
 
 
-def backlog_by_value(topic):
+def test_backlog_by_value(topic):
     check_retention(topic, "identity(region)")
     expect("the partitions", set(topic.rows_by_partition()), {"r0", "r1"})
 
@@ -181,7 +160,7 @@ def check_retention(topic, partition_by):
     eventually(lambda: topic.check_answer("count(*) FILTER (age < 7), count(*) FILTER (age >= 9)", 70, 0))
 
 
-def day_of_field(topic):
+def test_day_of_field(topic):
     """The day is that of UTC."""
     topic.create({"table.partition.by": "day(created)"})
     times = ["1969-12-31T23:59:59Z", "2024-02-29T12:00:00Z", "2024-03-01T01:00:00+02:00", "2024-03-01T00:00:00Z", None]
@@ -192,7 +171,7 @@ def day_of_field(topic):
     topic.check_rows([{"id": 4}], "created IS NULL")
 
 
-def hour_of_field(topic):
+def test_hour_of_field(topic):
     topic.create({"table.partition.by": "hour(created)"})
     hour = 19_783 * 24
     topic.add(objects({"created": hour * HOUR_MS + milliseconds} for milliseconds in (-2, -1, 0)))
@@ -203,3 +182,7 @@ def hour_of_field(topic):
 
 def await_partitions(topic, expected):
     eventually(lambda: expect("the rows of each partition", topic.rows_by_partition(), expected))
+
+
+def test_no_problem_is_left(shared_cluster, readers):
+    check_no_problem(shared_cluster, readers)

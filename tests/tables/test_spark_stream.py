@@ -4,11 +4,12 @@ import json
 import time
 from decimal import Decimal
 
-import records
+import pytest
 from confluent_kafka.schema_registry import SchemaRegistryClient
 from engines import spark
+from harness import expect, records
+from harness.tier import TIMEOUT_S
 from histories import AvroValue, encode_avro
-from nodes import TIMEOUT_S, expect
 from tables import TableCluster
 
 TOPIC = "shop.events"
@@ -20,23 +21,24 @@ FIRST_COMMITS = 10
 LATER_COMMITS = 120
 
 
-def run(environment):
-    with TableCluster(environment.dir / "cluster") as cluster:
-        check_history(environment, cluster)
-        check_retyped(environment, cluster)
+@pytest.mark.long
+def test_spark_stream(tmp_path):
+    with TableCluster(tmp_path / "cluster") as cluster:
+        check_history(tmp_path, cluster)
+        check_retyped(tmp_path, cluster)
 
 
-def check_history(environment, cluster):
+def check_history(folder, cluster):
     cluster.create(TOPIC, 1, {"table.partition.by": "identity(region)", "table.commit.interval.ms": "100"})
     settings = {"c": cluster.connect("spark")}
     # The batches of the second stream end within snapshots.
     streams = [
-        stream(environment.dir / "whole", {}),
-        stream(environment.dir / "parts", {"streaming-max-files-per-micro-batch": 37}),
+        stream(folder / "whole", {}),
+        stream(folder / "parts", {"streaming-max-files-per-micro-batch": 37}),
     ]
 
     first = write(cluster, range(FIRST_COMMITS))
-    for found in spark(environment.dir / "first", settings, streams):
+    for found in spark(folder / "first", settings, streams):
         expect("the rows of a new stream", found, first)
     start = cluster.snapshots(TOPIC)[-1]["snapshot-id"]
 
@@ -50,7 +52,7 @@ def check_history(environment, cluster):
 
     appends = {"table": TABLE, "columns": ["_kafka_offset", "region"], "options": {"start-snapshot-id": start}}
     changes = appends | {"table": f"{TABLE}.changes", "columns": ["_change_type", *appends["columns"]]}
-    *resumed, appended, changed = spark(environment.dir / "later", settings, [*streams, appends, changes])
+    *resumed, appended, changed = spark(folder / "later", settings, [*streams, appends, changes])
 
     for found in resumed:
         expect("the rows of a resumed stream", found, later)
@@ -58,9 +60,9 @@ def check_history(environment, cluster):
     expect("the changelog", changed, [["DELETE", *row] for row in removed] + [["INSERT", *row] for row in later])
 
 
-def check_retyped(environment, cluster):
+def check_retyped(folder, cluster):
     """A stream must stop at a column with a new ID, because it could read null in its place."""
-    registry = SchemaRegistryClient({"url": cluster.nodes[0].url})
+    registry = SchemaRegistryClient({"url": cluster.nodes[0].registry_url})
     registry.set_compatibility(level="NONE")
     cluster.create("prices")
 
@@ -72,13 +74,13 @@ def check_retyped(environment, cluster):
         cluster.sync("prices")
 
     settings = {"c": cluster.connect("spark")}
-    query = stream(environment.dir / "prices", {}) | {"table": "c.topics.prices", "columns": ["double(price)"]}
+    query = stream(folder / "prices", {}) | {"table": "c.topics.prices", "columns": ["double(price)"]}
     write_price("1.25", 2)
-    expect("the rows before the change", spark(environment.dir / "narrow", settings, [query]), [[[1.25]]])
+    expect("the rows before the change", spark(folder / "narrow", settings, [query]), [[[1.25]]])
 
     write_price("2.0625", 4)
     skipping = query | {"options": {"streaming-skip-overwrite-snapshots": "true"}}
-    stopped, resumed = spark(environment.dir / "wide", settings, [query, skipping])
+    stopped, resumed = spark(folder / "wide", settings, [query, skipping])
     expect(f"whether the stream stops ({stopped!r:.500})", "Cannot process overwrite snapshot" in stopped, True)
     expect("the rows after the change", resumed, [[2.0625]])
 

@@ -4,21 +4,14 @@ import json
 import re
 import struct
 
+import pytest
 import topic_cases
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
-from nodes import expect
-from runner.common import Failure, eventually
-from tables import TableCluster, check, objects, project
+from harness import Failure, eventually, expect
+from tables import check, objects, project
 
 HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS
-
-
-def run(environment):
-    with TableCluster(environment.dir / "cluster") as cluster:
-        readers = cluster.readers()
-        for case in undecodable, changing_types, many_names, odd_names, wild_timestamps, bad_keys:
-            case(Topic(cluster, readers, case.__name__), environment.random)
 
 
 class Topic(topic_cases.Topic):
@@ -50,14 +43,19 @@ class Topic(topic_cases.Topic):
         return found[:-1]
 
 
+@pytest.fixture
+def topic(topic):
+    return Topic(topic.cluster, topic.readers, topic.name)
+
+
 def fields(row):
     return {
         name: value for name, value in row.items() if value is not None and not re.fullmatch(r"_kafka_[a-z_]+", name)
     }
 
 
-def undecodable(topic, random):
-    registry = SchemaRegistryClient({"url": topic.cluster.nodes[0].url})
+def test_undecodable(topic, rng):
+    registry = SchemaRegistryClient({"url": topic.cluster.nodes[0].registry_url})
     registry.set_compatibility(f"{topic.name}-value", "NONE")
 
     def register(subject, **types):
@@ -86,7 +84,7 @@ def undecodable(topic, random):
         nulls + b"\xfe" * 8 + b"\x01\x00",
     ]
     arbitrary = [b"", b'{"deep": ' + b"[" * 5000 + b"]" * 5000 + b"}", b'{"huge": 1e999}', b'{"half": "\\ud800"}']
-    arbitrary += [random.choice([b"", own]) + random.randbytes(random.randrange(1, 20)) for _ in range(200)]
+    arbitrary += [rng.choice([b"", own]) + rng.randbytes(rng.randrange(1, 20)) for _ in range(200)]
     first, null, *others = topic.rows_of([{"value": value} for value in [valid, None, *bad, *arbitrary]])
     expect("the valid record", (first["number"], first["text"], first["_kafka_error"]), (7, "ab", None))
     expect("the null value", (fields(null), null["_kafka_error"]), ({}, None))
@@ -95,7 +93,7 @@ def undecodable(topic, random):
     expect("columns of failed decodings", {"foreign", "partial"} & set(first), set())
 
 
-def changing_types(topic, _):
+def test_changing_types(topic):
     amounts = [12, 12.5, "12", True, {"a": [1]}, [1, "b"], 2**53 + 1, -(2**63), 13]
     found = topic.rows_of(objects({"amount": amount} for amount in amounts))
     for amount, row in zip(amounts, found):
@@ -110,7 +108,7 @@ def changing_types(topic, _):
     topic.cluster.await_problem("table_type_conflict")
 
 
-def many_names(topic, _):
+def test_many_names(topic):
     """10,000 names in one record, and 10,000 others in 500."""
     values = [
         {"good": "first"},
@@ -125,7 +123,7 @@ def many_names(topic, _):
     expect("the columns for fields", sum(not name.startswith("_kafka_") for name in found[0]), 181)
 
 
-def odd_names(topic, _):
+def test_odd_names(topic):
     names = [
         "id",
         "ID",
@@ -169,12 +167,12 @@ def odd_names(topic, _):
         raise Failure(f"columns with other characters than lower case letters, digits and _: {odd}")
 
 
-def wild_timestamps(topic, random):
+def test_wild_timestamps(topic, rng):
     """Up to the year 9999, a timestamp must be exact, and its row must reach the partition of its hour."""
     exact = [
         1,
         253_402_300_799_999,
-        *(day * DAY_MS + random.randrange(DAY_MS) for day in random.sample(range(1, 100_000), 100)),
+        *(day * DAY_MS + rng.randrange(DAY_MS) for day in rng.sample(range(1, 100_000), 100)),
     ]
     wild = [253_402_300_800_000, 2**63 // 1000, 2**63 // 1000 + 1, 2**62, 2**63 - 1, -1]
     config = {"table.partition.by": "hour"}
@@ -196,7 +194,7 @@ def wild_timestamps(topic, random):
     eventually(lambda: expect("the hours without a partition", hours - topic.rows_by_partition().keys(), set()))
 
 
-def bad_keys(topic, _):
+def test_bad_keys(topic):
     """In a keyed table, an error row replaces the row of its key, and a record without a key is an error row."""
     cluster, good = topic.cluster, '{"number": 1}'
     cluster.create(topic.name, 1, {"table.mode": "latest"})

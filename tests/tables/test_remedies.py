@@ -2,32 +2,17 @@
 
 import json
 
+import pytest
 from change_events import DEBEZIUM, event, noted
-from nodes import expect
+from harness import expect
 from tables import objects
-from topic_cases import run_cases
+from topic_cases import check_no_problem
 
 ORDER = {"type": "record", "name": "Order", "namespace": "shop", "fields": [{"name": "amount", "type": "int"}]}
 PARTITION_VALUES_MAX = 1000
 
 
-def run(environment):
-    cases = [
-        record_name_strategy,
-        log_lines,
-        few_errors,
-        accepted_errors,
-        toast,
-        text_among_numbers,
-        corrected_text,
-        no_common_type,
-    ]
-    # Each of these cases writes a thousand files.
-    slow_cases = [too_many_values, accepted_values]
-    run_cases(environment, cases + slow_cases if environment.long else cases)
-
-
-def record_name_strategy(topic):
+def test_record_name_strategy(topic):
     topic.create()
     header = topic.register("AVRO", json.dumps(ORDER), subject="shop.Order")
     topic.add([{"value": header + b"\x0e"}] * 900)
@@ -36,7 +21,7 @@ def record_name_strategy(topic):
     topic.check_answer("count(*), sum(amount), count(_kafka_error)", 900, 900 * 7, 0)
 
 
-def log_lines(topic):
+def test_log_lines(topic):
     lines = [f"GET /items/{number:03} 200" for number in range(120)]
     topic.create()
     topic.add([{"value": line} for line in lines])
@@ -45,7 +30,7 @@ def log_lines(topic):
     topic.check_rows([{"value": line} for line in lines])
 
 
-def few_errors(topic):
+def test_few_errors(topic):
     """The share falls below 1 %."""
     topic.create()
     topic.add([{"value": "{"}] * 5 + objects([{"amount": 1}] * 95))
@@ -55,7 +40,7 @@ def few_errors(topic):
     topic.await_no_problem()
 
 
-def accepted_errors(topic):
+def test_accepted_errors(topic):
     topic.create()
     topic.add([{"value": "{"}] * 30 + objects([{"amount": 1}] * 60))
     topic.cluster.restart()
@@ -64,7 +49,7 @@ def accepted_errors(topic):
     topic.check_answer("sum(amount), count(_kafka_error)", 60, 30)
 
 
-def toast(topic):
+def test_toast(topic):
     """The corrected row is too small a part of its file to cause a rewrite."""
     topic.create(DEBEZIUM)
     inserts = [event("c", noted(number, "long")) for number in range(20)]
@@ -76,7 +61,7 @@ def toast(topic):
     topic.check_rows([{"id": number, "note": "long"} for number in range(20)])
 
 
-def text_among_numbers(topic):
+def test_text_among_numbers(topic):
     """The command for the second column must keep the first column accepted."""
     topic.create()
     topic.add(objects([{"amount": 5, "weight": 2}] * 10))
@@ -88,7 +73,7 @@ def text_among_numbers(topic):
     topic.check_answer("sum(amount), count(amount__string), sum(weight), count(weight__string)", 50, 3, 20, 3)
 
 
-def corrected_text(topic):
+def test_corrected_text(topic):
     topic.create({"table.mode": "latest"})
     rows = [{"id": number, "amount": 5} for number in range(20)]
     topic.add(objects([*rows[1:], {"id": 0, "amount": "unknown"}], lambda row: str(row["id"])))
@@ -99,7 +84,7 @@ def corrected_text(topic):
     topic.check_rows(rows)
 
 
-def no_common_type(topic):
+def test_no_common_type(topic):
     """No decimal holds the first number, and no double holds the second number."""
     amounts = [1e300, 2**53 + 1]
     topic.create()
@@ -118,13 +103,16 @@ def exceed_partitions(topic):
     return rows, topic.await_problem("table_unpartitioned", "25", "customer")
 
 
-def too_many_values(topic):
+# This case and the next one each write a thousand files.
+@pytest.mark.long
+def test_too_many_values(topic):
     rows, problem = exceed_partitions(topic)
     topic.cure(problem)
     topic.check_rows(rows)
 
 
-def accepted_values(topic):
+@pytest.mark.long
+def test_accepted_values(topic):
     rows, problem = exceed_partitions(topic)
     topic.accept(problem)
 
@@ -133,3 +121,7 @@ def accepted_values(topic):
     expect("the rows of each partition", list(counts.values()), [1] * PARTITION_VALUES_MAX)
     for row in rows[0], rows[-1]:
         topic.check_rows([row], f"customer = '{row['customer']}'")
+
+
+def test_no_problem_is_left(shared_cluster, readers):
+    check_no_problem(shared_cluster, readers)

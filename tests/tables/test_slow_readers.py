@@ -4,18 +4,21 @@ import socket
 import time
 from contextlib import ExitStack
 
-from nodes import TIMEOUT_S, expect
-from runner.common import await_state
-from tables import DuckDb, TableCluster, objects, request
+import pytest
+from harness import await_state, expect
+from harness.table_readers import DuckDb
+from harness.tier import TIMEOUT_S
+from tables import TableCluster, objects, request
 
 # The limit with 16 MiB for tables.
 DOWNLOADS = 4
 
 
-def run(environment):
-    with TableCluster(environment.dir / "cluster", settings={"memory.table.bytes": 16 << 20}) as cluster:
+@pytest.mark.long
+def test_slow_readers(tmp_path, rng):
+    with TableCluster(tmp_path / "cluster", settings={"memory.table.bytes": 16 << 20}) as cluster:
         transaction(cluster)
-        downloads(cluster, environment.random)
+        downloads(cluster, rng)
 
 
 def transaction(cluster):
@@ -41,7 +44,7 @@ def downloads(cluster, random):
     cluster.write("large", objects({"text": random.randbytes(100_000).hex()} for _ in range(150)))
     cluster.run("topic", "alter", "large", "-c", "table.enable=true")
     cluster.sync("large")
-    root, node = cluster.data / "remote", cluster.nodes[0]
+    root, node = cluster.nodes[0].data / "remote", cluster.nodes[0]
     path = f"/iceberg/files/any/{max(root.rglob('*.parquet'), key=lambda file: file.stat().st_size).relative_to(root)}"
 
     def status():

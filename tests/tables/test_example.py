@@ -4,22 +4,22 @@ import os
 import re
 import subprocess
 
-from nodes import TIMEOUT_S, expect
-from programs import Program
-from runner.common import REPOSITORY, Failure, await_state
-from runner.process import chronik_command
-from tables import DuckDb
+from harness import REPOSITORY, Failure, await_state, expect
+from harness.paths import program_under_test
+from harness.programs import Program
+from harness.table_readers import DuckDb
+from harness.tier import TIMEOUT_S
 
 
-def run(environment):
+def test_example(tmp_path):
     page = (REPOSITORY / "docs/tables.md").read_text()
     commands, statements = (re.search(f"```{language}\n(.*?)```", page, re.DOTALL)[1] for language in ("sh", "sql"))
     *printed, query = statements.splitlines()
-    (environment.dir / "chronik").symlink_to(chronik_command("", {})[0].resolve())
+    (tmp_path / "chronik").symlink_to(program_under_test().resolve())
     variables = {
-        "PATH": f"{environment.dir}:{os.defpath}",
-        "HOME": str(environment.dir),
-        "TMPDIR": str(environment.dir),
+        "PATH": f"{tmp_path}:{os.defpath}",
+        "HOME": str(tmp_path),
+        "TMPDIR": str(tmp_path),
     }
 
     def shell(script):
@@ -34,7 +34,7 @@ def run(environment):
         )
 
     for name, arguments, size in ("start", ["start"], 1), ("dev", ["dev", "--nodes", "3"], 3):
-        with Program(environment.dir / name, [environment.dir / "chronik", *arguments], variables) as cluster:
+        with Program(tmp_path / name, [tmp_path / "chronik", *arguments], variables) as cluster:
             cluster.launch()
 
             def is_ready(cluster=cluster, size=size):
@@ -56,5 +56,6 @@ def run(environment):
                 )
             finally:
                 # `chronik dev` ends its nodes.
-                code = cluster.stop()
+                cluster.terminate()
+                code = cluster.await_exit()
             expect(f"the exit code and the panics of `chronik {name}`", (code, cluster.panics()), (0, []))

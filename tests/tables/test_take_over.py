@@ -3,26 +3,17 @@
 import io
 
 import pyarrow.parquet as pq
-import records
-from collector import SETTINGS as COLLECTOR
-from collector import clock
-from nodes import TIMEOUT_S, Node, expect, partitions
-from runner.common import Late, await_state
-from store import BUCKET, Proxy, Store
-from tables import PyIceberg, TableCluster, check, consumed, objects
+import pytest
+from harness import Late, await_state, expect, records
+from harness.faketime import shifted_clock
+from harness.object_store import BUCKET, Proxy, Store
+from harness.table_readers import PyIceberg
+from harness.tier import SHORT_DELETE_DELAY, TIMEOUT_S, partitions
+from tables import TableCluster, check, consumed, objects
 
-SETTINGS = COLLECTOR | {"remote.log.backup.enable": "true"}
+SETTINGS = SHORT_DELETE_DELAY | {"remote.log.backup.enable": "true"}
 TOPICS = {"orders": {}, "prices": {"cleanup.policy": "compact"}, "dropped": {}}
 ERASED = b"0"
-
-
-def node_at(hours):
-    class ShiftedNode(Node):
-        def join(self, nodes):
-            super().join(nodes)
-            self.env = clock(hours)
-
-    return ShiftedNode
 
 
 def add(cluster, topic, numbers):
@@ -30,11 +21,12 @@ def add(cluster, topic, numbers):
     cluster.sync(topic)
 
 
-def run(environment):
-    with Store(environment.dir / "minio") as store, Proxy(store, signs=True) as proxy:
-        with TableCluster(environment.dir / "lost", 1, proxy, SETTINGS, node_at(-72)) as lost:
+@pytest.mark.long
+def test_take_over(tmp_path):
+    with Store(tmp_path / "minio") as store, Proxy(store, signs=True) as proxy:
+        with TableCluster(tmp_path / "lost", 1, proxy.settings, SETTINGS, env=shifted_clock(hours=-72)) as lost:
             orders, lost_id = fill(lost), lost.id
-        with TableCluster(environment.dir / "restored", 1, proxy, SETTINGS, node_at(-70)) as cluster:
+        with TableCluster(tmp_path / "restored", 1, proxy.settings, SETTINGS, env=shifted_clock(hours=-70)) as cluster:
             cluster.run("tier", "restore", lost_id, "--take-over", "--yes")
             check(cluster.readers(), "orders", orders)
             expect("the end of the restored topic", records.ends(cluster, ["orders"]), {("orders", 0): 100})
@@ -83,7 +75,7 @@ def check_collector(cluster, store):
     reader = PyIceberg(cluster.connect("pyiceberg"))
 
     def continue_at(hours):
-        cluster.nodes[0].env = clock(hours)
+        cluster.nodes[0].env = shifted_clock(hours=hours)
         cluster.restart()
 
     def reached(topic):

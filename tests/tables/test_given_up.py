@@ -2,12 +2,11 @@
 
 import json
 
-import clients
-import records
-from nodes import TIERED, TIMEOUT_S, expect
-from own_rows import CONFIG, keys_after_missed_tombstone, miss_tombstone
-from runner.common import await_state
-from store import Proxy, Store
+import pytest
+from harness import await_state, clients, expect, records
+from harness.object_store import Proxy, Store
+from harness.tier import TIERED, TIMEOUT_S
+from missed_tombstones import CONFIG, keys_after_missed_tombstone, miss_tombstone
 from tables import TableCluster, check, objects
 
 DAMAGED = [0, 2, 5, 8]
@@ -15,11 +14,12 @@ DAMAGED = [0, 2, 5, 8]
 KEPT = [0, 1, 2, 3, 4, 6, 7, 9]
 
 
-def run(environment):
+@pytest.mark.long
+def test_given_up(tmp_path):
     with (
-        Store(environment.dir / "minio") as store,
+        Store(tmp_path / "minio") as store,
         Proxy(store) as proxy,
-        TableCluster(environment.dir / "cluster", 3, proxy) as cluster,
+        TableCluster(tmp_path / "cluster", 3, proxy.settings) as cluster,
     ):
         for topic, config in {
             "orders": {},
@@ -106,7 +106,7 @@ def check_without_controller(cluster):
     for node in cluster.nodes[1:]:
         node.kill()
     cluster.refused("partition", "repair", "single:0", "--skip", "--yes", naming="the controller has not confirmed it")
-    cluster.start_nodes(cluster.nodes[1:])
+    cluster.start()
     cluster.run("topic", "alter", "single", "-c", "table.enable=true")
     skip(cluster, "single")
     check_table(cluster, "single", KEPT, 2)
@@ -114,9 +114,9 @@ def check_without_controller(cluster):
 
 def damage(cluster):
     for node in cluster.nodes:
-        records.flush(node)
+        node.flush()
     cluster.stop()
-    for path in cluster.dir.rglob("0*.log"):
+    for path in cluster.folder.rglob("0*.log"):
         for number in DAMAGED:
             path.write_bytes(path.read_bytes().replace(b'"number": %d' % number, b'"damage": %d' % number))
     cluster.start_nodes(cluster.nodes)

@@ -2,9 +2,8 @@
 
 import json
 import subprocess
-import sys
 import uuid
-from datetime import UTC, date, datetime, time
+from datetime import date, time
 from decimal import Decimal
 
 import pyarrow.parquet as pq
@@ -13,11 +12,13 @@ from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
-from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
-from nodes import TIMEOUT_S, expect
-from runner.common import command
-from runner.process import chronik_command
-from tables import TableCluster, check, project, rows
+from harness import expect
+from harness.paths import program_under_test
+from harness.table_readers import rows
+from harness.tier import TIMEOUT_S
+from protobuf_messages import compiled
+from random_values import decimal, instant, integer
+from tables import TableCluster, check, project
 
 ROWS = 12
 TIMESTAMP_MS = 1_700_000_000_123
@@ -45,9 +46,9 @@ message Order {
 """
 
 
-def run(environment):
-    with TableCluster(environment.dir / "cluster") as cluster:
-        registry, readers = SchemaRegistryClient({"url": cluster.nodes[0].url}), cluster.readers()
+def test_evolution(tmp_path, rng):
+    with TableCluster(tmp_path / "cluster") as cluster:
+        registry, readers = SchemaRegistryClient({"url": cluster.nodes[0].registry_url}), cluster.readers()
         late = {}
         for topic, version, filters, types in FORMATS:
             cluster.create(topic)
@@ -56,7 +57,7 @@ def run(environment):
             expected, context = [], SerializationContext(topic, MessageField.VALUE)
             # Old producers continue after the change.
             for is_new in False, True, False:
-                serializer, pairs = version(environment, registry, is_new)
+                serializer, pairs = version(tmp_path, rng, registry, is_new)
                 cluster.write(
                     topic,
                     [
@@ -110,7 +111,7 @@ def common(offset):
 
 
 def check_parquet(cluster, topic, expected):
-    path = cluster.dir / f"{topic}.parquet"
+    path = cluster.folder / f"{topic}.parquet"
     arguments = [
         "consume",
         topic,
@@ -121,43 +122,21 @@ def check_parquet(cluster, topic, expected):
         "-b",
         cluster.bootstrap,
         "--registry",
-        cluster.nodes[0].url,
+        cluster.nodes[0].registry_url,
     ]
     with path.open("wb") as file:
         subprocess.run(
-            [chronik_command("", {})[0], *arguments],
+            [program_under_test(), *arguments],
             stdout=file,
-            env={"HOME": cluster.dir},
+            env={"HOME": cluster.folder},
             timeout=TIMEOUT_S,
             check=True,
         )
     expect(f"the rows of {path.name}", project(rows(pq.read_table(path)), expected[0]), expected)
 
 
-def instant(random):
-    """In whole milliseconds, also before 1970."""
-    return datetime.fromtimestamp(random.randrange(-(10**9), 4 * 10**9), UTC).replace(
-        microsecond=random.randrange(1000) * 1000
-    )
-
-
-def integer(random, n, bits):
-    """The first two are the limits."""
-    return (
-        [2 ** (bits - 1) - 1, -(2 ** (bits - 1)), 7][n]
-        if n < 3
-        else random.randrange(-(2 ** (bits - 1)), 2 ** (bits - 1))
-    )
-
-
-def decimal(random, n, precision):
-    limit = 10**precision - 1
-    return Decimal(f"{[limit, -limit, 125, -1][n] if n < 4 else random.randint(-limit, limit)}e-2")
-
-
-def avro(environment, registry, is_new):
+def avro(_folder, random, registry, is_new):
     """A serializer, and pairs of a value and its row."""
-    random = environment.random
 
     def logical(base, name, **more):
         return {"type": base, "logicalType": name, **more}
@@ -235,35 +214,11 @@ def avro(environment, registry, is_new):
     return AvroSerializer(registry, json.dumps(schema)), pairs
 
 
-def compiled(folder, text, message):
-    """The class of a message, in a pool of its own, because the versions of a schema have the same names."""
-    (folder / "order.proto").write_text(text)
-    command(
-        [
-            sys.executable,
-            "-m",
-            "grpc_tools.protoc",
-            "-I.",
-            "--descriptor_set_out=descriptors",
-            "--include_imports",
-            "order.proto",
-        ],
-        cwd=folder,
-    )
-    pool = descriptor_pool.DescriptorPool()
-    for file in descriptor_pb2.FileDescriptorSet.FromString((folder / "descriptors").read_bytes()).file:
-        pool.Add(file)
-    return message_factory.GetMessageClass(pool.FindMessageTypeByName(message))
-
-
-def protobuf(environment, registry, is_new):
-    random = environment.random
+def protobuf(folder, random, registry, is_new):
     number, title, item, added = (
         ("int64", "heading", "article", "string added = 13;") if is_new else ("int32", "title", "item", "")
     )
-    order = compiled(
-        environment.dir, PROTO % {"number": number, "title": title, "item": item, "added": added}, "shop.Order"
-    )
+    order = compiled(folder, PROTO % {"number": number, "title": title, "item": item, "added": added}, "shop.Order")
     absent = {
         "number": 0,
         "title": "",
@@ -306,8 +261,7 @@ def protobuf(environment, registry, is_new):
     return ProtobufSerializer(order, registry), pairs
 
 
-def json_schema(environment, registry, is_new):
-    random = environment.random
+def json_schema(_folder, random, registry, is_new):
 
     def of(**properties):
         return {

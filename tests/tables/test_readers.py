@@ -1,23 +1,24 @@
 """DuckDB, pyiceberg, ClickHouse and polars on tables with each kind of commit: all rows, filters, and answers from statistics."""
 
 import histories
-from nodes import expect
-from tables import PyIceberg, TableCluster, check
+from harness import OPTIONS, expect
+from harness.table_readers import PyIceberg
+from tables import TableCluster, check
 
 SUMMARY = "count(*) AS total, min(number) AS lowest, max(number) AS highest"
 SHORT_FILTERS = 2
 
 
-def run(environment):
-    with TableCluster(environment.dir / "cluster") as cluster:
-        written = histories.write(cluster, environment.random)
+def test_readers(tmp_path, rng):
+    with TableCluster(tmp_path / "cluster") as cluster:
+        written = histories.write(cluster, rng)
         cluster.create("no.rows")
         cluster.sync("no.rows")
 
         for reader in cluster.all_readers():
             expect(f"the rows of an empty table in {reader.name}", reader.rows("no.rows"), [])
             for history in written:
-                check_history(reader, history, environment.long)
+                check_history(reader, history, OPTIONS.long)
 
 
 def check_history(reader, history, is_long):

@@ -2,16 +2,18 @@
 
 import json
 
-from nodes import expect
-from store import ACCESS_KEY, BUCKET, REGION, SECRET_KEY, Proxy, Store
+import pytest
+from harness import expect
+from harness.object_store import ACCESS_KEY, BUCKET, REGION, SECRET_KEY, Proxy, Store
 from tables import TableCluster, check, consumed, objects, request
 
 
-def run(environment):
+@pytest.mark.long
+def test_direct(tmp_path):
     with (
-        Store(environment.dir / "minio") as store,
+        Store(tmp_path / "minio") as store,
         Proxy(store) as proxy,
-        TableCluster(environment.dir / "cluster", 1, proxy, {"table.access": "direct"}) as cluster,
+        TableCluster(tmp_path / "cluster", 1, proxy.settings, {"table.access": "direct"}) as cluster,
     ):
         readers = duckdb, pyiceberg = cluster.readers()
         duckdb.add_keys(store)

@@ -1,21 +1,21 @@
 """A node in a control group of 256 MB works off a backlog of more than that size, and serves the files meanwhile."""
 
 import json
-import runpy
 
-import clients
-import records
-from nodes import TIMEOUT_S, Node, expect
-from runner.common import REPOSITORY, Failure
-from store import Proxy, Store
-from tables import DuckDb, TableCluster
+import pytest
+from harness import Failure, clients, expect, records
+from harness.containers import memory_group
+from harness.object_store import Proxy, Store
+from harness.table_readers import DuckDb
+from harness.tier import TIMEOUT_S
+from tables import TableCluster
 
 LIMIT_MB, PARTITIONS = 256, 50
-memory_group = runpy.run_path(REPOSITORY / "tests/packages/image/conftest.py")["memory_group"]
 
 
-def run(environment):
-    random, group = environment.random, memory_group(LIMIT_MB)
+@pytest.mark.long
+def test_memory(tmp_path, rng):
+    random, group = rng, memory_group(LIMIT_MB)
     # The mode, the number of records, and their values: large ones, many keys, and many columns that are mostly null.
     loads = {
         "large": ("append", 600, lambda _: {"text": random.randbytes(250_000).hex()}),
@@ -23,15 +23,13 @@ def run(environment):
         "sparse": ("append", 100_000, lambda n: {f"field{n % 190}": n}),
     }
 
-    class LimitedNode(Node):
-        def arguments(self):
-            return ["sh", "-c", 'echo 0 >"$0" && exec "$@"', group / "cgroup.procs", *super().arguments()]
+    in_group = ["sh", "-c", 'echo 0 >"$0" && exec "$@"', group / "cgroup.procs"]
 
     try:
         with (
-            Store(environment.dir / "minio") as store,
+            Store(tmp_path / "minio") as store,
             Proxy(store) as proxy,
-            TableCluster(environment.dir / "cluster", 1, proxy, None, LimitedNode) as cluster,
+            TableCluster(tmp_path / "cluster", 1, proxy.settings, prefix=in_group) as cluster,
         ):
             node = cluster.nodes[0]
             for topic, (mode, count, value) in loads.items():

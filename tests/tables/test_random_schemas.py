@@ -5,11 +5,12 @@ A type is a pair of functions of the version: its schema, and a random value wit
 
 import json
 
+import pytest
 from confluent_kafka.schema_registry import SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
-from evolution import decimal, instant, integer
-from nodes import expect
+from harness import expect
+from random_values import decimal, instant, integer
 from tables import TableCluster, check, project
 
 SCHEMAS = 30
@@ -17,10 +18,11 @@ SCHEMAS = 30
 VERSIONS = [0, 1, 2, 0, 1, 2, 2, 1, 0, 2]
 
 
-def run(environment):
-    random = environment.random
-    with TableCluster(environment.dir / "cluster") as cluster:
-        registry, (duckdb, pyiceberg) = SchemaRegistryClient({"url": cluster.nodes[0].url}), cluster.readers()
+@pytest.mark.long
+def test_random_schemas(tmp_path, rng):
+    random = rng
+    with TableCluster(tmp_path / "cluster") as cluster:
+        registry, (duckdb, pyiceberg) = SchemaRegistryClient({"url": cluster.nodes[0].registry_url}), cluster.readers()
         registry.set_compatibility(level="NONE")
         for number in range(SCHEMAS):
             topic, mode, (schema, draw) = f"t{number}", ["append", "latest"][number % 2], record(random, 4)

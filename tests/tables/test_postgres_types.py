@@ -4,7 +4,8 @@ from datetime import UTC, date, datetime
 from decimal import Decimal
 
 import debezium
-from nodes import expect
+import pytest
+from harness import expect
 from tables import TableCluster
 from topic_cases import Topic, check_no_problem
 
@@ -82,10 +83,11 @@ VALUES = {kind: (text, text) for kind, text in TEXTS.items()} | {
 COLUMNS = {kind: f"c{number}" for number, kind in enumerate(VALUES)}
 
 
-def run(environment):
+@pytest.mark.long
+def test_postgres_types(tmp_path):
     with (
-        debezium.Database(environment.dir / "postgres") as database,
-        TableCluster(environment.dir / "cluster") as cluster,
+        debezium.Database(tmp_path / "postgres") as database,
+        TableCluster(tmp_path / "cluster") as cluster,
     ):
         columns = ", ".join(f"{column} {kind}" for kind, column in COLUMNS.items())
         literals = ", ".join(f"$${literal}$$" for literal, _ in VALUES.values())
@@ -97,7 +99,7 @@ def run(environment):
         topic.create({"table.mode": "debezium"})
 
         # Debezium reads the first row in its snapshot, and the other rows from the log.
-        with debezium.worker(environment.dir, cluster, database, {TABLE: {}}) as connect:
+        with debezium.worker(tmp_path, cluster, database, {TABLE: {}}) as connect:
             connect.launch()
             debezium.await_first_event(cluster, connect, TABLE)
             database.sql(f"INSERT INTO {TABLE} VALUES (2, {literals}); INSERT INTO {TABLE} (id) VALUES (3)")

@@ -2,12 +2,14 @@
 
 import re
 
-import records
+import pytest
+from harness import records
 from tables import TableCluster, check, consumed, objects
 
 
-def run(environment):
-    with TableCluster(environment.dir / "source") as source, TableCluster(environment.dir / "copy") as copy:
+@pytest.mark.long
+def test_mirrored(tmp_path):
+    with TableCluster(tmp_path / "source") as source, TableCluster(tmp_path / "copy") as copy:
 
         def add(number):
             source.write("orders", objects([{"number": number}]))

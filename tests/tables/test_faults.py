@@ -5,11 +5,12 @@ import random
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from nodes import TIMEOUT_S, expect
-from runner.common import Failure, await_state
-from store import Proxy, Store
-from tables import PyIceberg, TableCluster, check, consumed, project
-from writers import Writer
+from harness import OPTIONS, Failure, await_state, expect
+from harness.object_store import Proxy, Store
+from harness.table_readers import PyIceberg
+from harness.tier import TIMEOUT_S
+from harness.writers import Writer
+from tables import TableCluster, check, consumed, project
 
 PARTITIONS, KEYS = 3, 60
 COMPACTION = {"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0"}
@@ -52,16 +53,16 @@ class Load:
             self.ended += 1
 
 
-def run(environment):
+def test_faults(tmp_path, rng):
     with (
-        Store(environment.dir / "minio") as store,
+        Store(tmp_path / "minio") as store,
         Proxy(store) as proxy,
-        TableCluster(environment.dir / "cluster", 3, proxy) as cluster,
+        TableCluster(tmp_path / "cluster", 3, proxy.settings) as cluster,
     ):
         cluster.create("orders", PARTITIONS)
         cluster.create("prices", PARTITIONS, COMPACTION)
-        plan = LONG * 2 if environment.long else SHORT
-        load, earlier = Load(cluster, environment.random.random()), []
+        plan = LONG * 2 if OPTIONS.long else SHORT
+        load, earlier = Load(cluster, rng.random()), []
         with ThreadPoolExecutor(1) as pool:
             running = pool.submit(load.run)
 
@@ -74,7 +75,7 @@ def run(environment):
 
             try:
                 await_commits()
-                for fault, table in environment.random.sample(plan, len(plan)):
+                for fault, table in rng.sample(plan, len(plan)):
                     inject(cluster, proxy, fault, table)
                     await_commits()
                     earlier.append(PyIceberg(cluster.connect("pyiceberg")).rows("orders"))

@@ -16,9 +16,8 @@ import fastavro
 import histories
 import iceberg_files
 import iceberg_schemas
+from harness import Failure, expect
 from iceberg_schemas import require
-from nodes import expect
-from runner.common import Failure
 from tables import TableCluster, request
 
 EXISTING, ADDED, DELETED = range(3)
@@ -42,10 +41,10 @@ SNAPSHOT_KEYS = {"snapshot-id", "sequence-number", "timestamp-ms", "manifest-lis
 HEADER_KEYS = {"schema", "schema-id", "partition-spec", "partition-spec-id", "format-version", "content"}
 
 
-def run(environment):
-    with TableCluster(environment.dir / "cluster") as cluster:
+def test_specification(tmp_path, rng):
+    with TableCluster(tmp_path / "cluster") as cluster:
         operations = set()
-        for history in histories.write(cluster, environment.random):
+        for history in histories.write(cluster, rng):
             table = Table(cluster, history.topic)
             try:
                 table.check(history)

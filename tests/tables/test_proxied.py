@@ -5,17 +5,18 @@ import ssl
 import urllib.request
 
 from gateway import SCOPE, Gateway, Provider
-from nodes import expect
-from tables import READERS, LoginCluster, check, password, request
+from harness import expect
+from harness.table_readers import READERS
+from tables import LoginCluster, check, password, request
 
 TOPIC = "shop.orders"
 
 
-def run(environment):
+def test_proxied(tmp_path):
     with (
-        Provider(environment.dir) as provider,
-        LoginCluster(environment.dir / "cluster", settings=provider.settings) as cluster,
-        Gateway(cluster.nodes[0], environment.dir) as gateway,
+        Provider(tmp_path) as provider,
+        LoginCluster(tmp_path / "cluster", settings=provider.settings) as cluster,
+        Gateway(cluster.nodes[0], tmp_path) as gateway,
     ):
         cluster.run("topic", "create", TOPIC, "-p", "1", "-c", "table.enable=true")
         cluster.add_user("ann", "read", TOPIC)

@@ -2,12 +2,11 @@
 
 import shutil
 
-import clients
-import records
+import pytest
 from confluent_kafka import OFFSET_BEGINNING, TopicPartition
-from nodes import TIMEOUT_S, expect
-from runner.common import await_state
-from store import Proxy, Store
+from harness import await_state, clients, expect, records
+from harness.object_store import Proxy, Store
+from harness.tier import TIMEOUT_S
 from tables import TableCluster, check, objects
 
 CONFIGS = {
@@ -16,11 +15,12 @@ CONFIGS = {
 }
 
 
-def run(environment):
+@pytest.mark.long
+def test_holds(tmp_path):
     with (
-        Store(environment.dir / "minio") as store,
+        Store(tmp_path / "minio") as store,
         Proxy(store) as proxy,
-        TableCluster(environment.dir / "cluster", 1, proxy) as cluster,
+        TableCluster(tmp_path / "cluster", 1, proxy.settings) as cluster,
     ):
         for topic, config in CONFIGS.items():
             cluster.create(topic, 1, config | {"table.mode": "append"})
@@ -36,7 +36,7 @@ def run(environment):
                 written.append({"number": len(written)})
                 for topic in [*CONFIGS, *(f"{topic}-alone" for topic in CONFIGS)]:
                     cluster.write(topic, objects(written[-1:], lambda _: "key"))
-                records.flush(cluster.nodes[0])
+                cluster.nodes[0].flush()
                 return all(first_offset(cluster, topic) >= goal for topic in topics)
 
             goal = len(written) + 5
@@ -95,7 +95,7 @@ def run(environment):
             check_deletion(cluster, "without the newest records; `chronik table sync trimmed` adds them.")
             cluster.run("topic", "alter", "trimmed", "-c", "table.enable=false")
             check_deletion(cluster, "without the newest records, because it is paused.")
-    check_full_disk(environment.dir)
+    check_full_disk(tmp_path)
 
 
 def check_full_disk(folder):

@@ -1,10 +1,7 @@
-"""A keyed table that misses a tombstone reads its partition again, unless it has the only copy of some rows."""
+"""A keyed table that is paused while compaction removes a tombstone from its topic."""
 
-import records
-from nodes import TIMEOUT_S, expect
-from runner.common import await_state
-from store import Proxy, Store
-from tables import TableCluster, objects
+from harness import await_state, records
+from harness.tier import TIMEOUT_S
 
 CONFIG = {
     "cleanup.policy": "compact",
@@ -12,24 +9,6 @@ CONFIG = {
     "min.cleanable.dirty.ratio": "0",
     "delete.retention.ms": "100",
 }
-
-
-def run(environment):
-    with Store(environment.dir / "minio") as store, Proxy(store) as proxy:
-        with TableCluster(environment.dir / "lost", 1, proxy) as lost:
-            lost.create("prices", 1, CONFIG)
-            lost.write(
-                "prices", objects(({"number": number} for number in range(10)), lambda value: str(value["number"]))
-            )
-            expect("the keys after a new read", keys_after_missed_tombstone(lost, b"9"), set(range(9)))
-            expect("the divergences", lost.status("prices")["divergences"], 0)
-            lost.await_catalog()
-            lost_id = lost.id
-        # The topic has no backup.
-        with TableCluster(environment.dir / "restored", 1, proxy) as cluster:
-            cluster.run("tier", "restore", lost_id, "--take-over", "--yes")
-            expect("the keys of the restored table", keys_after_missed_tombstone(cluster, b"8"), set(range(9)))
-            cluster.await_problem("table_gap")
 
 
 def miss_tombstone(cluster, topic, key):
@@ -41,8 +20,7 @@ def miss_tombstone(cluster, topic, key):
     def is_purged():
         """Further records close the segments."""
         cluster.write(topic, [{"key": "other", "value": "{}"}])
-        for node in cluster.nodes:
-            records.flush(node)
+        cluster.flush()
         return not any_replica_has(cluster, topic, tombstone) and all(
             found != key for _, found, _ in records.read(cluster, topic)
         )
@@ -53,7 +31,7 @@ def miss_tombstone(cluster, topic, key):
 def any_replica_has(cluster, topic, offset):
     """Each replica compacts by itself, and any of them can write the table later."""
     try:
-        segments = [path.read_bytes() for path in cluster.dir.rglob(f"{topic}-0/*.log")]
+        segments = [path.read_bytes() for path in cluster.folder.rglob(f"{topic}-0/*.log")]
     except FileNotFoundError:
         # A compaction has just replaced the segment.
         return True
