@@ -2,11 +2,10 @@
 
 import json
 
-import groups
 from acknowledged import Acknowledged
-from compare import expect, login_client
-from nodes import TIMEOUT_S, ReleaseCluster
-from runner.common import eventually
+from compare import login_client
+from harness import eventually, expect
+from release_cluster import TIMEOUT_S, ReleaseCluster
 
 FILE = "audit-backlog"
 PREFIX = "record="
@@ -39,7 +38,7 @@ def check_backlog_written(cluster: ReleaseCluster, state: Acknowledged) -> None:
     def check() -> None:
         expect(f"{FILE} exists", (node.data / FILE).exists(), False)
 
-        lines = groups.run(node, "consume", "__chronik_audit", "--all", "-f", r"%s\n").splitlines()
+        lines = node.run("consume", "__chronik_audit", "--all", "-f", r"%s\n").splitlines()
         written = [json.loads(line) for line in lines if line.startswith("{")]
         # A later program can add fields.
         missing = [

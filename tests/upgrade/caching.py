@@ -6,8 +6,8 @@ import re
 import admin
 import journal
 from acknowledged import Acknowledged, offset_of
-from nodes import TIMEOUT_S, Node, ReleaseCluster
-from runner.common import await_state
+from harness import await_state
+from release_cluster import TIMEOUT_S, ReleaseCluster, ReleaseNode
 
 TOPIC = "cached"
 TOPIC_SETTINGS = {"write.caching": "all"}
@@ -23,7 +23,7 @@ def await_written(cluster: ReleaseCluster, state: Acknowledged) -> None:
     last = offset_of(state.records[TOPIC][0][-1])
     written = re.compile(rf"append \d+\.\.={last} |flushed \d+\.\.{last + 1} ")
 
-    def is_written(node: Node) -> bool:
+    def is_written(node: ReleaseNode) -> bool:
         return any(entry.topic == TOPIC and written.match(entry.text) for entry in journal.entries(node, topic_names))
 
     for node in cluster.nodes:

@@ -12,9 +12,9 @@ import tables
 from acknowledged import Acknowledged, compact, line
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient
+from harness import Failure, await_state, eventually, expect
 from kafka.record import MemoryRecords
-from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
-from runner.common import Failure, await_state, eventually
+from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster, ReleaseNode
 from writer import client_settings, group_client
 
 # Stored by the first release, and without effect since. Nodes need not list it.
@@ -44,12 +44,7 @@ def compare(cluster: ReleaseCluster, state: Acknowledged) -> None:
     compare_tables(cluster.brokers[-1], state)
 
 
-def expect(what: str, found: object, expected: object) -> None:
-    if found != expected:
-        raise Failure(f"{what}: found {found}, expected {expected}")
-
-
-def compare_metadata(node: Node, state: Acknowledged) -> None:
+def compare_metadata(node: ReleaseNode, state: Acknowledged) -> None:
     topics = {
         topic.name: len(topic.partitions) for topic in admin.metadata(node).topics if not topic.name.startswith("__")
     }
@@ -69,7 +64,7 @@ def compare_metadata(node: Node, state: Acknowledged) -> None:
         expect(f"quotas on node {node.number}", admin.quotas(node), state.quotas)
 
 
-def compare_replica(node: Node, state: Acknowledged, topic: str, partition: int) -> None:
+def compare_replica(node: ReleaseNode, state: Acknowledged, topic: str, partition: int) -> None:
     """The replica has all committed records, and no open transaction."""
     what, found = f"{topic}-{partition} on node {node.number}", set()
     start = offset = state.start_offsets[topic][partition]
@@ -146,7 +141,7 @@ def compare_group_offsets(cluster: ReleaseCluster, state: Acknowledged) -> None:
         )
 
 
-def compare_groups(node: Node, state: Acknowledged) -> None:
+def compare_groups(node: ReleaseNode, state: Acknowledged) -> None:
     expect("types of groups", groups.types(node), state.group_types)
     expect(
         "start offsets of queues",
@@ -155,7 +150,7 @@ def compare_groups(node: Node, state: Acknowledged) -> None:
     )
 
 
-def compare_tables(node: Node, state: Acknowledged) -> None:
+def compare_tables(node: ReleaseNode, state: Acknowledged) -> None:
     """Each table is the one that the release created, has exactly the expected rows, and has intact files."""
     if not state.table_rows:
         return
@@ -173,24 +168,24 @@ def compare_tables(node: Node, state: Acknowledged) -> None:
         expect(f"unexpected rows of {topic}", sorted(set(found[topic]) - set(rows))[:5], [])
         expect(f"number of rows of {topic}", len(found[topic]), len(rows))
 
-    for table in groups.chronik(node, "table", "status"):
+    for table in node.json("table", "status"):
         for counter in ("error_rows", "lost_offsets", "divergences"):
             expect(f"{counter} of {table['name']}", table[counter], 0)
-    tables.chronik(node, "verify", "--deep")
+    node.run("table", "verify", "--deep")
 
 
-def compare_logins(node: Node, state: Acknowledged) -> None:
+def compare_logins(node: ReleaseNode, state: Acknowledged) -> None:
     """Each user can log in, and sees only the topics that it may read."""
     for user in state.logins:
         topics = login_client(node, state, user).list_topics(timeout=TIMEOUT_S).topics
         expect(f"topics of user {user}", sorted(topics), state.readable_topics(user))
 
 
-def login_client(node: Node, state: Acknowledged, user: str) -> AdminClient:
+def login_client(node: ReleaseNode, state: Acknowledged, user: str) -> AdminClient:
     mechanism, password = state.logins[user]
     return AdminClient(
         {
-            "bootstrap.servers": f"{node.host}:{node.sasl_port}",
+            "bootstrap.servers": node.address_of("SASL_PLAINTEXT"),
             "log_level": 0,
             "security.protocol": "SASL_PLAINTEXT",
             "sasl.mechanism": mechanism,

@@ -5,10 +5,9 @@ import sys
 
 import journal
 from acknowledged import Acknowledged, offset_of
-from compare import expect
-from nodes import TIMEOUT_S, ReleaseCluster
-from runner.cluster import metric
-from runner.common import REPOSITORY, await_state, command
+from harness import await_state, command, expect
+from harness.paths import TESTS
+from release_cluster import TIMEOUT_S, ReleaseCluster
 from writer import Writer
 
 TOPIC = "compressed"
@@ -26,7 +25,7 @@ RECORDS = 3
 def connect(cluster: ReleaseCluster) -> None:
     """Lets `saturate` delay the syncs of the nodes. Takes effect when they start."""
     library = cluster.folder / "slow_sync.so"
-    command(["cc", "-shared", "-fPIC", "-o", library, REPOSITORY / "bench/slow_sync.c"])
+    command(["cc", "-shared", "-fPIC", "-o", library, TESTS / "harness/slow_sync.c"])
 
     delay_file = cluster.folder / DELAY_FILE
     delay_file.write_bytes(bytes(4))
@@ -48,7 +47,7 @@ def saturate(cluster: ReleaseCluster, state: Acknowledged) -> int:
         for _ in range(FILLERS_PER_CHECK):
             writer.send_record(TOPIC, 0, writer.next_number(), b"filler", FILLER)
             writer.flush()
-        return all(metric(node, "chronik_journal_compression_saved_bytes_total") for node in cluster.nodes)
+        return all(node.metric("chronik_journal_compression_saved_bytes_total") for node in cluster.nodes)
 
     delay_syncs(cluster, DELAY_US)
     await_state("the compression of the journals", write_and_check, 2 * TIMEOUT_S)

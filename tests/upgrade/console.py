@@ -7,16 +7,15 @@ import urllib.request
 from typing import Any
 
 from acknowledged import Acknowledged
-from compare import expect
-from nodes import TIMEOUT_S, Node, ReleaseCluster
-from runner.cluster import DIRECT
-from runner.common import Failure
+from harness import Failure, expect
+from harness.node import DIRECT
+from release_cluster import TIMEOUT_S, ReleaseCluster, ReleaseNode
 
 # What the first pages of the console request, in each release that stores sessions.
 PAGES = ("overview", "topics", "groups")
 
 
-def log_in(node: Node, state: Acknowledged, user: str) -> None:
+def log_in(node: ReleaseNode, state: Acknowledged, user: str) -> None:
     # `Node.http` would send the cookie of the previous login, and so could end that session.
     body = json.dumps({"user": user, "password": "password"}).encode()
     headers = {"X-Chronik": "1", "Content-Type": "application/json"}
@@ -36,7 +35,7 @@ def check_sessions(cluster: ReleaseCluster, state: Acknowledged) -> None:
                 expect(f"topics in the session of {user} on node {node.number}", topics, state.readable_topics(user))
 
 
-def browse(node: Node, state: Acknowledged, user: str) -> bool:
+def browse(node: ReleaseNode, state: Acknowledged, user: str) -> bool:
     """Loads the pages with the session of `user`. The result is false while the node starts or stops."""
     cookie = state.cookies[user]
     try:
@@ -54,7 +53,7 @@ def browse(node: Node, state: Acknowledged, user: str) -> bool:
     return True
 
 
-def get(node: Node, route: str, cookie: str) -> dict[str, Any]:
+def get(node: ReleaseNode, route: str, cookie: str) -> dict[str, Any]:
     request = urllib.request.Request(f"http://{node.admin_address}/api/v1/{route}", headers={"Cookie": cookie})
     with DIRECT.open(request, timeout=TIMEOUT_S) as response:
         return json.load(response)

@@ -1,28 +1,26 @@
 """Rows that were erased from tables, while the topics still have their records."""
 
-import json
-
 import tables
 from acknowledged import Acknowledged
-from compare import expect
-from nodes import Node
+from harness import expect
+from release_cluster import ReleaseNode
 
 
-def erase(node: Node, state: Acknowledged) -> None:
+def erase(node: ReleaseNode, state: Acknowledged) -> None:
     """Erases the key of the newest row of each table. The first file of the table has an older row with that key."""
     for topic, rows in state.table_rows.items():
         key = tables.key_of(rows[-1])
-        tables.chronik(node, "erase", topic, "--key", key, "--yes")
+        node.run("table", "erase", topic, "--key", key, "--yes")
 
         state.table_rows[topic] = [row for row in rows if tables.key_of(row) != key]
         state.erased_keys[topic] = key
 
 
-def check_absent(node: Node, state: Acknowledged) -> None:
+def check_absent(node: ReleaseNode, state: Acknowledged) -> None:
     """A dry run also finds the older versions of a row, which queries do not see."""
 
     def count_rows(topic: str, key: str) -> int:
-        report = json.loads(tables.chronik(node, "erase", topic, "--key", key, "--dry-run", "--format", "json"))
+        report = node.json("table", "erase", topic, "--key", key, "--dry-run")
         return int(report["rows"])
 
     for topic, erased in state.erased_keys.items():

@@ -5,12 +5,11 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 import mirror
-import releases
 import setup_file
 import tier
 from acknowledged import Acknowledged
-from nodes import ReleaseCluster
-from runner.common import command
+from harness import command, releases
+from release_cluster import ReleaseCluster
 
 FOLDER = Path(__file__).with_name("fixtures")
 

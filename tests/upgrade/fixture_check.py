@@ -1,17 +1,16 @@
 """A program runs on a copy of a fixture."""
 
 import re
+import time
 from pathlib import Path
 
 import admin
 import audit
 import blocking
 import caching
-import clock
 import compressed
 import console
 import erasure
-import groups
 import journal
 import mirror
 import move
@@ -27,9 +26,10 @@ import volumes
 from acknowledged import Acknowledged, offset_of
 from compare import compare, compare_tables
 from fixture import Fixture
-from nodes import Node, ReleaseCluster
+from harness import Failure, eventually
+from harness.faketime import shifted_clock
+from release_cluster import ReleaseCluster, ReleaseNode
 from restore import check_restore
-from runner.common import Failure, eventually
 from writer import TransactionWriter, Writer
 
 # While the nodes start one after the other, the first ones report the problems of an incomplete cluster.
@@ -142,7 +142,8 @@ def check_before_expiry(fixture: Fixture, program: Path, folder: Path, finish: b
         state = fixture.load(cluster)
         volumes.connect(cluster)
         tier.connect(cluster, fixture.has_backup)
-        clock.set_to(cluster, state.stopped_s + 1)
+        for node in cluster.nodes:
+            node.env |= shifted_clock(seconds=state.stopped_s + 1 - int(time.time()))
         if state.audit_backlog:
             audit.connect(cluster)
         if state.tokens:
@@ -164,7 +165,7 @@ def check_before_expiry(fixture: Fixture, program: Path, folder: Path, finish: b
 def check_new_producer_id(cluster: ReleaseCluster, state: Acknowledged, name: str) -> None:
     """After the upgrade, the next producer of a transactional ID gets a producer ID of the cluster range."""
     TransactionWriter(cluster, state, name).commit("transactions", 2)
-    producer_id = groups.chronik(cluster.nodes[0], "transaction", "describe", name)["producer_id"]
+    producer_id = cluster.nodes[0].json("transaction", "describe", name)["producer_id"]
     if producer_id < CLUSTER_RANGES_START:
         raise Failure(f"the transactional ID {name} still has the producer ID {producer_id}")
 
@@ -176,7 +177,7 @@ def write_to_all_topics(writer: Writer) -> None:
     writer.note_delivered()
 
 
-def check_not_refilled(node: Node, new_entries: list[journal.Entry], ends: dict[tuple[str, int], int]) -> None:
+def check_not_refilled(node: ReleaseNode, new_entries: list[journal.Entry], ends: dict[tuple[str, int], int]) -> None:
     """A replica that could not read its own records would get them from the leader, and pass the comparison."""
     first_appends: dict[tuple[str | None, int], int] = {}
     for entry in new_entries:

@@ -34,12 +34,7 @@ from confluent_kafka.admin import (
     ScramMechanism,
     UserScramCredentialUpsertion,
 )
-from fixture import Fixture
-from nodes import (
-    POLL_S,
-    TIMEOUT_S,
-    Node,
-    ReleaseCluster,
+from features import (
     has_audit_backlog,
     has_caching_on_all_replicas,
     has_erasure,
@@ -58,7 +53,9 @@ from nodes import (
     has_user_block,
     has_volumes,
 )
-from runner.common import Failure, await_state
+from fixture import Fixture
+from harness import Failure, await_state
+from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster, ReleaseNode
 from writer import COMPACTED, TransactionWriter, Writer, client_settings, group_client
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
@@ -193,7 +190,7 @@ class Contents:
         writer = Writer(self.cluster, self.state)
         writer.write("compacted", 1, tombstones=True)
 
-        def purged(node: Node) -> bool:
+        def purged(node: ReleaseNode) -> bool:
             return any(re.search(r"purged up to [1-9]", entry.text) for entry in journal.entries(node, {}))
 
         def write_and_check() -> bool:

@@ -1,18 +1,16 @@
 """Consumer, share and streams groups in a fixture."""
 
-import json
 import socket
 import struct
 from typing import Any
 
 import admin
-import releases
 from acknowledged import Acknowledged
 from confluent_kafka import AcknowledgeType, ShareConsumer
+from harness import Failure, await_state
 from kafka.protocol.admin import IncrementalAlterConfigsRequest
 from kafka.protocol.metadata import ApiVersionsRequest
-from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
-from runner.common import Failure, await_state, command
+from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster, ReleaseNode
 from writer import client_settings
 
 # The API key and the version of the heartbeat of each group type.
@@ -22,7 +20,7 @@ QUEUE, TOPIC, ACCEPTED = "share", "codecs", 3
 NULL, EMPTY, NO_TAGS = b"\0", b"\1", b"\0"
 
 
-def has_group_types(node: Node) -> bool:
+def has_group_types(node: ReleaseNode) -> bool:
     return any(
         api.api_key == HEARTBEATS["streams"][0] for api in admin.call(node, ApiVersionsRequest(version=0)).api_keys
     )
@@ -32,7 +30,7 @@ def text(value: str) -> bytes:
     return bytes([len(value) + 1]) + value.encode()
 
 
-def heartbeat(node: Node, kind: str, group: str, epoch: int, fields: bytes) -> int:
+def heartbeat(node: ReleaseNode, kind: str, group: str, epoch: int, fields: bytes) -> int:
     """The error code. `fields` follow the member epoch."""
     request = (
         struct.pack(">hhihb", *HEARTBEATS[kind], 1, -1, 0) + text(group) + text("m") + struct.pack(">i", epoch) + fields
@@ -83,19 +81,11 @@ def work_on_queue(cluster: ReleaseCluster, state: Acknowledged) -> None:
     state.queue_starts[QUEUE] = ACCEPTED
 
 
-def run(node: Node, *arguments: str) -> str:
-    return command([releases.program_under_test().with_name("chronik"), "-b", node.address, *arguments])
-
-
-def chronik(node: Node, *arguments: str) -> Any:
-    return json.loads(run(node, *arguments, "--format", "json"))
-
-
-def types(node: Node) -> dict[str, str]:
+def types(node: ReleaseNode) -> dict[str, str]:
     """The groups that are not classic."""
-    return {group["group"]: group["kind"] for group in chronik(node, "group", "list") if group["kind"] != "classic"}
+    return {group["group"]: group["kind"] for group in node.json("group", "list") if group["kind"] != "classic"}
 
 
-def queue_start(node: Node, group: str) -> int:
-    start: int = chronik(node, "group", "describe", group)["partitions"][0]["committed"]
+def queue_start(node: ReleaseNode, group: str) -> int:
+    start: int = node.json("group", "describe", group)["partitions"][0]["committed"]
     return start

@@ -4,8 +4,8 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from nodes import Node
-from runner.common import Failure, command
+from harness import Failure, command
+from release_cluster import ReleaseNode
 
 
 @dataclass
@@ -17,7 +17,7 @@ class Entry:
     text: str
 
 
-def entries(node: Node, topic_names: dict[str, str]) -> list[Entry]:
+def entries(node: ReleaseNode, topic_names: dict[str, str]) -> list[Entry]:
     """The entries of logs in the live files, oldest first for each volume. The metadata log and deleted topics have no topic name."""
     output = command([node.program, "journal", "inspect", *node.data_arguments()], cwd=node.folder)
     if "DAMAGED" in output:
@@ -41,7 +41,7 @@ def entries(node: Node, topic_names: dict[str, str]) -> list[Entry]:
     return sorted((entry for entry in found if entry.file >= oldest_live[entry.volume]), key=lambda entry: entry.file)
 
 
-def unflushed_topics(node: Node, topic_names: dict[str, str]) -> set[str]:
+def unflushed_topics(node: ReleaseNode, topic_names: dict[str, str]) -> set[str]:
     """The topics with a partition whose last append no flush has followed."""
     last = {
         (entry.topic, entry.partition): entry
@@ -51,6 +51,6 @@ def unflushed_topics(node: Node, topic_names: dict[str, str]) -> set[str]:
     return {entry.topic for entry in last.values() if entry.topic and entry.text.startswith("append")}
 
 
-def newest_files(node: Node) -> dict[str, int]:
+def newest_files(node: ReleaseNode) -> dict[str, int]:
     """For each volume, the last file with an entry of a log."""
     return {entry.volume: entry.file for entry in entries(node, {})}

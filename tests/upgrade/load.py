@@ -12,9 +12,9 @@ import console
 import mirror
 import tier
 from acknowledged import Acknowledged
+from harness import await_state
 from kafka import errors
-from nodes import POLL_S, TIMEOUT_S, ReleaseCluster
-from runner.common import await_state
+from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster
 from writer import COMPACTED, TransactionWriter, Writer
 
 PAUSE_S = 0.1
@@ -37,7 +37,7 @@ class Load:
         self.cluster, self.state = cluster, state
         self.next_node = itertools.cycle(cluster.brokers)
         for topic, settings in TOPICS.items():
-            self.request(admin.create_topic, topic, 3, settings)
+            self.await_accepted(admin.create_topic, topic, 3, settings)
             state.add_topic(topic, 3, settings)
         self.writer, self.source_writer = Writer(cluster, state), Writer(source, state)
         self.transactions = TransactionWriter(cluster, state, "load")
@@ -86,14 +86,14 @@ class Load:
 
     def administer(self, number: int) -> None:
         topic, previous = f"admin-{number}", f"admin-{number - 1}"
-        self.request(admin.create_topic, topic, 1, {})
-        self.request(admin.configure, topic, "retention.bytes", str(number))
-        self.request(admin.grant, "alice", topic)
+        self.await_accepted(admin.create_topic, topic, 1, {})
+        self.await_accepted(admin.configure, topic, "retention.bytes", str(number))
+        self.await_accepted(admin.grant, "alice", topic)
         self.state.add_topic(topic, 1, {"retention.bytes": str(number)})
         self.state.grants["alice"] = [topic]
         if number:
-            self.request(admin.revoke, "alice", previous)
-            self.request(admin.delete_topic, previous)
+            self.await_accepted(admin.revoke, "alice", previous)
+            self.await_accepted(admin.delete_topic, previous)
             self.state.remove_topic(previous)
 
     def browse(self, _: int) -> None:
@@ -104,7 +104,7 @@ class Load:
 
         await_state("the pages of the console", is_loaded, TIMEOUT_S, POLL_S)
 
-    def request(self, send: Callable[..., None], *arguments: object) -> None:
+    def await_accepted(self, send: Callable[..., None], *arguments: object) -> None:
         """Sends a request to the next node, and repeats it on the others if that node or the controller is restarting."""
 
         def accepted(attempts: itertools.count) -> bool:

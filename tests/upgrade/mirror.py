@@ -1,16 +1,13 @@
 """A mirror with a login, and its source: one node with an address of its own."""
 
 import contextlib
-import os
 from pathlib import Path
 
 import admin
-import groups
-import releases
 from acknowledged import Acknowledged, offset_of
 from confluent_kafka import TopicPartition
-from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
-from runner.common import await_state, command
+from harness import await_state
+from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster, ReleaseNode
 from writer import Writer, group_client
 
 FOLDER = "source"
@@ -38,16 +35,13 @@ def source_of(cluster: ReleaseCluster, program: Path) -> ReleaseCluster:
     return ReleaseCluster(cluster.folder / FOLDER, f"{network}.{int(number) + 100}", 1, program)
 
 
-def chronik(cluster: ReleaseCluster, *arguments: str) -> None:
-    """With profiles in the folder of the cluster."""
-    command(
-        [releases.program_under_test().with_name("chronik"), *arguments],
-        env={**os.environ, "XDG_CONFIG_HOME": str(cluster.folder)},
-    )
+def run_with_profiles(cluster: ReleaseCluster, *arguments: str) -> None:
+    """Only these commands see the profile of the source."""
+    cluster.nodes[0].run(*arguments, variables={"XDG_CONFIG_HOME": cluster.folder, "CHRONIK_BOOTSTRAP": None})
 
 
-def describe(node: Node) -> dict[str, object]:
-    status = groups.chronik(node, "mirror", "status", NAME)
+def describe(node: ReleaseNode) -> dict[str, object]:
+    status = node.json("mirror", "status", NAME)
     return {key: status[key] for key in DEFINITION} | {
         "topics": {topic["topic"]: topic["state"] for topic in status["topics"]}
     }
@@ -76,16 +70,16 @@ def create(cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged)
         "sasl.username=admin",
         "sasl.password=password",
     ]
-    chronik(
+    run_with_profiles(
         cluster,
         "profile",
         "set",
         FOLDER,
         "-b",
-        f"{origin.host}:{origin.sasl_port}",
+        origin.address_of("SASL_PLAINTEXT"),
         *(f"--set={setting}" for setting in login),
     )
-    chronik(
+    run_with_profiles(
         cluster,
         "-b",
         node.address,
@@ -119,6 +113,6 @@ def write(cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged) 
 
 
 def fail_over(cluster: ReleaseCluster, state: Acknowledged, topic: str) -> None:
-    chronik(cluster, "-b", cluster.nodes[0].address, "mirror", "failover", NAME, topic, "--yes")
+    cluster.nodes[0].run("mirror", "failover", NAME, topic, "--yes")
     state.mirrored.remove(topic)
     state.mirror = describe(cluster.nodes[0])

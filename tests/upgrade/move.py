@@ -3,15 +3,14 @@
 from contextlib import closing
 
 import admin
-import groups
 import mirror
 import promotion
 import roles
 from acknowledged import Acknowledged
-from compare import compare_group_offsets, expect
+from compare import compare_group_offsets
 from confluent_kafka import TopicPartition
-from nodes import ReleaseCluster
-from runner.common import eventually
+from harness import eventually, expect
+from release_cluster import ReleaseCluster
 from writer import group_client
 
 TOPIC = "moved"
@@ -45,7 +44,7 @@ def move(cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged) -
     mirror.write(cluster, source, state)
     promotion.await_rights(cluster, state)
 
-    groups.run(node, "mirror", "move", mirror.NAME, "--user", USER, "--group", GROUP, "--topic", TOPIC, "--yes")
+    node.run("mirror", "move", mirror.NAME, "--user", USER, "--group", GROUP, "--topic", TOPIC, "--yes")
     state.mirrored.remove(TOPIC)
     state.mirror = mirror.describe(node)
 
@@ -55,7 +54,7 @@ def check_independent(cluster: ReleaseCluster, source: ReleaseCluster, state: Ac
     node = cluster.nodes[0]
     origin = source.nodes[0]
 
-    status = groups.chronik(node, "mirror", "status", mirror.NAME)
+    status = node.json("mirror", "status", mirror.NAME)
     expect("moved users", sorted(status["moved_users"]), [f"Role:{ROLE}", f"User:{USER}"])
     expect("moved groups", status["moved_groups"], [GROUP])
 

@@ -1,13 +1,12 @@
 """A partly promoted mirror: the rights of a promoted topic stay when the source revokes them, and other rights still follow the source."""
 
 import admin
-import groups
 import mirror
 import roles
 from acknowledged import Acknowledged
-from compare import expect
-from nodes import ReleaseCluster, has_mirror_move
-from runner.common import eventually
+from features import has_mirror_move
+from harness import eventually, expect
+from release_cluster import ReleaseCluster
 
 TOPIC = "promoted"
 MOVED_USER = "erin"
@@ -28,7 +27,7 @@ def promote(cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged
     mirror.write(cluster, source, state)
     await_rights(cluster, state)
 
-    groups.run(node, "mirror", "promote", mirror.NAME, TOPIC, "--yes")
+    node.run("mirror", "promote", mirror.NAME, TOPIC, "--yes")
     state.mirrored.remove(TOPIC)
     state.mirror = mirror.describe(node)
 

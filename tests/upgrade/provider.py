@@ -8,12 +8,11 @@ from collections.abc import Iterator
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 
 from acknowledged import Acknowledged
-from compare import expect
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
-from nodes import POLL_S, TIMEOUT_S, ReleaseCluster
-from runner.common import Failure
-from security.identity_provider import EXAMPLE
+from harness import Failure, expect
+from harness.identity_provider import EXAMPLE
+from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster
 
 FOLDER = "provider"
 # The saved keys apply only to their URL, so the port is fixed.
@@ -62,7 +61,7 @@ def check_tokens(cluster: ReleaseCluster, state: Acknowledged) -> None:
         for user, token in state.tokens.items():
             client = AdminClient(
                 {
-                    "bootstrap.servers": f"{node.host}:{node.sasl_port}",
+                    "bootstrap.servers": node.address_of("SASL_PLAINTEXT"),
                     "log_level": 0,
                     "security.protocol": "SASL_PLAINTEXT",
                     "sasl.mechanism": "OAUTHBEARER",

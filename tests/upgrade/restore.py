@@ -2,13 +2,12 @@
 
 import shutil
 
-import releases
 import roles
 import tier
 from acknowledged import Acknowledged
-from compare import compare_committed_records, compare_group_offsets, compare_tables, expect
-from nodes import ReleaseCluster
-from runner.common import command
+from compare import compare_committed_records, compare_group_offsets, compare_tables
+from harness import expect
+from release_cluster import ReleaseCluster
 
 # The group whose offsets a backup must have.
 GROUP = "readers"
@@ -21,8 +20,7 @@ def check_restore(lost: ReleaseCluster, state: Acknowledged, has_backup: bool) -
         shutil.copytree(lost.folder / tier.FOLDER, cluster.folder / tier.FOLDER)
         tier.connect(cluster, has_backup=False)
         cluster.start()
-        restore = ["tier", "restore", "--yes", "--", state.cluster_id]
-        command([releases.program_under_test().with_name("chronik"), "-b", cluster.bootstrap, *restore])
+        cluster.nodes[0].run("tier", "restore", "--yes", "--", state.cluster_id)
 
         restored = Acknowledged(state.settings, records={topic: state.records[topic] for topic in state.restorable})
         compare_committed_records(cluster, restored)

@@ -1,20 +1,19 @@
 """Roles with their members and rights."""
 
 import admin
-import groups
 from acknowledged import Acknowledged
-from nodes import Node
+from release_cluster import ReleaseNode
 
 
-def change(node: Node, *arguments: str) -> None:
-    groups.run(node, "role", *arguments, "--yes")
+def change(node: ReleaseNode, *arguments: str) -> None:
+    node.run("role", *arguments, "--yes")
 
 
-def members(node: Node) -> dict[str, list[str]]:
-    return {role["name"]: sorted(role["members"]) for role in groups.chronik(node, "role", "list")}
+def members(node: ReleaseNode) -> dict[str, list[str]]:
+    return {role["name"]: sorted(role["members"]) for role in node.json("role", "list")}
 
 
-def create(node: Node, state: Acknowledged, role: str, principals: list[str], topic: str) -> None:
+def create(node: ReleaseNode, state: Acknowledged, role: str, principals: list[str], topic: str) -> None:
     """Lets these users and groups read the topic through a role."""
     change(node, "create", role, *principals)
     state.roles[role] = sorted(principals)
@@ -23,7 +22,7 @@ def create(node: Node, state: Acknowledged, role: str, principals: list[str], to
     state.grants[f"Role:{role}"] = [topic]
 
 
-def write_deletions(node: Node, role: str) -> None:
+def write_deletions(node: ReleaseNode, role: str) -> None:
     """Leaves the metadata records of a removed member and of a deleted role."""
     change(node, "add", role, "User:removed")
     change(node, "remove", role, "User:removed")

@@ -7,8 +7,8 @@ import urllib.request
 from typing import Any
 
 from acknowledged import Acknowledged
-from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
-from runner.common import Failure, await_state
+from harness import Failure, await_state
+from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster, ReleaseNode
 
 TOPIC = "_schemas"
 HEADERS = {"Authorization": f"Basic {base64.b64encode(b'admin:password').decode()}", "Content-Type": "application/json"}
@@ -16,10 +16,10 @@ MONEY = {"type": "record", "name": "Money", "fields": [{"name": "cents", "type":
 ORDER = {"type": "record", "name": "Order", "fields": [{"name": "price", "type": "Money"}]}
 
 
-def call(node: Node, method: str, path: str, body: object = None) -> Any:
+def call(node: ReleaseNode, method: str, path: str, body: object = None) -> Any:
     """The body of the response. Repeats the request after status 500, as clients do."""
     data = None if body is None else json.dumps(body).encode()
-    request = urllib.request.Request(f"http://{node.host}:{node.registry_port}{path}", data, HEADERS, method=method)
+    request = urllib.request.Request(f"http://{node.address_of('registry')}{path}", data, HEADERS, method=method)
 
     def responses() -> list[Any]:
         try:
@@ -31,21 +31,21 @@ def call(node: Node, method: str, path: str, body: object = None) -> Any:
     return await_state(f"{method} {path} on node {node.number}", responses, TIMEOUT_S, POLL_S)[0]
 
 
-def change(node: Node, method: str, path: str, body: object = None) -> Any:
+def change(node: ReleaseNode, method: str, path: str, body: object = None) -> Any:
     response = call(node, method, path, body)
     if isinstance(response, dict) and "error_code" in response:
         raise Failure(f"{method} {path} on node {node.number}: {response}")
     return response
 
 
-def note(node: Node, state: Acknowledged, *paths: str) -> None:
+def note(node: ReleaseNode, state: Acknowledged, *paths: str) -> None:
     for path in paths:
         response = call(node, "GET", path)
         is_error = isinstance(response, dict) and "error_code" in response
         state.registry_responses[path] = {"error_code": response["error_code"]} if is_error else response
 
 
-def register(node: Node, state: Acknowledged, subject: str, body: dict[str, Any] | None = None) -> None:
+def register(node: ReleaseNode, state: Acknowledged, subject: str, body: dict[str, Any] | None = None) -> None:
     """Registers a new schema, which must get a new ID."""
     new = {"schema": json.dumps({"type": "fixed", "name": "Filler", "size": state.highest_schema_id + 1})}
     found = change(node, "POST", f"/subjects/{subject}/versions", body or new)["id"]
@@ -55,14 +55,14 @@ def register(node: Node, state: Acknowledged, subject: str, body: dict[str, Any]
     note(node, state, f"/schemas/ids/{found}", f"/subjects/{subject}/versions/1")
 
 
-def register_and_remove(node: Node, state: Acknowledged, subject: str) -> None:
+def register_and_remove(node: ReleaseNode, state: Acknowledged, subject: str) -> None:
     register(node, state, subject)
     for query in ("", "?permanent=true"):
         change(node, "DELETE", f"/subjects/{subject}{query}")
     note(node, state, *state.registry_responses)
 
 
-def write_contents(node: Node, state: Acknowledged) -> None:
+def write_contents(node: ReleaseNode, state: Acknowledged) -> None:
     register(node, state, "money", {"schema": json.dumps(MONEY)})
     references = [{"name": "Money", "subject": "money", "version": 1}]
     register(
@@ -87,7 +87,7 @@ def write_contents(node: Node, state: Acknowledged) -> None:
     note(node, state, "/subjects/:.team:money/versions/1", "/config/avro", "/mode/json")
 
 
-def compare(node: Node, state: Acknowledged) -> None:
+def compare(node: ReleaseNode, state: Acknowledged) -> None:
     """Later releases can add fields."""
     for path, expected in state.registry_responses.items():
         found = call(node, "GET", path)

@@ -8,9 +8,8 @@ import json
 import admin
 import schemas
 from acknowledged import Acknowledged
-from compare import expect
-from nodes import ReleaseCluster
-from runner.common import eventually
+from harness import eventually, expect
+from release_cluster import ReleaseCluster
 
 FOLDER = "setup"
 TOPIC = "from-setup"

@@ -1,17 +1,14 @@
 """Iceberg tables of all modes: inserts, updates and deletions, and the rows that they must leave."""
 
 import json
-import subprocess
 import urllib.request
 from pathlib import Path
 from typing import Any
 
 import admin
-import groups
-import releases
 from acknowledged import Acknowledged
-from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
-from runner.common import CACHE, REPOSITORY, Failure, await_state, command
+from harness import CACHE, Failure, await_state, command
+from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster, ReleaseNode
 from writer import Writer
 
 APPEND = "table-append"
@@ -36,10 +33,6 @@ ROW = """concat_ws(
 )"""
 
 
-def install_reader() -> None:
-    command([REPOSITORY / "tests/install", "readers"])
-
-
 def create(cluster: ReleaseCluster, state: Acknowledged) -> None:
     node = cluster.nodes[0]
     for topic, settings in TOPICS.items():
@@ -52,7 +45,7 @@ def create(cluster: ReleaseCluster, state: Acknowledged) -> None:
     for topic in TOPICS:
         change(writer, topic, dict.fromkeys(new_keys(state, FIRST_ROWS), "c"))
 
-    await_state("the tables", lambda: len(groups.chronik(node, "table", "status")) == len(TOPICS), TIMEOUT_S, POLL_S)
+    await_state("the tables", lambda: len(node.json("table", "status")) == len(TOPICS), TIMEOUT_S, POLL_S)
     sync(node, state)
     state.table_ids = {topic: metadata(node, topic)["table-uuid"] for topic in TOPICS}
     state.table_format = min(format_of(node, topic) for topic in TOPICS)
@@ -99,30 +92,19 @@ def change(writer: Writer, topic: str, operations: dict[str, str]) -> None:
     writer.state.table_rows[topic] = rows
 
 
-def chronik(node: Node, *arguments: str) -> str:
-    """The standard output of `chronik table`, without the hints on standard error."""
-    words = [releases.program_under_test().with_name("chronik"), "-b", node.address, "table", *arguments]
-    done = subprocess.run(words, check=False, capture_output=True, text=True, timeout=2 * TIMEOUT_S)
-    if done.returncode:
-        raise Failure(
-            f"`table {arguments[0]}` on node {node.number} exited with {done.returncode}: {done.stdout}{done.stderr}"
-        )
-    return done.stdout
-
-
-def sync(node: Node, state: Acknowledged) -> None:
+def sync(node: ReleaseNode, state: Acknowledged) -> None:
     for topic in state.table_rows:
-        chronik(node, "sync", topic, "--wait", f"{TIMEOUT_S}s")
+        node.run("table", "sync", topic, "--wait", f"{TIMEOUT_S}s")
 
 
-def read(node: Node, topics: list[str]) -> dict[str, list[str]]:
+def read(node: ReleaseNode, topics: list[str]) -> dict[str, list[str]]:
     results = query(node, [f'SELECT {ROW} FROM c.topics."{topic}" ORDER BY _kafka_offset' for topic in topics])
     return dict(zip(topics, results))
 
 
-def query(node: Node, queries: list[str]) -> list[list[Any]]:
+def query(node: ReleaseNode, queries: list[str]) -> list[list[Any]]:
     """The first column of each result."""
-    printed = chronik(node, "connect", "duckdb")
+    printed = node.run("table", "connect", "duckdb")
     statements = printed.replace("USER", "admin").replace("PASSWORD", "password")
 
     # The reader gets no proxy and no keys from the environment, and must not ask the metadata service of a cloud.
@@ -130,15 +112,15 @@ def query(node: Node, queries: list[str]) -> list[list[Any]]:
     return json.loads(command([*READER, statements, *queries], env=environment, timeout=2 * TIMEOUT_S))
 
 
-def metadata(node: Node, topic: str) -> dict[str, Any]:
+def metadata(node: ReleaseNode, topic: str) -> dict[str, Any]:
     return load(node, topic)["metadata"]
 
 
-def format_of(node: Node, topic: str) -> int:
+def format_of(node: ReleaseNode, topic: str) -> int:
     return int(metadata(node, topic)["properties"]["chronik.format"])
 
 
-def load(node: Node, topic: str) -> dict[str, Any]:
+def load(node: ReleaseNode, topic: str) -> dict[str, Any]:
     """Iceberg's metadata of a table and its location, from the REST catalog."""
     login = b"grant_type=client_credentials&client_id=admin&client_secret=password"
     catalog = f"http://{node.admin_address}/iceberg/v1"
@@ -152,7 +134,7 @@ def load(node: Node, topic: str) -> dict[str, Any]:
         return json.load(response)
 
 
-def check_delete_files(node: Node) -> None:
+def check_delete_files(node: ReleaseNode) -> None:
     for topic in (LATEST, DEBEZIUM):
         table = metadata(node, topic)
         current = next(
@@ -174,7 +156,7 @@ def check_format_2_files(store: Path) -> None:
             raise Failure(f"no file of {topic} has {key}")
 
 
-def check_behind_topics(node: Node) -> None:
-    for table in groups.chronik(node, "table", "status"):
+def check_behind_topics(node: ReleaseNode) -> None:
+    for table in node.json("table", "status"):
         if not table["lag"]:
             raise Failure(f"{table['name']} has no records left for the next program to add")

@@ -3,10 +3,9 @@
 from pathlib import Path
 
 import admin
-import groups
 from acknowledged import Acknowledged
-from nodes import TIMEOUT_S, ReleaseCluster
-from runner.common import Failure, await_state
+from harness import Failure, await_state
+from release_cluster import TIMEOUT_S, ReleaseCluster
 from writer import Writer
 
 FOLDER = "store"
@@ -55,7 +54,7 @@ def await_catalog(cluster: ReleaseCluster, state: Acknowledged) -> None:
     """Waits until the store has a catalog with all records of the topics that are uploaded, and notes their ends."""
 
     def status() -> dict:
-        return groups.chronik(cluster.nodes[0], "tier", "status")
+        return cluster.nodes[0].json("tier", "status")
 
     await_state(
         "the end of the uploads",

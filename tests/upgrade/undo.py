@@ -4,14 +4,13 @@ from contextlib import closing
 from pathlib import Path
 
 import admin
-import groups
 import tier
 from acknowledged import Acknowledged, offset_of
-from compare import compare_committed_records, compare_group_offsets, expect
+from compare import compare_committed_records, compare_group_offsets
 from confluent_kafka import TopicPartition
+from harness import Failure, eventually, expect
 from kafka import errors
-from nodes import Node, ReleaseCluster
-from runner.common import Failure, eventually
+from release_cluster import ReleaseCluster, ReleaseNode
 from writer import Writer, group_client
 
 PROTECTION = "deletion.protection"
@@ -44,8 +43,8 @@ def write_and_delete(cluster: ReleaseCluster, state: Acknowledged, topic: str) -
     return records
 
 
-def restore(node: Node, topic: str, *options: str) -> None:
-    groups.run(node, "topic", "restore", topic, *options, "--yes")
+def restore(node: ReleaseNode, topic: str, *options: str) -> None:
+    node.run("topic", "restore", topic, *options, "--yes")
 
 
 def note_restored(state: Acknowledged, topic: str, records: list[list[str]]) -> None:
@@ -82,7 +81,7 @@ def check_format_3_objects(folder: Path) -> None:
         raise Failure("the store has no object of format 3")
 
 
-def check_protection(node: Node, state: Acknowledged) -> None:
+def check_protection(node: ReleaseNode, state: Acknowledged) -> None:
     protected = [topic for topic, settings in state.settings.items() if settings.get(PROTECTION) == "true"]
     for topic in protected:
         try:

@@ -2,11 +2,9 @@
 
 from pathlib import Path
 
-import groups
 from acknowledged import Acknowledged
-from compare import expect
-from nodes import ReleaseCluster
-from runner.common import Failure
+from harness import Failure, expect
+from release_cluster import ReleaseCluster
 
 NAMES = ["data", "data2"]
 JOURNALS = ["journal", "volume-journal"]
@@ -19,7 +17,7 @@ def connect(cluster: ReleaseCluster) -> None:
 
 def placement(cluster: ReleaseCluster) -> set[str]:
     """The replicas that the nodes report, as `NODE/DIRECTORY/TOPIC-PARTITION`."""
-    replicas = groups.chronik(cluster.nodes[0], "partition", "dirs")
+    replicas = cluster.nodes[0].json("partition", "dirs")
     return {f"{each['node']}/{Path(each['directory']).name}/{each['topic']}-{each['partition']}" for each in replicas}
 
 

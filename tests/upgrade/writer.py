@@ -14,8 +14,8 @@ from confluent_kafka import (
     Producer,
     TopicPartition,
 )
-from nodes import TIMEOUT_S, ReleaseCluster
-from runner.common import Failure
+from harness import Failure
+from release_cluster import TIMEOUT_S, ReleaseCluster
 
 # Timestamps are fixed and a second apart, so that `segment.ms` determines the segments.
 FIRST_TIMESTAMP_MS = 1_700_000_000_000

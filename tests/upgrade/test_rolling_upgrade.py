@@ -5,7 +5,7 @@ from pathlib import Path
 import console
 import groups
 import mirror
-import releases
+import pytest
 import restore
 import schemas
 import tier
@@ -13,16 +13,27 @@ import versions
 from acknowledged import Acknowledged
 from compare import compare
 from fixture_contents import Contents
+from harness import Failure, eventually, releases
+from harness.paths import program_under_test
 from load import Load
-from nodes import ReleaseCluster
-from runner.common import Failure, eventually
+from release_cluster import ReleaseCluster
 from writer import Writer
 
 ELECTIONS_MAX = 10
 
 
-def rolling(folder: Path, host: str, secret: bool) -> None:
-    old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
+@pytest.mark.parametrize("release", [releases.commits()[-1]])
+def test_rolling(tmp_path: Path, host: str, old: Path) -> None:
+    check_rolling(tmp_path, host, old, secret=False)
+
+
+@pytest.mark.parametrize("release", [releases.commits()[-1]])
+def test_rolling_secret(tmp_path: Path, host: str, old: Path) -> None:
+    check_rolling(tmp_path, host, old, secret=True)
+
+
+def check_rolling(folder: Path, host: str, old: Path, secret: bool) -> None:
+    new = program_under_test()
     raises_level = versions.has_higher_level(new, old, folder, host)
 
     with (
@@ -62,7 +73,7 @@ def use_all_features(contents: Contents) -> Acknowledged:
 
 def replace_all(cluster: ReleaseCluster, load: Load, source: Path, target: Path, raises_level: bool) -> None:
     """The active controller is replaced last. While the cluster is mixed, both programs are the active controller."""
-    controller = cluster.active_controller()
+    controller = cluster.await_controller()
     *others, last = sorted(cluster.nodes, key=lambda node: node is controller)
     for node in others:
         cluster.restart(node, target)
@@ -74,7 +85,7 @@ def replace_all(cluster: ReleaseCluster, load: Load, source: Path, target: Path,
 
 def run_mixed(cluster: ReleaseCluster, load: Load, controller_program: Path, raises_level: bool) -> None:
     for _ in range(ELECTIONS_MAX):
-        controller = cluster.active_controller()
+        controller = cluster.await_controller()
         if controller.program != controller_program:
             cluster.restart(controller, controller.program)
             continue
@@ -82,6 +93,6 @@ def run_mixed(cluster: ReleaseCluster, load: Load, controller_program: Path, rai
         cluster.flush()
         load.await_rounds()
         versions.check_finish_while_mixed(cluster, raises_level)
-        if cluster.active_controller() is controller:
+        if cluster.await_controller() is controller:
             return
     raise Failure(f"{controller_program} did not stay the active controller")

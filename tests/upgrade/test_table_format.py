@@ -10,17 +10,16 @@ from pathlib import Path
 from typing import Any
 
 import admin
-import releases
+import pytest
 import schemas
 import tables
 import versions
-from compare import expect
 from confluent_kafka import Producer
-from nodes import TIMEOUT_S, Node, ReleaseCluster
-from runner.common import Failure, eventually
+from harness import Failure, eventually, expect
+from harness.paths import program_under_test
+from release_cluster import TIMEOUT_S, ReleaseCluster, ReleaseNode
 from writer import client_settings
 
-RELEASE = "44bf34c"
 DAYS = 90
 DAY_MS = 86_400_000
 KEYS = 40
@@ -49,11 +48,11 @@ EVENT = {"type": "struct", "fields": [ROW | {"field": "after"}, {"type": "string
 Rows = list[dict[str, Any]]
 
 
-def table_format(folder: Path, host: str) -> None:
-    old = releases.program(RELEASE)
-    new = releases.program_under_test()
+@pytest.mark.parametrize("release", ["44bf34c"])
+def test_table_format(tmp_path: Path, host: str, old: Path) -> None:
+    new = program_under_test()
 
-    with ReleaseCluster(folder, host, 1, old, {"table.commit.interval.ms": 500}) as cluster:
+    with ReleaseCluster(tmp_path, host, 1, old, {"table.commit.interval.ms": 500}) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         contents = Contents(cluster)
@@ -71,7 +70,7 @@ def table_format(folder: Path, host: str) -> None:
         expect("the typed price of the newest envelope", contents.rows["envelope"][-1].get("price"), PRICES[-1])
 
         follow_remedies(node, contents.rounds)
-        tables.chronik(node, "verify", "--deep")
+        node.run("table", "verify", "--deep")
 
 
 class Contents:
@@ -189,18 +188,18 @@ def price_of(row: dict[str, Any]) -> Decimal:
     return Decimal(price)
 
 
-def sync(node: Node, topic: str) -> None:
-    tables.chronik(node, "sync", topic, "--wait", f"{TIMEOUT_S}s")
+def sync(node: ReleaseNode, topic: str) -> None:
+    node.run("table", "sync", topic, "--wait", f"{TIMEOUT_S}s")
 
 
-def unpartitioned_files(node: Node) -> int:
+def unpartitioned_files(node: ReleaseNode) -> int:
     """The backlog has one row for each day, so these files are the only ones with several rows."""
     return tables.query(
         node, ["SELECT count(*) FROM (FROM c.topics.backlog SELECT filename GROUP BY filename HAVING count(*) > 1)"]
     )[0][0]
 
 
-def check_names(node: Node) -> None:
+def check_names(node: ReleaseNode) -> None:
     names = {topic: Path(tables.load(node, topic)["metadata-location"]).name for topic in MODES}
     expect(
         "metadata files without a version",
@@ -209,9 +208,11 @@ def check_names(node: Node) -> None:
     )
 
 
-def follow_remedies(node: Node, rounds: int) -> None:
+def follow_remedies(node: ReleaseNode, rounds: int) -> None:
     def warnings() -> list[dict[str, Any]]:
-        health = json.loads(versions.chronik(node, versions.CONDITION_NOT_MET, "health", "--format", "json"))
+        done = node.attempt("cluster", "health", "--format", "json")
+        expect("the exit code of `cluster health`", done.returncode, versions.CONDITION_NOT_MET)
+        health = json.loads(done.stdout)
         return [problem for problem in health["details"] if problem["text"] in health["problems"]]
 
     # The envelopes that the release has read have null in the typed columns.
@@ -223,10 +224,10 @@ def follow_remedies(node: Node, rounds: int) -> None:
 
     for problem in warnings():
         for command in re.findall("`chronik table (.*?)`", problem["text"]):
-            tables.chronik(node, *shlex.split(command), "--yes")
+            node.run("table", *shlex.split(command), "--yes")
 
     for topic in topics:
         sync(node, topic)
         [[answer]] = tables.query(node, [f'SELECT [sum(price), max(price)]::VARCHAR[] FROM c.topics."{topic}"'])
         expect(f"sum and maximum of {topic}", list(map(Decimal, answer)), [sum(PRICES) * rounds, max(PRICES)])
-    versions.chronik(node, 0, "health", "--wait", f"{TIMEOUT_S}s")
+    node.run("cluster", "health", "--wait", f"{TIMEOUT_S}s")

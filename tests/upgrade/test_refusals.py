@@ -6,13 +6,14 @@ import shutil
 from pathlib import Path
 
 import admin
-import releases
+import pytest
 import versions
 from acknowledged import Acknowledged
-from compare import compare, expect, initial_state
-from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
-from runner.broker import REPLICATED
-from runner.common import Failure, await_state
+from compare import compare, initial_state
+from harness import Failure, await_state, expect, releases
+from harness.paths import program_under_test
+from harness.settings import REPLICATED
+from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster, ReleaseNode
 from writer import Writer
 
 ADVICE = "stop all nodes"
@@ -28,17 +29,17 @@ def start_with_records(cluster: ReleaseCluster) -> Acknowledged:
     return state
 
 
-def launch(node: Node, program: Path) -> None:
+def launch(node: ReleaseNode, program: Path) -> None:
     node.program = program
     node.launch()
 
 
-def check_never_ready(node: Node) -> None:
+def check_never_ready(node: ReleaseNode) -> None:
     if node.ready_text in node.log():
         raise Failure(f"node {node.number} became ready:\n{node.tail()}")
 
 
-def check_refused(node: Node, old: Path) -> None:
+def check_refused(node: ReleaseNode, old: Path) -> None:
     launch(node, old)
     await_state(
         "the refusal of the previous release",
@@ -52,12 +53,13 @@ def check_refused(node: Node, old: Path) -> None:
     node.kill()
 
 
-def old_controller(folder: Path, host: str) -> None:
+@pytest.mark.parametrize("release", [releases.commits()[-1]])
+def test_old_controller(tmp_path: Path, host: str, old: Path) -> None:
     """A node of the previous release prevents a higher level, also if it is only a controller."""
-    old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
-    raises_level = versions.has_higher_level(new, old, folder, host)
+    new = program_under_test()
+    raises_level = versions.has_higher_level(new, old, tmp_path, host)
 
-    with ReleaseCluster(folder, host, 3, old, dict.fromkeys(REPLICATED, "2")) as cluster:
+    with ReleaseCluster(tmp_path, host, 3, old, dict.fromkeys(REPLICATED, "2")) as cluster:
         controller = cluster.nodes[-1]
         controller.is_broker = False
         state = start_with_records(cluster)
@@ -73,9 +75,19 @@ def old_controller(folder: Path, host: str) -> None:
         compare(cluster, state)
 
 
-def after_finish(folder: Path, host: str, is_broker: bool) -> None:
+@pytest.mark.parametrize("release", [releases.commits()[-1]])
+def test_after_finish(tmp_path: Path, host: str, old: Path) -> None:
+    check_after_finish(tmp_path, host, old, is_broker=True)
+
+
+@pytest.mark.parametrize("release", [releases.commits()[-1]])
+def test_after_finish_controller(tmp_path: Path, host: str, old: Path) -> None:
+    check_after_finish(tmp_path, host, old, is_broker=False)
+
+
+def check_after_finish(folder: Path, host: str, old: Path, is_broker: bool) -> None:
     """The previous release joins after the finish only if no level was raised, both with the data of a node and without."""
-    old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
+    new = program_under_test()
     raises_level = versions.has_higher_level(new, old, folder, host)
 
     with ReleaseCluster(folder, host, 3, old, dict.fromkeys(REPLICATED, "3" if is_broker else "2")) as cluster:
@@ -83,7 +95,7 @@ def after_finish(folder: Path, host: str, is_broker: bool) -> None:
         node.is_broker = is_broker
         state = start_with_records(cluster)
         cluster.stop()
-        cluster.start(new)
+        cluster.start_with(new)
         versions.finish(cluster)
         for keep_data in (True, False):
             cluster.stop(node)
@@ -93,20 +105,21 @@ def after_finish(folder: Path, host: str, is_broker: bool) -> None:
             if raises_level:
                 check_refused(node, old)
             else:
-                cluster.start(old)
+                cluster.start_with(old)
                 versions.check_report(cluster, finished=True)
                 compare(cluster, state)
                 cluster.stop(node)
 
             Writer(cluster, state).write("records", 10)
-            cluster.start(new)
+            cluster.start_with(new)
             compare(cluster, state)
 
 
-def stop_all(folder: Path, host: str) -> None:
+@pytest.mark.parametrize("release", [releases.commits()[0]])
+def test_stop_all(tmp_path: Path, host: str, old: Path) -> None:
     """The first release shares a cluster with no other one. Its upgrade needs a stop of all nodes."""
-    first, new = releases.program(releases.commits()[0]), releases.program_under_test()
-    with ReleaseCluster(folder, host, 3, first) as cluster:
+    new = program_under_test()
+    with ReleaseCluster(tmp_path, host, 3, old) as cluster:
         state = start_with_records(cluster)
         *others, node = cluster.nodes
 
@@ -118,10 +131,10 @@ def stop_all(folder: Path, host: str) -> None:
         cluster.stop(node)
         before = journal_files()
         launch(node, new)
-        node.await_exit_code(1)
+        expect("the exit code of the new program", node.await_exit(), 1)
         expect(f"`{ADVICE}` in the message", ADVICE in node.log(), True)
         expect("journal files", journal_files(), before)
-        cluster.start(first)
+        cluster.start_with(old)
         Writer(cluster, state).write("records", 10)
         compare(cluster, state)
 
@@ -130,7 +143,7 @@ def stop_all(folder: Path, host: str) -> None:
             launch(other, new)
         for other in others:
             other.await_ready()
-        launch(node, first)
+        launch(node, old)
         await_state(f"`{ADVICE}` in the log of the old node", lambda: ADVICE in node.log(), TIMEOUT_S, POLL_S)
         await_state(
             f"`{ADVICE}` in the log of a new node",
@@ -141,7 +154,7 @@ def stop_all(folder: Path, host: str) -> None:
         check_never_ready(node)
         node.kill()
 
-        cluster.start(new)
+        cluster.start_with(new)
         versions.finish(cluster)
         Writer(cluster, state).write("records", 10)
         compare(cluster, state)
