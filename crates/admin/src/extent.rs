@@ -1,8 +1,11 @@
 //! Extent of partitions: first and next offset.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use chronik_client::{Client, Isolation, PartitionName, Position, Topic};
+use chronik_client::{
+    Client, FetchPlan, Found, Isolation, PartitionName, Position, ReadOptions, Topic, Topics,
+};
 use chronik_types::Timestamp;
 
 use crate::{Result, sum::Sum};
@@ -46,6 +49,55 @@ pub async fn read(
     // A leader can have failed or returned between the two requests.
     for extent in extents.values_mut().filter(|extent| extent.start.zip(extent.end).is_none()) {
         *extent = Extent::default();
+    }
+    Ok(extents)
+}
+
+/// The records that the leaders of these partitions serve, although they do not tell their end. Such a leader can have been
+/// replaced, so a partition can have later records.
+pub async fn read_unconfirmed(
+    client: &Client,
+    partitions: &[PartitionName],
+    isolation: Isolation,
+) -> Result<BTreeMap<PartitionName, Extent>> {
+    if partitions.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let topics: BTreeSet<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
+    let metadata = client.metadata(Topics::Named(&Vec::from_iter(topics))).await?;
+    let leader_of = |name: &PartitionName| {
+        let mut partitions = metadata.topic(&name.topic)?.partitions.iter();
+        partitions.find(|partition| partition.index == name.partition)?.leader
+    };
+
+    let led = partitions.iter().filter(|partition| leader_of(partition).is_some());
+    let request = led.map(|partition| (partition.clone(), Position::Start)).collect();
+    let mut starts: BTreeMap<i32, Vec<(PartitionName, i64)>> = BTreeMap::new();
+    for (partition, found) in client.list_offsets(request, isolation).await? {
+        if let (Some(leader), Ok(Some(start))) = (leader_of(&partition), found) {
+            starts.entry(leader).or_default().push((partition, start.offset));
+        }
+    }
+
+    // Each response to a fetch has the end of the readable records.
+    let mut extents = BTreeMap::new();
+    for (leader, offsets) in starts {
+        let plan = FetchPlan {
+            offsets,
+            topic_ids: BTreeMap::new(),
+            options: ReadOptions { isolation, ..ReadOptions::default() },
+            response_bytes: 1,
+            extracted_bytes: 1,
+            wait: Duration::ZERO,
+        };
+        for fetched in client.fetch(leader, plan).await? {
+            if let Found::Records { end_offset, .. } = fetched.found
+                && end_offset >= fetched.from
+            {
+                let extent = Extent { start: Some(fetched.from), end: Some(end_offset) };
+                extents.insert(fetched.partition, extent);
+            }
+        }
     }
     Ok(extents)
 }

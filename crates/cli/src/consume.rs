@@ -212,7 +212,7 @@ impl Consumption<'_> {
         let ConsumeArgs { from, to, number, partitions, .. } = self.args;
         let is_bounded = self.args.is_bounded();
         let partitions = self.locator().partitions(partitions).await?;
-        let Located { ranges, ends, offline } =
+        let Located { ranges, ends, offline, incomplete } =
             self.locator().locate(partitions, from.as_ref(), to.as_ref()).await?;
         let began = self.context.env.clock.monotonic();
 
@@ -221,7 +221,7 @@ impl Consumption<'_> {
                 Format::Parquet => self.write_parquet(ranges).await?,
                 _ => self.write_csv(ranges).await?,
             }
-            return Failure::if_incomplete(offline.len(), false);
+            return Failure::if_incomplete(incomplete, false);
         }
 
         if from.is_none() && (!is_bounded || number.is_some()) {
@@ -229,13 +229,13 @@ impl Consumption<'_> {
             let newest = self.find_newest(ranges, number.unwrap_or(NEWEST)).await?;
             self.sink.print_selected(&newest).await?;
             if number.is_some() {
-                return Failure::if_incomplete(offline.len(), false);
+                return Failure::if_incomplete(incomplete, false);
             }
         } else {
             self.introduce(!is_bounded);
             if self.sink.left == 0 || !self.print_merged(ranges).await? || is_bounded {
                 self.sink.printer.flush()?;
-                return Failure::if_incomplete(if is_bounded { offline.len() } else { 0 }, false);
+                return Failure::if_incomplete(if is_bounded { incomplete } else { 0 }, false);
             }
         }
         self.follow(ends.into_iter().map(endless).collect(), offline, began).await

@@ -37,6 +37,8 @@ pub(crate) struct Located {
     pub ends: Offsets,
     /// The other partitions.
     pub offline: Vec<PartitionName>,
+    /// The number of partitions that are offline, or can have records after their end in `ends`.
+    pub incomplete: usize,
 }
 
 impl Locator<'_> {
@@ -64,9 +66,24 @@ impl Locator<'_> {
         from: Option<&Place>,
         to: Option<&Place>,
     ) -> Result<Located> {
-        let extents = extent::read(self.client, &partitions, self.isolation).await?;
-        let (starts, ends) = bounds(&extents);
+        let mut extents = extent::read(self.client, &partitions, self.isolation).await?;
         let mut offline = partitions;
+        offline.retain(|partition| extents.get(partition).is_none_or(|known| known.end.is_none()));
+        let incomplete = offline.len();
+
+        // The last node of a cluster cannot confirm its ends, but users must get at its records.
+        let unconfirmed = extent::read_unconfirmed(self.client, &offline, self.isolation).await?;
+        for (partition, extent) in unconfirmed {
+            // The successor of this leader can have the offset.
+            if matches!(from, Some(Place::Offset(offset)) if extent.end < Some(*offset)) {
+                continue;
+            }
+            let text = format!("{partition} can have later records than its leader serves.");
+            self.context.output.note(&text);
+            extents.insert(partition, extent);
+        }
+
+        let (starts, ends) = bounds(&extents);
         offline.retain(|partition| !ends.contains_key(partition));
         for partition in &offline {
             self.context.output.note(&format!("{partition} has no leader."));
@@ -82,7 +99,8 @@ impl Locator<'_> {
             let end = Some(*to.get(&partition)?);
             Some(Range { partition, from, end })
         };
-        Ok(Located { ranges: from.into_iter().filter_map(range).collect(), ends, offline })
+        let ranges = from.into_iter().filter_map(range).collect();
+        Ok(Located { ranges, ends, offline, incomplete })
     }
 
     /// Reports an offset that no partition has. One that looks like a time is an error.
@@ -97,7 +115,8 @@ impl Locator<'_> {
                 .output
                 .note(&format!("Offset {offset} has been deleted; the first one is {start}."));
         }
-        let longest = extents.iter().max_by_key(|(_, extent)| extent.end);
+        let known = extents.iter().filter(|(_, extent)| extent.end.is_some());
+        let longest = known.max_by_key(|(_, extent)| extent.end);
         let Some((partition, extent)) = longest.filter(|(_, extent)| extent.end < Some(offset))
         else {
             return Ok(());

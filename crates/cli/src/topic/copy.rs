@@ -117,7 +117,7 @@ pub(super) async fn run(context: &Context, args: &CopyArgs) -> Result<()> {
         Ok(()) => locator.check_topic_ids(&topic_ids).await,
         failed => failed,
     };
-    let result = result.and_then(|()| Failure::if_incomplete(located.offline.len(), false));
+    let result = result.and_then(|()| Failure::if_incomplete(located.incomplete, false));
     copier.finish(result, args).await
 }
 

@@ -11,6 +11,7 @@
 //!
 //! **Not here:** the requests of clients meanwhile (`request::client_relay`).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +32,8 @@ const APPLY_TIME: Duration = Duration::from_millis(100);
 pub struct OutdatedImage {
     /// The time of the last response to a heartbeat, and the end of the controller's image then.
     last_heartbeat: Mutex<(Monotonic, Offset)>,
+    /// When this broker last asked each node, and was still active in its image.
+    confirmed_at: Mutex<BTreeMap<BrokerId, Monotonic>>,
     evidence: watch::Sender<Option<Evidence>>,
 }
 
@@ -76,6 +79,23 @@ impl Core {
         let evidence = *self.outdated_image.evidence.borrow();
         evidence.is_some_and(|evidence| self.committed.borrow().end() < evidence.end)
     }
+
+    /// Whether the controller has responded to a heartbeat so recently that it has not fenced this broker since.
+    pub fn has_recent_heartbeat(&self) -> bool {
+        let (answered_at, _) = *self.outdated_image.last_heartbeat.lock();
+        self.is_recent(answered_at)
+    }
+
+    /// Whether `node` has just confirmed that it has not replaced this broker. Nodes are asked only while heartbeats fail.
+    pub fn is_confirmed_by(&self, node: BrokerId) -> bool {
+        let confirmed_at = self.outdated_image.confirmed_at.lock().get(&node).copied();
+        confirmed_at.is_some_and(|at| self.is_recent(at))
+    }
+
+    /// A new controller fences a silent broker after half of the session timeout.
+    fn is_recent(&self, time: Monotonic) -> bool {
+        self.now().since(time) < self.options.cluster.session_timeout / 2
+    }
 }
 
 /// Compares the image with those of the other nodes whenever it is in doubt, until the node stops.
@@ -107,9 +127,14 @@ pub async fn run(core: Arc<Core>) {
 
 /// Asks `node` whether this broker is replaced in its image, and keeps that as evidence unless this image follows soon.
 async fn compare(core: &Core, node: BrokerId, timeout: Duration) {
+    let asked_at = core.now();
     let response: Result<Option<NewerImage>, _> =
         core.ask(node, (kind::DESCRIBE_FENCING, &()), kind::FENCING, core.after(timeout)).await;
-    let Ok(Some(NewerImage { end, serves_clients })) = response else { return };
+    let Ok(newer) = response else { return };
+    let Some(NewerImage { end, serves_clients }) = newer else {
+        core.outdated_image.confirmed_at.lock().insert(node, asked_at);
+        return;
+    };
 
     let mut committed = core.committed.clone();
     let applied = committed.wait_for(|committed| committed.end() >= end);

@@ -14,6 +14,7 @@ use chronik_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesOrdered;
 
+use crate::api::records::leader_check::LeaderCheck;
 use crate::request::context::RequestContext;
 
 /// Special timestamps, some with the first version that supports them.
@@ -46,6 +47,7 @@ pub(crate) async fn handle<'r>(
             *times_named.entry((topic.name.clone(), part.partition_index)).or_default() += 1;
         }
     }
+    let leader_check = &LeaderCheck::default();
     let mut topics: Vec<ListOffsetsTopicResponse<'r>> = Vec::new();
     let (mut positions, mut searches) = (HashMap::new(), FuturesOrdered::new());
     for topic in &request.topics {
@@ -64,7 +66,8 @@ pub(crate) async fn handle<'r>(
             });
             let name: &str = &topic.name;
             searches.push_back(async move {
-                let found = async { find(ctx, name, part, isolation?).await };
+                let found =
+                    async { find_confirmed(ctx, leader_check, name, part, isolation?).await };
                 (position, response(ctx.version, part.partition_index, found.await))
             });
             if searches.len() >= SEARCHES_AT_ONCE {
@@ -93,6 +96,27 @@ fn add(
 type Found = (Offset, Timestamp, LeaderEpoch);
 
 const NOT_FOUND: Found = (Offset::UNKNOWN, Timestamp::NONE, LeaderEpoch::NONE);
+
+/// As [`find`], but an error if a successor of this leader could give another answer.
+async fn find_confirmed(
+    ctx: &RequestContext,
+    leader_check: &LeaderCheck,
+    topic: &str,
+    part: &ListOffsetsPartition,
+    isolation: IsolationLevel,
+) -> Result<Found, ErrorCode> {
+    let found = find(ctx, topic, part, isolation).await?;
+
+    let depends_on_end = match part.timestamp {
+        0.. => found == NOT_FOUND,
+        special => special == LATEST || special == MAX_TIMESTAMP.0,
+    };
+    if depends_on_end && !leader_check.confirms_end(&ctx.broker, topic, part.partition_index).await
+    {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    }
+    Ok(found)
+}
 
 async fn find(
     ctx: &RequestContext,
