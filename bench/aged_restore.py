@@ -11,7 +11,6 @@ The exit code is 1 if a restore is refused, or returns wrong offsets.
 """
 
 import argparse
-import json
 import math
 import os
 import signal
@@ -20,16 +19,13 @@ import subprocess
 import sys
 import tempfile
 import time
-import urllib.request
 from pathlib import Path
 
-import rig
-import slow_bucket
-from runner.cluster import DIRECT, metric
-from runner.common import Failure, await_state
-
-sys.path.insert(0, str(rig.ROOT))
-from tests.chaos import wire
+from benchmarks import programs
+from benchmarks.aged_restore import slow_bucket
+from benchmarks.measured_cluster import MeasuredNode
+from benchmarks.report import Table
+from harness import Failure, await_state, wire
 
 OFFSET_COMMIT = 8
 OFFSET_FETCH = 9
@@ -45,12 +41,12 @@ RESTORE_TIMEOUT_S = 900
 BATCH = wire.plain([b"v" * 100], int(1000 * time.time()))
 # Requests and responses begin their partitions with this array of one topic.
 ONE_TOPIC = wire.array([wire.string(TOPIC)])
-ACCELERATED = [
-    "remote.log.upload.interval.ms=10",
-    "remote.log.catalog.interval.ms=3000",
-    "log.retention.check.interval.ms=2000",
-    "log.cleaner.backoff.ms=200",
-]
+ACCELERATED = {
+    "remote.log.upload.interval.ms": 10,
+    "remote.log.catalog.interval.ms": 3000,
+    "log.retention.check.interval.ms": 2000,
+    "log.cleaner.backoff.ms": 200,
+}
 
 
 class Refused(Exception):
@@ -60,7 +56,7 @@ class Refused(Exception):
 class Client:
     """Sends one request for all partitions, so that a round costs little."""
 
-    def __init__(self, node: rig.Broker) -> None:
+    def __init__(self, node: MeasuredNode) -> None:
         self.connection = wire.Connection(node.port, TIMEOUT_S)
 
     def write(self, partitions: list[int]) -> bool:
@@ -108,15 +104,14 @@ class Source:
         self.rounds = 0
         self.uploads = 0
 
-        backup = [f"remote.log.storage.url=file://{self.store}", "remote.log.backup.enable=true"]
-        self.node = rig.Broker(folder, [*backup, *ACCELERATED])
+        backup = {"remote.log.storage.url": f"file://{self.store}", "remote.log.backup.enable": "true"}
+        self.node = MeasuredNode(folder, {**backup, **ACCELERATED})
 
     def create_topics(self, retention_days: int) -> None:
         # A limit in bytes is independent of the speed of the rounds.
         retained_batches = math.ceil(retention_days * ROUNDS_PER_DAY * self.active / len(self.ends))
         retention_bytes = retained_batches * len(BATCH) if retention_days > 0 else -1
-        rig.client(
-            self.node,
+        self.node.run(
             "topic",
             "create",
             TOPIC,
@@ -146,12 +141,12 @@ class Source:
                 self.run_round(client)
 
     def stop_after_catalog(self) -> None:
-        await_state("the last uploads", lambda: self.node.metric("chronik_tier_pending_bytes") == 0, TIMEOUT_S)
+        await_state("the last uploads", lambda: self.node.required_metric("chronik_tier_pending_bytes") == 0, TIMEOUT_S)
 
         # The second catalog cannot have begun before this call.
         self.await_catalog()
         self.await_catalog()
-        self.uploads += int(metric(self.node, 'chronik_tier_requests_total{type="put",result="ok"}'))
+        self.uploads += int(self.node.metric('chronik_tier_requests_total{type="put",result="ok"}'))
         self.node.stop()
 
     def cluster_id(self) -> str:
@@ -159,7 +154,7 @@ class Source:
         return catalogs.parent.name
 
     def folder_of(self, topic: str) -> Path:
-        topic_id = json.loads(rig.client(self.node, "topic", "describe", topic))["id"]
+        topic_id = self.node.json("topic", "describe", topic)["id"]
         return self.store / self.cluster_id() / "data" / topic_id
 
     def run_round(self, client: Client) -> None:
@@ -192,13 +187,12 @@ class Source:
         self.flush_and_set_segment_ms(SEGMENT_DAYS * DAY_MS)
 
     def flush_and_set_segment_ms(self, segment_ms: int) -> None:
-        flush = urllib.request.Request(f"http://{self.node.admin_address}/flush", method="POST")
-        DIRECT.open(flush, timeout=TIMEOUT_S).close()
-        rig.client(self.node, "topic", "alter", GROUPS_TOPIC, "-c", f"segment.ms={segment_ms}", "--yes")
+        self.node.flush(TIMEOUT_S)
+        self.node.run("topic", "alter", GROUPS_TOPIC, "-c", f"segment.ms={segment_ms}", "--yes")
 
     def await_catalog(self) -> None:
         def newest_ms() -> int:
-            return json.loads(rig.client(self.node, "tier", "status"))["newest_catalog_ms"]
+            return self.node.json("tier", "status")["newest_catalog_ms"]
 
         previous_ms = newest_ms()
         await_state("a new catalog", lambda: newest_ms() > previous_ms, TIMEOUT_S, every_s=0.5)
@@ -215,8 +209,8 @@ def modified_ns(folder: Path) -> int | None:
     return folder.stat().st_mtime_ns if folder.exists() else None
 
 
-def end_offsets(node: rig.Broker) -> list[int]:
-    return [partition["end"] for partition in json.loads(rig.client(node, "topic", "describe", TOPIC))["partitions"]]
+def end_offsets(node: MeasuredNode) -> list[int]:
+    return [partition["end"] for partition in node.json("topic", "describe", TOPIC)["partitions"]]
 
 
 def age(source: Source, days: int) -> None:
@@ -235,25 +229,28 @@ def age(source: Source, days: int) -> None:
     print(f"day {days}: aging took {elapsed_s / new_days:.1f} s a day, and {cpu_s / new_days:.1f} s of CPU", flush=True)
 
 
-def restore(node: rig.Broker, cluster_id: str) -> float:
+def restore(node: MeasuredNode, cluster_id: str) -> float:
     """Returns the seconds until partition 0 accepts a record."""
     client = Client(node)
-    log = node.dir / "restore.log"
-    arguments = [str(rig.SERVER), "-b", node.address, "tier", "restore", cluster_id, "--yes", "--quiet"]
+    log = node.folder / "restore.log"
+    arguments = [str(programs.SERVER), "-b", node.address, "tier", "restore", cluster_id, "--yes", "--quiet"]
 
     begin = time.monotonic()
     with log.open("w") as output:
         command = subprocess.Popen(arguments, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-    rig.STARTED.append(command)
-    await_state("the first write", lambda: command.poll() or client.write([0]), RESTORE_TIMEOUT_S, every_s=0.05)
-    elapsed_s = time.monotonic() - begin
+    try:
+        await_state("the first write", lambda: command.poll() or client.write([0]), RESTORE_TIMEOUT_S, every_s=0.05)
+        elapsed_s = time.monotonic() - begin
 
-    if command.wait(TIMEOUT_S):
-        raise Refused(f"after {elapsed_s:.0f} s: {' '.join(log.read_text().split())}")
+        if command.wait(TIMEOUT_S):
+            raise Refused(f"after {elapsed_s:.0f} s: {' '.join(log.read_text().split())}")
+    finally:
+        command.kill()
+        command.wait()
     return elapsed_s
 
 
-def check_offsets(node: rig.Broker, source: Source) -> None:
+def check_offsets(node: MeasuredNode, source: Source) -> None:
     after_first_write = [source.ends[0] + 1, *source.ends[1:]]
     if (ends := end_offsets(node)) != after_first_write:
         raise Failure(f"the end offsets are {ends} instead of {after_first_write}")
@@ -264,17 +261,17 @@ def check_offsets(node: rig.Broker, source: Source) -> None:
             raise Failure(f"the offsets of {group} are {offsets} instead of {source.ends}")
 
 
-def measure_restore(table: rig.Table, source: Source, days: int, latency_s: float) -> None:
-    with tempfile.TemporaryDirectory() as folder, slow_bucket.serving(source.store, latency_s) as bucket:
-        node = rig.Broker(folder, [*bucket.settings(), "auto.create.topics.enable=false"])
-        try:
-            node.start()
-            elapsed_s = restore(node, source.cluster_id())
-            requests = bucket.requests
-            check_offsets(node, source)
-            peak_mb = node.rss("VmHWM")
-        finally:
-            node.kill()
+def measure_restore(table: Table, source: Source, days: int, latency_s: float) -> None:
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        slow_bucket.serving(source.store, latency_s) as bucket,
+        MeasuredNode(Path(folder), bucket.settings() | {"auto.create.topics.enable": "false"}) as node,
+    ):
+        node.start()
+        elapsed_s = restore(node, source.cluster_id())
+        requests = bucket.requests
+        check_offsets(node, source)
+        peak_mb = node.rss("VmHWM")
 
     print(f"day {days}: writable after {elapsed_s:.1f} s, {peak_mb:.0f} MB; all offsets are right", flush=True)
     table.add(f"day {days}: from `tier restore` to the first write", "s", elapsed_s)
@@ -282,7 +279,7 @@ def measure_restore(table: rig.Table, source: Source, days: int, latency_s: floa
     table.add(f"day {days}: use of the store", "requests", requests)
 
 
-def measure(table: rig.Table, source: Source, options: argparse.Namespace) -> int:
+def measure(table: Table, source: Source, options: argparse.Namespace) -> int:
     """Returns the number of refused restores."""
     refusals = 0
     for days in options.days:
@@ -340,24 +337,21 @@ def parse_options() -> argparse.Namespace:
 
 def main() -> None:
     options = parse_options()
-    table = rig.Table()
-    rig.build(with_bench=False)
+    table = Table()
+    programs.build(with_bench=False)
 
     # Files in a tmpfs occupy memory until they are removed.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix="chronik-aged-", dir=options.dir.absolute()) as folder:
+        source = Source(Path(folder), options)
         try:
-            refusals = measure(table, Source(Path(folder), options), options)
+            refusals = measure(table, source, options)
         except KeyboardInterrupt:
             sys.exit("interrupted")
         except Failure as failure:
             sys.exit(str(failure))
-        except subprocess.CalledProcessError as error:
-            sys.exit(f"{error}\n{error.stderr.decode()}")
         finally:
-            rig.end_all()
-            for process in rig.STARTED:
-                process.wait()
+            source.node.kill()
 
     table.print()
     if refusals:

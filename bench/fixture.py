@@ -3,14 +3,10 @@
 
 import os
 import statistics
-import sys
 import time
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(ROOT / "packaging/python"))
-
-from chronik_stream import Broker
+from benchmarks.chronik_stream import Broker
+from harness import REPOSITORY
 
 ROUNDS = 21
 
@@ -31,7 +27,7 @@ def measure(name: str, topics: dict[str, int], nodes: int) -> None:
 
 
 def main() -> None:
-    os.environ.setdefault("CHRONIK_BIN", str(ROOT / "target/release/chronik"))
+    os.environ.setdefault("CHRONIK_BIN", str(REPOSITORY / "target/release/chronik"))
     print(f"Median, minimum and maximum of {ROUNDS} rounds.\n\n| cluster | start, ms | stop, ms |\n|---|---|---|")
     topics = {f"topic-{number}": 3 for number in range(10)}
     measure("one node", {}, 1)

@@ -26,10 +26,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-import rig
-
-sys.path.insert(0, str(rig.ROOT))
-from tests.chaos import wire
+from benchmarks import programs
+from benchmarks.disturbances import await_quiet_disk
+from benchmarks.measured_cluster import MeasuredNode
+from benchmarks.report import Table
+from harness import wire
 
 RECORD_BYTES = 1_000
 RECORDS_PER_REQUEST = 100
@@ -263,19 +264,19 @@ def run_workers(port: int, topic: str, max_records: int, seconds: float) -> Load
 
 
 class Benchmark:
-    def __init__(self, folder: Path, rounds: int, seconds: float) -> None:
+    def __init__(self, node: MeasuredNode, rounds: int, seconds: float) -> None:
         self.rounds = rounds
         self.seconds = seconds
-        self.table = rig.Table()
+        self.table = Table()
 
-        self.node = rig.Broker(folder)
-        self.ports = Ports(http=rig.free_port(), kafka=self.node.port)
-        self.node.overrides += [f"http.proxy.listener=127.0.0.1:{self.ports.http}", "schema.registry.listener="]
-        self.node.start()
+        self.node = node
+        self.ports = Ports(http=node.port_of("proxy"), kafka=node.port)
+        node.settings |= {"http.proxy.listener": node.address_of("proxy"), "schema.registry.listener": ""}
+        node.start()
 
     def measure_streams(self, count: int, idle_seconds: float) -> None:
         name = f"{count:,} streams"
-        rig.client(self.node, "topic", "create", "events", "--partitions", STREAM_PARTITIONS)
+        self.node.run("topic", "create", "events", "--partitions", STREAM_PARTITIONS)
         memory_before = self.node.rss()
 
         with ExitStack() as connections:
@@ -331,7 +332,7 @@ class Benchmark:
             # Workers are slower than this load, so they do not reach the end of the topic.
             fill = prepare_write(self.ports, KAFKA, topic.name, VALUES)
             topic.acknowledged += run_load(fill, 2 * self.seconds).records
-            rig.await_quiet_disk(self.node.dir, attempts=2)
+            await_quiet_disk(self.node.folder, attempts=2)
 
             for order in self.orders(MAX_RECORDS):
                 for max_records in order:
@@ -406,7 +407,7 @@ class Benchmark:
     def topic(self) -> Iterator[Topic]:
         """A new topic with one partition, which must have exactly the acknowledged records at the end."""
         topic = Topic(f"records-{uuid.uuid4()}")
-        rig.client(self.node, "topic", "create", topic.name, "--partitions", 1)
+        self.node.run("topic", "create", topic.name, "--partitions", 1)
         yield topic
 
         end_offset = self.get(f"/topics/{topic.name}/partitions/0/offsets")["end_offset"]
@@ -414,7 +415,7 @@ class Benchmark:
             sys.exit(f"{topic.acknowledged} records were acknowledged, but the end offset is {end_offset}")
 
         # All loads together can write more than 10 GB.
-        rig.client(self.node, "topic", "delete", topic.name, "--yes")
+        self.node.run("topic", "delete", topic.name, "--yes")
 
     def get(self, path: str) -> Any:
         with closing(HttpConnection(self.ports.http)) as connection:
@@ -456,22 +457,19 @@ def main() -> None:
         if value <= 0:
             parser.error(f"--{name} must be above 0")
 
-    rig.build(with_bench=False)
+    programs.build(with_bench=False)
     streams = raise_open_files(options.streams)
 
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
-        try:
-            benchmark = Benchmark(Path(folder), options.rounds, options.seconds)
-            # The streams are first, because they would reuse the memory that a load has freed.
-            benchmark.measure_streams(streams, options.idle)
-            # The loads are last, because a disk can stay slow after them.
-            benchmark.measure_latency()
-            benchmark.measure_queue()
-            benchmark.measure_rate()
-            benchmark.measure_latency_beside_load()
-            benchmark.table.print()
-        finally:
-            rig.end_all()
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder, MeasuredNode(Path(folder)) as node:
+        benchmark = Benchmark(node, options.rounds, options.seconds)
+        # The streams are first, because they would reuse the memory that a load has freed.
+        benchmark.measure_streams(streams, options.idle)
+        # The loads are last, because a disk can stay slow after them.
+        benchmark.measure_latency()
+        benchmark.measure_queue()
+        benchmark.measure_rate()
+        benchmark.measure_latency_beside_load()
+        benchmark.table.print()
 
 
 if __name__ == "__main__":

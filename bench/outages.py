@@ -7,27 +7,18 @@ Needs root: the nodes have network namespaces and filesystems of their own, as i
 import argparse
 import os
 import statistics
-import subprocess
-import sys
 import time
 from collections import defaultdict
-from pathlib import Path
 
-sys.dont_write_bytecode = True
-ROOT = Path(__file__).resolve().parent.parent
-# Before this folder, which also has a module `rig`.
-sys.path[:0] = [str(ROOT / "tests" / suite) for suite in ("chaos", "clients")]
+from benchmarks import programs
+from benchmarks.clients import real_clients
+from harness import installation, launcher
 
-import real_clients
-from runner.suites import install_python
+# `half_faults` needs librdkafka.
+launcher.enter(installation.CLIENTS_PYTHON)
 
-# The modules of tests/chaos need the Python of the client suites.
-if Path(sys.prefix).resolve() != Path(real_clients.PYTHON).parent.parent.resolve():
-    install_python()
-    os.execv(real_clients.PYTHON, [real_clients.PYTHON, "-B", *sys.argv])
-
-import half_faults  # type: ignore[import-not-found]
-import hosts  # type: ignore[import-not-found]
+from harness import half_faults, hosts
+from harness.disks import Workspace
 
 SILENT = "silent-machine"
 FAULTS = {**half_faults.FAULTS, SILENT: half_faults.SILENT_MACHINE}
@@ -54,12 +45,12 @@ def measure(name: str) -> dict[tuple[str, str], float]:
     if name == SILENT:
         rows[f"{name}, short timeouts"] = {client: SPREAD[client] + SHORT_TIMEOUTS[client] for client in SPREAD}
     with (
-        half_faults.Workspace(name) as workspace,
-        half_faults.HalfDeadCluster(workspace, fault.has_second_disk) as cluster,
+        Workspace(name) as workspace,
+        half_faults.HalfDeadCluster(workspace.dir, fault.has_second_disk) as cluster,
     ):
         cluster.start()
         cluster.await_health()
-        cluster.chronik("topic", "create", "records", "-p", str(PARTITIONS))
+        cluster.run("topic", "create", "records", "-p", str(PARTITIONS))
         fault.prepare(cluster)
         held, release = os.pipe()
         producers = {
@@ -89,9 +80,7 @@ def main() -> None:
     )
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
-    if "CHRONIK_BIN" not in os.environ:
-        subprocess.run(["cargo", "build", "--quiet", "--release", "--bin", "chronik"], cwd=ROOT, check=True)
-        os.environ["CHRONIK_BIN"] = str(ROOT / "target/release/chronik")
+    programs.build(with_bench=False)
     real_clients.install()
     results: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
     for number in range(1, options.rounds + 1):

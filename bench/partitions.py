@@ -15,10 +15,10 @@ import sys
 import tempfile
 import threading
 import time
-import urllib.request
 
-import rig
-from cluster import MeasuredCluster
+from benchmarks import programs
+from benchmarks.measured_cluster import MeasuredCluster, MeasuredNode
+from benchmarks.report import Table
 
 PARTITIONS_PER_REQUEST = 5_000
 # The failover is complete when these topics have accepted records; half of them had none.
@@ -40,26 +40,27 @@ def create(cluster: MeasuredCluster, partitions: int, per_topic: int) -> list[st
         "--prefix",
         "many",
     ]
-    rig.bench("topics", "--bootstrap", cluster.bootstrap, *options)
+    programs.bench("topics", "--bootstrap", cluster.nodes[0].address, *options)
     return [f"many-0-{number}" for number in range(count)]
 
 
-def write(node: rig.Broker, topics: list[str], every: int = 1) -> int:
+def write(node: MeasuredNode, topics: list[str], every: int = 1) -> int:
     """Writes a record to each partition, or to some. Returns the lowest of their offsets."""
     return int(
-        rig.number(
-            rig.bench("each-partition", "--bootstrap", node.address, "--every", every, *topics), r"lowest offset (\d+)"
+        programs.number(
+            programs.bench("each-partition", "--bootstrap", node.address, "--every", every, *topics),
+            r"lowest offset (\d+)",
         )
     )
 
 
-def observe(node: rig.Broker, paths: list[str], times: dict[str, list[float]]) -> None:
+def observe(node: MeasuredNode, paths: list[str], times: dict[str, list[float]]) -> None:
     while True:
         for path in paths:
             begin = time.monotonic()
             # The node can be down.
             with contextlib.suppress(OSError, http.client.HTTPException):
-                urllib.request.urlopen(f"http://127.0.0.1:{node.admin}{path}", timeout=60).read()
+                node.http(path, timeout_s=60)
                 times.setdefault(path, []).append(time.monotonic() - begin)
         time.sleep(2)
 
@@ -69,13 +70,14 @@ def note_memory(cluster: MeasuredCluster, peaks: dict[int, float]) -> None:
         peaks[number] = max(peaks.get(number, 0), node.rss("VmHWM"))
 
 
-def fail_over(table: rig.Table, cluster: MeasuredCluster, sample: list[str], is_controller: bool) -> None:
-    controller = cluster.await_controller()
+def fail_over(table: Table, cluster: MeasuredCluster, sample: list[str], is_controller: bool) -> None:
+    controller = cluster.await_controller().number
     number = controller if is_controller else controller % 3 + 1
     node, other = cluster.nodes[number - 1], cluster.nodes[number % 3]
     what = "the controller" if is_controller else "not the controller"
     print(
-        f"killing node {number}, {what}, with {node.metric('chronik_partitions_led'):,.0f} leaderships", file=sys.stderr
+        f"killing node {number}, {what}, with {node.required_metric('chronik_partitions_led'):,.0f} leaderships",
+        file=sys.stderr,
     )
     begin = time.monotonic()
     node.kill()
@@ -83,11 +85,11 @@ def fail_over(table: rig.Table, cluster: MeasuredCluster, sample: list[str], is_
     table.add(f"failover, {what}", "s", time.monotonic() - begin)
     begin = time.monotonic()
     node.start()
-    cluster.await_in_sync(every_s=1, timeout_s=IN_SYNC_TIMEOUT_S)
+    cluster.await_none_under_replicated(IN_SYNC_TIMEOUT_S)
     table.add("restart until all replicas are in sync", "s", time.monotonic() - begin)
 
 
-def measure(table: rig.Table, cluster: MeasuredCluster, options: argparse.Namespace) -> None:
+def measure(table: Table, cluster: MeasuredCluster, options: argparse.Namespace) -> None:
     cluster.start()
     begin = time.monotonic()
     topics = create(cluster, options.partitions, options.per_topic)
@@ -107,13 +109,13 @@ def measure(table: rig.Table, cluster: MeasuredCluster, options: argparse.Namesp
         fail_over(table, cluster, written[:half] + idle[at * half :][:half], is_controller)
         # Each failure must move a third of the leaderships.
         begin = time.monotonic()
-        rig.client(cluster.nodes[0], "--timeout", "60s", "partition", "elect", "--yes")
+        cluster.nodes[0].run("--timeout", "60s", "partition", "elect", "--yes")
         table.add("election of the preferred leaders", "s", time.monotonic() - begin)
     note_memory(cluster, peaks)
     cluster.kill()
     begin = time.monotonic()
     cluster.start()
-    cluster.await_in_sync(every_s=1, timeout_s=IN_SYNC_TIMEOUT_S)
+    cluster.await_none_under_replicated(IN_SYNC_TIMEOUT_S)
     table.add("all nodes killed: restart until in sync", "s", time.monotonic() - begin)
     if write(cluster.nodes[0], written) < 1:
         sys.exit("a partition has lost its acknowledged record")
@@ -130,15 +132,15 @@ def main() -> None:
     parser.add_argument("--partitions", type=int, default=1_000_000)
     parser.add_argument("--per-topic", type=int, default=1_000)
     parser.add_argument("--rounds", type=int, default=3)
-    options, table = parser.parse_args(), rig.Table()
+    options, table = parser.parse_args(), Table()
     if not 0 < 10 * options.per_topic <= options.partitions:
         parser.error("at least ten topics are needed")
-    rig.build()
+    programs.build()
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         try:
-            measure(table, MeasuredCluster(pathlib.Path(folder)), options)
+            with MeasuredCluster(pathlib.Path(folder)) as cluster:
+                measure(table, cluster, options)
         finally:
-            rig.end_all()
             table.print()
 
 

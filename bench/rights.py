@@ -17,10 +17,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-import rig
-
-sys.path.insert(0, str(rig.ROOT))
-from tests.chaos import wire
+from benchmarks import programs
+from benchmarks.measured_cluster import MeasuredNode
+from benchmarks.report import Table
+from harness import REPOSITORY, wire
 
 ENTRIES = 100_000
 ROLES = 1_000
@@ -28,7 +28,7 @@ GROUPS = [f"group-{number}" for number in range(200)]
 ENTRIES_PER_REQUEST = 1_000
 TIMEOUT_S = 60
 EXIT_NOT_AUTHORIZED = 7
-PROVIDER = rig.ROOT / "examples/two-teams/provider.py"
+PROVIDER = REPOSITORY / "examples/two-teams/provider.py"
 
 # Kafka's numbers.
 SASL_HANDSHAKE, CREATE_ACLS, SASL_AUTHENTICATE = 17, 30, 36
@@ -53,22 +53,21 @@ def run(*command: str | Path) -> str:
     return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True, timeout=TIMEOUT_S).stdout
 
 
-def start(folder: Path, token_address: str) -> rig.Broker:
-    (folder / "keys.json").write_text(run(PROVIDER, folder / "key.pem", "create"))
+def start(node: MeasuredNode) -> None:
+    keys = node.folder / "keys.json"
+    keys.write_text(run(PROVIDER, node.folder / "key.pem", "create"))
 
-    node = rig.Broker(folder)
-    node.overrides += [
-        f"listeners=PLAINTEXT://{node.address},SASL_PLAINTEXT://{token_address}",
-        "schema.registry.listener=",
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "super.users=User:ANONYMOUS;User:super user",
-        "sasl.enabled.mechanisms=OAUTHBEARER",
-        f"sasl.oauthbearer.jwks.endpoint.url=file:{folder}/keys.json",
-        "sasl.oauthbearer.expected.audience=kafka",
-        "sasl.oauthbearer.groups.claim.name=groups",
-    ]
+    node.listeners.append("SASL_PLAINTEXT")
+    node.settings |= {
+        "schema.registry.listener": "",
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users": "User:ANONYMOUS;User:super user",
+        "sasl.enabled.mechanisms": "OAUTHBEARER",
+        "sasl.oauthbearer.jwks.endpoint.url": f"file:{keys}",
+        "sasl.oauthbearer.expected.audience": "kafka",
+        "sasl.oauthbearer.groups.claim.name": "groups",
+    }
     node.start()
-    return node
 
 
 def log_in(folder: Path, address: str, user: str, groups: list[str]) -> Login:
@@ -80,7 +79,7 @@ def log_in(folder: Path, address: str, user: str, groups: list[str]) -> Login:
     )
 
 
-def create_topics_and_roles(node: rig.Broker, folder: Path) -> None:
+def create_topics_and_roles(node: MeasuredNode, folder: Path) -> None:
     topics = [
         {"name": name, "partitions": 1, "config": {"write.caching": "all"}}
         for name in ["shared.written", "shared.read"]
@@ -91,8 +90,8 @@ def create_topics_and_roles(node: rig.Broker, folder: Path) -> None:
     setup = folder / "setup.json"
     setup.write_text(json.dumps({"topics": topics, "roles": roles}))
 
-    run(rig.SERVER, "-b", node.address, "--quiet", "apply", setup)
-    run(rig.SERVER, "-b", node.address, "--registry", "none", "--quiet", "produce", "shared.read", VALUE)
+    run(programs.SERVER, "-b", node.address, "--quiet", "apply", setup)
+    run(programs.SERVER, "-b", node.address, "--registry", "none", "--quiet", "produce", "shared.read", VALUE)
 
 
 def entry(permission: int, principal: str, operation: int, pattern: int, topic: str) -> bytes:
@@ -100,7 +99,7 @@ def entry(permission: int, principal: str, operation: int, pattern: int, topic: 
     return resource + wire.string(principal) + wire.string("*") + bytes([operation, permission])
 
 
-def create_entries(node: rig.Broker) -> None:
+def create_entries(node: MeasuredNode) -> None:
     """Only the last role may read and write the measured topics. The denials are for groups of other users."""
     entries = []
     for number in range(ROLES):
@@ -128,7 +127,7 @@ def check_results(response: bytes) -> None:
 
 def check_denial(login: Login) -> None:
     """A node that checks nothing would have the best result."""
-    command = [str(rig.SERVER), *login.flags, "produce", "shared.written", "x"]
+    command = [str(programs.SERVER), *login.flags, "produce", "shared.written", "x"]
     done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=TIMEOUT_S)
     if done.returncode != EXIT_NOT_AUTHORIZED:
         sys.exit(f"expected a denial, but the exit code is {done.returncode}: {done.stderr}")
@@ -136,7 +135,7 @@ def check_denial(login: Login) -> None:
 
 def bench(login: Login, *load: str) -> float:
     options = ["--clients", "4", "--warm-up", "200ms", "--for", "1s", "--quiet", "-f", "json"]
-    result = json.loads(run(rig.SERVER, *login.flags, "bench", *load, *options))
+    result = json.loads(run(programs.SERVER, *login.flags, "bench", *load, *options))
     if result["failed"] or not result["records"]:
         sys.exit(f"{load[0]} as {login.name} has failed: {result}")
     return float(result["records_per_second"])
@@ -182,8 +181,8 @@ LOADS: dict[str, Callable[[Login], float]] = {
 }
 
 
-def compare(super_user: Login, member: Login, rounds: int) -> rig.Table:
-    table = rig.Table()
+def compare(super_user: Login, member: Login, rounds: int) -> Table:
+    table = Table()
     for load, measure in LOADS.items():
         for number in range(rounds):
             # Each user is first in half of the rounds, so that a drift of the machine favors neither.
@@ -202,22 +201,19 @@ def main() -> None:
     options = parser.parse_args()
     if options.rounds < 1:
         parser.error("--rounds must be at least 1")
-    rig.build(with_bench=False)
+    programs.build(with_bench=False)
 
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
-        folder = Path(name)
-        address = f"127.0.0.1:{rig.free_port()}"
-        try:
-            node = start(folder, address)
-            create_topics_and_roles(node, folder)
-            create_entries(node)
-            check_denial(log_in(folder, address, "member", [*GROUPS, "other-0"]))
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name, MeasuredNode(Path(name)) as node:
+        folder = node.folder
+        start(node)
+        address = node.address_of("SASL_PLAINTEXT")
+        create_topics_and_roles(node, folder)
+        create_entries(node)
+        check_denial(log_in(folder, address, "member", [*GROUPS, "other-0"]))
 
-            super_user = log_in(folder, address, "super user", [])
-            member = log_in(folder, address, "member", GROUPS)
-            compare(super_user, member, options.rounds).print()
-        finally:
-            rig.end_all()
+        super_user = log_in(folder, address, "super user", [])
+        member = log_in(folder, address, "member", GROUPS)
+        compare(super_user, member, options.rounds).print()
 
 
 if __name__ == "__main__":

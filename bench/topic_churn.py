@@ -14,12 +14,13 @@ import struct
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 
-import rig
-from cluster import MeasuredCluster
-
-sys.path.insert(0, str(rig.ROOT))
-from tests.chaos import wire
+from benchmarks import programs
+from benchmarks.measured_cluster import MeasuredCluster, MeasuredNode
+from benchmarks.report import Table
+from harness import wire
 
 DELETE_TOPICS = 20
 NOT_LEADER_OR_FOLLOWER = 6
@@ -77,17 +78,20 @@ def delete(connection: wire.Connection, topics: list[str]) -> None:
     check("delete", topics, list(errors_by_topic(results, ">h").values()))
 
 
-def start(folder: pathlib.Path, options: argparse.Namespace) -> list[rig.Broker]:
-    nodes = MeasuredCluster(folder).nodes if options.nodes == 3 else [rig.Broker(folder, ["node.id=1"])]
-    for node in nodes:
-        node.overrides += options.override
-        node.launch()
-    for node in nodes:
-        node.await_ready()
-    return nodes
+@contextmanager
+def started(folder: pathlib.Path, options: argparse.Namespace) -> Iterator[list[MeasuredNode]]:
+    settings = dict(setting.split("=", 1) for setting in options.override)
+    if options.nodes == 1:
+        with MeasuredNode(folder, {"node.id": 1} | settings) as node:
+            node.start()
+            yield [node]
+    else:
+        with MeasuredCluster(folder, settings) as cluster:
+            cluster.start()
+            yield cluster.nodes
 
 
-def measure(table: rig.Table, nodes: list[rig.Broker], total: int, per_request: int) -> None:
+def measure(table: Table, nodes: list[MeasuredNode], total: int, per_request: int) -> None:
     connections = [wire.Connection(node.port, 2 * TIMEOUT_S) for node in nodes]
     resident_mb: dict[int, list[float]] = {}
     print("| deleted topics | seconds | resident memory of each node, MB |\n|---|---|---|")
@@ -119,19 +123,21 @@ def main() -> None:
     parser.add_argument("--per-request", type=int, default=100)
     parser.add_argument("--nodes", type=int, choices=[1, 3], default=1)
     parser.add_argument(
-        "--program", type=pathlib.Path, default=rig.SERVER, help="default: CHRONIK_BIN, or a release build"
+        "--program", type=pathlib.Path, default=programs.SERVER, help="default: CHRONIK_BIN, or a release build"
     )
     parser.add_argument("--override", action="append", default=[], metavar="KEY=VALUE", help="a setting of all nodes")
-    options, table = parser.parse_args(), rig.Table()
+    options, table = parser.parse_args(), Table()
     if not 0 < 2 * options.per_request <= options.topics:
         parser.error("--per-request must be between 1 and half of --topics")
-    rig.SERVER = options.program.absolute()
-    rig.build(with_bench=False)
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
-        try:
-            measure(table, start(pathlib.Path(folder), options), options.topics, options.per_request)
-        finally:
-            rig.end_all()
+    if any("=" not in setting for setting in options.override):
+        parser.error("--override takes KEY=VALUE")
+    programs.SERVER = options.program.absolute()
+    programs.build(with_bench=False)
+    with (
+        tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder,
+        started(pathlib.Path(folder), options) as nodes,
+    ):
+        measure(table, nodes, options.topics, options.per_request)
     table.print()
 
 

@@ -1,0 +1,1 @@
+"""The modules of `bench/aged_restore.py`."""

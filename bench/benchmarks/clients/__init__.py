@@ -1,0 +1,1 @@
+"""Real clients as load generators. Their programs are in `producers`."""

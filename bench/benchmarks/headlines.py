@@ -1,0 +1,51 @@
+"""The table of the README, which repeats some rows of docs/performance.md."""
+
+import sys
+from typing import NamedTuple
+
+from harness import REPOSITORY
+
+from benchmarks import report
+
+PAGE = "docs/performance.md"
+
+
+class Headline(NamedTuple):
+    text: str
+    # The name of a table of the page, and the first cells of one of its rows.
+    table: str
+    row: list[str]
+
+
+HEADLINES = [
+    Headline("three replicas: latency of a service, p99, ms", "shared", ["quiet: p99, ms"]),
+    Headline("the same during an import at full speed", "shared", ["import: p99, ms"]),
+    Headline("the same while a node is rebuilt", "shared", ["rebuild: p99, ms"]),
+    Headline(
+        "three replicas: seconds without writes after `kill -9` of a leader",
+        "failover",
+        ["a leader", "Java, one partition"],
+    ),
+    Headline("one node, fast disk: MB/s of a Java producer", "fast", ["Java, 24 partitions, MB/s"]),
+    Headline("one node, cloud disk: MB/s of a Java producer", "cloud", ["Java, 24 partitions, MB/s"]),
+    Headline("one node: memory after all loads, MiB", "fast", ["memory after all loads, MiB"]),
+]
+
+
+def figures(page: str, headline: Headline) -> list[str]:
+    """The cells of both systems with their default settings."""
+    block = page.partition(f"<!-- table: {headline.table} -->")[2].partition("<!-- end -->")[0]
+    lines = [line for line in block.splitlines() if line.startswith("|")]
+    rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
+
+    for row in rows:
+        if row[: len(headline.row)] == headline.row:
+            return [row[rows[0].index(system)] for system in ("Chronik", "Kafka")]
+    sys.exit(f"the table {headline.table} of {PAGE} lacks the row {headline.row}: measure it with --docs")
+
+
+def write() -> None:
+    page = (REPOSITORY / PAGE).read_text()
+    rows = [[headline.text, *figures(page, headline)] for headline in HEADLINES]
+    table = report.table(["", "Chronik, on disk", "Kafka, page cache"], rows)
+    report.write_blocks("README.md", {"comparison": table})

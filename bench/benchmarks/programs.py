@@ -1,0 +1,39 @@
+"""The programs `chronik` and `chronik-bench`: their paths, their build, and the output of the second."""
+
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+from harness import REPOSITORY
+
+BUILT = REPOSITORY / "target/release/chronik"
+# CHRONIK_BIN selects another program, with chronik-bench beside it.
+SERVER = pathlib.Path(os.environ.get("CHRONIK_BIN", BUILT)).absolute()
+BENCH = next((path for path in [SERVER.with_name("chronik-bench")] if path.exists()), BUILT.with_name("chronik-bench"))
+# The harness runs the program that this variable names.
+os.environ["CHRONIK_BIN"] = str(SERVER)
+
+
+def build(with_bench: bool = True) -> None:
+    if SERVER != BUILT:
+        return
+    targets = ["--bin", "chronik", "-p", "chronik-server", "-p", "chronik-shared-features"]
+    if with_bench:
+        targets += ["--bin", "chronik-bench", "-p", "chronik-bench"]
+    subprocess.run(["cargo", "build", "--quiet", "--release", *targets], cwd=REPOSITORY, check=True)
+
+
+def bench(*arguments: object) -> str:
+    done = subprocess.run([str(BENCH), *map(str, arguments)], capture_output=True, text=True, check=False)
+    if done.returncode:
+        sys.exit(f"chronik-bench {' '.join(map(str, arguments))}: {done.stderr}{done.stdout}")
+    return done.stdout
+
+
+def number(text: str, pattern: str) -> float:
+    found = re.search(pattern, text)
+    if not found:
+        sys.exit(f"no {pattern!r} in {text!r}")
+    return float(found[1].replace(",", ""))
