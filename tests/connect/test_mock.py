@@ -250,7 +250,7 @@ def test_an_interrupted_reset_restores_the_state(nodes, worker):
     worker.routes |= {stop: [ok({})], resume: [ok({})]}
     command = [program_under_test(), "connector", "reset", "old", "--yes", "--connect", worker.url]
 
-    with subprocess.Popen(command, env={"HOME": nodes.dir, "CHRONIK_BOOTSTRAP": nodes.bootstrap}) as reset:
+    with subprocess.Popen(command, env={"HOME": nodes.folder, "CHRONIK_BOOTSTRAP": nodes.bootstrap}) as reset:
         wait_for("the stop", lambda: stop in worker.requests)
         reset.send_signal(signal.SIGTERM)
         assert reset.wait(TIMEOUT_S) != 0

@@ -47,7 +47,7 @@ class Process:
     ready_timeout_s: float = READY_TIMEOUT_S
     stop_timeout_s: float = STOP_TIMEOUT_S
     clean_exits: tuple[int, ...] = (0,)
-    # Words before the command, for example to enter a namespace. They must end with an `exec` of the command.
+    # A wrapper of the command, for example to enter a namespace. It must replace itself with the command.
     prefix: Sequence[object] = ()
 
     def __init__(self, folder: Path, env: Mapping[str, str] | None = None) -> None:
