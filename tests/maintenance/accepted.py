@@ -13,11 +13,12 @@ def matches(pattern: str, text: str) -> bool:
 
 
 class AcceptedDifferences:
-    """`unused` has the lines that no difference has matched yet."""
+    """`unused` has the lines that no difference has matched yet, in the scenarios of `compared`."""
 
     def __init__(self) -> None:
         self.lines = [line for line in PAGE.read_text().splitlines() if line.startswith("- `")]
         self.unused = set(self.lines)
+        self.compared: set[str] = set()
 
     def accepts(self, scenario: str, step: str, difference: Difference) -> bool:
         texts = [scenario, step, difference.field, difference.kafka, difference.chronik]

@@ -5,9 +5,8 @@ from collections.abc import Callable
 
 import messages
 import wire
+from harness import Cluster, Failure, Late, Node, await_state
 from messages import TOPIC, Request
-from runner.broker import Broker, Node
-from runner.common import Failure, Late, await_state
 from wire import Message
 
 # The response of each step, by the name of the step.
@@ -27,7 +26,7 @@ def has_error(value: object) -> bool:
 class Session:
     """Requests go to node 1 unless `at` names another node. `phase` begins the names of the steps."""
 
-    def __init__(self, cluster: Broker) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         self.transcript: Transcript = {}
         self.phase = "start"
@@ -37,7 +36,7 @@ class Session:
         self.prepare(messages.create_on(MARKER, [1]))
 
     def node(self, number: int) -> Node:
-        return self.cluster.nodes[number - 1]
+        return self.cluster.node(number)
 
     def running(self) -> list[int]:
         return [node.number for node in self.cluster.nodes if node.alive()]

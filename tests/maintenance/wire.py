@@ -4,8 +4,8 @@ import socket
 import struct
 from typing import Any
 
+from harness import Node
 from kafka.protocol import admin, consumer, metadata, producer
-from runner.broker import Node
 
 Message = dict[str, Any]
 

@@ -3,11 +3,8 @@
 import time
 from itertools import count, pairwise
 
-import clients
-import records
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
-from runner.broker import KafkaNode
-from runner.common import await_state
+from harness import KafkaNode, await_state, clients, records
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 UNCOMPACTED = [*CODECS, "history", "transactions"]
@@ -71,10 +68,10 @@ class Contents:
             found = list(records.batches(records.stored(self.source.nodes[0], "compacted")))
             return (
                 any(earlier.last + 1 < later.first for earlier, later in pairwise(found))
-                and any(0 < batch.count <= batch.last - batch.first for batch in found)
+                and any(0 < batch.records <= batch.last - batch.first for batch in found)
                 # Kafka 3.0 does not let the markers of its last cleaned segment expire.
                 and (
-                    any(batch.is_control and not batch.count for batch in found)
+                    any(batch.is_control and not batch.records for batch in found)
                     or not isinstance(self.source.nodes[0], KafkaNode)
                 )
             )

@@ -2,10 +2,7 @@
 
 import re
 from contextlib import contextmanager
-from functools import partial
 
-import clients
-import programs
 from confluent_kafka.admin import (
     AclBinding,
     AclOperation,
@@ -16,12 +13,10 @@ from confluent_kafka.admin import (
     ScramMechanism,
     UserScramCredentialUpsertion,
 )
+from harness import REPOSITORY, Cluster, Failure, KafkaNode, Node, await_state, clients, free_ports, programs
+from harness.faults import QUICK_RECOVERY
+from harness.settings import common_settings
 from kafka3 import KAFKA3, install_kafka3
-from runner.broker import Broker, KafkaNode, Node
-from runner.common import REPOSITORY, Failure, await_state
-from runner.process import free_ports
-from runner.suites import install_java
-from suite import SETTINGS as SUITE_SETTINGS
 
 STORES = REPOSITORY / "crates/net/src/tls/tests/stores"
 USER, PASSWORD = "mirror", "password-of-the-mirror"
@@ -37,7 +32,7 @@ TARGET_SETTINGS = (
     | {"cluster.secret": "the-secret-of-a-cluster-in-a-test-run", "log.retention.check.interval.ms": "1000"}
 )
 SETTINGS = (
-    SUITE_SETTINGS
+    QUICK_RECOVERY
     | AUTHORIZER
     | HEARTBEATS
     | {
@@ -58,55 +53,27 @@ SETTINGS = (
         "listener.name.mirror.scram-sha-512.connections.max.reauth.ms": 15_000,
     }
 )
-
-
-def install(tests):
-    programs.install()
-    install_java()
-    if "old_kafka" in tests:
-        install_kafka3()
-
-
-def listeners(node):
-    """Kafka has no HTTP listener, so the listener for mirrors takes that port."""
-    return f"PLAINTEXT://{node.address},MIRROR://127.0.0.1:{node.admin_port}"
-
-
-class Kafka4Node(KafkaNode):
-    def __init__(self, *arguments, proxied):
-        super().__init__(*arguments)
-        self.proxied = proxied
-
-    def join(self, nodes):
-        self.env["KAFKA_HEAP_OPTS"] = "-Xmx384m -XX:TieredStopAtLevel=1"
-        self.settings |= {
-            "listeners": f"{listeners(self)},CONTROLLER://127.0.0.1:{self.controller_port}",
-            "advertised.listeners": listeners(self),
-        }
-        for key, port in zip(("listeners", "advertised.listeners"), self.proxied or ()):
-            self.settings[key] += f",PROXIED://127.0.0.1:{port}"
-        super().join(nodes)
+KAFKA3_SETTINGS = {
+    "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
+    "zookeeper.session.timeout.ms": 6000,
+    "transaction.state.log.replication.factor": 1,
+    "transaction.state.log.min.isr": 1,
+    # From 3.0 on, the protocol version disables the old message formats.
+    "inter.broker.protocol.version": "2.8",
+}
 
 
 class Kafka3Node(Node):
-    data_folder = "data"
     ready_text = "[KafkaServer id=1] started"
+    zookeeper: "ZooKeeper"
 
-    def join(self, _nodes):
-        self.settings |= {
+    def derived_settings(self):
+        return {
             "broker.id": self.number,
-            "listeners": listeners(self),
-            "log.dirs": self.folder / self.data_folder,
-            "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
-            "zookeeper.session.timeout.ms": 6000,
-            "transaction.state.log.replication.factor": 1,
-            "transaction.state.log.min.isr": 1,
-            # From 3.0 on, the protocol version disables the old message formats.
-            "inter.broker.protocol.version": "2.8",
+            "listeners": self.listener_urls(self.listeners),
+            "log.dirs": self.data,
+            "zookeeper.connect": f"127.0.0.1:{self.zookeeper.port}",
         }
-        (self.folder / "server.properties").write_text(
-            "".join(f"{key}={value}\n" for key, value in self.settings.items())
-        )
 
     def start(self):
         """The session of a killed broker must expire before it can register again."""
@@ -114,7 +81,9 @@ class Kafka3Node(Node):
         return super().start()
 
     def arguments(self):
-        return programs.java_command("384m", [KAFKA3 / "*"], "kafka.Kafka", [self.folder / "server.properties"])
+        file = self.folder / "server.properties"
+        file.write_text("".join(f"{key}={value}\n" for key, value in self.all_settings().items()))
+        return programs.java_command("384m", [KAFKA3 / "*"], "kafka.Kafka", [file])
 
 
 class ZooKeeper(programs.Program):
@@ -145,40 +114,46 @@ class ZooKeeper(programs.Program):
 
 
 @contextmanager
-def running(broker, environment):
-    """The files of the source are kept or deleted with those of the test."""
-    broker.discard()
-    broker.dir = environment.dir / "source"
-    broker.dir.mkdir()
-    try:
-        broker.start()
-        yield broker
-    finally:
-        broker.kill()
+def running(source):
+    """Starts a cluster of Kafka with a listener and a user for the mirror, which must not try to change anything."""
+    for node in source.nodes:
+        node.listeners.append("MIRROR")
 
-
-@contextmanager
-def kafka4(environment, nodes=1, proxied=None):
-    """`proxied` adds a listener: its port, and the port that it advertises."""
-    with running(Broker(partial(Kafka4Node, proxied=proxied), nodes, SETTINGS), environment) as source:
+    with source:
+        source.start()
         add_user(source, USER)
         allow_reading(source, USER)
         yield source
         check_not_written(source)
 
 
+def kafka4(environment, nodes=1, proxied=None):
+    """`proxied` adds a listener to one node: its port, and the port that it advertises."""
+    heap = {"KAFKA_HEAP_OPTS": "-Xmx384m -XX:TieredStopAtLevel=1"}
+    source = Cluster(
+        environment.dir / "source", nodes, common_settings(nodes) | SETTINGS, node_type=KafkaNode, env=heap
+    )
+
+    if proxied:
+        (node,) = source.nodes
+        node.ports["PROXIED"], advertised_port = proxied
+        node.listeners.append("PROXIED")
+        direct = node.listener_urls(["PLAINTEXT", "MIRROR"])
+        node.settings["advertised.listeners"] = f"{direct},PROXIED://127.0.0.1:{advertised_port}"
+    return running(source)
+
+
 @contextmanager
 def kafka3(environment):
+    install_kafka3()
+    settings = common_settings(1) | SETTINGS | KAFKA3_SETTINGS
+    source = Cluster(environment.dir / "source", 1, settings, node_type=Kafka3Node)
+
     with ZooKeeper(environment.dir / "zookeeper") as zookeeper:
         zookeeper.start()
-        with running(
-            Broker(Kafka3Node, 1, SETTINGS | {"zookeeper.connect": f"127.0.0.1:{zookeeper.port}"}), environment
-        ) as source:
-            source.nodes[0].zookeeper = zookeeper
-            add_user(source, USER)
-            allow_reading(source, USER)
+        source.nodes[0].zookeeper = zookeeper
+        with running(source):
             yield source
-            check_not_written(source)
 
 
 def add_user(source, user):
@@ -225,7 +200,7 @@ def check_not_written(source):
     """Kafka logs each request that it denies. Read on a group would be a commit or a join."""
     denied = re.compile(rf"User:{USER} is Denied operation = (?!describe)(?!read .* resource = Topic).*", re.IGNORECASE)
     for node in source.nodes:
-        if attempt := denied.search(node.log_path.read_text(errors="replace")):
+        if attempt := denied.search(node.whole_log()):
             raise Failure(f"the mirror tried to change the source: {attempt[0]}")
 
 
@@ -238,5 +213,5 @@ def login(source, user=USER, password=PASSWORD):
         "sasl.username": user,
         "sasl.password": password,
     }
-    addresses = ",".join(f"127.0.0.1:{node.admin_port}" for node in source.nodes)
+    addresses = ",".join(node.address_of("MIRROR") for node in source.nodes)
     return ["-b", addresses, *(f"--set={key}={value}" for key, value in properties.items())]

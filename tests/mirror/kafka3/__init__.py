@@ -2,16 +2,10 @@
 
 from pathlib import Path
 
-from runner.common import CACHE, command, need, once
+from harness import CACHE, programs
 
 KAFKA3 = CACHE / "kafka3"
 
 
 def install_kafka3():
-    need("mvn", "Apache Maven (Debian package maven)")
-    pom = Path(__file__).with_name("pom.xml")
-    once(
-        "kafka3",
-        [pom],
-        lambda: command(["mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies", f"-DoutputDirectory={KAFKA3}"]),
-    )
+    programs.install_jars("kafka3", Path(__file__).with_name("pom.xml"))

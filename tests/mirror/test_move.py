@@ -2,34 +2,32 @@
 
 from dataclasses import replace
 
-import records
 import sources
-import streams
 from commands import TIMEOUT_S, Commands
 from contents import CODECS, TOPICS, UNCOMPACTED, Contents
-from runner.common import Failure, await_state
+from harness import Failure, await_state, records, streams_application
 
 
-def run(environment):
+def test_move(environment):
     with sources.kafka4(environment, 3 if environment.long else 1) as source:
         move(environment, source)
 
 
 def move(environment, source):
-    target, commands, contents = environment.broker, Commands(environment), Contents(source, environment.random)
+    target, commands, contents = environment.broker, Commands(environment.broker), Contents(source, environment.random)
     contents.write(2000)
     sources.add_acls(
         source, sources.acl("ann", "WRITE", "TOPIC", "lz4"), sources.acl("*", "WRITE", "TOPIC", "gzip", "DENY")
     )
-    commands.run("-b", source.bootstrap, "quota", "set", "user/ann", "producer_byte_rate=1234567")
-    records.commit(source, "billing", "lz4", 7)
-    commands.run("profile", "set", "kafka", *sources.login(source))
-    application = streams.Application(replace(environment, broker=source), "proof", "classic")
+    source.run("quota", "set", "user/ann", "producer_byte_rate=1234567")
+    records.await_commit(source, "billing", "lz4", 7)
+    target.run("profile", "set", "kafka", *sources.login(source))
+    application = streams_application.Application(replace(environment, broker=source), "proof", "classic")
     try:
         if environment.long:
             application.open()
             application.round(application.kill_instance)
-        commands.run("mirror", "check", "--from", "kafka")
+        target.run("mirror", "check", "--from", "kafka")
         commands.mirror("create", "--from", "kafka", "--max-rate", "300KB")
         await_state("the first copied records", lambda: max(records.ends(target, CODECS).values()) > 0, TIMEOUT_S, 0.2)
         environment.kill_node()
@@ -44,7 +42,7 @@ def move(environment, source):
     check_open_transaction(commands, contents, target)
     commands.await_success("verify", "--from", "kafka")
     check_bytes(source, target)
-    check_rights(commands)
+    check_rights(target)
     commands.mirror("promote", "--wait", f"{TIMEOUT_S}s", "--yes")
     if records.committed(target, "billing", "lz4") != 7:
         raise Failure("the offset of the group was not copied")
@@ -69,21 +67,21 @@ def check_bytes(source, target):
     """Each replica of the copy has the bytes of the source."""
 
     def is_equal(node):
-        records.flush(node)
+        node.flush()
         return all(
             records.stored(node, topic) == records.stored(source.nodes[0], topic) != b"" for topic in UNCOMPACTED
         )
 
-    await_state("equal segments", lambda: all(map(is_equal, target.nodes)), TIMEOUT_S, 0.5)
+    await_state("equal segments", lambda: all(map(is_equal, target.brokers)), TIMEOUT_S, 0.5)
 
 
-def check_rights(commands):
-    entries = commands.local("acl", "list")
+def check_rights(target):
+    entries = target.run("acl", "list")
     if "User:ann" not in entries or "deny" in entries:
         raise Failure(f"the ACLs must be copied, except the one that denies all writes:\n{entries}")
-    if "1234567" not in commands.local("quota", "list"):
+    if "1234567" not in target.run("quota", "list"):
         raise Failure("the quota was not copied")
-    if (retention := commands.local("config", "get", "topic/history", "retention.ms").strip()) != "-1":
+    if (retention := target.run("config", "get", "topic/history", "retention.ms").strip()) != "-1":
         raise Failure(f"the copy has retention.ms={retention}, but the source keeps all records")
 
 
@@ -97,7 +95,7 @@ def check_new_producers(target):
 
 def continue_application(application, target):
     """The instances keep their state folders, and the check reads the output of both clusters from the copy."""
-    old, new = application.output, streams.Output(target.bootstrap, application.output.prefix)
+    old, new = application.output, streams_application.Output(target.bootstrap, application.output.prefix)
     new.words, new.keys = old.words, old.keys
     application.broker, application.output = target, new
     try:

@@ -8,16 +8,12 @@ import threading
 from contextlib import ExitStack
 from pathlib import Path
 
-import clients
-import programs
-import records
+import pytest
 import sources
-from application import COMMANDS
 from commands import TIMEOUT_S, Commands
 from confluent_kafka import Producer
-from history import ConsumerHistory
-from runner.common import Failure, await_state
-from runner.process import free_ports
+from harness import Failure, await_state, clients, free_ports, programs, records
+from harness.group_history import ConsumerHistory
 
 TOPIC, LIBRARIES, KINDS = "orders", ["java", "python"], ["eager", "consumer"]
 GROUPS = [f"{library}-{kind}" for library in LIBRARIES for kind in KINDS]
@@ -42,8 +38,9 @@ class MovingHistory(ConsumerHistory):
         super().on_assigned(member, *partitions)
 
 
-def run(environment):
-    target, commands, folder = environment.broker, Commands(environment), environment.dir
+@pytest.mark.long
+def test_running_clients(environment):
+    target, commands, folder = environment.broker, Commands(environment.broker), environment.dir
     named, advertised, listening = free_ports(3)
     with sources.kafka4(environment, proxied=(listening, advertised)) as source, ExitStack() as stack:
         name, listener = (
@@ -51,7 +48,7 @@ def run(environment):
         )
         clients.create_topics(source.bootstrap, [TOPIC], 1)
         applications = Applications(stack, folder, f"127.0.0.1:{named}")
-        commands.run("profile", "set", "kafka", *sources.login(source))
+        target.run("profile", "set", "kafka", *sources.login(source))
         commands.mirror("create", "--from", "kafka")
         applications.await_work(source)
         await_state(
@@ -96,7 +93,7 @@ class Applications:
         self.members = [
             programs.Program(
                 folder / name,
-                [*COMMANDS[name], bootstrap, TOPIC, folder, name, *(f"{name}-{kind}={kind}" for kind in KINDS)],
+                [*programs.MEMBERS[name], bootstrap, TOPIC, folder, name, *(f"{name}-{kind}={kind}" for kind in KINDS)],
             )
             for name in LIBRARIES
         ]

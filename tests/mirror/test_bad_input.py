@@ -2,26 +2,26 @@
 
 import signal
 
-import clients
-import records
+import pytest
 import sources
 from commands import Commands
 from confluent_kafka import TopicPartition
-from runner.common import Failure
-from runner.process import free_ports
+from harness import Failure, clients, free_ports, records
+from harness.checks import expect
 
 TOPICS = ["healthy", "denied", "existing", "damaged", "recreated"]
 VALUES = [(None, b"value %d" % number) for number in range(10)]
 
 
-def run(environment):
+@pytest.mark.long
+def test_bad_input(environment):
     with sources.kafka4(environment) as source:
         Faults(environment, source).run()
 
 
 class Faults:
     def __init__(self, environment, source):
-        self.source, self.target, self.commands = source, environment.broker, Commands(environment)
+        self.source, self.target, self.commands = source, environment.broker, Commands(environment.broker)
         self.node = source.nodes[0]
 
     def run(self):
@@ -52,8 +52,8 @@ class Faults:
 
     def wrong_login(self):
         closed = f"127.0.0.1:{free_ports(1)[0]}"
-        self.commands.run("profile", "set", "kafka", *sources.login(self.source))
-        self.commands.run("profile", "set", "wrong", *sources.login(self.source, password="wrong"))
+        self.target.run("profile", "set", "kafka", *sources.login(self.source))
+        self.target.run("profile", "set", "wrong", *sources.login(self.source, password="wrong"))
         for options in [], ["--no-check"]:
             self.commands.refused("create", "--from", closed, *options, naming=closed)
             self.commands.refused("create", "--from", "wrong", *options, naming="the login failed")
@@ -87,30 +87,17 @@ class Faults:
         self.commands.await_cause("denied", "denied")
         self.write("denied")
         self.check_unchanged("denied")
-        self.commands.run(
-            "-b",
-            self.source.bootstrap,
-            "acl",
-            "revoke",
-            sources.USER,
-            "read",
-            "--on",
-            "topic:denied",
-            "--deny",
-            "--yes",
-        )
+        self.source.run("acl", "revoke", sources.USER, "read", "--on", "topic:denied", "--deny", "--yes")
         records.await_copy(self.source, self.target, ["denied"])
 
     def slow_source(self):
-        self.commands.run(
-            "-b", self.source.bootstrap, "quota", "set", f"user/{sources.USER}", "consumer_byte_rate=100KB"
-        )
+        self.source.run("quota", "set", f"user/{sources.USER}", "consumer_byte_rate=100KB")
         # Kafka gives no client a batch that is larger than the quota of one window, which is 1 s here.
         records.write(records.producer(self.source, {"batch.size": 10_000}), "healthy", [(None, bytes(1000))] * 1500)
         records.await_copy(self.source, self.target, ["healthy"])
-        self.node.process.send_signal(signal.SIGSTOP)
+        self.node.signal(signal.SIGSTOP)
         self.commands.await_cause("source_unreachable")
-        self.node.process.send_signal(signal.SIGCONT)
+        self.node.signal(signal.SIGCONT)
         self.commands.await_success("verify", "healthy", "--from", "kafka")
 
     def damaged_batch(self):
@@ -119,15 +106,15 @@ class Faults:
         self.write("damaged")
         self.source.stop()
         segment = records.segments(self.node, "damaged")[-1]
+        *_, damaged = records.batches(segment.read_bytes())
         segment.write_bytes(segment.read_bytes()[:-2] + b"X\0")
         self.node.start()
         self.commands.mirror("resume")
         self.commands.await_cause("corrupt_batch", "damaged")
-        if records.ends(self.target, ["damaged"])["damaged", 0] >= 2 * len(VALUES):
-            raise Failure("the damaged batch was copied")
+        expect("the end of the copy", records.ends(self.target, ["damaged"])["damaged", 0], damaged.first)
 
     def recreated_topic(self):
-        self.commands.run("-b", self.source.bootstrap, "topic", "delete", "recreated", "--yes")
+        self.source.run("topic", "delete", "recreated", "--yes")
         clients.create_topics(self.source.bootstrap, ["recreated"], 1)
         self.write("recreated", "recreated")
         self.commands.await_cause("source_topic_deleted", "recreated")

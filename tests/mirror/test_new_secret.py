@@ -1,17 +1,17 @@
 """A mirror continues while `cluster.secret`, which encrypts its login, is replaced as docs/security.md describes."""
 
-import clients
-import records
+import pytest
 import sources
 from commands import Commands
-from runner.common import Failure
+from harness import Failure, clients, records
 
 OLD, NEW = sources.TARGET_SETTINGS["cluster.secret"], "the-second-secret-of-a-cluster-in-a-test-run"
 VALUES = [(None, b"value")] * 10
 
 
-def run(environment):
-    target, commands = environment.broker, Commands(environment)
+@pytest.mark.long
+def test_new_secret(environment):
+    target, commands = environment.broker, Commands(environment.broker)
     with sources.kafka4(environment) as source:
 
         def copy(topic):
@@ -19,21 +19,20 @@ def run(environment):
             records.await_copy(source, target, [topic])
 
         clients.create_topics(source.bootstrap, ["before"], 1)
-        commands.run("profile", "set", "kafka", *sources.login(source))
+        target.run("profile", "set", "kafka", *sources.login(source))
         commands.mirror("create", "--from", "kafka")
         copy("before")
         for secrets in f"{NEW},{OLD}", NEW:
             for node in target.nodes:
-                node.terminate()
-                node.await_clean_exit()
+                node.stop()
                 node.settings["cluster.secret"] = secrets
                 node.start()
-                commands.local("cluster", "health", "--wait", "60s")
+                target.await_health()
         # Each node has started with only the new secret.
         clients.create_topics(source.bootstrap, ["after"], 1)
         copy("before")
         copy("after")
-        commands.await_success("verify", "--from", "kafka")
+        commands.mirror("verify", "--from", "kafka")
     target.stop()
     for node in target.nodes:
         for path in node.folder.rglob("*"):

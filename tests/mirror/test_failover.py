@@ -2,21 +2,21 @@
 
 import threading
 
-import clients
-import records
 import sources
 from commands import TIMEOUT_S, Commands
 from confluent_kafka import KafkaException
-from runner.broker import new_broker
-from runner.common import Failure, await_state
-from suite import SETTINGS
+from harness import Failure, await_state, clients, records
+from harness.faults import QUICK_RECOVERY
+from harness.targets import new_cluster
 
 TOPICS, GROUP = ["plain", "transactions"], "billing"
 
 
-def run(environment):
-    target, commands = environment.broker, Commands(environment)
-    with sources.running(new_broker("cluster" if environment.long else "chronik", SETTINGS), environment) as source:
+def test_failover(environment):
+    target, commands = environment.broker, Commands(environment.broker)
+    kind = "cluster" if environment.long else "chronik"
+    with new_cluster(kind, environment.dir / "source", QUICK_RECOVERY | sources.TARGET_SETTINGS) as source:
+        source.start()
         clients.create_topics(source.bootstrap, [*TOPICS, "open"], 1)
         hanging = records.producer(source, {"transactional.id": "hanging", "transaction.timeout.ms": 900_000})
         hanging.begin_transaction()
@@ -29,17 +29,14 @@ def run(environment):
             await_state("copied records", lambda: min(records.ends(target, TOPICS).values()) > 0, TIMEOUT_S, 0.2)
             # The copy falls behind, so that the group is ahead of it.
             commands.mirror("alter", "--max-rate", "10KB")
-            records.commit(source, GROUP, "plain", ahead := 10**9)
+            records.await_commit(source, GROUP, "plain", ahead := 10**9)
             await_state("the copied offset", lambda: records.committed(target, GROUP, "plain") == ahead, TIMEOUT_S, 0.2)
             source.kill()
         finally:
             load.stopping.set()
         commands.mirror("failover", "--yes")
         # Only for the comparison.
-        for node in source.nodes:
-            node.launch()
-        for node in source.nodes:
-            node.await_ready()
+        source.start()
         for topic in TOPICS:
             copy, original = (
                 records.read(cluster, topic, isolation="read_uncommitted") for cluster in (target, source)

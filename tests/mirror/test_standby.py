@@ -11,15 +11,13 @@ import time
 from contextlib import suppress
 from urllib.parse import parse_qsl, quote, urlsplit
 
-import clients
-import records
+import pytest
 import sources
 from commands import TIMEOUT_S, Commands
 from confluent_kafka import TopicPartition
-from runner.broker import Broker, ChronikNode
-from runner.common import Failure, await_state
-from runner.process import free_ports
-from suite import SETTINGS
+from harness import Failure, await_state, clients, free_ports, records
+from harness.faults import QUICK_RECOVERY
+from harness.targets import new_cluster
 
 FETCH, LIST_GROUPS, SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE, DESCRIBE_QUOTAS = 1, 16, 17, 18, 36, 48
 OFFSET_OUT_OF_RANGE, COORDINATOR_NOT_AVAILABLE, AUTHENTICATION_FAILED = 1, 15, 58
@@ -93,24 +91,22 @@ def frame(stream):
     return stream.read(struct.unpack(">i", stream.read(4))[0])
 
 
-def run(environment):
-    target, commands, (port, inner) = environment.broker, Commands(environment), free_ports(2)
+@pytest.mark.long
+def test_standby(environment):
+    target, commands, (port,) = environment.broker, Commands(environment.broker), free_ports(1)
 
-    class Node(ChronikNode):
-        def join(self, nodes):
-            super().join(nodes)
-            listeners = self.settings["listeners"]
-            self.settings |= {
-                "listeners": f"{listeners},GATEWAY://127.0.0.1:{inner}",
-                "advertised.listeners": f"PLAINTEXT://{self.address},GATEWAY://127.0.0.1:{port}",
-                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,GATEWAY:PLAINTEXT,CONTROLLER:PLAINTEXT",
-            }
+    source = new_cluster("chronik", environment.dir / "source", QUICK_RECOVERY | sources.TARGET_SETTINGS)
+    (node,) = source.nodes
+    node.listeners.append("GATEWAY")
+    node.settings |= {
+        "advertised.listeners": f"PLAINTEXT://{node.address},GATEWAY://127.0.0.1:{port}",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,GATEWAY:PLAINTEXT,CONTROLLER:PLAINTEXT",
+    }
 
-    with (
-        socketserver.ThreadingTCPServer(("127.0.0.1", port), Gateway) as gateway,
-        sources.running(Broker(Node, 1, SETTINGS), environment) as source,
-    ):
-        gateway.target, gateway.fails_groups, gateway.refusals, gateway.daemon_threads = inner, False, 0, True
+    with socketserver.ThreadingTCPServer(("127.0.0.1", port), Gateway) as gateway, source:
+        source.start()
+        gateway.target = node.port_of("GATEWAY")
+        gateway.fails_groups, gateway.refusals, gateway.daemon_threads = False, 0, True
         gateway.fails_fetches = False
         threading.Thread(target=gateway.serve_forever, args=(0.05,), daemon=True).start()
         try:
@@ -131,7 +127,7 @@ def check(source, target, gateway, commands):
     ]
     for profile, secret in ("wrong", "another"), ("msk", SECRET):
         settings = [word for setting in [*login, f"sasl.password={secret}"] for word in ("--set", setting)]
-        commands.run("profile", "set", profile, "-b", f"127.0.0.1:{gateway.server_address[1]}", *settings)
+        target.run("profile", "set", profile, "-b", f"127.0.0.1:{gateway.server_address[1]}", *settings)
     commands.refused("create", "--from", "wrong", naming="login failed")
     commands.mirror("create", "--from", "msk")
     records.await_copy(source, target, ["orders"])
@@ -143,7 +139,7 @@ def check(source, target, gateway, commands):
         raise Failure("the mirror has not received OFFSET_OUT_OF_RANGE")
 
     gateway.fails_fetches = True
-    commands.await_cause("source_partition")
+    commands.await_cause("source_partition", "orders")
     gateway.fails_fetches = False
 
     # The next transaction adds its offset directly after the commit of the last one.
@@ -167,7 +163,7 @@ def check(source, target, gateway, commands):
     commands.await_cause("group_offsets")
     await_state(
         "the problem",
-        lambda: "group_offsets" in commands.attempt("-b", target.bootstrap, "cluster", "health")[1],
+        lambda: "group_offsets" in target.attempt("cluster", "health").stdout,
         TIMEOUT_S,
         0.5,
     )
