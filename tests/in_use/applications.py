@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from programs import LIBRARIES, Program, java_command
-from runner.common import CACHE, KAFKA_SH, Failure, command, need, once
-from runner.suites import install_python
+from harness import CACHE, Failure
+from harness.installation import install_python
+from harness.programs import LIBRARIES, Program, compile_java, java_command
 from sites import PASSWORD, Site
 
 HERE = Path(__file__).resolve().parent
@@ -142,20 +142,5 @@ class Host:
 
 
 def install() -> None:
-    need("javac", "a Java 17 JDK (Debian package openjdk-17-jdk-headless)")
-    command([KAFKA_SH, "install"])
     install_python(HERE.parent / "schemas/requirements.txt", "schemas/python")
-
-    sources = sorted((HERE / "java").glob("*.java"))
-    options = [
-        "--release",
-        "17",
-        "-Xlint:all,-processing,-classfile",
-        "-Werror",
-        "-proc:none",
-        "-d",
-        CLASSES,
-        "-cp",
-        f"{LIBRARIES}/*",
-    ]
-    once("in_use", [*sources, KAFKA_SH.parent / "kafka/pom.xml"], lambda: command(["javac", *options, *sources]))
+    compile_java("in_use", sorted((HERE / "java").glob("*.java")))

@@ -7,10 +7,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from applications import HERE, Application, Host
+from harness import Failure, Late, await_state
+from harness.checks import expect
+from harness.object_store import Proxy, Store
+from harness.settings import Settings
 from observations import different_records, different_totals, lost_position, wrong_order
-from runner.common import Failure, Late, await_state
-from sites import TIMEOUT_S, ChronikSite, KafkaSite, Settings, Site
-from store import Proxy, Store
+from sites import BROKERS, TIMEOUT_S, ChronikSite, KafkaSite, Site
 from watch import Watch
 
 USERS = ["shop", "web", "mirror"]
@@ -22,12 +24,15 @@ PROGRESS_RECORDS = 20
 # The partitions of a killed node are offline until they have new leaders.
 NODE_DOWN_KINDS = ["node_down", "node_inactive", "under_replicated", "partitions_offline", "below_min_isr", "no_quorum"]
 
+# The client settings that differ from the defaults. A consumer must not skip the records from before its first start.
 FROM_START = {"auto.offset.reset": "earliest"}
+# The totals of aborted transactions are not exact.
 COMMITTED = FROM_START | {"isolation.level": "read_committed"}
-# On busy cores, a transaction can take longer than the default of 10 s.
 EXACTLY_ONCE = {
     "processing.guarantee": "exactly_once_v2",
+    # On busy cores, a transaction can take longer than the default of 10 s.
     "transaction.timeout.ms": "60000",
+    # Even a short test sees several purges.
     "repartition.purge.interval.ms": "5000",
 }
 # These are defaults of Java. Without them, librdkafka can reorder records, and notices a new topic late.
@@ -37,10 +42,14 @@ CREATING = FROM_START | {"allow.auto.create.topics": "true"}
 
 @dataclass(frozen=True)
 class Plan:
-    """The folder of a test, the size of its clusters, and the duration of `Fixture.age`."""
+    """The folder of a test, the size of its clusters, and the duration of `Fixture.age`.
+
+    `controllers` is the number of separate controllers in each cluster of Chronik.
+    """
 
     dir: Path
-    nodes: int = 1
+    brokers: int = 1
+    controllers: int = 0
     age_s: float = 0
 
 
@@ -69,13 +78,16 @@ class Fixture(ExitStack):
 
     def chronik(self, name: str, users: Sequence[str] = (), settings: Settings | None = None) -> Site:
         """A cluster that has not started."""
-        return self.enter_context(ChronikSite(self.plan.dir / name, self.plan.nodes, users, settings or {}))
+        site = ChronikSite(self.plan.dir / name, self.plan.brokers, self.plan.controllers, users, settings or {})
+        return self.enter_context(site)
 
     def kafka(self) -> Site:
         """A cluster that has not started. A separate node of Chronik is its schema registry."""
-        registry_site = self.enter_context(ChronikSite(self.plan.dir / "registry", 1, USERS, {}))
+        registry_site = self.enter_context(
+            ChronikSite(self.plan.dir / "registry", brokers=1, controllers=0, users=USERS, settings={})
+        )
         registry_site.start()
-        return self.enter_context(KafkaSite(self.plan.dir / "kafka", self.plan.nodes, USERS, registry_site.registry))
+        return self.enter_context(KafkaSite(self.plan.dir / "kafka", self.plan.brokers, USERS, registry_site.registry))
 
     def store(self, delay_s: float) -> Proxy:
         """A running object store. Its `settings` connect a cluster."""
@@ -94,6 +106,8 @@ class Fixture(ExitStack):
         site.run("topic", "create", *TOPICS, "--if-missing")
         for topic in TOPICS:
             site.run("schema", "register", f"{topic}-value", HERE / "event.avsc")
+            partitions = site.json("topic", "describe", topic)["partitions"]
+            expect(f"the partitions of {topic}", len(partitions), BROKERS["num.partitions"])
         self.await_progress()
 
     def start_site(self, site: Site) -> None:
@@ -117,18 +131,18 @@ class Fixture(ExitStack):
         self.wait_for("the stop of the applications", lambda: not any(one.is_running for one in applications))
 
     def age(self, site: Site) -> None:
-        """Lets the applications work. If this cluster of Chronik has several nodes, one is down for a third of the time."""
+        """Lets the applications work. If this cluster of Chronik has several brokers, one is down for a third of the time."""
         third_s = self.plan.age_s / 3
         self.work_for(third_s)
-        with self.node_down(site) if len(site.nodes) > 1 else nullcontext():
+        with self.node_down(site) if len(site.brokers) > 1 else nullcontext():
             self.work_for(third_s)
         self.work_for(third_s)
 
     @contextmanager
     def node_down(self, site: Site) -> Iterator[None]:
-        """Kills the last node, because the applications use the registry of the first one."""
+        """Kills the last broker, because the applications use the registry of the first one."""
         with self.watches[site].expecting(*NODE_DOWN_KINDS):
-            site.nodes[-1].kill()
+            site.brokers[-1].kill()
             yield
             site.start()
 

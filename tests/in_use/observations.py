@@ -6,6 +6,7 @@ from applications import Application, Record
 
 
 def different_records(producer: Application, reader: Application) -> str | None:
+    """A rebalance or a retry of a producer can repeat records, so duplicates are permitted."""
     acknowledged = set(producer.records)
     received = set(reader.records)
 

@@ -7,73 +7,97 @@ import itertools
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
-from subprocess import Popen
+from typing import Any
 
-from nodes import OperatedCluster
-from runner.broker import ChronikNode, KafkaNode, Node
-
-Settings = dict[str, str | int]
+from harness import Cluster, KafkaNode, Node
+from harness.settings import REPLICATED, Settings
 
 # The limit of every wait. Only a test that fails reaches it.
 TIMEOUT_S = 240
 MECHANISM = "SCRAM-SHA-512"
 PASSWORD = "password-of-a-test"
+LOGIN = "SASL_PLAINTEXT"
 # The test has its own network namespace. The kernel gives no port of this range to a client, so the ports of a stopped node stay free.
 PORTS = itertools.count(20_000)
 
-SETTINGS: Settings = {
+# All settings that are not in this file, or in a test, have their defaults. Each one needs a reason.
+ACCESS_CONTROL = {
+    # A move copies ACLs.
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    # The applications start before their cluster, and so before any grant.
     "allow.everyone.if.no.acl.found": "true",
+    # The operator has no login for its commands, and is `admin` at the schema registry.
     "super.users": "User:ANONYMOUS;User:admin",
+}
+BROKERS = ACCESS_CONTROL | {
+    # The applications log in.
     "sasl.enabled.mechanisms": MECHANISM,
-    "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,LOGIN:SASL_PLAINTEXT",
+    # The consumers create their topics when the cluster starts, and keys must spread over several partitions.
     "num.partitions": 3,
-    "offsets.topic.num.partitions": 2,
-    "transaction.state.log.num.partitions": 2,
-    "share.coordinator.state.topic.num.partitions": 2,
-    "group.share.heartbeat.interval.ms": 1000,
-    "group.share.min.heartbeat.interval.ms": 1000,
-    # Data ages quickly: segments are closed, and then compacted or deleted.
+    # Data ages in seconds instead of days: segments are closed, and then compacted or deleted.
     "log.roll.ms": 10_000,
     "log.retention.check.interval.ms": 1000,
+    "log.cleaner.backoff.ms": 1000,
+}
+KAFKA = {
+    # Kafka needs these for the listener with a login.
+    "listener.security.protocol.map": f"PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,{LOGIN}:{LOGIN}",
+    "listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
+    # The default of 128 MiB takes a third of the small heap.
+    "log.cleaner.dedupe.buffer.size": 4 << 20,
+    # Busy cores must not fence a broker of the source.
+    "broker.session.timeout.ms": 60_000,
+}
+# A separate controller gets only these settings of its cluster, so nothing may depend on its copy of another one.
+CONTROLLER_KEYS = {
+    *ACCESS_CONTROL,
+    "bootstrap.scram.credentials",
+    "cluster.secret",
+    "remote.log.storage.url",
+    # The controller applies these to a new topic.
+    "num.partitions",
+    "default.replication.factor",
 }
 
 
-class Site(OperatedCluster):
-    """A cluster that is ready for `start`."""
+class Site(Cluster):
+    """A cluster that is ready for `start`. `registry` is the URL of its schema registry."""
 
     timeout_s = TIMEOUT_S
+    registry: str
 
-    def __init__(self, folder: Path, node_type: type[Node], size: int, settings: Settings) -> None:
-        super().__init__(node_type, size, SETTINGS | settings, folder)
-        self.login_addresses: list[str] = []
-        self.registry = ""
+    def new_node(self, number: int, **options: Any) -> Node:
+        ports = {name: next(PORTS) for name in ("PLAINTEXT", LOGIN, "CONTROLLER", "admin", "registry")}
+        node = super().new_node(number, ports=ports, **options)
+        node.listeners.append(LOGIN)
+        node.ready_timeout_s = TIMEOUT_S
 
-        for number in range(1, size + 1):
-            node = node_type(folder / f"node{number}", number, itertools.islice(PORTS, 3), dict(self.settings))
-            node.ready_timeout_s = TIMEOUT_S
-            self.nodes.append(node)
-            self.login_addresses.append(f"127.0.0.1:{next(PORTS)}")
+        if not node.is_broker:
+            node.settings = {key: value for key, value in node.settings.items() if key in CONTROLLER_KEYS}
+        return node
 
-    def start(self) -> None:
-        """Starts the nodes that are not running."""
-        self.start_nodes([node for node in self.nodes if not node.alive()])
+    @property
+    def login_addresses(self) -> list[str]:
+        return [node.address_of(LOGIN) for node in self.brokers]
 
     def lose_disks(self) -> None:
         self.kill()
         for node in self.nodes:
-            shutil.rmtree(node.folder / node.data_folder)
+            shutil.rmtree(node.data)
 
     @property
     def registry_as_admin(self) -> str:
         return self.registry.replace("//", f"//admin:{PASSWORD}@")
 
-    def begin(self, *arguments: object) -> Popen[str]:
+    def command_variables(self) -> dict[str, object]:
+        return super().command_variables() | {"CHRONIK_REGISTRY": self.registry_as_admin}
+
+    def command_words(self, arguments: Sequence[object]) -> Sequence[object]:
         """On busy cores, a request can take longer than the default limit."""
-        return super().begin("--timeout", "60s", *arguments)
+        return super().command_words(["--timeout", "60s", *arguments])
 
     def create_users(self, users: Sequence[str]) -> None:
-        password_file = self.dir / "password"
+        password_file = self.folder / "password"
         password_file.write_text(PASSWORD)
         for user in users:
             self.run("user", "create", user, "--password-file", password_file)
@@ -90,48 +114,29 @@ class Site(OperatedCluster):
 
 
 class ChronikSite(Site):
-    def __init__(self, folder: Path, size: int, users: Sequence[str], settings: Settings) -> None:
-        secrets: Settings = {
+    def __init__(self, folder: Path, brokers: int, controllers: int, users: Sequence[str], settings: Settings) -> None:
+        own = {
+            # The applications log in as soon as the cluster starts.
             "bootstrap.scram.credentials": ",".join(credentials(users)),
+            # It encrypts the login of a mirror.
             "cluster.secret": "the-secret-of-a-cluster-in-a-test-run",
         }
-        super().__init__(folder, ChronikNode, size, secrets | settings)
+        if brokers > 1:
+            # The applications continue while a node is down.
+            own["default.replication.factor"] = "3"
 
-        for node, login_address in zip(self.nodes, self.login_addresses):
-            node.join(self.nodes)
-            node.settings["listeners"] += f",LOGIN://{login_address}"
-            node.settings["schema.registry.listener"] = f"http://127.0.0.1:{next(PORTS)}"
-
-        self.registry = self.nodes[0].settings["schema.registry.listener"]
-        self.nodes[0].url = self.registry_as_admin
+        super().__init__(folder, brokers, {**BROKERS, **own, **settings}, controllers=controllers, has_registry=True)
+        self.registry = self.brokers[0].registry_url
 
 
 class KafkaSite(Site):
     """Kafka has no schema registry, so `registry` is the URL of a separate one."""
 
-    def __init__(self, folder: Path, size: int, users: Sequence[str], registry: str) -> None:
-        super().__init__(
-            folder,
-            KafkaNode,
-            size,
-            {
-                "listener.name.login.scram-sha-512.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
-                "log.cleaner.dedupe.buffer.size": 4 << 20,
-                # Busy cores must not fence a broker of the source.
-                "broker.session.timeout.ms": 60_000,
-            },
-        )
-
-        for node, login_address in zip(self.nodes, self.login_addresses):
-            listeners = f"PLAINTEXT://{node.address},LOGIN://{login_address}"
-            node.settings["advertised.listeners"] = listeners
-            node.settings["listeners"] = f"{listeners},CONTROLLER://127.0.0.1:{node.controller_port}"
-            node.env["KAFKA_HEAP_OPTS"] = "-Xmx384m -XX:TieredStopAtLevel=1"
-            node.env["SCRAM_USERS"] = " ".join(credentials(users))
-            node.join(self.nodes)
-
+    def __init__(self, folder: Path, brokers: int, users: Sequence[str], registry: str) -> None:
+        settings = BROKERS | KAFKA | (REPLICATED if brokers > 1 else {})
+        env = {"KAFKA_HEAP_OPTS": "-Xmx384m -XX:TieredStopAtLevel=1", "SCRAM_USERS": " ".join(credentials(users))}
+        super().__init__(folder, brokers, settings, node_type=KafkaNode, env=env)
         self.registry = registry
-        self.nodes[0].url = self.registry_as_admin
 
 
 def credentials(users: Sequence[str]) -> list[str]:

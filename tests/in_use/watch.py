@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from runner.common import Failure
+from harness import Failure
 from sites import Site
 
 POLL_S = 2
@@ -26,9 +26,9 @@ class Watch(threading.Thread):
 
     def check(self) -> None:
         if self.false_problems:
-            raise Failure(f"the cluster {self.site.dir.name} reports a problem: {self.false_problems[0]}")
+            raise Failure(f"the cluster {self.site.folder.name} reports a problem: {self.false_problems[0]}")
         if not self.is_alive() and not self.stopping.is_set():
-            raise Failure(f"the health of the cluster {self.site.dir.name} could not be read")
+            raise Failure(f"the health of the cluster {self.site.folder.name} could not be read")
 
     def await_health(self) -> None:
         self.site.await_output("a healthy cluster", ["cluster", "health"], lambda health: health["healthy"])

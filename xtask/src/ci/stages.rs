@@ -39,12 +39,7 @@ pub const SUITES: &[Stage] = &[
         "tests/transactions/run --target cluster --test bank --test restarts --test streams",
         &["clients"],
     ),
-    suite(
-        "in-use",
-        "tests/in_use/run --test standby --test restore --test undo",
-        &["clients", "schemas", "minio"],
-    )
-    .privileged(),
+    suite("in-use", "tests/in_use/run --quick", &["clients", "schemas", "minio"]).privileged(),
     suite("examples", "tests/examples/run", &["programs", "pytest", "examples"]).privileged(),
     suite(
         "tables",
@@ -209,7 +204,7 @@ pub const SOAK: &[Stage] = &[
         &["programs", "readers", "minio", "faketime", "debezium", "engines"],
     )
     .privileged(),
-    campaign("in-use-long", 90, "tests/in_use/run --long")
+    campaign("in-use-long", 150, "tests/in_use/run --long")
         .needs(&["clients", "schemas", "minio"])
         .isolated()
         .privileged(),

@@ -1,24 +1,29 @@
 """The sections "Back up a cluster" and "Restore" of docs/storage.md, with a slow store and many small uploads."""
 
 from fixture import USERS, Fixture, Plan
-from nodes import expect, partitions
-from sites import Settings, Site
+from harness import clients
+from harness.checks import expect
+from harness.tier import partitions
+from layouts import layouts
+from sites import TIMEOUT_S, Site
 
 STORE_DELAY_S = 0.07
-# Two seconds have the uploads of 15 minutes with the default settings.
-BACKUP: Settings = {
+BACKUP = {
+    # The procedure needs a backup.
     "remote.log.backup.enable": "true",
+    # Two seconds have the uploads of 15 minutes with the default settings.
     "remote.log.upload.interval.ms": 2000,
     "remote.log.catalog.interval.ms": 2000,
 }
 
 
-def run(plan: Plan) -> None:
+@layouts(quick="separate")
+def test_restore(plan: Plan) -> None:
     with Fixture(plan) as fixture:
         store = fixture.store(STORE_DELAY_S)
         lost = fixture.chronik("lost", USERS, store.settings | BACKUP)
         fixture.open(lost)
-        lost_id = lost.id
+        lost_id = clients.admin(lost.bootstrap).list_topics(timeout=TIMEOUT_S).cluster_id
 
         fixture.wait_for(
             "the first upload",

@@ -3,8 +3,9 @@
 from dataclasses import dataclass, replace
 
 from fixture import Fixture, Plan
-from nodes import expect
-from runner.common import Failure
+from harness import Failure
+from harness.checks import expect
+from layouts import layouts
 from sites import Site
 
 # The user reads and writes its topic, and reads its group.
@@ -12,7 +13,8 @@ ACLS_OF_WEB = 3
 MOVE_WEB = ["mirror", "move", "old", "--user", "web", "--group", "analytics", "--topic", "clicks"]
 
 
-def run(plan: Plan) -> None:
+@layouts()
+def test_move(plan: Plan) -> None:
     with Fixture(plan, records_per_s=250) as fixture:
         kafka = fixture.kafka()
         chronik = fixture.chronik("chronik")

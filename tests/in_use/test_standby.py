@@ -4,7 +4,8 @@ import operator
 from typing import Literal, NamedTuple
 
 from fixture import NODE_DOWN_KINDS, REPARTITION_TOPIC, USERS, Fixture, Plan
-from runner.common import Failure
+from harness import Failure
+from layouts import layouts
 from sites import Site
 
 
@@ -15,7 +16,8 @@ class Position(NamedTuple):
     offset: int
 
 
-def run(plan: Plan) -> None:
+@layouts(quick="combined")
+def test_standby(plan: Plan) -> None:
     with Fixture(plan) as fixture:
         # With longer transactions, the copy nearly always ends inside one, whose end the purge then deletes.
         fixture.adder.properties = fixture.adder.properties | {"commit.interval.ms": "1000"}
@@ -49,7 +51,7 @@ def miss_purge(fixture: Fixture, primary: Site, standby: Site) -> None:
 
     causes = standby.json("mirror", "status", "standby")["causes"]
     # Only the leader that has skipped the records knows of them, and leaders can change after the start of several nodes.
-    if len(standby.nodes) == 1 and not any(cause["topic"] == REPARTITION_TOPIC for cause in causes):
+    if len(standby.brokers) == 1 and not any(cause["topic"] == REPARTITION_TOPIC for cause in causes):
         raise Failure(f"the status does not report the gap in {REPARTITION_TOPIC}: {causes}")
 
 
