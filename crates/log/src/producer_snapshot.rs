@@ -169,6 +169,7 @@ impl FieldReader<'_> {
             coordinator_epoch: self.i32()?,
             transaction_start: Some(self.i64()?).filter(|start| *start >= 0).map(Offset),
             last_marker: None,
+            follows_abort: false,
             batches: Vec::new(),
         };
         let [count] = self.take::<1>()?;
@@ -224,6 +225,7 @@ mod tests {
             coordinator_epoch: -1,
             transaction_start: Some(Offset(30)),
             last_marker: None,
+            follows_abort: false,
         };
         producers.insert(77, producer);
         producers

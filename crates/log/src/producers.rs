@@ -72,6 +72,9 @@ pub(crate) struct ProducerEntry {
     /// The last marker, if this leader appended it for a transaction coordinator. Only in memory:
     /// after a restart, a repeated marker is appended again, which is harmless.
     pub(crate) last_marker: Option<AppendedMarker>,
+    /// Whether the last marker was an abort that has kept the epoch, so that batches of that transaction can arrive
+    /// late. Only in memory.
+    pub(crate) follows_abort: bool,
 }
 
 /// A marker that this leader appended for a transaction coordinator.
@@ -94,6 +97,7 @@ impl ProducerEntry {
             coordinator_epoch: -1,
             transaction_start: None,
             last_marker: None,
+            follows_abort: false,
         }
     }
 
@@ -117,13 +121,14 @@ impl ProducerEntry {
     fn can_be_retry(&self, stored: &BatchMetadata, header: &BatchHeader) -> bool {
         let is_open = self.transaction_start.is_some_and(|start| start <= stored.last_offset);
 
-        // An application can produce the aborted records again, but not all of them. Then only the time shows that the
-        // later batches are not its own. kafkajs gives a retry a new time, but it has one batch in flight.
+        // An application can produce the first aborted batch again, but not the later ones, which would then stay in its
+        // transaction. If the abort is forgotten, the time can still show that.
         let has_same_time = header.max_timestamp == stored.timestamp
             || header.attributes.timestamp_type() == TimestampType::LogAppendTime;
+        let can_be_late = self.follows_abort || !has_same_time;
         let is_last = self.batches.last() == Some(stored);
 
-        is_open && stored.last_sequence == header.last_sequence() && (has_same_time || is_last)
+        is_open && stored.last_sequence == header.last_sequence() && (is_last || !can_be_late)
     }
 
     fn expired(&self, now: i64, expiration_ms: i64) -> bool {
@@ -350,8 +355,10 @@ impl Producers {
         let id = header.producer_id.0;
         let epoch = header.producer_epoch;
         let producer = self.by_id.entry(id).or_insert_with(|| ProducerEntry::new(epoch));
-        if producer.epoch != epoch {
+        let has_same_epoch = producer.epoch == epoch;
+        if !has_same_epoch {
             producer.epoch = epoch;
+            producer.follows_abort = false;
             producer.batches.clear();
         }
         producer.last_timestamp = producer.last_timestamp.max(header.max_timestamp);
@@ -359,6 +366,7 @@ impl Producers {
         if header.attributes.is_control() {
             let marker = marker?;
             producer.coordinator_epoch = marker.coordinator_epoch;
+            producer.follows_abort = has_same_epoch && marker.result == TransactionResult::Abort;
             let first = producer.transaction_start.take()?;
             self.open.remove(&(first, id));
             return Some(EndedTransaction {

@@ -9,13 +9,16 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use chronik_protocol::batch::{BatchHeader, HEADER_BYTES};
+use chronik_protocol::batch::{BatchHeader, HEADER_BYTES, RecordRef, records};
 use parking_lot::MutexGuard;
 
 use crate::error::{AppendError, ReadError};
 use crate::log::{Log, LogState};
 use crate::producers::BatchMetadata;
 use crate::read::{LogRead, ReadLimit};
+
+/// The limit for decompressing a batch. A larger one counts as the same only if its bytes are.
+const DECOMPRESSED_BYTES_MAX: usize = 16 << 20;
 
 impl Log {
     /// Whether the open transaction has a batch with the sequence numbers and the records of `batch`. The log is unlocked
@@ -29,12 +32,11 @@ impl Log {
         while let Some(stored) = state.original_of(header) {
             drop(state);
             let original = self.read_batch(&stored)?;
+            let is_same = original.is_some_and(|original| has_same_records(&original, batch));
             state = self.lock_with_producers()?;
 
             if state.original_of(header) == Some(stored) {
-                let records = original.as_ref().and_then(|original| original.get(HEADER_BYTES..));
-                let has_same_records = records == batch.get(HEADER_BYTES..);
-                return Ok((state, has_same_records));
+                return Ok((state, is_same));
             }
         }
         Ok((state, false))
@@ -64,4 +66,26 @@ impl LogState {
     fn original_of(&self, header: &BatchHeader) -> Option<BatchMetadata> {
         self.written.as_ref()?.producers.loaded()?.original_of(header)
     }
+}
+
+/// Ignores the times, which kafkajs sets again for a retry.
+fn has_same_records(original: &[u8], batch: &[u8]) -> bool {
+    if original.get(HEADER_BYTES..) == batch.get(HEADER_BYTES..) {
+        return true;
+    }
+
+    let decompress = |bytes| records(bytes, DECOMPRESSED_BYTES_MAX);
+    let (Ok(original), Ok(batch)) = (decompress(original), decompress(batch)) else { return false };
+    let (mut original, mut batch) = (original.iter(), batch.iter());
+    loop {
+        match (original.next(), batch.next()) {
+            (None, None) => return true,
+            (Some(Ok(one)), Some(Ok(other))) if has_same_content(&one, &other) => {}
+            _ => return false,
+        }
+    }
+}
+
+fn has_same_content<'r>(one: &RecordRef<'r>, other: &RecordRef<'r>) -> bool {
+    one.key == other.key && one.value == other.value && one.headers.eq(other.headers)
 }

@@ -544,3 +544,37 @@ fn repeated_batch_fails_its_transaction_if_the_stored_one_is_deleted() {
 
     assert!(!is_retry(&test, 0, 1, b"value"));
 }
+
+#[test]
+fn after_an_abort_only_the_last_batch_passes_for_a_retry() {
+    let test = open();
+    test.end_transaction(MARKER).unwrap();
+    // Both batches were sent before the abort. The application repeats only the first.
+    test.begin_transaction(0, 0);
+    test.produce(0, 1).unwrap();
+    assert!(!is_retry(&test, 0, 1, b"value"));
+    assert!(is_retry(&test, 1, 1, b"value"));
+
+    // No batch of an earlier epoch is accepted.
+    let with_new_epoch = TestMarker { epoch: 1, prepare_offset: Some(11), protocol: V2, ..MARKER };
+    test.end_transaction(with_new_epoch).unwrap();
+    test.begin_transaction(1, 0);
+    test.produce(1, 1).unwrap();
+    assert!(test.produce(1, 0).unwrap().duplicate);
+}
+
+#[test]
+fn retry_can_have_new_times_for_some_records() {
+    let test = open();
+    let append = |second_time| {
+        let mut builder =
+            BatchBuilder::new().producer(PRODUCER, ProducerEpoch(0), 0).transactional();
+        builder.append(Timestamp(1), None, Some(b"own time"), &[]).unwrap();
+        builder.append(Timestamp(second_time), None, Some(b"time of the request"), &[]).unwrap();
+        test.append_as_leader(valid(builder.build().unwrap()), 1, AppendOrigin::Client).unwrap()
+    };
+
+    test.verify(0, 0);
+    assert!(!append(5).duplicate);
+    assert!(append(900).duplicate);
+}
