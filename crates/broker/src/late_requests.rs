@@ -101,8 +101,21 @@ pub(crate) fn transaction_client<'c>(
         can_have_earlier_term && is_suspect(&ctx.connection, term)
     });
 
-    let connection = ClientConnection { number: ctx.connection.id, spans_terms };
+    let connection =
+        ClientConnection { number: ctx.connection.id, spans_terms, abandons_offsets: false };
     ClientInfo { connection, ..ctx.into() }
+}
+
+/// The client of offsets with the first protocol.
+pub(crate) fn offsets_client(ctx: &RequestContext) -> ClientInfo<'_> {
+    let mut client = ClientInfo::from(ctx);
+    client.connection.abandons_offsets = ctx.connection.software().is_some_and(abandons_offsets);
+    client
+}
+
+/// Java and the clients that follow it, such as aiokafka, repeat offsets until they have a response, and only then abort.
+fn abandons_offsets(client: &ClientSoftware) -> bool {
+    is_librdkafka(client) || ["kgo", "sarama"].contains(&&*client.name)
 }
 
 /// Whether offsets can be a late copy: the producer has used a newer connection, or it can have used another group

@@ -54,6 +54,8 @@ pub struct ClientConnection {
     pub number: u64,
     /// Whether the client can have sent the request before this shard was loaded, to an earlier term of this broker.
     pub spans_terms: bool,
+    /// Whether the client can abort a transaction while its offsets on another connection have no response.
+    pub abandons_offsets: bool,
 }
 
 /// The requests to a shard that have no response yet.

@@ -38,7 +38,10 @@ impl<'c> From<&'c RequestContext> for ClientInfo<'c> {
             client_id: ctx.client_id.as_deref().unwrap_or_default(),
             host: ctx.connection.peer.ip(),
             api_version: ctx.version,
-            connection: ClientConnection { number: ctx.connection.id, spans_terms: false },
+            connection: ClientConnection {
+                number: ctx.connection.id,
+                ..ClientConnection::default()
+            },
         }
     }
 }

@@ -197,6 +197,15 @@ impl Producer {
     }
 
     async fn send_offset(&self, cluster: &Cluster, committed_offset: i64) {
+        assert_eq!(self.send_offset_of(cluster, "orders", committed_offset).await, ErrorCode::None);
+    }
+
+    async fn send_offset_of(
+        &self,
+        cluster: &Cluster,
+        topic: &str,
+        committed_offset: i64,
+    ) -> ErrorCode {
         let partition = TxnOffsetCommitRequestPartition { committed_offset, ..Default::default() };
         let request = TxnOffsetCommitRequest {
             transactional_id: ID.into(),
@@ -204,7 +213,7 @@ impl Producer {
             producer_id: self.id,
             producer_epoch: self.epoch,
             topics: vec![TxnOffsetCommitRequestTopic {
-                name: "orders".into(),
+                name: topic.into(),
                 partitions: vec![partition],
                 ..Default::default()
             }],
@@ -213,7 +222,7 @@ impl Producer {
         let version = if self.protocol == TransactionProtocol::V1 { 4 } else { 5 };
         let frame = self.call(cluster.broker(3), version, &request).await;
         let (_, response) = decode_response::<TxnOffsetCommitRequest<'_>>(&frame, version).unwrap();
-        assert_eq!(code(response.topics[0].partitions[0].error_code), ErrorCode::None);
+        code(response.topics[0].partitions[0].error_code)
     }
 }
 

@@ -95,7 +95,11 @@ mod tests {
         client_id: "c",
         host: HOST,
         api_version: 3,
-        connection: chronik_coordinator::ClientConnection { number: 0, spans_terms: false },
+        connection: chronik_coordinator::ClientConnection {
+            number: 0,
+            spans_terms: false,
+            abandons_offsets: false,
+        },
     };
     const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 

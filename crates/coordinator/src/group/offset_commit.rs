@@ -19,8 +19,6 @@ use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response
 const GROUP_ID_NOT_FOUND_FROM: i16 = 9;
 /// The same for TxnOffsetCommit.
 const TRANSACTIONAL_GROUP_ID_NOT_FOUND_FROM: i16 = 6;
-/// From this version of TxnOffsetCommit on, each transaction has its own epoch (KIP-890).
-const EPOCH_PER_TRANSACTION_FROM: i16 = 5;
 
 /// An offset commit in a transaction (TxnOffsetCommit), only with partitions that exist.
 #[derive(Clone, Copy, Debug)]
@@ -43,10 +41,10 @@ impl Request<GroupShard> for TransactionalOffsetCommit<'_> {
     ) -> Effects {
         let producer = self.producer.id;
         let connection = client.connection.number;
-        if client.api_version < EPOCH_PER_TRANSACTION_FROM
+        if client.connection.abandons_offsets
             && shard.can_keep_late_offsets(producer, connection, self.request)
         {
-            // After this code, all clients abort the transaction and can continue.
+            // After this code, these clients abort the transaction and can continue.
             let response = self.request.error_response(ErrorCode::IllegalGeneration, 0);
             return shard.call(ctx, |call, _| call.respond(id, response));
         }

@@ -152,7 +152,8 @@ impl<S: Shard<Action: Clone>> Harness<S> {
         connection: u64,
         request: &impl Request<S>,
     ) -> Events<S> {
-        let connection = ClientConnection { number: connection, spans_terms: false };
+        let connection =
+            ClientConnection { number: connection, spans_terms: false, abandons_offsets: true };
         let info = ClientInfo { client_id: client, host: HOST, api_version: 0, connection };
         self.send_as(info, request)
     }

@@ -111,7 +111,8 @@ fn verification_error(code: ErrorCode, version: i16) -> ErrorCode {
 async fn commit_verified(ctx: &RequestContext, commit: &Commit) -> OffsetCommitResponse<'static> {
     // Checked after the verification, during which the client can have repeated the request.
     let group = &commit.offsets.group_id;
-    if ctx.version < ADDS_PARTITION_FROM
+    let is_first_protocol = ctx.version < ADDS_PARTITION_FROM;
+    if is_first_protocol
         && late_requests::are_offsets_late(ctx, &commit.transactional_id, commit.producer, group)
     {
         return late_requests::discard(ctx).await;
@@ -119,7 +120,8 @@ async fn commit_verified(ctx: &RequestContext, commit: &Commit) -> OffsetCommitR
 
     let broker = &ctx.broker;
     let request = TransactionalOffsetCommit { request: &commit.offsets, producer: commit.producer };
-    broker.coordinators.groups.request(&broker.coordinators, ctx.into(), group, &request).await
+    let client = if is_first_protocol { late_requests::offsets_client(ctx) } else { ctx.into() };
+    broker.coordinators.groups.request(&broker.coordinators, client, group, &request).await
 }
 
 fn owned(request: TxnOffsetCommitRequest<'_>) -> Commit {

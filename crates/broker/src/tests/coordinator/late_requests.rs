@@ -191,3 +191,25 @@ async fn late_batch_does_not_continue_the_next_transaction() {
     assert_eq!(consume_all(&cluster).await, ["one"]);
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_a_client_that_abandons_offsets_fails_after_an_abort_and_a_new_connection() {
+    let cluster = start().await;
+    let clients = [
+        (Some("librdkafka"), ErrorCode::IllegalGeneration),
+        (Some("apache-kafka-java"), ErrorCode::None),
+        (None, ErrorCode::None),
+    ];
+    for (name, expected) in clients {
+        let mut producer = start_producer(&cluster).await;
+        producer.connection = connection_of_client(name, 1, cluster.broker(1).now());
+        producer.commit_offset(&cluster, 4).await;
+        assert_eq!(producer.end(cluster.broker(1), false).await, ErrorCode::None);
+        producer.commit_offset(&cluster, 5).await;
+
+        producer.connection = connection_of_client(name, 2, cluster.broker(1).now());
+        assert_eq!(producer.send_offset_of(&cluster, "invoices", 7).await, expected, "{name:?}");
+        assert_eq!(producer.end(cluster.broker(1), false).await, ErrorCode::None);
+    }
+    cluster.stop().await;
+}

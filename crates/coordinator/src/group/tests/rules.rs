@@ -177,7 +177,7 @@ const CLIENT: ClientInfo<'static> = ClientInfo {
     client_id: "c",
     host: HOST,
     api_version: 9,
-    connection: crate::ClientConnection { number: 0, spans_terms: false },
+    connection: crate::ClientConnection { number: 0, spans_terms: false, abandons_offsets: false },
 };
 
 #[test]
