@@ -145,7 +145,12 @@ fn only_an_operator_chooses_between_two_logs_with_different_committed_records() 
         wait_for_problem(&cluster, "lacks committed records of node 3, so no leader is elected");
 
         let elect = "partition elect orders:0 --unclean --yes";
-        assert!(cluster.try_run(&format!("{elect} --leader 1")).is_err(), "node 1 has no replica");
+        let refusal = cluster.try_run(&format!("{elect} --leader 1 --dry-run")).unwrap_err();
+        assert!(refusal.contains("node 1 has no running replica of orders-0"), "{refusal}");
+        let refusal = cluster.try_run("partition elect --unclean --yes --leader 3").unwrap_err();
+        assert!(refusal.contains("TOPIC[:PARTITION]"), "{refusal}");
+        let plan = cluster.run(&format!("{elect} --leader 3 --dry-run"));
+        assert!(plan.contains("orders-0: node 3"), "{plan}");
         cluster.run(&format!("{elect}{}", if keeps_older { " --leader 3" } else { "" }));
 
         let (loser, records) = if keeps_older { (4, "ab") } else { (3, "ac") };

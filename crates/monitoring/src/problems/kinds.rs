@@ -33,7 +33,8 @@ kinds! {
         "chronik partition elect --unclean";
     REPLICAS_DIVERGED: "replicas_diverged", Bad,
         "Choose a side (docs/cluster.md#replicas-with-different-records). This command keeps the newest records, and \
-         these nodes discard what that log lacks. With --leader NODE, it keeps the records of that node instead.",
+         these nodes discard what that log lacks. With a partition and --leader NODE, it keeps the records of that \
+         node instead. Name the partitions, or it also decides for all others without a leader.",
         "chronik partition elect --unclean";
     BELOW_MIN_ISR: "below_min_isr", Bad,
         "Start the nodes of the missing replicas, or resolve their other problems. Writes continue when the \
