@@ -9,7 +9,7 @@ use chronik_types::{ErrorCode, internal_topics::HISTORY};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Result, lookup::Unchecked, rights::Right, versions};
+use crate::{Result, extent, lookup::Unchecked, rights::Right, versions};
 
 /// The significance of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -86,9 +86,17 @@ pub async fn find(client: &Client, from: Position) -> Result<Option<Range>> {
         let found = found.map_err(|rejection| rejection.about(partition.to_string()))?;
         Result::Ok(found.map(|found| found.offset))
     };
-    let end = offset(Position::End).await?.unwrap_or(0);
-    let from = offset(from).await?.unwrap_or(end);
-    Ok(Some(Range { partition, from, end: Some(end) }))
+    let (from, end) = match offset(Position::End).await {
+        Ok(end) => (offset(from).await?, end.unwrap_or(0)),
+        // The last node of a cluster confirms no end, and no search that reaches it. Its events explain the outage.
+        Err(error) => {
+            let partitions = std::slice::from_ref(&partition);
+            let served = extent::read_unconfirmed(client, partitions, Isolation::ReadUncommitted);
+            let end = served.await?.get(&partition).and_then(|extent| extent.end).ok_or(error)?;
+            (offset(from).await.ok().flatten(), end)
+        }
+    };
+    Ok(Some(Range { partition, from: from.unwrap_or(end), end: Some(end) }))
 }
 
 /// Reads events.

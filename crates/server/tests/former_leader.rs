@@ -82,6 +82,9 @@ fn only_a_leader_without_a_possible_successor_tells_the_end_of_its_log() {
         let mut cluster = Cluster::start(1, &["controlled.shutdown.enable=false"]).await;
         cluster.add(2, "broker", &[]).await;
         cluster.add(3, "broker", &[]).await;
+        cluster.add(4, "broker", &["controlled.shutdown.enable=true"]).await;
+        create(cluster.node(2), "out-of-sync", vec![2, 4]).await;
+        cluster.stop_node(4).await;
         create(cluster.node(2), "unreachable", vec![2, 1, 3]).await;
         create(cluster.node(2), "followed", vec![2, 3]).await;
         create(cluster.node(2), "single", vec![2]).await;
@@ -99,6 +102,7 @@ fn only_a_leader_without_a_possible_successor_tells_the_end_of_its_log() {
         let errors = async || search_errors(cluster.node(2), "unreachable").await;
         wait_for_async("the refusal", errors, |errors| *errors == refused).await;
 
+        assert_eq!(search_errors(cluster.node(2), "out-of-sync").await, refused);
         assert_eq!(search_errors(cluster.node(2), "single").await, [success; 4]);
         let errors = async || search_errors(cluster.node(2), "followed").await;
         wait_for_async("the response of node 3", errors, |errors| *errors == [success; 4]).await;
@@ -119,10 +123,14 @@ fn the_records_of_the_last_node_are_read_as_an_incomplete_result() {
     }
 
     let command = "consume orders --all --timeout 2s";
-    let output = cluster.run_until_failure(command, 9, "orders-0 can have later records");
+    let output = cluster.run_until_failure(command, 9, "The end of 1 partition is unknown");
     assert!(output.starts_with("first\n"), "{output}");
 
     let command = "consume orders --from 150 --to end --timeout 2s";
-    let output = cluster.run_until_failure(command, 9, "orders-0 has no leader");
+    let output = cluster.run_until_failure(command, 9, "The end of 1 partition is unknown");
     assert!(!output.contains("The end is used"), "{output}");
+
+    let command = "consume orders --from 2100-01-01 --to end --timeout 2s";
+    let output = cluster.run_until_failure(command, 9, "the result is incomplete");
+    assert!(!output.contains("first"), "{output}");
 }

@@ -13,6 +13,7 @@ use crate::{
     failure::{Failure, Result},
     position::Place,
     topic::{existing, require},
+    units::plural,
 };
 
 /// The number of deleted ranges that an error names.
@@ -69,31 +70,36 @@ impl Locator<'_> {
         let mut extents = extent::read(self.client, &partitions, self.isolation).await?;
         let mut offline = partitions;
         offline.retain(|partition| extents.get(partition).is_none_or(|known| known.end.is_none()));
-        let incomplete = offline.len();
 
         // The last node of a cluster cannot confirm its ends, but users must get at its records.
-        let unconfirmed = extent::read_unconfirmed(self.client, &offline, self.isolation).await?;
-        for (partition, extent) in unconfirmed {
-            // The successor of this leader can have the offset.
-            if matches!(from, Some(Place::Offset(offset)) if extent.end < Some(*offset)) {
-                continue;
-            }
-            let text = format!("{partition} can have later records than its leader serves.");
-            self.context.output.note(&text);
-            extents.insert(partition, extent);
-        }
-
-        let (starts, ends) = bounds(&extents);
-        offline.retain(|partition| !ends.contains_key(partition));
-        for partition in &offline {
+        let mut served = extent::read_unconfirmed(self.client, &offline, self.isolation).await?;
+        for partition in offline.iter().filter(|partition| !served.contains_key(partition)) {
             self.context.output.note(&format!("{partition} has no leader."));
         }
+        if !served.is_empty() {
+            self.context.output.note(&format!(
+                "The end of {} is unknown, because the leader cannot reach the other nodes. Later records can exist.",
+                plural(served.len(), "partition")
+            ));
+        }
+
+        // The successor of such a leader can have the offset, so its end must not stand in.
+        if let Some(Place::Offset(offset)) = from {
+            served.retain(|_, extent| extent.end >= Some(*offset));
+        }
+        let incomplete = offline.len();
+        let (_, unconfirmed) = bounds(&served);
+        offline.retain(|partition| !served.contains_key(partition));
+        extents.extend(served);
+        let (starts, ends) = bounds(&extents);
 
         for place in from.iter().chain(&to) {
             self.check_offset(place, &extents)?;
         }
-        let from = self.resolve(from.unwrap_or(&Place::Start), &starts, &ends).await?;
-        let to = self.resolve(to.unwrap_or(&Place::End), &starts, &ends).await?;
+        let from = from.unwrap_or(&Place::Start);
+        let from = self.resolve_unconfirmed(from, &starts, &ends, &unconfirmed).await?;
+        let to = to.unwrap_or(&Place::End);
+        let to = self.resolve_unconfirmed(to, &starts, &ends, &unconfirmed).await?;
 
         let range = |(partition, from): (PartitionName, i64)| {
             let end = Some(*to.get(&partition)?);
@@ -136,6 +142,17 @@ impl Locator<'_> {
         starts: &Offsets,
         ends: &Offsets,
     ) -> Result<Offsets> {
+        self.resolve_unconfirmed(place, starts, ends, &Offsets::new()).await
+    }
+
+    /// The same with some `unconfirmed` ends. Their leaders refuse a search for a time that no record has reached.
+    async fn resolve_unconfirmed(
+        &self,
+        place: &Place,
+        starts: &Offsets,
+        ends: &Offsets,
+        unconfirmed: &Offsets,
+    ) -> Result<Offsets> {
         let start = |partition: &PartitionName| starts.get(partition).copied().unwrap_or(0);
         let each = |of: &dyn Fn(&PartitionName, i64) -> i64| -> Offsets {
             ends.iter()
@@ -158,6 +175,9 @@ impl Locator<'_> {
                 let request = ends.keys().map(|partition| (partition.clone(), position)).collect();
                 let mut offsets = ends.clone();
                 for (partition, found) in self.client.list_offsets(request, self.isolation).await? {
+                    if found.is_err() && unconfirmed.contains_key(&partition) {
+                        continue;
+                    }
                     let found =
                         found.map_err(|rejection| rejection.about(partition.to_string()))?;
                     if let Some(found) = found {

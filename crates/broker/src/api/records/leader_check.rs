@@ -45,9 +45,9 @@ impl LeaderCheck {
         let tp = TopicPartition { topic_id: topic.id, partition: index };
         let Some(state) = image.partition(tp) else { return false };
 
-        // The loss of the quorum alone does not replace a leader.
-        let mut electable = state.isr.iter().chain(state.elr());
-        if electable.all(|id| *id == core.options.node_id || core.is_confirmed_by(*id)) {
+        // The loss of the quorum alone does not replace a leader. An unclean election can choose any replica.
+        if state.replicas.iter().all(|id| *id == core.options.node_id || core.is_confirmed_by(*id))
+        {
             return true;
         }
         self.controller_confirms(core, tp, state.leader_epoch).await

@@ -49,7 +49,11 @@ pub(super) async fn begin(
             .hint("Select one of them."));
     }
 
-    let extents = extent::read(client, &partitions, Isolation::ReadUncommitted).await?;
+    let mut extents = extent::read(client, &partitions, Isolation::ReadUncommitted).await?;
+    let mut unknown = partitions;
+    unknown.retain(|name| extents.get(name).is_none_or(|extent| extent.end.is_none()));
+    // The records of the last node are shown, but their partitions still count as unknown.
+    extents.extend(extent::read_unconfirmed(client, &unknown, Isolation::ReadUncommitted).await?);
     let mut parts: Vec<Part> = extents
         .iter()
         .filter_map(|(name, extent)| {
@@ -84,7 +88,8 @@ pub(super) async fn begin(
         limit_to_time(client, topic, &mut parts, Side::End, time_ms).await?;
     }
 
-    let unknown = extents.len() - parts.len();
+    let is_known = |part: &&Part| !unknown.iter().any(|name| name.partition == part.partition);
+    let unknown = extents.len() - parts.iter().filter(is_known).count();
     Ok((Cursor::new(is_newest_first, parts), unknown))
 }
 
