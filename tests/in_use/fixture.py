@@ -106,9 +106,11 @@ class Fixture(ExitStack):
         site.run("topic", "create", *TOPICS, "--if-missing")
         for topic in TOPICS:
             site.run("schema", "register", f"{topic}-value", HERE / "event.avsc")
+        self.await_progress()
+
+        for topic in TOPICS:
             partitions = site.json("topic", "describe", topic)["partitions"]
             expect(f"the partitions of {topic}", len(partitions), BROKERS["num.partitions"])
-        self.await_progress()
 
     def start_site(self, site: Site) -> None:
         """Starts a new cluster. If it is Chronik, a problem fails the test from now on."""
