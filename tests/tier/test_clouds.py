@@ -34,5 +34,5 @@ def test_clouds(tmp_path, rng, storage):
         readers.check(new, writer.acknowledged)
         new.run("tier", "verify", "--deep")
         url = storage["remote.log.storage.url"]
-        new.restart({"remote.log.storage.url": url.restorage(BUCKET, "missing")})
+        new.restart({"remote.log.storage.url": url.replace(BUCKET, "missing")})
         new.await_cause("store_failed", "tier_unavailable", "the bucket does not exist")
