@@ -169,7 +169,7 @@ impl FieldReader<'_> {
             coordinator_epoch: self.i32()?,
             transaction_start: Some(self.i64()?).filter(|start| *start >= 0).map(Offset),
             last_marker: None,
-            follows_abort: false,
+            can_follow_abort: true,
             batches: Vec::new(),
         };
         let [count] = self.take::<1>()?;
@@ -225,7 +225,7 @@ mod tests {
             coordinator_epoch: -1,
             transaction_start: Some(Offset(30)),
             last_marker: None,
-            follows_abort: false,
+            can_follow_abort: true,
         };
         producers.insert(77, producer);
         producers

@@ -14,9 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chronik_protocol::batch::{
-    BatchHeader, EndTransactionMarker as Marker, TimestampType, TransactionResult,
-};
+use chronik_protocol::batch::{BatchHeader, EndTransactionMarker as Marker, TransactionResult};
 use chronik_types::{Offset, ProducerEpoch, ProducerId, TransactionProtocol};
 
 use crate::append::MarkerChecks;
@@ -73,8 +71,8 @@ pub(crate) struct ProducerEntry {
     /// after a restart, a repeated marker is appended again, which is harmless.
     pub(crate) last_marker: Option<AppendedMarker>,
     /// Whether the last marker was an abort that has kept the epoch, so that batches of that transaction can arrive
-    /// late. Only in memory.
-    pub(crate) follows_abort: bool,
+    /// late. A snapshot does not tell, so this is true until the first marker after it.
+    pub(crate) can_follow_abort: bool,
 }
 
 /// A marker that this leader appended for a transaction coordinator.
@@ -97,7 +95,7 @@ impl ProducerEntry {
             coordinator_epoch: -1,
             transaction_start: None,
             last_marker: None,
-            follows_abort: false,
+            can_follow_abort: false,
         }
     }
 
@@ -120,15 +118,7 @@ impl ProducerEntry {
     /// Whether a batch with this header can be a retry of `stored`, as far as the headers tell.
     fn can_be_retry(&self, stored: &BatchMetadata, header: &BatchHeader) -> bool {
         let is_open = self.transaction_start.is_some_and(|start| start <= stored.last_offset);
-
-        // An application can produce the first aborted batch again, but not the later ones, which would then stay in its
-        // transaction. If the abort is forgotten, the time can still show that.
-        let has_same_time = header.max_timestamp == stored.timestamp
-            || header.attributes.timestamp_type() == TimestampType::LogAppendTime;
-        let can_be_late = self.follows_abort || !has_same_time;
-        let is_last = self.batches.last() == Some(stored);
-
-        is_open && stored.last_sequence == header.last_sequence() && (is_last || !can_be_late)
+        is_open && stored.last_sequence == header.last_sequence()
     }
 
     fn expired(&self, now: i64, expiration_ms: i64) -> bool {
@@ -253,6 +243,13 @@ impl Producers {
         producer.batch_like(header).filter(|stored| producer.can_be_retry(stored, header)).copied()
     }
 
+    /// Whether a batch with this header repeats a stored one, behind which are batches that can be late.
+    pub(crate) fn precedes_suspect_batches(&self, header: &BatchHeader) -> bool {
+        let Some(producer) = self.by_id.get(&header.producer_id.0) else { return false };
+        let is_followed = |stored: &BatchMetadata| producer.batches.last() != Some(stored);
+        producer.can_follow_abort && producer.batch_like(header).is_some_and(is_followed)
+    }
+
     /// Checks the producer epoch and the sequence numbers of a client's batch. `has_stored_records` tells whether it has
     /// the records of the batch that [`Self::original_of`] returns.
     pub(crate) fn check_sequence(
@@ -358,7 +355,7 @@ impl Producers {
         let has_same_epoch = producer.epoch == epoch;
         if !has_same_epoch {
             producer.epoch = epoch;
-            producer.follows_abort = false;
+            producer.can_follow_abort = false;
             producer.batches.clear();
         }
         producer.last_timestamp = producer.last_timestamp.max(header.max_timestamp);
@@ -366,7 +363,7 @@ impl Producers {
         if header.attributes.is_control() {
             let marker = marker?;
             producer.coordinator_epoch = marker.coordinator_epoch;
-            producer.follows_abort = has_same_epoch && marker.result == TransactionResult::Abort;
+            producer.can_follow_abort = has_same_epoch && marker.result == TransactionResult::Abort;
             let first = producer.transaction_start.take()?;
             self.open.remove(&(first, id));
             return Some(EndedTransaction {

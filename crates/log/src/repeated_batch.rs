@@ -21,6 +21,23 @@ use crate::read::{LogRead, ReadLimit};
 const DECOMPRESSED_BYTES_MAX: usize = 16 << 20;
 
 impl Log {
+    /// Checks a batch of a client that uses sequence numbers again. Its application can produce the first aborted batch
+    /// again, but not the later ones, which would then stay in its transaction. Nothing tells that from a retry.
+    ///
+    /// # Errors
+    /// If the transaction must fail for this reason, or the producer state cannot be read.
+    pub fn check_reused_sequence(&self, header: &BatchHeader) -> Result<(), AppendError> {
+        let state = self.lock_with_producers()?;
+        let producers = state.written.as_ref().and_then(|written| written.producers.loaded());
+        if producers.is_some_and(|producers| producers.precedes_suspect_batches(header)) {
+            return Err(AppendError::SequenceOfEndedTransaction {
+                producer_id: header.producer_id.0,
+                found: header.base_sequence,
+            });
+        }
+        Ok(())
+    }
+
     /// Whether the open transaction has a batch with the sequence numbers and the records of `batch`. The log is unlocked
     /// while that batch is read, and the answer holds for the returned state.
     pub(crate) fn compare_with_stored<'l>(

@@ -106,7 +106,7 @@ fn producer_snapshots() {
         coordinator_epoch: 6,
         transaction_start: Some(Offset(7)),
         last_marker: None,
-        follows_abort: false,
+        can_follow_abort: true,
     };
     let mut producers = Producers::default();
     producers.insert(8, ProducerEntry { batches: vec![], transaction_start: None, ..open });

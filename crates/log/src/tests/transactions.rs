@@ -530,7 +530,6 @@ fn each_repeated_batch_is_compared_with_the_stored_one() {
             assert!(is_retry(&test, sequence, 1, b"value"), "{sequence} {is_in_memory}");
         }
         assert!(is_retry(&test, 1, 2, b"value"), "kafkajs gives a retry a new time");
-        assert!(!is_retry(&test, 0, 2, b"value"), "the second batch would stay in the transaction");
     }
 }
 
@@ -546,21 +545,29 @@ fn repeated_batch_fails_its_transaction_if_the_stored_one_is_deleted() {
 }
 
 #[test]
-fn after_an_abort_only_the_last_batch_passes_for_a_retry() {
-    let test = open();
+fn batch_before_possibly_late_ones_fails_the_transaction_after_an_abort() {
+    let passes = |test: &TestStorage, epoch, sequence| {
+        test.log.check_reused_sequence(&record(epoch, sequence).header).is_ok()
+    };
+    let mut test = open();
     test.end_transaction(MARKER).unwrap();
     // Both batches were sent before the abort. The application repeats only the first.
     test.begin_transaction(0, 0);
     test.produce(0, 1).unwrap();
-    assert!(!is_retry(&test, 0, 1, b"value"));
-    assert!(is_retry(&test, 1, 1, b"value"));
+    assert_eq!([0, 1, 2].map(|sequence| passes(&test, 0, sequence)), [false, true, true]);
+
+    test.sync_journal();
+    test.storage.flush_all().unwrap();
+    test.sync_journal();
+    let test = test.crash();
+    assert!(!passes(&test, 0, 0), "the snapshot has forgotten the abort");
 
     // No batch of an earlier epoch is accepted.
-    let with_new_epoch = TestMarker { epoch: 1, prepare_offset: Some(11), protocol: V2, ..MARKER };
+    let with_new_epoch = TestMarker { epoch: 1, prepare_offset: Some(11), ..MARKER };
     test.end_transaction(with_new_epoch).unwrap();
     test.begin_transaction(1, 0);
     test.produce(1, 1).unwrap();
-    assert!(test.produce(1, 0).unwrap().duplicate);
+    assert!(passes(&test, 1, 0));
 }
 
 #[test]

@@ -24,7 +24,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use chronik_controller::GIVE_BACK;
 use chronik_core::audit::Kind;
-use chronik_core::error::RequestError;
+use chronik_core::error::{RequestError, append_error};
 use chronik_core::metrics;
 use chronik_core::partition::Partition;
 use chronik_core::partition::latch::Latch;
@@ -43,6 +43,7 @@ use chronik_types::{Acks, ErrorCode, Monotonic, TopicId, TopicPartition};
 use response::{Appended, PartitionOutcome, RejectedAppend, RequestedTopic, response};
 
 use crate::first_batches::SentBatch;
+use crate::librdkafka::is_librdkafka;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 use crate::request::quotas::millis;
@@ -293,6 +294,10 @@ async fn append(
     };
     ctx.phase_ended(Phase::Queue);
     let mut permit = permit?.in_buffer(frame_bytes);
+    if needs_id && ctx.connection.software().is_some_and(is_librdkafka) {
+        let checked = partition.log.check_reused_sequence(&valid.header);
+        checked.map_err(|error| RejectedAppend::by_log(append_error(&error), &partition))?;
+    }
     let appended = append_valid(&ctx.broker, acks, partition, valid, &mut permit)?;
     ctx.broker.monitoring.metrics.produced_bytes.inc_by(bytes as u64);
     ctx.broker.metrics.traffic.produced(&appended.partition, bytes as u64, records);

@@ -213,3 +213,25 @@ async fn only_a_client_that_abandons_offsets_fails_after_an_abort_and_a_new_conn
     }
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_librdkafka_fails_if_it_repeats_the_first_of_two_batches_after_an_abort() {
+    let cluster = start().await;
+    let clients =
+        [("librdkafka", ErrorCode::UnknownProducerId), ("apache-kafka-java", ErrorCode::None)];
+    for (name, expected) in clients {
+        let mut producer = start_producer(&cluster).await;
+        producer.connection = connection_of_client(Some(name), 1, cluster.broker(1).now());
+        producer.add_partitions(cluster.broker(1)).await;
+        assert_eq!(producer.end(cluster.broker(1), false).await, ErrorCode::None);
+        producer.add_partitions(cluster.broker(1)).await;
+
+        let mut repeating = producer.clone();
+        let leader = cluster.broker(2);
+        assert_eq!(producer.produce_to(leader, "orders", 0, "one").await, ErrorCode::None);
+        assert_eq!(producer.produce_to(leader, "orders", 0, "two").await, ErrorCode::None);
+        assert_eq!(repeating.produce_to(leader, "orders", 0, "one").await, expected, "{name}");
+        assert_eq!(producer.end(cluster.broker(1), false).await, ErrorCode::None);
+    }
+    cluster.stop().await;
+}
