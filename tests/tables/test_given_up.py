@@ -119,7 +119,7 @@ def damage(cluster):
     for path in cluster.folder.rglob("0*.log"):
         for number in DAMAGED:
             path.write_bytes(path.read_bytes().replace(b'"number": %d' % number, b'"damage": %d' % number))
-    cluster.start_nodes(cluster.nodes)
+    cluster.start()
 
 
 def skip(cluster, topic):
