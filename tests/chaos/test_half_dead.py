@@ -40,7 +40,7 @@ def is_ready(node: Node) -> bool:
 
 
 def check_reports(cluster: HalfDeadCluster, struck: Struck) -> None:
-    """A node without a fault is ready and names the problem. A node with a faulty disk, or one that is fenced, is not ready."""
+    """A node without a fault is ready and names the problem. A node with a hung disk, or one that is fenced, is not ready."""
     sound = [node for node in cluster.nodes if node not in struck.nodes]
     named = re.compile(rf"[Nn]odes? (\d(,| and) )*[{''.join(str(node.number) for node in struck.nodes)}]\b")
 

@@ -85,9 +85,9 @@ def create_logs(cluster: HalfDeadCluster) -> None:
 
 
 def failed_second_disk(cluster: HalfDeadCluster) -> Struck:
-    """Each operation fails with EIO. The journal is on the other disk, so a burst of records causes a flush."""
+    """Each operation fails with EIO. A burst of records causes writes at once."""
     _, node, _ = cluster.await_leader_and_followers()
-    # With the folders of all logs in place, a flush fails at a write. Otherwise it fails at a sync, which ends the process.
+    # The folders of all logs exist before the fault.
     node.flush()
     disk = cluster.second_disks[node]
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "log_level": 0, "acks": 1, "batch.size": 50_000})
@@ -101,7 +101,8 @@ def failed_second_disk(cluster: HalfDeadCluster) -> Struck:
         disk.remount()
         node.start()
 
-    return Struck([node], "disk_stalled", heal, is_unready=True)
+    # The node continues with its primary directory.
+    return Struck([node], "directory_offline", heal)
 
 
 def deaf_controller(cluster: HalfDeadCluster) -> Struck:
