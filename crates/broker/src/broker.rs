@@ -25,6 +25,7 @@ use crate::librdkafka::{CoordinatorSearches, LostBrokers};
 use crate::node::reserved_topics::ReservedTopics;
 use crate::producer_ids::ProducerIds;
 use crate::request::context::RequestContext;
+use crate::request::current_metadata::MetadataCatchUp;
 use crate::request::quotas::ClientQuotas;
 
 /// The number of subscription patterns that are matched at the same time.
@@ -45,6 +46,7 @@ pub(crate) struct Broker {
     pub reserved_topics: ReservedTopics,
     pub lost_brokers: LostBrokers,
     pub coordinator_searches: CoordinatorSearches,
+    pub metadata_catch_up: MetadataCatchUp,
     pub scram_sessions: ScramSessions,
     /// Leads to the HTTP proxy of this node, if it has one.
     pub proxy_callers: parking_lot::Mutex<Option<tokio::sync::mpsc::Sender<crate::ProxyCaller>>>,
@@ -101,6 +103,7 @@ impl Broker {
             reserved_topics: ReservedTopics::default(),
             lost_brokers: LostBrokers::new(options.node_id, core.now()),
             coordinator_searches: CoordinatorSearches::new(has_records.then(|| core.now())),
+            metadata_catch_up: MetadataCatchUp::default(),
             scram_sessions: ScramSessions::default(),
             proxy_callers: parking_lot::Mutex::default(),
             quotas: ClientQuotas::new(options.controller().quota_windows("quota.window.")),

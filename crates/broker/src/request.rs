@@ -5,6 +5,7 @@ pub(crate) mod callers;
 pub(crate) mod client_relay;
 pub(crate) mod connection_dispatcher;
 pub(crate) mod context;
+pub(crate) mod current_metadata;
 mod usage;
 
 pub(crate) mod handler;

@@ -25,6 +25,7 @@ use crate::{
 /// The address of a node with the default configuration.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A node of Chronik catches up with the controller before it serves a new connection with this ID.
 const CLIENT_ID: &str = "chronik-cli";
 
 /// The cluster that the global options select.

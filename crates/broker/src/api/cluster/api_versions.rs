@@ -35,6 +35,10 @@ pub(crate) async fn handle(
     {
         return ApiVersionsResponse { error_code: code.code(), ..Default::default() };
     }
+
+    // This is the first request on each connection of a command.
+    ctx.catch_up_for_command().await;
+
     let api_keys = SUPPORTED_APIS
         .iter()
         .filter(|(key, _)| !on_controllers || key.is_controller_api())
