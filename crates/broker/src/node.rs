@@ -82,6 +82,7 @@ impl Node {
     {
         let core = Arc::clone(&self.broker.core);
         async move {
+            let interval = core.options.scaled(interval);
             let mut retry = core.retry(work, Backoff::new(interval, interval));
             while let Err(reason) = check().await {
                 retry.failed(reason).await;

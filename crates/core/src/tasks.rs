@@ -31,7 +31,7 @@ kinds! {
 }
 
 /// Failures become a problem after this time. A change of a leader or of the controller takes less.
-const LASTING: Duration = Duration::from_secs(60);
+pub const LASTING: Duration = Duration::from_secs(60);
 
 /// Waits that double from the first to the longest one.
 #[derive(Clone, Copy, Debug)]
@@ -79,8 +79,8 @@ struct Failure {
 }
 
 impl Failures {
-    /// One problem for each kind of work that keeps failing, unless `known` has another one, which is the likely cause.
-    pub fn problems(&self, node: BrokerId, known: &[Problem]) -> Vec<Problem> {
+    /// One problem for each kind of work that has failed for `lasting`, unless `known` has another one, which is the likely cause.
+    pub fn problems(&self, node: BrokerId, known: &[Problem], lasting: Duration) -> Vec<Problem> {
         if known.iter().any(|problem| problem.severity() != Severity::Notice) {
             return Vec::new();
         }
@@ -89,7 +89,7 @@ impl Failures {
         let mut by_work = BTreeMap::new();
         for Failure { work, reason, first, last } in failures.values() {
             let reason = reason.trim_end_matches('.');
-            if last.since(*first) >= LASTING {
+            if last.since(*first) >= lasting {
                 by_work.entry(*work).or_insert(reason);
             }
         }
@@ -216,7 +216,7 @@ mod tests {
         let backoff = Backoff::new(second, 3 * second);
         let mut retry =
             Retry { failures: &failures, clock: &clock, work: "do it", backoff, id: None };
-        let problems = |known: &[Problem]| failures.problems(BrokerId(1), known);
+        let problems = |known: &[Problem]| failures.problems(BrokerId(1), known, LASTING);
         assert_eq!(retry.record(Err("first")), Some(second));
         clock.advance(LASTING);
         assert_eq!(problems(&[]), []);

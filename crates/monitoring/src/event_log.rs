@@ -209,7 +209,7 @@ pub(crate) async fn run(monitoring: Arc<Monitoring>) {
 /// Adds a summary after each minute with traffic. Slow writes in [`run`] do not delay it.
 pub(crate) async fn summarize(monitoring: Arc<Monitoring>) {
     let mut summarizer = Summarizer::default();
-    let mut minutes = tokio::time::interval(summary::INTERVAL);
+    let mut minutes = tokio::time::interval(monitoring.core.options.scaled(summary::INTERVAL));
     minutes.set_missed_tick_behavior(MissedTickBehavior::Delay);
     minutes.tick().await;
     loop {

@@ -1,5 +1,6 @@
 //! Options of each crate, derived from the [`NodeConfig`].
 
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -199,7 +200,15 @@ pub(crate) fn broker(
         journal_erase_interval: config.journal_erase_interval,
         groups: groups(config),
         transactions: transactions(config),
+        timer_divisor: timer_divisor(),
     }
+}
+
+/// Tests of the program shorten long timers with a variable. A release ignores it, because some timers protect records.
+pub(crate) fn timer_divisor() -> NonZeroU32 {
+    let variable = chronik_env::env_var("CHRONIK_TEST_TIMER_DIVISOR");
+    let divisor = variable.filter(|_| cfg!(debug_assertions)).and_then(|text| text.parse().ok());
+    divisor.unwrap_or(NonZeroU32::MIN)
 }
 
 /// The TLS settings for a bucket: the configured certificates, or else those of the system or of `SSL_CERT_FILE`.

@@ -71,6 +71,7 @@ impl<'c> PendingSetup<'c> {
     pub async fn apply(&self, env: &Env, running: &Running) -> bool {
         let path = self.file.path.display();
         let begin = env.clock.monotonic();
+        let timeout = RESTART_TIMEOUT / crate::options::timer_divisor().get();
         let mut reported = String::new();
 
         loop {
@@ -95,7 +96,7 @@ impl<'c> PendingSetup<'c> {
 
             // The missing topics stay reserved: with the defaults, they could delete records that the file keeps.
             if (self.is_restart || applied.is_some())
-                && env.clock.monotonic().since(begin) >= RESTART_TIMEOUT
+                && env.clock.monotonic().since(begin) >= timeout
             {
                 tracing::error!("{path} is not applied; {REMEDY}: {failure}");
                 return false;

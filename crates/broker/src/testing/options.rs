@@ -72,6 +72,7 @@ pub(super) fn of_node(id: i32, replica_lag_time_max: Duration, cached_bytes_max:
         producer_id_expiration_ms: 86_400_000,
         compaction: true,
         retention_check: Duration::from_secs(3_600),
+        timer_divisor: std::num::NonZeroU32::MIN,
         journal_erase_interval: Duration::from_secs(3_600),
         journal_flush_interval: Duration::from_secs(3_600),
         groups: GroupCoordinatorConfig::default(),

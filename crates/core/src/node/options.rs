@@ -1,6 +1,7 @@
 //! Node options, which the server derives from the configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -129,9 +130,16 @@ pub struct Options {
     pub groups: GroupCoordinatorConfig,
     /// Transactions: timeouts and the expiration of transactional IDs.
     pub transactions: TransactionCoordinatorConfig,
+    /// The divisor of [`Self::scaled`]. Only tests of the program have another one than 1.
+    pub timer_divisor: NonZeroU32,
 }
 
 impl Options {
+    /// The length of a long timer that has no key, and that tests can shorten.
+    pub fn scaled(&self, timer: Duration) -> Duration {
+        timer / self.timer_divisor.get()
+    }
+
     /// The options of the controller.
     pub fn controller(&self) -> chronik_controller::Options {
         chronik_controller::Options::new(self.node_id, Arc::clone(&self.static_configs))

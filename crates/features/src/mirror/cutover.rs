@@ -220,7 +220,7 @@ pub(super) async fn watch_source(ctx: Arc<Context>) {
         if let Ok(causes) = later_writes(&ctx, &ctx.image()).await {
             ctx.state.set_causes(Task::Watch, causes);
         }
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(ctx.core.options.scaled(INTERVAL)).await;
     }
 }
 

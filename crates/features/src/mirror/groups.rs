@@ -80,7 +80,7 @@ async fn image_with_topics(
                 let text = "This cluster cannot create __consumer_offsets; the log output of \
                      its nodes has the reason.";
                 rounds.report(vec![CauseKind::LocalPartition.because(text)]);
-                tokio::time::sleep(INTERVAL).await;
+                tokio::time::sleep(ctx.core.options.scaled(INTERVAL)).await;
             }
         }
         tokio::time::sleep(SEARCH_PAUSE).await;

@@ -112,7 +112,7 @@ impl Proof<'_> {
 
         let can_change = self.is_whole || !self.topics.is_empty() || !groups.is_empty();
         if !validate_only && obstacles.is_empty() && can_change {
-            tokio::time::sleep(QUIET_TIME).await;
+            tokio::time::sleep(self.mirrors.core.options.scaled(QUIET_TIME)).await;
             let after = self.check(Depth::LastBatches, &positions, obstacles).await?;
             for (name, end) in &after {
                 if before.get(name) != Some(end) {

@@ -27,7 +27,7 @@ struct GroupOffsets {
 
 pub(super) async fn run(ctx: Arc<Context>) {
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(ctx.core.options.scaled(INTERVAL)).await;
         let image = ctx.image();
         let topics = promoted_topics(&image, ctx.name());
         let groups = match topics.is_empty() || !ctx.core.is_registered(&image) {

@@ -23,6 +23,7 @@ pub(super) struct Rounds<'c> {
 impl<'c> Rounds<'c> {
     /// `work` follows "cannot" in the problem of a failing task.
     pub fn new(ctx: &'c Context, task: Task, work: &'static str, interval: Duration) -> Self {
+        let interval = ctx.core.options.scaled(interval);
         let retry = ctx.core.retry(work, Backoff::new(interval, interval));
         Self { state: &ctx.state, task, retry, interval }
     }

@@ -37,7 +37,8 @@ pub(super) async fn run(ctx: Arc<Context>) {
 
         // A deleted topic is copied again at once.
         let copied = count(&ctx.image());
-        let _ = tokio::time::timeout(INTERVAL, ctx.image_with(|image| count(image) < copied)).await;
+        let interval = ctx.core.options.scaled(INTERVAL);
+        let _ = tokio::time::timeout(interval, ctx.image_with(|image| count(image) < copied)).await;
     }
 }
 

@@ -83,7 +83,7 @@ async fn abort_idle_transactions(tier: &Tier) {
     let mut times = ClosingTimes::default();
     while let Some(image) = next_closing(tier).await {
         for (closing, age) in times.ages(&image, tier.core.now()) {
-            if age >= TRANSACTION_GRACE {
+            if age >= tier.core.options.scaled(TRANSACTION_GRACE) {
                 let name = &closing.record.name;
                 coordinators.transactions.abort_transactions_of(coordinators, name).await;
             }
@@ -101,7 +101,7 @@ async fn end_overdue(tier: &Tier) {
         for (closing, age) in times.ages(&image, tier.core.now()) {
             // A restore waits for the usual limit itself. This one applies if its broker has failed.
             let limit = if closing.record.is_replaced { TIME_LIMIT * 2 } else { TIME_LIMIT };
-            if age >= limit && overdue.len() < ITEMS_PER_REQUEST {
+            if age >= tier.core.options.scaled(limit) && overdue.len() < ITEMS_PER_REQUEST {
                 overdue.push(closing.id());
             }
         }

@@ -335,7 +335,7 @@ async fn save_newer(
 
     let mut committed = tier.core.committed.clone();
     let saved = committed.wait_for(|now| is_saved(&now.image, id) || !now.image.is_closing(id));
-    if tokio::time::timeout(closing::TIME_LIMIT, saved).await.is_ok() {
+    if tokio::time::timeout(tier.core.options.scaled(closing::TIME_LIMIT), saved).await.is_ok() {
         return Ok(());
     }
 

@@ -64,7 +64,9 @@ pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
     );
 
     let others = [known(monitoring), faults.clone()].concat();
-    faults.extend(monitoring.core.failures.problems(monitoring.core.options.node_id, &others));
+    let options = &monitoring.core.options;
+    let lasting = options.scaled(chronik_core::tasks::LASTING);
+    faults.extend(monitoring.core.failures.problems(options.node_id, &others, lasting));
     faults
 }
 
