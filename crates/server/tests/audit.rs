@@ -48,8 +48,8 @@ impl Audited {
         }
     }
 
-    /// Repeats a command until its output has all texts, and returns that output.
-    fn wait_for(&self, command: &str, texts: &[String]) -> String {
+    /// Repeats a command, also after failures, until its output has all texts, and returns that output.
+    fn retry_until(&self, command: &str, texts: &[String]) -> String {
         let observe = || {
             let (Ok(output) | Err(output)) = self.try_run(command);
             let missing = texts.iter().find(|text| !output.contains(text.as_str()));
@@ -65,7 +65,7 @@ impl Audited {
         let records: Vec<_> = actions.iter().map(|action| record(action, "done")).collect();
         let events: Vec<_> =
             actions.iter().map(|action| format!("User:ann requested to {action}.")).collect();
-        [self.wait_for(READ_AUDIT_LOG, &records), self.wait_for("events", &events)]
+        [self.retry_until(READ_AUDIT_LOG, &records), self.retry_until("events", &events)]
     }
 }
 
@@ -99,14 +99,14 @@ fn deletions_leave_a_record_and_an_event_with_their_user() {
     ]);
 
     let seek = "move offsets of group billing in orders-0 to offset 1,payments-0 to offset 0";
-    node.wait_for(READ_AUDIT_LOG, &[record(seek, "done")]);
+    node.retry_until(READ_AUDIT_LOG, &[record(seek, "done")]);
 
     node.run("topic alter payments -c retention.ms=1000 --yes");
-    node.wait_for(READ_AUDIT_LOG, &["alter config of topic/payments retention.ms".to_owned()]);
+    node.retry_until(READ_AUDIT_LOG, &["alter config of topic/payments retention.ms".to_owned()]);
 
     node.run("topic delete payments --yes");
-    node.wait_for(READ_AUDIT_LOG, &[record("delete topic payments", "done")]);
-    node.wait_for("events", &["Topic payments was deleted. Requested by User:ann.".to_owned()]);
+    node.retry_until(READ_AUDIT_LOG, &[record("delete topic payments", "done")]);
+    node.retry_until("events", &["Topic payments was deleted. Requested by User:ann.".to_owned()]);
 }
 
 #[test]
@@ -141,10 +141,10 @@ fn changes_of_rights_are_recorded_without_passwords_and_dry_runs() {
         ("delete acl AclFilter {", "delete acl Allow User:ben Read Topic:orders (Literal) from *"),
         ("alter user ben\"", "alter user ben (delete password)"),
     ] {
-        let log = node.wait_for(READ_AUDIT_LOG, &[format!(r#""done","detail":"{detail}""#)]);
+        let log = node.retry_until(READ_AUDIT_LOG, &[format!(r#""done","detail":"{detail}""#)]);
         let line = log.lines().find(|line| line.contains(detail)).unwrap();
         assert!(line.contains(&format!(r#""action":"{action}"#)), "{line}");
-        node.wait_for("events", &[format!("User:ann requested to {detail}.")]);
+        node.retry_until("events", &[format!("User:ann requested to {detail}.")]);
     }
 
     let logs = node.wait_for_changes(&[
@@ -195,11 +195,11 @@ fn changes_over_http_have_the_user_of_the_session() {
     node.wait_for_changes(&["set log level warn", "delete records of orders-0 before offset 1"]);
 
     assert_ne!(post("/topics", json!({"topic": "orders", "partitions": 1, "replicas": 1})), 200);
-    node.wait_for(READ_AUDIT_LOG, &[record("create topic orders", "unchanged")]);
+    node.retry_until(READ_AUDIT_LOG, &[record("create topic orders", "unchanged")]);
 
     let schema = json!({"format": "AVRO", "text": "\"string\""});
     assert_eq!(post("/subjects/orders-value/versions", schema), 200);
     let action = "schema registry: registered version 1 with ID 1 (orders-value)";
-    node.wait_for(READ_AUDIT_LOG, &[record(action, "done")]);
-    node.wait_for("events", &[format!("User:ann changed the {action}.")]);
+    node.retry_until(READ_AUDIT_LOG, &[record(action, "done")]);
+    node.retry_until("events", &[format!("User:ann changed the {action}.")]);
 }

@@ -9,6 +9,7 @@ use crate::{program::Cluster, wait::wait_for_text};
 /// The default, which the test cluster changes.
 const ONE_REPLICA: [&str; 1] = ["min.insync.replicas=1"];
 
+/// Stops a node with SIGTERM. Without a quorum, it can end with a failure.
 fn stop(cluster: &mut Cluster, id: usize) {
     let mut process = cluster.nodes[id - 1].take().unwrap();
     kill_process(Pid::from_child(&process), Signal::TERM).unwrap();
@@ -51,15 +52,14 @@ fn produce(cluster: &Cluster, partitions: usize, name: &str) {
 #[test]
 fn the_replica_with_the_most_records_leads_instead_of_an_empty_disk() {
     let mut cluster = Cluster::start("best-copy", &ONE_REPLICA);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 3 -r 3 --if-missing");
+    cluster.run("topic create orders -p 3 -r 3");
     produce(&cluster, 3, "record-a");
     stop(&mut cluster, 1);
     produce(&cluster, 3, "record-b");
     [2, 3].into_iter().for_each(|id| stop(&mut cluster, id));
     replace_disk(&cluster, 3);
     [3, 1, 2].into_iter().for_each(|id| cluster.start_node(id, &ONE_REPLICA));
-    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.wait_until_healthy();
     assert_eq!(cluster.run("consume orders --all").matches("record-").count(), 6);
 }
 
@@ -68,31 +68,31 @@ fn an_election_that_can_lose_records_is_an_event() {
     let mut cluster = Cluster::start("lossy-election", &ONE_REPLICA);
     cluster.add_broker();
     let broker_4 = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
-    cluster.run("topic create orders -p 1 -r 2 --if-missing");
+    cluster.run("topic create orders -p 1 -r 2");
     cluster.run("partition move orders:0 --to 4,3 --yes");
-    cluster.run_until("partition list orders -f %{replicas}", "[4,3]");
+    cluster.expect("partition list orders -f %{replicas}", 0, "[4,3]");
     [3, 4].into_iter().for_each(|id| stop(&mut cluster, id));
     replace_disk(&cluster, 4);
     cluster.start_node(3, &ONE_REPLICA);
     cluster.start_node(4, &["process.roles=broker", &broker_4]);
-    cluster.run_until("events", "although it can lack acknowledged records");
+    cluster.wait_until_ready(4);
+    cluster.wait_for_output("events", "although it can lack acknowledged records");
 }
 
 #[test]
 fn a_snapshot_of_the_running_node_does_not_erase_longer_logs() {
     let mut cluster = Cluster::start("running-snapshot", &ONE_REPLICA);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 3 -r 3 --if-missing");
+    cluster.run("topic create orders -p 3 -r 3");
     produce(&cluster, 3, "record-a");
     take_snapshot(&cluster, 3);
-    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.wait_until_healthy();
     produce(&cluster, 3, "record-b");
     (1..=3).for_each(|id| stop(&mut cluster, id));
     restore_snapshot(&cluster, 3);
     (1..=2).for_each(|id| cluster.start_node(id, &ONE_REPLICA));
     wait_for_problem(&cluster, "Node 3 ");
     cluster.start_node(3, &ONE_REPLICA);
-    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.wait_until_healthy();
     assert_eq!(cluster.run("consume orders --all").matches("record-").count(), 6);
 }
 
@@ -103,18 +103,20 @@ fn led_by_a_snapshot(name: &str, end_node_3: fn(&mut Cluster, usize)) -> Cluster
     let mut cluster = Cluster::start(name, &[ONE_REPLICA[0], interval]);
     cluster.add_broker();
     let broker_4 = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
-    cluster.run("topic create orders -p 1 -r 2 --if-missing");
+    cluster.run("topic create orders -p 1 -r 2");
     cluster.run("partition move orders:0 --to 4,3 --yes");
     produce(&cluster, 1, "a");
     take_snapshot(&cluster, 4);
-    cluster.run("cluster health --nodes 4 --wait 40s");
+    cluster.wait_until_healthy();
     produce(&cluster, 1, "b");
 
     end_node_3(&mut cluster, 3);
-    cluster.run_until("partition list orders -f %{in_sync}", "[4]");
+    cluster.wait_for_output("partition list orders -f %{in_sync}", "[4]");
     cluster.kill(4);
     restore_snapshot(&cluster, 4);
     cluster.start_node(4, &["process.roles=broker", &broker_4]);
+    cluster.wait_until_ready(4);
+    cluster.wait_for_leaders("orders");
     assert_eq!(cluster.run("consume orders --all -f %s"), "a");
     cluster
 }
@@ -123,8 +125,11 @@ fn led_by_a_snapshot(name: &str, end_node_3: fn(&mut Cluster, usize)) -> Cluster
 fn a_follower_keeps_the_committed_records_that_its_leader_lacks() {
     let mut cluster = led_by_a_snapshot("incomplete-leader", stop);
     cluster.start_node(3, &ONE_REPLICA);
-    cluster.run_until("events", "lacks the committed records at offsets 1 to 1. Node 3 keeps them");
-    cluster.run("cluster health --nodes 4 --wait 40s");
+    cluster.wait_for_output(
+        "events",
+        "lacks the committed records at offsets 1 to 1. Node 3 keeps them",
+    );
+    cluster.wait_until_healthy();
     assert_eq!(cluster.run("consume orders --all -f %s"), "ab");
 }
 
@@ -133,7 +138,7 @@ fn a_crashed_follower_names_the_records_that_it_did_not_know_to_be_committed() {
     let mut cluster = led_by_a_snapshot("uncertain-records", Cluster::kill);
     cluster.start_node(3, &ONE_REPLICA);
     // The flush a minute after the start of node 3 can have stored its high watermark, which gives another event.
-    cluster.run_until("events", "records at offsets 1 to 1");
+    cluster.wait_for_output("events", "records at offsets 1 to 1");
 }
 
 #[test]
@@ -154,9 +159,10 @@ fn only_an_operator_chooses_between_two_logs_with_different_committed_records() 
         cluster.run(&format!("{elect}{}", if keeps_older { " --leader 3" } else { "" }));
 
         let (loser, records) = if keeps_older { (4, "ab") } else { (3, "ac") };
-        cluster.run_until("events", "orders-0 although it can lack acknowledged records");
-        cluster.run_until("events", &format!("at offsets 1 to 1. Node {loser} discards them"));
-        cluster.run("cluster health --nodes 4 --wait 40s");
+        cluster.wait_for_output("events", "orders-0 although it can lack acknowledged records");
+        cluster
+            .wait_for_output("events", &format!("at offsets 1 to 1. Node {loser} discards them"));
+        cluster.wait_until_healthy();
         assert_eq!(cluster.run("consume orders --all -f %s"), records);
     }
 }
@@ -168,23 +174,25 @@ fn a_restarted_leader_without_enough_replicas_serves_its_committed_records() {
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
     let interval = "replica.high.watermark.checkpoint.interval.ms=100";
     let broker_4 = ["process.roles=broker", &listeners, interval];
-    cluster.run("topic create orders -p 1 -r 2 --if-missing");
+    cluster.run("topic create orders -p 1 -r 2");
     cluster.run("partition move orders:0 --to 4,3 --yes");
 
     for (records, is_crash) in [("a", false), ("ab", true)] {
         produce(&cluster, 1, &records[records.len() - 1..]);
         stop(&mut cluster, 3);
         if is_crash {
-            cluster.run_until("journal inspect --data-dir 4", " high watermark 2\n");
+            cluster.retry_until("journal inspect --data-dir 4", 0, " high watermark 2\n");
             cluster.kill(4);
         } else {
             stop(&mut cluster, 4);
         }
         cluster.start_node(4, &broker_4);
+        cluster.wait_until_ready(4);
+        cluster.wait_for_leaders("orders");
         assert_eq!(cluster.run("consume orders --all -f %s"), records);
 
         cluster.start_node(3, &[]);
-        cluster.run("cluster health --nodes 4 --wait 40s");
+        cluster.wait_until_healthy();
     }
 }
 
@@ -193,7 +201,7 @@ fn waiting_for_node_1(name: &str) -> Cluster {
     let mut cluster = Cluster::start(name, &ONE_REPLICA);
     cluster.add_broker();
     let broker_4 = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
-    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.run("topic create orders -p 1 -r 3");
     cluster.run("partition move orders:0 --to 4,1,2 --yes");
     produce(&cluster, 1, "record-a");
     // Node 1 stays in the quorum, but leaves the in-sync set.
@@ -215,15 +223,16 @@ fn waiting_for_node_1(name: &str) -> Cluster {
 
 fn assert_complete(cluster: &Cluster) {
     cluster.run("produce orders last");
-    assert_eq!(cluster.run_until("consume orders --all", "last").matches("record-").count(), 2);
+    assert_eq!(cluster.expect("consume orders --all", 0, "last").matches("record-").count(), 2);
 }
 
 #[test]
 fn the_election_waits_for_a_replica_that_could_be_better() {
     let mut cluster = waiting_for_node_1("awaited-replica");
     cluster.start_node(1, &ONE_REPLICA);
+    cluster.wait_for_leaders("orders");
     assert_complete(&cluster);
-    cluster.run_until("events", "orders-0 although it can lack acknowledged records");
+    cluster.wait_for_output("events", "orders-0 although it can lack acknowledged records");
 }
 
 #[test]
@@ -236,8 +245,7 @@ fn an_operator_ends_the_wait_with_the_best_running_replica() {
 #[test]
 fn a_topic_is_found_and_deleted_while_all_disks_are_full() {
     let mut cluster = Cluster::start("all-full", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 3 -r 3 --if-missing");
+    cluster.run("topic create orders -p 3 -r 3");
     produce(&cluster, 3, "record");
     cluster.run("consume orders -g billing -n 3 --from start");
     for id in 1..=3 {
@@ -254,8 +262,7 @@ fn a_topic_is_found_and_deleted_while_all_disks_are_full() {
 #[test]
 fn the_survivors_of_an_outage_serve_all_records() {
     let mut cluster = Cluster::start("outage", &ONE_REPLICA);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 3 -r 3 --if-missing");
+    cluster.run("topic create orders -p 3 -r 3");
     produce(&cluster, 3, "record-a");
     // In at least one round, the lost node was not the controller.
     for lost in 1..=3 {
@@ -264,10 +271,11 @@ fn the_survivors_of_an_outage_serve_all_records() {
         }
         (1..=3).for_each(|id| cluster.kill(id));
         (1..=3).filter(|id| *id != lost).for_each(|id| cluster.start_node(id, &ONE_REPLICA));
+        cluster.wait_for_leaders("orders");
         produce(&cluster, 3, "later");
         assert_eq!(cluster.run("consume orders --all").matches("record-").count(), 3);
 
         cluster.start_node(lost, &ONE_REPLICA);
-        cluster.run("cluster health --nodes 3 --wait 40s");
+        cluster.wait_until_healthy();
     }
 }

@@ -7,7 +7,7 @@ fn settings_without_effect_are_accepted_with_a_warning() {
     let settings = ["num.replica.fetchers=0", "broker.heartbeat.interval.ms=3000"];
     let cluster = Cluster::start("compatibility", &settings);
     cluster.wait_for_log(1, "without effect: num.replica.fetchers");
-    cluster.run_until("config get broker/1 broker.session.timeout.ms", "9000");
+    cluster.expect("config get broker/1 broker.session.timeout.ms", 0, "9000");
     cluster.run("config set cluster record.validation=header");
     cluster.wait_for_log(2, "without effect: record.validation");
     cluster.run("config set cluster log.retention.ms=1000000");

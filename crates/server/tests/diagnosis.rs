@@ -11,10 +11,7 @@ use chronik_env::Env;
 use chronik_types::{HostPort, Timestamp};
 use serde_json::Value;
 
-use crate::wait::Wait;
-
-/// Limit for expected states. Nodes write summaries once per minute.
-const TIMEOUT: Duration = Duration::from_secs(180);
+use crate::wait::{TIMEOUT, wait_for};
 
 /// The member of a group that is a minute behind, with a reader that receives one of 20 records per fetch.
 async fn late_consumer(node: &Node) -> (Member, Reader) {
@@ -66,7 +63,8 @@ fn a_slow_consumer_is_found() {
 
 #[test]
 fn the_last_minute_of_a_failed_node_is_shown() {
-    let mut cluster = Cluster::start("history", &["group.initial.rebalance.delay.ms=0"]);
+    let mut cluster =
+        Cluster::start_with_short_timers("history", 10, &["group.initial.rebalance.delay.ms=0"]);
     cluster.run("topic create orders -p 1 -r 3");
     cluster.run("produce orders value");
     // The rebalance creates the event log.
@@ -76,11 +74,10 @@ fn the_last_minute_of_a_failed_node_is_shown() {
         let minute = &diagnosis["history"]["summaries"]["3"][0];
         ["produced_bytes", "replicated_bytes"].iter().any(|field| minute[*field].as_u64() > Some(0))
     };
-    let wait = Wait::new("a summary of node 3").timeout(TIMEOUT).pause(Duration::from_secs(1));
-    wait.until(|| cluster.run("why latency --since 1h -f json"), has_minute);
+    wait_for("a summary of node 3", || cluster.run("why latency --since 1h -f json"), has_minute);
     cluster.kill(3);
     for question in ["latency", "partition orders-0 --for 0s", "group billing --for 0s"] {
-        cluster.wait_for_output(&format!("why {question} --since 1h"), "Node 3 was fenced");
+        cluster.retry_until(&format!("why {question} --since 1h"), 0, "Node 3 was fenced");
         assert!(has_minute(&cluster.run(&format!("why {question} --since 1h -f json"))));
     }
     cluster.wait_for_output("events", "Node 3 was fenced");

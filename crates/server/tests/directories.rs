@@ -334,7 +334,6 @@ fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
     let [a, b, old] = ["a", "b", "old"].map(|name| disks.0.join(name));
     let dirs = format!("log.dirs={},{}", a.display(), b.display());
     let mut cluster = Cluster::start_each("dir-lost", [&[FLUSH_SOON, &dirs], &[], &[]]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
     cluster.run("topic create orders -p 2 -r 3");
     let lines: String = (0..3_000).map(|n| format!("{n:01000}\n")).collect();
     for partition in 0..2 {
@@ -348,7 +347,7 @@ fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
     fs::rename(&b, &old).unwrap();
 
     cluster.start_node(1, &[&dirs]);
-    cluster.run_until("partition list --under-replicated", "orders");
+    cluster.wait_for_output("partition list --under-replicated", "orders");
     cluster.run(&format!("produce orders -p {partition} last"));
     let health = wait_for_text("cluster health", "log.dirs.lost=", || {
         String::from_utf8(cluster.command("cluster health").output().unwrap().stdout).unwrap()
@@ -357,7 +356,7 @@ fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
     cluster.kill(1);
     cluster.start_node(1, &[&dirs, remedy.trim_end_matches('.')]);
     wait_until("the new directory has a journal", || b.join("volume-journal").exists());
-    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.wait_until_healthy();
     assert_eq!(cluster.run("partition verify"), "");
 
     cluster.kill(1);
@@ -365,29 +364,28 @@ fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
     cluster.wait_for_log(1, "old was given up as lost");
     cluster.kill(1);
     cluster.start_node(1, &[&dirs]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.wait_until_healthy();
     cluster.run(&format!("partition move orders:{partition} --to 1 --yes"));
-    cluster.run_until("partition list orders -f %{replicas}", "[1]");
+    cluster.expect("partition list orders -f %{replicas}", 0, "[1]");
     assert!(cluster.run(&format!("consume orders -p {partition} --all")) == lines + "last\n");
 }
 
 #[test]
 fn a_disk_returns_after_a_start_without_it() {
     let mut cluster = Cluster::start("dir-late-mount", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
     // A node that has not become a voter yet would join again like a new one.
-    cluster.run_until("cluster voters -f %{node}", "3");
-    cluster.run("topic create replicated -p 1 -r 3 --if-missing");
-    cluster.run("topic create orders -p 1 -r 1 --if-missing");
+    cluster.wait_for_output("cluster voters -f %{node}", "3");
+    cluster.run("topic create replicated -p 1 -r 3");
+    cluster.run("topic create orders -p 1 -r 1");
     cluster.run("partition move orders:0 --to 3 --yes");
-    cluster.run_until("partition list orders -f %{replicas}", "[3]");
+    cluster.expect("partition list orders -f %{replicas}", 0, "[3]");
     cluster.run("produce orders only-copy");
     let [mount, disk] = ["3", "disk"].map(|name| cluster.directory.0.join(name));
     cluster.kill(3);
     fs::rename(&mount, &disk).unwrap();
     cluster.start_node(3, &[]);
     cluster.wait_for_log(3, "connected to a leader");
-    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.wait_until_healthy();
     cluster.kill(3);
     fs::remove_dir_all(&mount).unwrap();
     fs::rename(&disk, &mount).unwrap();
@@ -397,8 +395,8 @@ fn a_disk_returns_after_a_start_without_it() {
     let remedy = log.split(' ').find(|word| word.starts_with("log.dirs.lost=")).unwrap();
     cluster.kill(3);
     cluster.start_node(3, &[remedy]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run_until("consume orders --all", "only-copy");
+    cluster.wait_until_healthy();
+    cluster.expect("consume orders --all", 0, "only-copy");
 }
 
 #[test]

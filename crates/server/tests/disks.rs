@@ -45,13 +45,12 @@ fn wait_for_voters(cluster: &Cluster, count: usize) {
 #[test]
 fn one_survivor_recovers_the_quorum_and_lost_nodes_return_only_empty() {
     let mut cluster = Cluster::start("lost-quorum", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 3 -r 3 --if-missing");
-    cluster.run("topic create single -p 3 -r 1 --if-missing");
+    cluster.run("topic create orders -p 3 -r 3");
+    cluster.run("topic create single -p 3 -r 1");
     for partition in 0..3 {
         cluster.run(&format!("produce orders -p {partition} before-{partition}"));
     }
-    cluster.run_until("consume orders -g billing -n 3 --from start", "before-2");
+    cluster.expect("consume orders -g billing -n 3 --from start", 0, "before-2");
     let node = config(&cluster, 3);
     let recover = |lost: &str| format!("quorum recover --lost {lost} {node}");
     assert!(cluster.try_run(&recover("1,2")).unwrap_err().contains("the node is running"));
@@ -82,9 +81,11 @@ fn one_survivor_recovers_the_quorum_and_lost_nodes_return_only_empty() {
     assert!(epoch(&json(&cluster, &inspect)) >= epoch(&before) + 100_000);
 
     cluster.start_node(3, &[]);
+    cluster.wait_until_ready(3);
     cluster.run("config set topic/orders min.insync.replicas=1 --yes");
     let has_all = |records: &String| (0..3).all(|n| records.contains(&format!("before-{n}")));
-    wait_for("the survivor serves all records", || cluster.run("consume orders --all"), has_all);
+    let records = || cluster.try_run("consume orders --all").unwrap_or_else(|error| error);
+    wait_for("the survivor serves all records", records, has_all);
     for id in [1, 2] {
         cluster.start_node(id, &[]);
     }
@@ -92,26 +93,25 @@ fn one_survivor_recovers_the_quorum_and_lost_nodes_return_only_empty() {
         wait_for_exit(&mut cluster, id, "start it with empty data directories");
         start_empty(&mut cluster, id);
     }
-    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.wait_until_healthy();
     wait_for_voters(&cluster, 3);
     cluster.run("config unset topic/orders min.insync.replicas --yes");
     cluster.kill(3);
     cluster.run("produce orders -p 0 after");
-    assert!(has_all(&cluster.run_until("consume orders --all", "after")));
-    cluster.run_until("group describe billing", "orders");
+    assert!(has_all(&cluster.expect("consume orders --all", 0, "after")));
+    cluster.expect("group describe billing", 0, "orders");
 }
 
 #[test]
 fn a_running_survivor_keeps_the_logs_that_the_recovered_image_lacks() {
     let mut cluster = Cluster::start("stale-survivor", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.run("topic create orders -p 1 -r 3");
     cluster.run("produce orders first");
-    cluster.wait_for_output("cluster voters remove 1", "Node 1 is an observer.");
+    cluster.expect("cluster voters remove 1", 0, "Node 1 is an observer.");
     cluster.kill(1);
     // Until it is fenced, the node would get replicas of the new topic.
-    cluster.run_until("partition list --under-replicated", "orders");
-    cluster.run("topic create later -p 2 -r 2 --if-missing");
+    cluster.wait_for_output("partition list --under-replicated", "orders");
+    cluster.run("topic create later -p 2 -r 2");
     cluster.run("produce later -p 0 unknown");
     cluster.kill(2);
     // The operator chooses the survivor with the shorter log, and leaves the other one running.
@@ -130,24 +130,23 @@ fn a_running_survivor_keeps_the_logs_that_the_recovered_image_lacks() {
     });
     wait_for_voters(&cluster, 2);
     cluster.run("produce orders second");
-    assert!(cluster.run_until("consume orders --all", "second").contains("first"));
+    assert!(cluster.expect("consume orders --all", 0, "second").contains("first"));
 }
 
 #[test]
 fn a_node_with_a_full_disk_leaves_its_partitions_and_returns_with_a_new_one() {
     let mut cluster = Cluster::start("full-disk", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 3 -r 3 --if-missing");
+    cluster.run("topic create orders -p 3 -r 3");
     cluster.kill(1);
     cluster.start_node(1, &["journal.free.bytes.floor=1000000000000000"]);
     cluster.wait_for_log(1, "disk is full");
-    cluster.run("topic create two -p 3 -r 2 --if-missing");
+    cluster.run("topic create two -p 3 -r 2");
     assert!(!cluster.run("partition dirs two --node 1").contains("two"));
     for partition in 0..3 {
         cluster.run(&format!("produce orders -p {partition} record-{partition}"));
     }
     start_empty(&mut cluster, 1);
-    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.wait_until_healthy();
     cluster.run("partition elect orders --yes");
     assert_eq!(cluster.run("consume orders --all").matches("record-").count(), 3);
 }

@@ -22,7 +22,8 @@ use crate::{
     monitoring::scrape,
     process::SpawnGuarded as _,
     program::{Directory, Node},
-    wait::{TIMEOUT, wait_for, wait_until},
+    transcripts::is_kafka,
+    wait::{TIMEOUT, wait_for, wait_for_text, wait_until},
 };
 
 /// Commands and requests for a node.
@@ -48,12 +49,26 @@ impl<'n> Tools<'n> {
         output.text
     }
 
-    /// Repeats a command until its output, with single spaces, contains a text.
+    /// Runs a command once. Its output, with single spaces, must contain a text.
+    #[track_caller]
     pub fn expect(&self, command: &str, text: &str) {
-        let run = || self.node.shell(command, &self.directory.0).text;
-        wait_for(&format!("{text:?} from {command}"), run, |output| {
-            output.split_whitespace().collect::<Vec<_>>().join(" ").contains(text)
-        });
+        // Apache Kafka shows changes some time after it has confirmed them.
+        if is_kafka() {
+            return self.retry_until(command, text);
+        }
+        let output = self.words(command);
+        assert!(output.contains(text), "{command} lacks {text:?}: {output}");
+    }
+
+    /// Repeats a command, also after failures, until its output, with single spaces, contains a text.
+    #[track_caller]
+    pub fn retry_until(&self, command: &str, text: &str) {
+        wait_for_text(command, text, || self.words(command));
+    }
+
+    fn words(&self, command: &str) -> String {
+        let output = self.node.shell(command, &self.directory.0).text;
+        output.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
     pub fn describe(&self, group: &str) -> Value {
@@ -135,8 +150,7 @@ fn is_served(code: i16) -> bool {
 fn commands_explain_each_type_of_group() {
     let directory = Directory::new("group-types");
     let data = directory.0.join("data");
-    let node =
-        if crate::transcripts::is_kafka() { Node::start_kafka(&data) } else { Node::start(&data) };
+    let node = if is_kafka() { Node::start_kafka(&data) } else { Node::start(&data) };
     let tools = Tools::new(&node, &directory);
     explain_consumer_group(&tools);
     explain_streams_group(&tools);
@@ -287,13 +301,13 @@ fn the_state_of_a_queue_is_in_the_console_the_metrics_and_the_problems() {
         list["rows"][0]["kind"] == "share" && list["rows"][0]["lag"] == 293
     });
     let console = format!("--console {}", browser.url());
-    tools.expect(
+    tools.retry_until(
         &format!("chronik group describe workers {console}"),
         "202 waiting, 91 in flight, 2 retried, 1 dead",
     );
     for finding in ["Dead letters of jobs-0 cannot", "the lock window is full", "retries 2 records"]
     {
-        tools.expect(&format!("chronik why group workers --for 0s {console}"), finding);
+        tools.retry_until(&format!("chronik why group workers --for 0s {console}"), finding);
     }
     let lines = [
         r#"chronik_groups{type="share",state="Stable"} 1"#,
@@ -308,7 +322,7 @@ fn the_state_of_a_queue_is_in_the_console_the_metrics_and_the_problems() {
     ];
     let text = scrape(&browser, &lines);
     assert!(!text.contains("chronik_group_rebalances_total{type=\"share\"} 0"), "{text}");
-    tools.expect("chronik events --about group/workers", "because app (127.0.0.1) joined");
+    tools.retry_until("chronik events --about group/workers", "because app (127.0.0.1) joined");
 
     tools.runtime.block_on(async {
         let joined = ShareConsumer::join(
@@ -320,7 +334,7 @@ fn the_state_of_a_queue_is_in_the_console_the_metrics_and_the_problems() {
         let mut refused = joined.await.unwrap();
         tokio::spawn(async move { refused.next().await.map(|_| ()) });
     });
-    tools.expect("chronik cluster health", "Node 1 refuses members of share groups");
+    tools.retry_until("chronik cluster health", "Node 1 refuses members of share groups");
 
     let seek = json!({"to": "end"});
     assert_ne!(browser.send("POST", "/groups/workers/seek", &seek).status, 200);
@@ -369,5 +383,5 @@ fn doctor_names_a_client_whose_requests_are_too_old() {
     assert_eq!(stream.read(&mut [0]).unwrap(), 0);
     let finding =
         r#"Client "billing" at 127.0.0.1 sent OffsetCommit in version 1; supported are 2 to"#;
-    tools.expect("chronik doctor", finding);
+    tools.retry_until("chronik doctor", finding);
 }

@@ -16,7 +16,7 @@ fn a_cluster_without_a_quorum_is_not_healthy() {
     assert_eq!(first.status.code(), Some(10));
     let health: Value = serde_json::from_slice(&first.stdout).unwrap();
     assert_eq!(health["problems"][0], "Nodes 2 and 3 do not respond.");
-    let status = cluster.run_until("cluster status", "no leader");
+    let status = cluster.retry_until("cluster status", 0, "no leader");
     assert_eq!(status.matches(" active ").count(), 1, "{status}");
     assert!(!status.contains(" 0 without a leader"), "{status}");
     cluster.wait_for_log(1, "Nodes 2 and 3 do not respond. Start the missing nodes.");

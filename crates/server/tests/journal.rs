@@ -180,8 +180,7 @@ fn damage_in_the_creation_of_a_topic_costs_no_other_topic() {
 #[test]
 fn a_node_skips_a_damaged_group_and_gets_its_records_from_the_others() {
     let mut cluster = Cluster::start("journal", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.run("topic create orders -p 1 -r 3");
     let values = ["first-order", "second-order", "third-order", "fourth-order"];
     for value in values {
         cluster.run(&format!("produce orders {value}"));
@@ -196,7 +195,7 @@ fn a_node_skips_a_damaged_group_and_gets_its_records_from_the_others() {
     assert!(cluster.run(&format!("journal inspect {node}")).contains("DAMAGED"));
     assert!(cluster.run(&format!("journal skip {node}")).starts_with("skipped: group"));
     cluster.start_node(3, &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.wait_until_healthy();
 
     cluster.run("partition move orders:0 --to 3 --yes");
     let records = cluster.run("consume orders --all");
@@ -296,8 +295,7 @@ fn lost_flush_records_are_rebuilt_from_the_segments() {
 #[test]
 fn the_only_complete_replica_drops_nothing_without_a_choice() {
     let mut cluster = Cluster::start("journal-choice", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 1 -r 2 -c min.insync.replicas=1 --if-missing");
+    cluster.run("topic create orders -p 1 -r 2 -c min.insync.replicas=1");
     cluster.run("partition move orders:0 --to 3,2 --yes");
     cluster.kill(2);
     for value in ["first-order", "second-order", "third-order", "fourth-order"] {
@@ -320,7 +318,7 @@ fn the_only_complete_replica_drops_nothing_without_a_choice() {
 
     cluster.start_node(2, &[]);
     cluster.start_node(3, &[]);
-    cluster.run("cluster health --nodes 3 --wait 60s");
+    cluster.wait_until_healthy();
     assert!(cluster.run("consume orders --all").contains("fourth-order"));
 }
 
@@ -353,9 +351,10 @@ fn an_incomplete_copy_of_the_journal_is_refused_and_its_skip_keeps_the_segments(
 
         // The records and their flush are in the file of this run.
         cluster.start_node(1, &["min.insync.replicas=1", "journal.flush.interval.ms=200"]);
+        cluster.wait_until_ready(1);
         cluster.run("produce orders second");
         cluster.run("produce orders third");
-        cluster.run_until("journal inspect --data-dir 1", " flushed 0..3 ");
+        cluster.retry_until("journal inspect --data-dir 1", 0, " flushed 0..3 ");
         cluster.stop(1);
         lose(&cluster.directory.0.join("1"));
 
@@ -364,6 +363,7 @@ fn an_incomplete_copy_of_the_journal_is_refused_and_its_skip_keeps_the_segments(
         cluster.kill(1);
         cluster.run("journal skip --data-dir 1 --override journal.file.bytes=16777216");
         cluster.start_node(1, &["min.insync.replicas=1"]);
+        cluster.wait_until_ready(1);
         assert_eq!(cluster.run("consume orders --all -f %s,"), "first,second,third,");
     }
 }
@@ -371,8 +371,7 @@ fn an_incomplete_copy_of_the_journal_is_refused_and_its_skip_keeps_the_segments(
 #[test]
 fn a_journal_that_is_cut_after_a_crash_does_not_truncate_the_intact_replica() {
     let mut cluster = Cluster::start("journal-cut", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.run("topic create orders -p 1 -r 3");
     cluster.stop(3);
     // No other log reaches the offset of the last record.
     let lines = "record\n".repeat(1_000);
@@ -390,6 +389,6 @@ fn a_journal_that_is_cut_after_a_crash_does_not_truncate_the_intact_replica() {
     cluster.run("journal skip --data-dir 1 --override journal.file.bytes=16777216");
     cluster.start_node(1, &[]);
     cluster.start_node(2, &[]);
-    cluster.run("cluster health --nodes 3 --wait 60s");
+    cluster.wait_until_healthy();
     assert_eq!(cluster.run(r"consume orders --all -f %s\n"), lines + "last\n");
 }

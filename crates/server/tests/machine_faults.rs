@@ -2,13 +2,13 @@
 
 use std::io::IoSlice;
 use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use chronik_env::{Clock, Disk as _, Env, OpenMode, RealClock, SimDisk};
 use chronik_types::{Monotonic, Timestamp};
 
+use crate::program::isolated;
 use crate::support::{Cluster, multi_threaded};
 use crate::wait::{wait_for_text, wait_until};
 
@@ -19,11 +19,8 @@ fn shell(cluster: &Cluster, command: &str) -> Result<String, String> {
     let listeners = cluster.nodes().flat_map(|node| node.running.listeners());
     let addresses: Vec<_> =
         listeners.filter(|it| it.name == "PLAINTEXT").map(|it| it.address.to_string()).collect();
-    let programs = Path::new(env!("CARGO_BIN_EXE_chronik")).parent().unwrap();
-    let output = Command::new("bash")
+    let output = isolated("bash")
         .args(["-c", &format!("{{ {command}; }} 2>&1")])
-        .env_clear()
-        .env("PATH", format!("{}:/usr/bin:/bin", programs.display()))
         .env("CHRONIK_BOOTSTRAP", addresses.join(","))
         .env("CHRONIK_REGISTRY", "none")
         .output()
@@ -37,7 +34,7 @@ fn run(cluster: &Cluster, command: &str) -> String {
     shell(cluster, command).unwrap()
 }
 
-fn wait_for_output(cluster: &Cluster, command: &str, text: &str) {
+fn retry_until(cluster: &Cluster, command: &str, text: &str) {
     wait_for_text(command, text, || shell(cluster, command).unwrap_or_else(|output| output));
 }
 
@@ -86,7 +83,7 @@ fn a_follower_whose_clock_is_ahead_deletes_nothing_and_is_a_problem() {
             &cluster,
             "chronik partition move orders:0 --to 1,2 --yes && chronik partition elect --yes",
         );
-        wait_for_output(&cluster, "chronik partition list orders -f %{leader}", "1");
+        retry_until(&cluster, "chronik partition list orders -f %{leader}", "1");
         run(&cluster, "chronik cluster health --wait 30s && seq 1000 | chronik produce orders");
 
         // Each node coordinates one of these groups.
@@ -96,18 +93,18 @@ fn a_follower_whose_clock_is_ahead_deletes_nothing_and_is_a_problem() {
         );
 
         clock.ahead_ms.store(7_200_000, Ordering::Relaxed);
-        wait_for_output(
+        retry_until(
             &cluster,
             "chronik cluster health",
             "The clock of node 2 is about 120 minutes ahead",
         );
-        wait_for_output(&cluster, "chronik events", "The clock of node 2");
+        retry_until(&cluster, "chronik events", "The clock of node 2");
 
         // It also keeps the records as the leader, because no other node has confirmed its time.
         cluster.stop_node(1).await;
         run(&cluster, "chronik produce orders last");
         assert_eq!(run(&cluster, "chronik consume orders --all | wc -l"), "1001");
-        wait_for_output(&cluster, "chronik group list -f %{group}, | tr -d '\\n'", "a,b,c,");
+        retry_until(&cluster, "chronik group list -f %{group}, | tr -d '\\n'", "a,b,c,");
         cluster.stop().await;
     });
 }
@@ -129,7 +126,7 @@ fn commits_keep_their_age_if_the_only_other_clock_is_behind() {
         run(&cluster, "chronik partition move __consumer_offsets:0 --to 1 --yes");
 
         clock.ahead_ms.store(-7_200_000, Ordering::Relaxed);
-        wait_for_output(&cluster, "chronik events", "The clock of node");
+        retry_until(&cluster, "chronik events", "The clock of node");
         run(&cluster, "chronik consume orders -g during --from start -n 1");
         clock.ahead_ms.store(0, Ordering::Relaxed);
 
@@ -168,8 +165,8 @@ fn a_full_volume_stops_only_its_partitions() {
             }
 
             disks.iter().for_each(|disk| disk.set_full_directory(Some(Path::new(full))));
-            wait_for_output(&cluster, "chronik cluster health", "too few in-sync replicas");
-            wait_for_output(&cluster, "chronik partition list --under-replicated", "large");
+            retry_until(&cluster, "chronik cluster health", "too few in-sync replicas");
+            retry_until(&cluster, "chronik partition list --under-replicated", "large");
             run(
                 &cluster,
                 "chronik produce other second && chronik consume other -g billing --from start -n 2",

@@ -7,8 +7,7 @@ use crate::program::Cluster;
 
 fn start(name: &str) -> Cluster {
     let cluster = Cluster::start(name, &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 3 -r 3 --if-missing");
+    cluster.run("topic create orders -p 3 -r 3");
     cluster
 }
 
@@ -17,17 +16,17 @@ fn topics_and_partitions_are_created_while_a_node_is_stopped() {
     let mut cluster = start("stopped-node");
     cluster.stop(3);
 
-    cluster.run("topic create invoices -p 3 -r 3 --if-missing");
+    cluster.run("topic create invoices -p 3 -r 3");
     cluster.run("topic alter orders -p 6 --yes");
     cluster.run("produce invoices first");
     // The first group creates its internal topic.
     cluster.run("group seek billing --topic invoices --to start --yes");
 
     cluster.start_node(3, &[]);
-    cluster.run("cluster health --wait 40s");
+    cluster.wait_until_healthy();
     for topic in ["orders", "invoices", "__consumer_offsets"] {
-        let replicas =
-            cluster.run_until(&format!("partition list {topic} -f %{{replicas}}\\n"), "3");
+        let replicas = cluster.run(&format!("partition list {topic} -f %{{replicas}}\\n"));
+        assert!(replicas.contains('3'), "{topic} has no partitions");
         assert!(replicas.split_whitespace().all(|list| list.contains('3')), "{topic}: {replicas}");
     }
 }
@@ -35,7 +34,7 @@ fn topics_and_partitions_are_created_while_a_node_is_stopped() {
 #[test]
 fn a_topic_accepts_records_while_it_gets_more_replicas() {
     let cluster = start("more-replicas");
-    cluster.run("topic create single -p 1 -r 1 --if-missing");
+    cluster.run("topic create single -p 1 -r 1");
     let lines = format!("{}\n", "x".repeat(100_000)).repeat(100);
     std::fs::write(cluster.directory.0.join("lines"), lines).unwrap();
     let lines = std::fs::File::open(cluster.directory.0.join("lines")).unwrap();
@@ -44,7 +43,7 @@ fn a_topic_accepts_records_while_it_gets_more_replicas() {
 
     let mut alter = cluster.command("topic alter single -r 3 --throttle 1KB --yes");
     let alter = alter.stdout(Stdio::null()).spawn_guarded();
-    cluster.run_until("partition list single -f %{replicas}", ",");
+    cluster.wait_for_output("partition list single -f %{replicas}", ",");
     drop(alter);
 
     cluster.run("produce single during-the-copy --timeout 5s");
@@ -56,21 +55,21 @@ fn a_topic_accepts_records_while_it_gets_more_replicas() {
 
     let leader = cluster.run("partition list single -f %{leader}");
     let check = format!("cluster can-stop {} --allow-unavoidable", leader.trim());
-    cluster.run_until_failure(&check, 10, "1 partition would have no leader");
+    cluster.expect(&check, 10, "1 partition would have no leader");
 }
 
 #[test]
 fn a_node_can_stop_only_while_the_others_can_take_over() {
     let mut cluster = start("can-stop");
-    cluster.run_until_failure("cluster can-stop 4", 8, "no node 4");
+    cluster.expect("cluster can-stop 4", 8, "no node 4");
     for id in 1..=3 {
         let other = id % 3 + 1;
-        cluster.try_run(&format!("cluster can-stop {id} --wait 60s")).unwrap();
+        cluster.run(&format!("cluster can-stop {id} --wait 60s"));
         cluster.stop(id);
 
         let check = format!("cluster can-stop {other} --allow-unavoidable");
         assert!(cluster.try_run(&check).is_err());
-        let refusal = cluster.run_until_failure(&check, 10, "would keep 1 of its 3 voters");
+        let refusal = cluster.retry_until(&check, 10, "would keep 1 of its 3 voters");
         for text in ["too few in-sync replicas", "orders", &format!("Wait until node {id} ")] {
             assert!(refusal.contains(text), "{refusal}");
         }
@@ -78,16 +77,16 @@ fn a_node_can_stop_only_while_the_others_can_take_over() {
         cluster.start_node(id, &[]);
     }
 
-    cluster.run("cluster health --wait 40s");
-    cluster.run("topic create single -p 3 -r 1 --if-missing");
-    cluster.run_until_failure("cluster can-stop 1", 10, "1 partition would have no leader");
-    cluster.run_until("cluster can-stop 1 --allow-unavoidable", "Topics: single.");
+    cluster.wait_until_healthy();
+    cluster.run("topic create single -p 3 -r 1");
+    cluster.expect("cluster can-stop 1", 10, "1 partition would have no leader");
+    cluster.expect("cluster can-stop 1 --allow-unavoidable", 0, "Topics: single.");
     cluster.run("topic alter single -r 3");
-    cluster.run_until("cluster can-stop 1", "can stop without an outage");
+    cluster.expect("cluster can-stop 1", 0, "can stop without an outage");
 
     cluster.kill(2);
     cluster.kill(3);
-    cluster.run_until_failure("cluster can-stop 1 --allow-unavoidable", 10, "quorum has no leader");
+    cluster.retry_until("cluster can-stop 1 --allow-unavoidable", 10, "quorum has no leader");
 }
 
 #[test]
@@ -101,5 +100,5 @@ fn topics_that_the_user_cannot_see_are_not_taken_for_safe() {
     cluster.run("cluster can-stop 1 --allow-unavoidable");
 
     cluster.run("acl grant alice write topic:hidden --yes");
-    cluster.run_until_failure("cluster can-stop 1", 10, "Topics: hidden.");
+    cluster.expect("cluster can-stop 1", 10, "Topics: hidden.");
 }

@@ -5,28 +5,28 @@ use crate::program::Cluster;
 #[test]
 fn a_node_is_drained_and_removed_without_the_loss_of_records() {
     let mut cluster = Cluster::start("membership", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create single -p 3 -r 1 --if-missing");
-    cluster.run("topic create everywhere -p 1 -r 3 --if-missing");
+    cluster.run("topic create single -p 3 -r 1");
+    cluster.run("topic create everywhere -p 1 -r 3");
     for partition in 0..3 {
         cluster.run(&format!("produce single -p {partition} record-{partition}"));
     }
-    cluster.wait_for_output("cluster voters remove 3", "Node 3 is an observer.");
-    cluster.wait_for_output("cluster status", "observer");
+    cluster.expect("cluster voters remove 3", 0, "Node 3 is an observer.");
+    cluster.expect("cluster status", 0, "observer");
     let add = format!("cluster voters add 3 CONTROLLER://127.0.0.1:{}", cluster.ports[2].1);
-    cluster.wait_for_output(&add, "Node 3 is a voter.");
+    cluster.expect(&add, 0, "Node 3 is a voter.");
 
-    cluster.wait_for_output("cluster drain 4", "the cluster has no node 4");
-    cluster.wait_for_output("cluster remove 3", "node 3 still has");
-    cluster.wait_for_output("cluster drain 3", "no broker can replace node 3");
+    cluster.expect("cluster drain 4", 8, "the cluster has no node 4");
+    cluster.expect("cluster remove 3", 10, "node 3 still has");
+    cluster.expect("cluster drain 3", 10, "no broker can replace node 3");
     let drain = "cluster drain 3 --wait --reduce-replicas";
-    cluster.wait_for_output(drain, "Node 3 has no replicas.");
+    cluster.run(drain);
+    cluster.expect(drain, 0, "Node 3 has no replicas.");
     cluster.kill(3);
     // The failure creates the topic of the events, which can get a replica on any registered node.
     cluster.wait_for_output("events", "Node 3 was fenced");
-    cluster.wait_for_output(drain, "Node 3 has no replicas.");
-    cluster.wait_for_output("cluster remove 3 --wait", "Removed node 3.");
-    cluster.run_until_failure("cluster health", 10, "lacks the vote of node 3");
+    cluster.run(drain);
+    cluster.expect("cluster remove 3 --wait", 0, "Removed node 3.");
+    cluster.retry_until("cluster health", 10, "lacks the vote of node 3");
 
     // The remedy for a quorum that shall stay smaller.
     cluster.ports.pop();
@@ -34,7 +34,7 @@ fn a_node_is_drained_and_removed_without_the_loss_of_records() {
         cluster.stop(id);
         cluster.start_node(id, &[]);
     }
-    cluster.wait_for_output("cluster health", "Healthy: 2 nodes");
+    cluster.retry_until("cluster health", 0, "Healthy: 2 nodes");
     let records = cluster.run("consume single --all");
     assert!((0..3).all(|partition| records.contains(&format!("record-{partition}"))), "{records}");
 }
@@ -42,12 +42,11 @@ fn a_node_is_drained_and_removed_without_the_loss_of_records() {
 #[test]
 fn changes_that_would_stop_the_quorum_or_lose_a_last_replica_are_refused() {
     let mut cluster = Cluster::start("safe-changes", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create single -p 3 -r 1 --if-missing");
-    cluster.run("topic create double -p 1 -r 2 --if-missing");
+    cluster.run("topic create single -p 3 -r 1");
+    cluster.run("topic create double -p 1 -r 2");
     cluster.run("partition move double:0 --to 1,3");
     cluster.kill(3);
-    cluster.run_until("cluster status", "1 without a leader");
+    cluster.wait_for_output("cluster status", "1 without a leader");
     for (command, code, text) in [
         ("cluster voters remove 2 --dry-run", 10, "first start or remove node 3"),
         ("cluster voters remove 1", 10, "no majority of the voters responds"),
@@ -72,7 +71,7 @@ fn changes_that_would_stop_the_quorum_or_lose_a_last_replica_are_refused() {
         );
     }
     cluster.run("topic alter double -r 1 -c min.insync.replicas=1");
-    cluster.run_until("partition list double -f %{replicas}", "[1]");
+    cluster.expect("partition list double -f %{replicas}", 0, "[1]");
     cluster.run("cluster voters remove 3");
-    cluster.run("topic create afterwards --if-missing");
+    cluster.run("topic create afterwards");
 }

@@ -10,7 +10,7 @@ mod stepwise;
 use std::{path::Path, process::Command, time::Duration};
 
 use crate::identity_provider::{CLIENT_ID, CLIENT_SECRET, IdentityProvider};
-use crate::program::{Directory, Node, Output, SETTINGS, free_port};
+use crate::program::{Directory, Node, Output, SETTINGS, TIMER_DIVISOR, free_port};
 use crate::wait::{wait_for, wait_for_text};
 
 /// Nodes create the partitions of their own topics quickly.
@@ -30,11 +30,20 @@ pub struct Site {
 
 impl Site {
     pub fn start(name: &str, settings: &[&str]) -> Self {
+        Self::start_with_timers(name, 1, settings)
+    }
+
+    /// Starts a node whose long timers take a fifth of their time: 2 s for a promotion, and at most 4 s for a deletion.
+    pub fn start_with_short_timers(name: &str, settings: &[&str]) -> Self {
+        Self::start_with_timers(name, 5, settings)
+    }
+
+    fn start_with_timers(name: &str, timer_divisor: u32, settings: &[&str]) -> Self {
         let directory = Directory::new(&format!("mirror-{name}"));
         let registry = format!("schema.registry.listener=127.0.0.1:{}", free_port());
         let settings = [&SMALL[..], &SETTINGS, &[&registry], settings].concat();
         let mut command = Command::new("/bin/sh");
-        command.env_clear().current_dir(&directory.0);
+        command.env_clear().env(TIMER_DIVISOR, timer_divisor.to_string()).current_dir(&directory.0);
         command.args(["-c", r#"exec "$0" "$@" 2> log"#, env!("CARGO_BIN_EXE_chronik")]);
         Self { node: Node::start_command(&mut command, Path::new("data"), &settings), directory }
     }
@@ -61,9 +70,9 @@ impl Site {
         self.expect(command, 0, "")
     }
 
-    /// Repeats a command until it prints a text.
+    /// Repeats a command, also after failures, until it prints a text.
     #[track_caller]
-    pub fn wait_for(&self, command: &str, text: &str) -> String {
+    pub fn retry_until(&self, command: &str, text: &str) -> String {
         wait_for_text(command, text, || self.shell(&format!("chronik {command}")).text)
     }
 
@@ -80,8 +89,16 @@ impl Site {
 
 /// A source, and a cluster in which it has the profile `source`.
 fn start_pair(name: &str) -> (Site, Site) {
+    add_source(name, Site::start_with_short_timers(name, &[]))
+}
+
+/// The same for a test that must act within one interval of the mirror, or within the quiet time of a promotion.
+fn start_pair_with_default_timers(name: &str) -> (Site, Site) {
+    add_source(name, Site::start(name, &[]))
+}
+
+fn add_source(name: &str, local: Site) -> (Site, Site) {
     let source = Site::start(&format!("{name}-source"), &[]);
-    let local = Site::start(name, &[]);
     local.run(&format!("profile set source -b {}", source.node.address));
     (source, local)
 }
@@ -101,16 +118,16 @@ fn roles_follow_the_source_and_local_members_stay() {
     local.run("role remove pay Group:devs --yes");
     local.run("mirror create old --from source");
     let of_group = "acl explain ann read topic:orders --group devs";
-    local.wait_for(of_group, "allow Role:pay");
+    local.retry_until(of_group, "allow Role:pay");
 
     local.expect("role remove pay Group:devs --dry-run", 0, "mirror old adds these members again");
     local.run("role add pay User:bob --yes");
     local.run("mirror verify old");
     local.run("mirror pause old");
     source.run("role remove pay Group:devs --yes");
-    local.wait_for("mirror verify old", "rights that the source has deleted");
+    local.retry_until("mirror verify old", "rights that the source has deleted");
     local.run("mirror resume old");
-    local.wait_for(of_group, "may not");
+    local.retry_until(of_group, "may not");
     local.expect("acl explain bob read topic:orders", 0, "allow Role:pay");
 }
 
@@ -125,7 +142,7 @@ fn verify_finds_no_difference_in_a_copy_and_names_each_one_that_is_made() {
         "acl grant ann read topic:orders && chronik quota set user/ann producer_byte_rate=1MB",
     );
     local.run("mirror create old --from source");
-    local.wait_for("mirror status old", "no lag");
+    local.retry_until("mirror status old", "no lag");
     local.expect("mirror verify old", 0, "No difference in 2 topics with 7 offsets");
 
     // While paused, the source is ahead, and has deleted other records.
@@ -150,7 +167,7 @@ fn verify_finds_no_difference_in_a_copy_and_names_each_one_that_is_made() {
         local.expect("mirror verify old", 10, difference);
     }
     local.run("mirror resume old");
-    local.wait_for("consume prices --all", "4");
+    local.retry_until("consume prices --all", "4");
     local.expect("mirror verify old", 0, "No difference");
 
     // What the source deletes leaves the copy.
@@ -163,7 +180,7 @@ fn verify_finds_no_difference_in_a_copy_and_names_each_one_that_is_made() {
         "Only in this cluster: the offset of group billing",
     );
     local.run("mirror resume old");
-    local.wait_for("mirror verify old -f json", "\"only_here\": []");
+    local.retry_until("mirror verify old -f json", "\"only_here\": []");
 
     // The same offsets with other records.
     local.run("mirror pause old");
@@ -184,7 +201,7 @@ fn a_mirror_is_changed_copies_a_topic_again_and_is_deleted() {
     source.run("topic create orders later && chronik produce orders old");
     local.expect("mirror list", 0, "No mirrors");
     local.run("mirror create old --from source --exclude later --max-rate 5MB/s --no-acls");
-    local.wait_for("consume orders --all", "old");
+    local.retry_until("consume orders --all", "old");
     local.expect(
         "mirror status old",
         0,
@@ -192,19 +209,19 @@ fn a_mirror_is_changed_copies_a_topic_again_and_is_deleted() {
     );
     local.expect("mirror alter old", 2, "required");
     local.run("mirror alter old --exclude '' --max-rate 0 --acls");
-    local.wait_for("mirror status old", "2 topics");
+    local.retry_until("mirror status old", "2 topics");
     local.expect("mirror status old", 0, "0 ACLs and 0 quotas copied\n");
     local.expect("mirror list -f '%{mirror} %{state}'", 0, "old copying");
 
     source.run(
         "topic delete orders --yes && chronik topic create orders && chronik produce orders new",
     );
-    local.wait_for("mirror status old -f json", "source_topic_deleted");
+    local.retry_until("mirror status old -f json", "source_topic_deleted");
     local.expect("mirror status old", 0, "`chronik mirror resync`");
     local.expect("consume orders --all", 0, "old");
     local.expect("mirror resync old orders", 2, "confirmation required");
     local.run("mirror resync old orders --yes");
-    local.wait_for("consume orders --all", "new");
+    local.retry_until("consume orders --all", "new");
 
     local.run("profile set safe -b $CHRONIK_BOOTSTRAP --protection read-only");
     for command in [
@@ -249,7 +266,9 @@ fn a_mirror_and_the_command_line_request_and_renew_their_tokens() {
          --set sasl.oauthbearer.client.id={CLIENT_ID} --set 'sasl.oauthbearer.client.secret={CLIENT_SECRET}' \
          --set sasl.oauthbearer.extensions=pool=a"
     ));
-    local.wait_for("-P source produce orders first", "offset 0");
+    // The source reads the keys of the provider after its start.
+    local.retry_until("-P source cluster status", "active");
+    local.expect("-P source produce orders first", 0, "offset 0");
     local.expect(
         "-P source -X sasl.oauthbearer.client.secret=wrong topic list",
         7,
@@ -260,5 +279,5 @@ fn a_mirror_and_the_command_line_request_and_renew_their_tokens() {
     // By then the first token has expired.
     wait_for("three new tokens", || provider.issued() - issued, |new| *new >= 3);
     source.run("produce orders second");
-    local.wait_for("consume orders --all", "first\nsecond");
+    local.retry_until("consume orders --all", "first\nsecond");
 }

@@ -32,10 +32,13 @@ fn assert_excluded(name: &str, settings: &[&str], excluded: &[(&[&str], &str)]) 
     assert!(without_majority.is_err(), "node 3 has voted");
     cluster.kill(3);
     cluster.start_node(3, settings);
+    cluster.wait_until_ready(3);
+    cluster.wait_for_leaders("orders");
+    // The request that has timed out can still have been carried out.
     cluster.run("topic create payments -r 1 --if-missing");
     cluster.run("produce orders last");
     let records = cluster.run("consume orders --all -f %s\\n");
-    assert!(records.lines().count() > 3 * excluded.len(), "{records}");
+    assert_eq!(records.lines().count(), 3 * excluded.len() + 1, "{records}");
 }
 
 #[test]
@@ -79,5 +82,5 @@ fn a_running_cluster_introduces_and_replaces_its_secret() {
         &key_store,
     ]);
     let records = cluster.run("consume orders --all -f %s\\n");
-    assert!(records.lines().count() >= 15, "{records}");
+    assert_eq!(records.lines().count(), 15, "{records}");
 }

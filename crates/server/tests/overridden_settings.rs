@@ -13,8 +13,7 @@ fn stored_values_that_override_the_configuration_are_reported_with_their_remedy(
         "offsets.topic.num.partitions=2",
     ];
     let mut cluster = Cluster::start("overridden", &alone);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.run("topic create orders -p 1 -r 3");
     cluster.run("produce orders one");
     cluster.run("group seek billing --topic orders --to start --yes");
     assert!(!cluster.run("cluster health").contains("stored value"));
@@ -23,9 +22,9 @@ fn stored_values_that_override_the_configuration_are_reported_with_their_remedy(
     (1..=3).for_each(|id| cluster.start_node(id, &[]));
     let sentence =
         "The configuration has min.insync.replicas=2, but the cluster uses the stored value 1.";
-    let health = cluster.run_until("cluster health", sentence);
+    let health = cluster.retry_until("cluster health", 0, sentence);
     assert_eq!(health.matches(sentence).count(), 1, "{health}");
-    cluster.run_until("cluster health", "__consumer_offsets uses the stored value 1");
+    cluster.retry_until("cluster health", 0, "__consumer_offsets uses the stored value 1");
 
     cluster.run("config set cluster min.insync.replicas=2");
     cluster.run("topic alter __consumer_offsets -r 3 --yes");

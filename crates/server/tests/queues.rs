@@ -159,7 +159,7 @@ fn model_of_a_growing_topic() {
         tools.run(&format!("chronik topic alter growing -p {} --yes", round + 1));
         tools.run(&format!("seq -f added-{round}-%g 10 | chronik produce growing -p {round}"));
         let lags = r"chronik group describe growing --partitions | tr -s ' '";
-        tools.expect(lags, &format!("growing {round} 0 10 10 "));
+        tools.retry_until(lags, &format!("growing {round} 0 10 10 "));
     });
 }
 
@@ -211,7 +211,7 @@ fn a_refused_letter_costs_no_other_and_stays_a_problem() {
     tools.run(&format!("seq 7 {keyed} && chronik produce jobs keyless && seq 9 20 {keyed}"));
     tools.run("chronik consume jobs --share jobs -n 20 --ack reject");
     wait_for("19 dead letters", || values(&tools, "dlq.jobs"), |letters| letters.len() == 19);
-    tools.expect("chronik cluster health", "are dropped, such as that of offset 7");
+    tools.retry_until("chronik cluster health", "are dropped, such as that of offset 7");
 }
 
 #[test]

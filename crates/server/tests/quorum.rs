@@ -17,14 +17,9 @@ use crate::program::Cluster;
 /// A cluster with the topic `orders`, which has 100 records.
 fn start(name: &str, settings: &[&str]) -> Cluster {
     let cluster = Cluster::start(name, settings);
-    wait_until_healthy(&cluster);
-    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.run("topic create orders -p 1 -r 3");
     produce(&cluster, "orders", 100, 1);
     cluster
-}
-
-fn wait_until_healthy(cluster: &Cluster) {
-    cluster.run(&format!("cluster health --nodes {} --wait 60s", cluster.nodes.len()));
 }
 
 /// Produces `count` records of at least `bytes` each.

@@ -77,7 +77,7 @@ fn compare_reads(nodes: usize) {
     for id in 1..=nodes {
         cluster.kill(id);
         cluster.start_node(id, settings[id - 1]);
-        cluster.run("cluster health --wait 40s");
+        cluster.wait_until_healthy();
     }
     let topic = Topic { cluster: &cluster, admin_port, name: "orders", records: &orders.written };
     topic.check_all_ways(&rng);
@@ -112,12 +112,12 @@ fn check_mirror(name: &str, topics: &[Topic<'_>]) {
     let copy = Cluster::start_single(name, &["fetch.max.bytes=4096"]);
     let port = topics[0].cluster.ports[0].0;
     copy.run(&format!("mirror create old --from 127.0.0.1:{port} --no-check"));
-    copy.run_until("mirror status old", "no lag");
+    copy.wait_for_output("mirror status old", "no lag");
     for topic in topics {
         Topic { cluster: &copy, ..*topic }.check("--all", &topic.expected(|_| true));
     }
 
-    let verdict = copy.run_until("mirror verify old", "No difference in 2 topics");
+    let verdict = copy.retry_until("mirror verify old", 0, "No difference in 2 topics");
     assert!(!verdict.contains("Not compared"), "{verdict}");
 }
 

@@ -46,23 +46,22 @@ fn under_load(cluster: &Cluster, work: impl FnOnce() + Send) -> usize {
 #[test]
 fn a_fourth_node_receives_its_share_under_load() {
     let mut cluster = Cluster::start("rebalance", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 8 -r 1 --if-missing");
+    cluster.run("topic create orders -p 8 -r 1");
     cluster.run("topic alter orders -r 3");
-    cluster.run_until("partition list orders:7 -f %{in_sync}", ",");
+    cluster.expect("partition list orders:7 -f %{in_sync}", 0, ",");
     let old = format!("{}\n", "x".repeat(50_000)).repeat(400);
     std::fs::write(cluster.directory.0.join("old"), old).unwrap();
     cluster.run("produce orders --file old");
     cluster.add_broker();
-    cluster.run_until("cluster health", "chronik cluster rebalance");
+    cluster.retry_until("cluster health", 0, "chronik cluster rebalance");
     assert!(cluster.run("cluster rebalance --dry-run").contains("The plan copies"));
 
     let produced = under_load(&cluster, || {
         let mut slow = cluster.command("cluster rebalance --throttle 1kB");
         let slow = slow.stdout(Stdio::null()).stderr(Stdio::piped()).spawn_guarded();
-        cluster.run_until("cluster rebalance --cancel --dry-run", "orders-");
+        cluster.retry_until("cluster rebalance --cancel --dry-run", 0, "orders-");
         assert!(is_throttled(&cluster));
-        cluster.run_until("cluster rebalance --cancel", "Cancelled");
+        cluster.expect("cluster rebalance --cancel", 0, "Cancelled");
         let slow = slow.wait_with_output().unwrap();
         assert!(
             !slow.status.success()
@@ -70,7 +69,7 @@ fn a_fourth_node_receives_its_share_under_load() {
         );
         assert!(!is_even(&cluster) && !is_throttled(&cluster));
 
-        let output = cluster.try_run("cluster rebalance --throttle 50MB").unwrap();
+        let output = cluster.run("cluster rebalance --throttle 50MB");
         assert!(output.ends_with("The cluster is balanced.\n"), "{output}");
     });
     wait_until("an even cluster", || is_even(&cluster) && !is_throttled(&cluster));
@@ -84,32 +83,31 @@ fn a_fourth_node_receives_its_share_under_load() {
 #[test]
 fn the_controller_fills_a_new_node_and_replaces_a_dead_one() {
     let mut cluster = Cluster::start("auto-rebalance", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 8 -r 3 --if-missing");
+    cluster.run("topic create orders -p 8 -r 3");
     cluster.run("produce orders before");
     let key = "auto.partition.rebalance";
     cluster.run(&format!("config set cluster {key}.enable=true {key}.delay.ms=0"));
     cluster.add_broker();
-    cluster.run_until("events", "The automatic moves for node 4 have ended.");
+    cluster.wait_for_output("events", "The automatic moves for node 4 have ended.");
     wait_until("an even cluster", || is_even(&cluster) && !is_throttled(&cluster));
     cluster.kill(4);
     cluster.run(&format!("config set cluster {key}.dead.broker.ms=1000"));
-    cluster.run_until("events", "The controller replaces the replicas of node 4");
-    cluster.run_until("cluster remove 4", "Removed node 4.");
-    cluster.run_until("cluster health --wait 40s", "3 nodes");
+    cluster.wait_for_output("events", "The controller replaces the replicas of node 4");
+    cluster.retry_until("cluster remove 4 --dry-run", 0, "Would remove node 4.");
+    cluster.expect("cluster remove 4 --wait", 0, "Removed node 4.");
+    cluster.expect("cluster health --wait 40s", 0, "3 nodes");
     assert!(cluster.run("consume orders --all").contains("before"));
 }
 
 #[test]
 fn a_new_node_that_is_drained_does_not_receive_its_share() {
     let mut cluster = Cluster::start("drained-new-node", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 8 -r 3 --if-missing");
+    cluster.run("topic create orders -p 8 -r 3");
     let key = "auto.partition.rebalance";
     cluster.run(&format!("config set cluster {key}.enable=true {key}.delay.ms=3600000"));
     cluster.add_broker();
     let state = format!("config get broker/4 {key}.state");
-    cluster.run_until(&state, "waiting");
-    cluster.run_until("cluster drain 4 --wait", "Node 4 has no replicas.");
+    cluster.wait_for_output(&state, "waiting");
+    cluster.expect("cluster drain 4 --wait", 0, "Node 4 has no replicas.");
     wait_for("the end of the claim", || cluster.run(&state), |state| !state.contains("waiting"));
 }

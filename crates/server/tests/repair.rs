@@ -48,10 +48,10 @@ fn damage_is_repaired_from_replicas_and_skipped_only_by_the_operator() {
     let leader = serde_json::from_str::<serde_json::Value>(&leader).unwrap();
     let leader = leader.get(0).unwrap_or(&leader)["leader"].as_u64().unwrap() as usize;
     damage(&cluster, leader);
-    assert!(cluster.try_run("consume orders --all").unwrap() == lines());
+    assert!(cluster.run("consume orders --all") == lines());
     damage(&cluster, 2);
     fs::remove_file(segment(&cluster, 3)).unwrap();
-    let found = cluster.try_run("partition verify orders").unwrap();
+    let found = cluster.run("partition verify orders");
     assert_eq!(found.matches("repaired").count(), 2, "{found}");
     cluster.kill(3);
     damage(&cluster, 3);
@@ -69,12 +69,13 @@ fn damage_is_repaired_from_replicas_and_skipped_only_by_the_operator() {
 
     damage(&cluster, 3);
     cluster.start_node(3, &SETTINGS);
-    cluster.wait_for_output("partition repair orders:0", "on node 3: offset");
+    cluster.wait_until_ready(3);
+    cluster.retry_until("partition repair orders:0", 10, "on node 3: offset");
     // The damage is known after a restart, without a read.
     cluster.kill(1);
     cluster.start_node(1, &SETTINGS);
     cluster.wait_for_log(1, "found damage");
-    cluster.wait_for_output("partition repair orders:0", "3 replicas are still damaged");
+    cluster.retry_until("partition repair orders:0", 10, "3 replicas are still damaged");
     assert_eq!(cluster.command("partition verify").output().unwrap().status.code(), Some(10));
     let planned = cluster.try_run("partition repair orders:0 --skip --yes --dry-run").unwrap_err();
     assert!(planned.contains("Nothing was skipped."), "{planned}");

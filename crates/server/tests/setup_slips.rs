@@ -12,6 +12,7 @@ use crate::{
     process::SpawnGuarded as _,
     program::{Cluster, Directory, Node, SETTINGS},
     support::multi_threaded,
+    wait::wait_for_text,
 };
 
 #[test]
@@ -96,19 +97,15 @@ fn a_start_stores_what_only_protects_and_a_failed_setup_is_a_problem_until_its_r
                 {name: new, replicas: 3}]";
     fs::write(&path, file).unwrap();
     let setting = format!("setup.file={}", path.display());
-    let node = Node::start_with(
+    let node = Node::start_with_short_timers(
         &data,
-        &[
-            "listeners=PLAINTEXT://127.0.0.1:0",
-            "admin.listener=",
-            "schema.registry.listener=",
-            &setting,
-        ],
+        10,
+        &["listeners=PLAINTEXT://127.0.0.1:0", "admin.listener=", &setting],
     );
     let run = |command: &str, text: &str| expect(&node, &directory, command, 0, text);
 
-    let await_problem = "until chronik cluster health | grep setup.file; do sleep 2; done";
-    run(&format!("timeout 240 bash -c '{await_problem}'"), "run `chronik apply`");
+    let health = || node.shell("chronik cluster health", &directory.0).text;
+    assert!(wait_for_text("cluster health", "setup.file", health).contains("run `chronik apply`"));
 
     fs::write(&path, file.replace("replicas: 3", "replicas: 1")).unwrap();
     assert!(!run("chronik apply setup.yaml", "+ new").contains("retention"));
@@ -148,14 +145,14 @@ fn automatic_creation_waits_for_the_setup_and_a_move_is_no_difference() {
     cluster.start_node(1, &[&format!("setup.file={}", path.display())]);
     cluster.wait_for_log(1, "retrying");
     request_topics(cluster.ports[0].0, &["prices", "other"]);
-    assert!(!cluster.run_until("topic list", "other").contains("prices"));
+    assert!(!cluster.wait_for_output("topic list", "other").contains("prices"));
 
     cluster.add_broker();
     cluster.wait_for_log(
         1,
         "a difference remains until you run `chronik apply`: ~ moving retention.ms",
     );
-    cluster.run_until("topic describe prices", "compact");
+    cluster.expect("topic describe prices", 0, "compact");
 
     cluster.run("topic delete other --yes");
     cluster.run(&format!("apply {}", path.display()));
@@ -170,7 +167,7 @@ fn automatic_creation_waits_for_the_setup_and_a_move_is_no_difference() {
 
     let mover =
         cluster.command("partition move moving:0 --to 4 --throttle 1kB --yes").spawn_guarded();
-    cluster.run_until("partition list moving", "4,");
+    cluster.wait_for_output("partition list moving", "4,");
     let differences =
         cluster.try_run(&format!("apply {} --prune --dry-run -f json", path.display()));
     drop(mover);

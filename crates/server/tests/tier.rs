@@ -46,9 +46,17 @@ impl Store {
     }
 
     fn start(&self, name: &str, more: &[&str]) -> Site {
+        self.start_by(Site::start, name, more)
+    }
+
+    fn start_with_short_timers(&self, name: &str, more: &[&str]) -> Site {
+        self.start_by(Site::start_with_short_timers, name, more)
+    }
+
+    fn start_by(&self, start: fn(&str, &[&str]) -> Site, name: &str, more: &[&str]) -> Site {
         let settings = self.settings();
         let settings = settings.each_ref().map(String::as_str);
-        Site::start(&format!("tier-{name}"), &[&settings, more].concat())
+        start(&format!("tier-{name}"), &[&settings, more].concat())
     }
 
     /// The objects with records, the oldest first.
@@ -140,7 +148,7 @@ fn a_consumer_reports_a_missing_object_and_skips_nothing() {
     fs::remove_file(&store.objects()[0]).unwrap();
     let output = site.expect("consume orders --all --timeout 2s", 1, "the object store has failed");
     assert!(output.starts_with("error: orders-0: KAFKA_STORAGE_ERROR"), "{output}");
-    site.wait_for("tier status -f json", "damaged_object");
+    site.retry_until("tier status -f json", "damaged_object");
     site.expect("consume orders -n 1", 0, "6000");
 }
 
@@ -276,7 +284,7 @@ fn a_restore_to_an_earlier_time_has_a_deleted_topic_and_needs_an_empty_cluster()
     new.expect(&format!("tier restore {id} --at 1h --yes"), 8, "catalog");
     new.run(&format!("tier restore {id} --at @{time} --take-over --yes"));
     new.expect("consume orders --all", 0, "kept");
-    old.wait_for("tier status -f json", "foreign_catalog");
+    old.retry_until("tier status -f json", "foreign_catalog");
 }
 
 #[test]
@@ -290,7 +298,7 @@ fn a_cluster_with_the_id_of_another_one_uploads_only_after_a_claim() {
 
     let second = store.start("second", &settings);
     second.run("produce payments b");
-    second.wait_for("tier status", "chronik tier claim");
+    second.retry_until("tier status", "chronik tier claim");
     second.expect("tier claim", 2, "this deletes the backup");
     second.run("profile set safe -b $CHRONIK_BOOTSTRAP --protection read-only");
     second.expect("-P safe tier claim --yes", 3, "read-only");

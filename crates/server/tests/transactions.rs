@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use crate::{
     console::Browser,
     program::{Directory, Node},
+    transcripts::is_kafka,
     wait::{TIMEOUT, wait_for, wait_for_async},
 };
 
@@ -101,8 +102,20 @@ pub fn transact(
     });
 }
 
-/// Repeats a command until it has this exit code and prints this text.
+/// Runs a command once. It must have this exit code, and print this text.
+#[track_caller]
 fn expect(node: &Node, directory: &Path, command: &str, (code, text): (i32, &str)) -> String {
+    // Apache Kafka shows changes some time after it has confirmed them.
+    if is_kafka() {
+        return retry_until(node, directory, command, (code, text));
+    }
+    let output = node.shell(&format!("chronik {command}"), directory);
+    assert!(output.code == code && output.text.contains(text), "{command}: {output:?}");
+    output.text
+}
+
+/// Repeats a command until it has this exit code and prints this text.
+fn retry_until(node: &Node, directory: &Path, command: &str, (code, text): (i32, &str)) -> String {
     let run = || node.shell(&format!("chronik {command}"), directory);
     let what = format!("exit code {code} and {text:?} from {command}");
     wait_for(&what, run, |output| output.code == code && output.text.contains(text)).text
@@ -115,8 +128,7 @@ const FORGET: &str = "topic delete __transaction_state --yes";
 fn only_a_hanging_transaction_gets_a_marker_and_an_open_one_is_aborted_by_its_id() {
     let directory = Directory::new("transactions");
     let data = directory.0.join("data");
-    let is_kafka = std::env::var_os("BROKER").is_some_and(|broker| broker == "kafka");
-    let node = if is_kafka { Node::start_kafka(&data) } else { Node::start(&data) };
+    let node = if is_kafka() { Node::start_kafka(&data) } else { Node::start(&data) };
     let run = |command: &str, expected| expect(&node, &directory.0, command, expected);
     run("topic create orders -p 2", (0, ""));
     run("transaction list", (0, "No transaction is open."));

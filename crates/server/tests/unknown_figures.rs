@@ -16,12 +16,12 @@ use crate::{
 /// Partition 0 of `orders` has 2 records, of which `billing` has read one. Partition 1 has 3, and its node is down.
 fn half_offline(name: &str, settings: &[&str]) -> Cluster {
     let mut cluster = Cluster::start_each(name, [settings, &[], &[]]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 2 -r 1 --if-missing");
+    cluster.run("topic create orders -p 2 -r 1");
     for (partition, node, records) in [(0, 1, "a b"), (1, 3, "c d e")] {
         cluster.run(&format!("partition move orders:{partition} --to {node} --yes"));
-        cluster.run_until(
+        cluster.expect(
             "partition list orders -f %{partition}:%{replicas}",
+            0,
             &format!("{partition}:[{node}]"),
         );
         for record in records.split(' ') {
@@ -31,7 +31,7 @@ fn half_offline(name: &str, settings: &[&str]) -> Cluster {
     cluster.run("group seek billing --topic orders --to 1 --yes");
     cluster.run("group seek audit --topic orders --to end --yes");
     cluster.kill(3);
-    cluster.wait_for_output("topic describe orders", "1 partition did not respond");
+    cluster.retry_until("topic describe orders", 9, "1 partition did not respond");
     cluster
 }
 
@@ -81,12 +81,11 @@ fn groups_without_a_coordinator_make_a_list_incomplete() {
         "unknown-groups",
         &["offsets.topic.replication.factor=1", "min.insync.replicas=1"],
     );
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.run("topic create orders -p 1 -r 3");
     cluster.run("group seek billing --topic orders --to start --yes");
     cluster.kill(3);
     for command in ["group list", "topic describe orders", "topic list -f wide"] {
-        cluster.wait_for_output(command, "a coordinator of groups did not respond");
+        cluster.retry_until(command, 9, "a coordinator of groups did not respond");
     }
     assert!(cluster.run("topic delete orders --dry-run").contains("It is unknown which groups"));
 }

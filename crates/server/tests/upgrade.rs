@@ -41,10 +41,9 @@ pub(crate) async fn lower_the_level(cluster: &Cluster) {
 #[tokio::test]
 async fn the_commands_show_and_finish_an_upgrade() {
     let mut cluster = Cluster::start("upgrade", &[]);
-    cluster.run("cluster health --nodes 3 --wait 40s");
     assert_eq!(versions(&cluster)["finished"], true);
     lower_the_level(&cluster).await;
-    cluster.wait_for_output("doctor", "the upgrade is not finished");
+    cluster.expect("doctor", 0, "the upgrade is not finished");
 
     cluster.kill(3);
     let shown = versions(&cluster);
@@ -58,14 +57,14 @@ async fn the_commands_show_and_finish_an_upgrade() {
     assert_eq!(versions(&cluster)["finished"], false);
     // The registration of the stopped node shows that it supports the level.
     cluster.run("cluster finish-upgrade --yes");
-    cluster.wait_for_output("cluster versions", "All features have their highest level.");
+    cluster.expect("cluster versions", 0, "All features have their highest level.");
 }
 
 #[tokio::test]
 async fn groups_and_roles_wait_for_the_end_of_an_upgrade() {
     let cluster = Cluster::start_single("upgrade-roles", &SETTINGS);
     lower_the_level(&cluster).await;
-    cluster.wait_for_output("doctor", "the upgrade is not finished");
+    cluster.expect("doctor", 0, "the upgrade is not finished");
 
     let denial = "acl grant Group:devs read topic:t --deny";
     for command in [denial, "role create shop", "role list"] {
@@ -79,7 +78,7 @@ async fn groups_and_roles_wait_for_the_end_of_an_upgrade() {
     assert!(warnings.contains(&format!("After the upgrade, run `chronik {denial}`")), "{warnings}");
 
     cluster.run("cluster finish-upgrade --yes");
-    cluster.run_until(denial, "Added: deny Group:devs read topic:t");
+    cluster.expect(denial, 0, "Added: deny Group:devs read topic:t");
 }
 
 /// Sets the features of consumer, share and streams groups, and waits until the node has them.

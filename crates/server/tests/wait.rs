@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_millis(250);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Repeats an observation until it fulfils a condition, and returns that observation.
 #[track_caller]
@@ -105,7 +105,7 @@ impl<'a> Wait<'a> {
     /// which takes processor time from the nodes.
     fn next_pause(&self) -> Option<Duration> {
         let elapsed = self.started.elapsed();
-        let growing = (elapsed / 2).clamp(PAUSE_MIN, PAUSE_MAX);
+        let growing = (elapsed / 4).clamp(PAUSE_MIN, PAUSE_MAX);
         (elapsed < self.timeout).then_some(self.fixed_pause.unwrap_or(growing))
     }
 

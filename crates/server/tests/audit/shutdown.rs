@@ -26,7 +26,7 @@ fn request_deletion(cluster: &Cluster, topic: &'static str, timeout_ms: i32) -> 
 fn answered_and_cancelled_requests_have_their_records_after_the_next_start() {
     let mut cluster = Cluster::start("audit-shutdown", SETTINGS);
     cluster.run("topic create answered cancelled");
-    cluster.run_until(READ, "create topic answered");
+    cluster.retry_until(READ, 0, "create topic answered");
     cluster.kill(2);
     cluster.kill(3);
 
@@ -41,8 +41,8 @@ fn answered_and_cancelled_requests_have_their_records_after_the_next_start() {
     for id in 1..=3 {
         cluster.start_node(id, SETTINGS);
     }
-    cluster.run_until(READ, "delete topic answered");
-    cluster.run_until(READ, "delete topic cancelled");
+    cluster.retry_until(READ, 0, "delete topic answered");
+    cluster.retry_until(READ, 0, "delete topic cancelled");
 
     // The next start would otherwise repeat the records.
     wait_until("the backlog is removed", || !backlog.exists());

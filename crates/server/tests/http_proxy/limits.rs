@@ -39,7 +39,7 @@ fn requests_need_a_finished_upgrade() {
     let http = Http::new();
     let cluster = Cluster::start_single("http-upgrade", &[&http.setting()]);
     tokio::runtime::Runtime::new().unwrap().block_on(lower_the_level(&cluster));
-    cluster.wait_for_output("doctor", "the upgrade is not finished");
+    cluster.expect("doctor", 0, "the upgrade is not finished");
     http.refused("POST /topics/t", RECORD, 503, "finish-upgrade");
 
     cluster.run("cluster finish-upgrade --yes");

@@ -18,6 +18,7 @@ use crate::{
     process::SpawnGuarded as _,
     program::{Cluster, Node},
     tier::Store,
+    wait::wait_for,
 };
 
 /// Arguments of a command, and a text in its output when the cluster has the state that shows the fields.
@@ -164,6 +165,20 @@ const AFTER_FAILURE: &[Sample] = &[
     ("why partition orders-0 --for 0s --since 1h", "severity"),
 ];
 
+/// Samples that are repeated, also after failures: their state follows a background task or a failover.
+const AWAITED: [&str; 9] = [
+    // On a busy machine, the short run can end before its first response.
+    "bench",
+    "cluster health",
+    "cluster status",
+    "events",
+    "group describe",
+    "mirror promote old copied --dry-run",
+    "mirror status",
+    "tier catalogs",
+    "why",
+];
+
 /// Commands whose subcommands have the same fields.
 const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
 
@@ -261,10 +276,24 @@ pub fn after_failure(cluster: &mut Cluster) -> Entries {
 fn run(cluster: &Cluster, samples: &[Sample]) -> Entries {
     let mut entries = Entries::new();
     for (arguments, text) in samples {
-        let output = cluster.run_until(&format!("{arguments} -f json"), text);
+        let output = run_sample(cluster, arguments, text);
         add_output(&command_of(arguments), &output, &mut entries);
     }
     entries
+}
+
+fn run_sample(cluster: &Cluster, arguments: &str, text: &str) -> String {
+    let command = format!("{arguments} -f json");
+    if AWAITED.iter().any(|awaited| arguments.starts_with(awaited)) {
+        let attempt = || cluster.try_run(&command);
+        let has_text =
+            |result: &Result<String, _>| result.as_ref().is_ok_and(|json| json.contains(text));
+        return wait_for(&format!("{text:?} from {command}"), attempt, has_text).unwrap();
+    }
+
+    let output = cluster.run(&command);
+    assert!(output.contains(text), "{command} lacks {text:?}: {output}");
+    output
 }
 
 /// The words of the command at the beginning of these arguments.

@@ -71,13 +71,13 @@ fn rights_quotas_and_the_audit_log_have_the_address_of_the_browser() {
         let record = format!(
             r#""node":{node},"event":"denied","principal":"User:ann","address":"127.0.0.2""#
         );
-        consoles.cluster.run_until("consume __chronik_audit --all", &record);
+        consoles.cluster.retry_until("consume __chronik_audit --all", 0, &record);
     }
     let login = json!({"user": "ann", "password": PASSWORD});
     let behind_proxy = Origin { address: PROXY, forwarded_for: Some("192.0.2.8") };
     assert_eq!(consoles.send_from(behind_proxy, 1, "", "/login", Some(&login)).status, 200);
     let record = r#""address":"192.0.2.8","action":"SCRAM-SHA-512""#;
-    consoles.cluster.run_until("consume __chronik_audit --all", record);
+    consoles.cluster.wait_for_output("consume __chronik_audit --all", record);
 
     consoles.cluster.run("config set cluster max.connections.per.ip.overrides=192.0.2.9:0");
     let limited = Origin { address: PROXY, forwarded_for: Some("192.0.2.9") };
@@ -91,7 +91,7 @@ fn rights_quotas_and_the_audit_log_have_the_address_of_the_browser() {
     let statuses = || write_and_read(&consoles, DENIED, &of_upgrade);
     wait_for("the console logs in at the listeners", statuses, |seen| *seen == [200; 4]);
     for command in ["cluster finish-upgrade --dry-run", "doctor"] {
-        consoles.cluster.run_until_failure(command, 0, "deny User:ann read topic:t from 127.0.0.2");
+        consoles.cluster.expect(command, 0, "deny User:ann read topic:t from 127.0.0.2");
     }
     consoles.cluster.run("cluster finish-upgrade --yes");
     wait_for("the denial applies again", statuses, |seen| *seen == [403; 4]);

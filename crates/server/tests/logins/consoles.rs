@@ -63,7 +63,7 @@ impl Consoles {
 
     pub fn restart(&mut self, nodes: &[usize]) {
         self.restart_until_ready(nodes);
-        self.cluster.run("cluster health --nodes 3 --wait 40s");
+        self.cluster.wait_until_healthy();
     }
 
     pub fn restart_until_ready(&mut self, nodes: &[usize]) {

@@ -37,18 +37,14 @@ fn an_outage_of_the_provider_affects_only_what_needs_it() {
     // Without keys, a valid token is not refused: the exit code is that of an unreachable cluster.
     std::fs::remove_file(saved_keys).unwrap();
     consoles.restart_until_ready(&[1]);
-    consoles.cluster.run_until_failure(
-        "cluster health",
-        10,
-        "has no keys of the identity provider",
-    );
-    consoles.cluster.run_until_failure(&login, 6, "cannot read the keys of the identity provider");
+    consoles.cluster.retry_until("cluster health", 10, "has no keys of the identity provider");
+    consoles.cluster.retry_until(&login, 6, "cannot read the keys of the identity provider");
     assert_eq!(consoles.statuses(&lasting, "/topics"), [502, 200, 200]);
 
     provider.change(|behavior| {
         (behavior.is_down, behavior.lifetime) = (false, Duration::from_secs(600))
     });
-    consoles.cluster.run("cluster health --wait 40s");
+    consoles.cluster.wait_until_healthy();
     consoles.cluster.run(&login);
     wait_for("a renewal", || consoles.statuses(&expiring, "/topics"), |seen| *seen == [200; 3]);
 }

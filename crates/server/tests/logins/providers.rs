@@ -92,5 +92,5 @@ fn doctor_names_the_super_users_whose_names_the_provider_can_issue() {
     settings.push("super.users=User:ANONYMOUS;User:admin;User:local:root".to_owned());
     let consoles = Consoles::start("plain-super-users", settings);
 
-    consoles.cluster.run_until("doctor", "if the claim preferred_username is admin\n");
+    consoles.cluster.wait_for_output("doctor", "if the claim preferred_username is admin\n");
 }

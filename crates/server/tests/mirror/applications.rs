@@ -2,11 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::{Site, start_pair};
+use super::{Site, start_pair, start_pair_with_default_timers};
 
 /// `shop` writes orders. `billing` reads them, and writes invoices. A nightly job reads those.
-fn start_applications(name: &str) -> (Site, Site) {
-    let (source, local) = start_pair(name);
+fn start_applications((source, local): (Site, Site)) -> (Site, Site) {
     source.run("produce orders < <(seq 9) && chronik produce invoices < <(seq 9)");
     source.run("consume orders -g billing --from start -n 2");
     source.run("consume invoices -g nightly --from start -n 1");
@@ -22,9 +21,9 @@ fn start_applications(name: &str) -> (Site, Site) {
     source.run("quota set user/billing producer_byte_rate=1MB");
 
     local.run("mirror create old --from source");
-    local.wait_for("mirror status old", "4 ACLs and 1 quota");
-    local.wait_for("group describe nightly", "invoices");
-    local.wait_for("group describe billing", "orders");
+    local.retry_until("mirror status old", "4 ACLs and 1 quota");
+    local.retry_until("group describe nightly", "invoices");
+    local.retry_until("group describe billing", "orders");
     (source, local)
 }
 
@@ -36,13 +35,13 @@ fn committed(site: &Site, group: &str) -> Value {
 /// Returns when the mirror has copied all earlier changes of rights.
 fn wait_for_rights(source: &Site, local: &Site, marker: &str) {
     source.run(&format!("acl grant {marker} describe group:unused"));
-    local.wait_for("acl list", marker);
+    local.retry_until("acl list", marker);
 }
 
 #[test]
 fn an_application_moves_with_one_command_and_outlasts_the_cleanup_of_the_source() {
     const MOVE: &str = "mirror move old --user billing --group billing --topic invoices";
-    let (source, local) = start_applications("move");
+    let (source, local) = start_applications(start_pair_with_default_timers("move"));
     let plan = local.expect("mirror plan old", 0, "Left: 2 users, 2 groups and 2 topics.");
     let steps: Vec<_> = plan.lines().filter_map(|line| line.split_once(". chronik ")).collect();
     let commands: Vec<_> = steps.iter().map(|(_, command)| *command).collect();
@@ -55,7 +54,7 @@ fn an_application_moves_with_one_command_and_outlasts_the_cleanup_of_the_source(
     local.expect("mirror move old --group biling --yes", 1, "no offsets in either cluster");
     local.expect("mirror move old --topic invoice --yes", 8, "has no topic invoice");
     local.expect("mirror move old --user '*' --yes", 1, "does not name one user");
-    local.wait_for(&format!("{MOVE} --dry-run"), "No obstacle");
+    local.retry_until(&format!("{MOVE} --dry-run"), "No obstacle");
     local.expect(MOVE, 2, "have not moved, so the source has no new records for them: nightly");
     assert!(!local.run("mirror status old").contains("Moved"));
 
@@ -92,20 +91,20 @@ fn an_application_moves_with_one_command_and_outlasts_the_cleanup_of_the_source(
         "User:billing Read on Topic orders",
     );
     local.expect("mirror follow old --user billing --yes", 0, "Role:accounting follows the source");
-    local.wait_for("acl explain billing read topic:orders", "may not");
+    local.retry_until("acl explain billing read topic:orders", "may not");
     assert!(!local.run("mirror status old").contains("Moved: Role:accounting"));
 }
 
 #[test]
 fn a_nightly_job_follows_the_source_until_it_has_moved() {
-    let (source, local) = start_applications("nightly");
+    let (source, local) = start_applications(start_pair("nightly"));
     local.run("mirror promote old --yes");
-    local.wait_for("mirror status old", "The group nightly has not moved");
+    local.retry_until("mirror status old", "The group nightly has not moved");
     let status: Value = serde_json::from_str(&local.run("mirror status old -f json")).unwrap();
     assert_eq!((&status["detached_groups"], &status["causes"]), (&json!([]), &json!([])));
 
     source.run("consume invoices -g nightly -n 3");
-    local.wait_for("group describe nightly -f json", "\"committed\": 4");
+    local.retry_until("group describe nightly -f json", "\"committed\": 4");
 
     source.run("consume invoices -g nightly -n 2");
     local.run("mirror move old --group nightly --yes");
@@ -114,13 +113,13 @@ fn a_nightly_job_follows_the_source_until_it_has_moved() {
 
     // A forgotten producer creates the topic again.
     source.run("topic delete invoices --yes && chronik produce invoices stranded");
-    local.wait_for("cluster health -f json", "mirror_source_written");
+    local.retry_until("cluster health -f json", "mirror_source_written");
     assert_eq!(committed(&local, "nightly"), 6);
 }
 
 #[test]
 fn a_group_takes_its_last_offsets_in_a_topic_that_was_promoted_earlier() {
-    let (source, local) = start_applications("later");
+    let (source, local) = start_applications(start_pair("later"));
     local.run("mirror promote old --yes");
     source.run("consume orders -g late --from start -n 7");
     source.run("group seek billing --to 1 --yes");
@@ -135,7 +134,7 @@ fn a_group_takes_its_last_offsets_in_a_topic_that_was_promoted_earlier() {
 
 #[test]
 fn a_move_names_rehearsals_and_offsets_that_it_cannot_take() {
-    let (source, local) = start_applications("omissions");
+    let (source, local) = start_applications(start_pair("omissions"));
     local.run("mirror alter old --exclude audit");
     source.run("produce audit x && chronik consume audit -g billing --from start -n 1");
 
@@ -160,7 +159,7 @@ fn a_move_names_rehearsals_and_offsets_that_it_cannot_take() {
 
 #[test]
 fn a_move_waits_for_commits_in_the_source_and_refuses_a_rehearsed_group() {
-    let (source, local) = start_applications("busy");
+    let (source, local) = start_applications(start_pair_with_default_timers("busy"));
     source.run("produce invoices < <(seq 999)");
     let job = "for offset in $(seq 999); do chronik -P source group seek nightly --to $offset --yes; sleep 0.4; done";
     let refused = local.shell(&format!(
@@ -189,7 +188,7 @@ fn a_share_group_moves_with_its_start_offsets() {
         "produce jobs < <(seq 5) && chronik group seek workers --share --topic jobs --to 3 --yes",
     );
     local.run("mirror create old --from source");
-    local.wait_for("consume jobs --all", "5");
+    local.retry_until("consume jobs --all", "5");
 
     local.run("mirror move old --group workers --topic jobs --yes");
 
@@ -204,8 +203,8 @@ fn the_rights_on_copies_are_those_of_the_source_after_a_promotion() {
         source.run(&format!("acl grant {grant}"));
     }
     local.run("mirror create old --from source");
-    local.wait_for("mirror status old", "3 ACLs");
-    local.wait_for("mirror status old", "3 topics");
+    local.retry_until("mirror status old", "3 ACLs");
+    local.retry_until("mirror status old", "3 topics");
 
     let printed = local.run("mirror promote old orders --yes");
     let (kept, following) = printed.split_once("still follow the source").unwrap();
@@ -242,7 +241,7 @@ fn a_setting_of_a_topic_stays_when_the_default_that_it_equals_changes() {
     source.run("topic create orders -c retention.ms=-1");
     local.run("config set cluster log.retention.ms=-1");
     local.run("mirror create old --from source");
-    local.wait_for("mirror status old", "1 topic");
+    local.retry_until("mirror status old", "1 topic");
     local.run("mirror failover old --yes");
 
     local.run("config set cluster log.retention.ms=1h --yes");
@@ -273,5 +272,6 @@ fn the_check_names_mechanisms_and_settings_that_clients_would_miss() {
 
     local
         .run(&format!("{} --password-file <(echo secret) && chronik {}", expected[0], expected[1]));
-    local.wait_for(&format!("{check} | grep -c 'SCRAM\\|message.max.bytes'"), "0");
+    let report = local.run(&check);
+    assert!(!report.contains("SCRAM") && !report.contains("message.max.bytes"), "{report}");
 }

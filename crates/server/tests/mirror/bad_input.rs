@@ -47,7 +47,7 @@ fn wrong_addresses_and_names_change_nothing() {
     local.expect("mirror list", 0, "No mirrors");
 
     local.run("mirror create old --from source --no-check");
-    local.wait_for("mirror status old", "orders: This cluster has a topic with this name");
+    local.retry_until("mirror status old", "orders: This cluster has a topic with this name");
     local.expect("mirror create old --from source", 1, "`chronik mirror alter`");
     local.expect("mirror alter old --from $CHRONIK_BOOTSTRAP", 1, "belongs to cluster");
     local.expect(
@@ -60,7 +60,7 @@ fn wrong_addresses_and_names_change_nothing() {
     local.run("mirror delete old --delete-topics --yes");
     local.expect("consume orders --all", 0, "own");
     local.run("mirror create old --from source --replace --yes");
-    local.wait_for("consume orders --all", "theirs");
+    local.retry_until("consume orders --all", "theirs");
 }
 
 /// A node with the user `mirror`, and the address of its listener with a login.
@@ -82,7 +82,7 @@ fn add_profile(site: &Site, name: &str, address: &str, password: &str) {
 #[test]
 fn the_check_names_each_missing_right_and_the_password_is_never_shown() {
     let (source, address) = start_with_logins("rights-source");
-    let local = Site::start("rights", &[]);
+    let local = Site::start_with_short_timers("rights", &[]);
     source.run("topic create orders hidden");
     source.run("produce orders a && chronik consume orders -g billing --from start -n 1");
     add_profile(&local, "source", &address, PASSWORD);
@@ -106,11 +106,11 @@ fn the_check_names_each_missing_right_and_the_password_is_never_shown() {
     let mut shown =
         local.expect("-v mirror create old --from source --exclude hidden", 0, "cluster.secret");
     assert!(shown.contains("the passwords of SCRAM users cannot be copied: mirror"), "{shown}");
-    local.wait_for("mirror status old", "no lag");
+    local.retry_until("mirror status old", "no lag");
     local.expect("mirror verify old", 2, "--from PROFILE");
     shown += &local.expect("-v mirror verify old --from source", 0, "No difference");
     source.run("acl revoke mirror read");
-    local.wait_for("mirror status old -f json", "denied");
+    local.retry_until("mirror status old -f json", "denied");
     for command in ["mirror status old", "mirror list -f json", "events -f json", "cluster health"]
     {
         shown += &local.shell(&format!("chronik {command}")).text;
@@ -155,8 +155,8 @@ async fn a_mirror_needs_a_finished_upgrade() {
     };
     let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
     assert_eq!(client.call(&request).await.unwrap().decode().unwrap().error_code, 0);
-    local.wait_for("mirror check --from source", "the upgrade of this cluster is not finished");
+    local.retry_until("mirror check --from source", "the upgrade of this cluster is not finished");
     local.expect("mirror create old --from source --no-check", 1, "finish-upgrade");
     local.run("cluster finish-upgrade --yes");
-    local.wait_for("mirror create old --from source", "Created mirror old");
+    local.expect("mirror create old --from source", 0, "Created mirror old");
 }

@@ -1,11 +1,11 @@
 //! Promotion and failover.
 
-use super::start_pair;
+use super::{start_pair, start_pair_with_default_timers};
 use crate::transactions::begin;
 
 #[test]
 fn a_promotion_waits_for_the_clients_of_the_source_and_then_everything_continues() {
-    let (source, local) = start_pair("promote");
+    let (source, local) = start_pair_with_default_timers("promote");
     source.run("topic create orders -p 2 -c retention.ms=-1");
     source.run("produce orders -p 1 < <(printf '%s\\n' a b c d) && chronik topic trim orders --before 1 -p 1 --yes");
     source.run("consume orders -g billing -n 1 --from start");
@@ -14,11 +14,11 @@ fn a_promotion_waits_for_the_clients_of_the_source_and_then_everything_continues
     );
     source.run(r#"schema register orders-value <(echo '"string"') --type avro"#);
     local.run("mirror create old --from source");
-    local.wait_for("schema list", "orders-value");
+    local.retry_until("schema list", "orders-value");
     let register = r#"schema register other <(echo '"int"') --type avro"#;
     assert_ne!(local.shell(&format!("chronik {register}")).code, 0);
     local.expect("topic alter orders -p 3", 1, "mirror");
-    local.wait_for("mirror promote old --dry-run", "No obstacle");
+    local.retry_until("mirror promote old --dry-run", "No obstacle");
 
     // The clients end with the shell. After an interrupt, a consumer leaves its group.
     let with_client = |(client, signal): (&str, &str), command: &str| {
@@ -48,8 +48,8 @@ fn a_promotion_waits_for_the_clients_of_the_source_and_then_everything_continues
     assert!(!local.expect("acl list", 0, "User:ann").contains("deny"));
     local.expect("quota list", 0, "1000000");
     local.expect("produce orders e -p 1", 0, "orders-1 offset 4");
-    local.wait_for(register, "other");
-    local.wait_for("schema list", "other");
+    local.expect(register, 0, "other");
+    local.expect("schema list", 0, "other");
     local.expect("mirror verify old", 0, "No difference");
 
     source.run("produce orders late -p 1");
@@ -69,9 +69,9 @@ fn a_failover_aborts_the_open_transaction_and_lowers_offsets() {
     source.run(r#"schema register copied <(echo '"string"') --type avro"#);
     begin(&source.node, "payments", 0);
     local.run("mirror create old --from source");
-    local.wait_for("schema list", "copied");
-    local.wait_for("consume orders --all", "uncommitted");
-    local.wait_for("mirror promote old --dry-run", "A transaction is open from offset 1");
+    local.retry_until("schema list", "copied");
+    local.retry_until("consume orders --all", "uncommitted");
+    local.retry_until("mirror promote old --dry-run", "A transaction is open from offset 1");
 
     // The group gets ahead of the copy.
     local.run("mirror alter old --max-rate 1");
@@ -79,11 +79,11 @@ fn a_failover_aborts_the_open_transaction_and_lowers_offsets() {
         source.run("produce orders < <(head -c 500000 /dev/zero)");
     }
     source.run("consume orders -g billing --from start -n 6 > /dev/null");
-    local.wait_for("group describe billing -f json", "\"committed\": 6");
+    local.retry_until("group describe billing -f json", "\"committed\": 6");
     drop(source);
 
     // The copy is the only one now.
-    local.wait_for("mirror resync old orders --dry-run", "the source does not respond");
+    local.retry_until("mirror resync old orders --dry-run", "the source does not respond");
     local.expect("apply <(echo 'topics: []') --prune --yes", 0, "belong to a mirror");
     local.expect("mirror failover old --yes --dry-run", 0, "higher.\nNothing was changed.");
     local.expect("mirror failover old", 2, "Records that are not copied are lost");
@@ -96,10 +96,8 @@ fn a_failover_aborts_the_open_transaction_and_lowers_offsets() {
         .collect();
     assert_eq!(row[2..], ["1", "1"], "{report}");
     // The source can have given the next IDs to schemas that were not copied.
-    local.wait_for(
-        r#"schema register new <(echo '"int"') --type avro; chronik schema show new -f json"#,
-        "\"id\": 1000001",
-    );
+    local.run(r#"schema register new <(echo '"int"') --type avro"#);
+    local.expect("schema show new -f json", 0, "\"id\": 1000001");
     local.run("produce orders after");
     let read = local.expect("consume orders --all --committed", 0, "after");
     assert!(read.starts_with("committed\n") && !read.contains("uncommitted"));

@@ -8,7 +8,7 @@ use crate::{program::Output, transcripts};
 #[test]
 fn the_procedures_show_the_current_output() {
     let [kafka, primary, local] =
-        ["kafka", "primary", "document"].map(|name| Site::start(name, &[]));
+        ["kafka", "primary", "document"].map(|name| Site::start_with_short_timers(name, &[]));
     kafka.run("topic create orders -p 3 && chronik topic create prices -c cleanup.policy=compact");
     kafka.run(
         "produce orders a -p 0 && chronik produce orders b -p 1 && chronik produce prices -k tea 3",

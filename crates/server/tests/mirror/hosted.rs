@@ -85,7 +85,7 @@ fn start_pair(name: &str, apis: &'static [(i16, i16)]) -> (Site, Site) {
         }
     });
 
-    let local = Site::start(name, &[]);
+    let local = Site::start_with_short_timers(name, &[]);
     local.run(&format!("profile set source -b {address}"));
     (source, local)
 }
@@ -96,15 +96,15 @@ fn a_mirror_copies_what_the_source_offers_and_names_the_rest() {
     source.run("produce orders a && chronik consume orders -g billing --from start -n 1");
     local.run("mirror check --from source --no-acls");
     local.expect("mirror create old --from source", 0, "no DescribeAcls API");
-    local.wait_for("consume orders --all -q", "a\n");
-    let status = local.wait_for("mirror status old", "no API for ACLs");
+    local.retry_until("consume orders --all -q", "a\n");
+    let status = local.retry_until("mirror status old", "no API for ACLs");
     assert!(status.contains("leader epochs") && status.contains("unlimited retention"), "{status}");
     local.expect("config get topic/orders retention.ms", 0, "-1");
 
     // The copy begins again, as after a restart.
     local.run("mirror pause old && chronik mirror resume old");
     source.run("produce orders b");
-    local.wait_for("consume orders --all -q", "a\nb\n");
+    local.retry_until("consume orders --all -q", "a\nb\n");
     local.run("cluster health && chronik mirror verify old && chronik mirror promote old --yes");
     assert_eq!(local.run("consume orders -g billing -n 1 -q"), "b\n");
 }

@@ -10,14 +10,14 @@ fn a_group_that_was_tried_on_the_copy_is_named_and_can_follow_again() {
     let (source, local) = start_pair("rehearsal");
     source.run("produce orders < <(seq 50) && chronik consume orders -g billing --from start -n 1");
     local.run("mirror create old --from source");
-    local.wait_for("group describe billing -f json", "\"committed\": 1,");
+    local.retry_until("group describe billing -f json", "\"committed\": 1,");
     local.run(REHEARSAL);
-    local.wait_for("mirror promote old --dry-run", "No obstacle");
+    local.retry_until("mirror promote old --dry-run", "No obstacle");
     local.expect("mirror promote old", 2, "the group would skip records");
 
     source.run("consume orders -g billing -n 39");
     local.expect("mirror promote old --yes --wait 0s", 10, "billing has committed offset 3 here");
-    local.wait_for("mirror status old", "where it has 40");
+    local.retry_until("mirror status old", "where it has 40");
     local.run("cluster health");
     local.run("mirror promote old --dry-run --keep-offsets");
 
@@ -45,16 +45,16 @@ fn a_group_in_use_keeps_its_offsets_but_only_a_declared_user_keeps_its_rights() 
         source.run(&format!("acl grant {grant}"));
     }
     local.run("mirror create old --from source");
-    local.wait_for("mirror status old", "3 ACLs");
-    local.wait_for("group describe unused", "quiet");
-    local.wait_for("group describe billing", "quiet");
+    local.retry_until("mirror status old", "3 ACLs");
+    local.retry_until("group describe unused", "quiet");
+    local.retry_until("group describe billing", "quiet");
     local.run(REHEARSAL);
     local.run("mirror move old --user ann --yes");
 
     source.run("group delete billing --yes && chronik group delete unused --yes");
     source.run("acl revoke ann && chronik acl revoke bob");
-    local.wait_for("group describe unused | grep -c quiet", "0");
-    local.wait_for("acl explain bob read group:billing", "no entry allows it");
+    local.retry_until("group describe unused | grep -c quiet", "0");
+    local.retry_until("acl explain bob read group:billing", "no entry allows it");
     local.expect("group describe billing", 0, "quiet");
     assert!(local.allows("ann read topic:orders") && local.allows("ann read group:billing"));
     local.run("mirror verify old");
@@ -66,18 +66,18 @@ fn the_copy_continues_after_the_source_has_deleted_the_end_of_a_transaction() {
     source.run("topic create orders");
     local.run("mirror create old --from source");
     transact(&source.node, "streams", ("orders", "purged"), 0, || {
-        local.wait_for("consume orders --all", "purged");
+        local.retry_until("consume orders --all", "purged");
         local.run("mirror pause old");
         Some(true)
     });
-    source.wait_for("consume orders --all --committed", "purged");
+    source.retry_until("consume orders --all --committed", "purged");
     source.run("produce orders deleted && chronik topic trim orders --before 3 -p 0 --yes");
     source.run("produce orders kept");
 
     local.run("mirror resume old");
     // A read fails if the start of the copy passes it.
-    local.wait_for("topic describe orders -f json", "\"start\": 3");
-    assert_eq!(local.wait_for("consume orders --all --committed -q", "kept"), "kept\n");
+    local.retry_until("topic describe orders -f json", "\"start\": 3");
+    assert_eq!(local.retry_until("consume orders --all --committed -q", "kept"), "kept\n");
     local.expect("mirror status old", 0, "to 2 before they were copied");
     local.run("cluster health && chronik mirror verify old");
 }

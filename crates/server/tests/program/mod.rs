@@ -22,6 +22,20 @@ pub fn free_port() -> u16 {
     port
 }
 
+/// A program whose only variable is a `PATH` with `chronik`.
+pub fn isolated(program: &str) -> Command {
+    let built = Path::new(env!("CARGO_BIN_EXE_chronik")).parent().unwrap();
+    let directories = [built, Path::new("/usr/bin"), Path::new("/bin")];
+
+    // To search another `PATH`, the standard library would fork this large process, which stalls the nodes in it.
+    let mut files = directories.iter().map(|directory| directory.join(program));
+    let file = files.find(|file| file.exists()).unwrap_or_else(|| panic!("{program} is missing"));
+
+    let mut command = Command::new(file);
+    command.env_clear().env("PATH", std::env::join_paths(directories).unwrap());
+    command
+}
+
 /// A directory that is removed after the test.
 pub struct Directory(pub PathBuf);
 
@@ -49,6 +63,10 @@ pub const SETTINGS: [&str; 2] = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users=User:ANONYMOUS",
 ];
+
+/// The variable by which a debug build divides its long timers that have no key: the rounds and the quiet time of
+/// mirrors, the limits of a deletion, the interval of summaries, and the time until a failure becomes a problem.
+pub const TIMER_DIVISOR: &str = "CHRONIK_TEST_TIMER_DIVISOR";
 
 /// Leaves the default port of the schema registry to other programs of this machine.
 const WITHOUT_REGISTRY: &str = "schema.registry.listener=";
@@ -113,6 +131,13 @@ impl Node {
         Self::start_program(Path::new(env!("CARGO_BIN_EXE_chronik")), data, &settings)
     }
 
+    /// Starts a node with this value of [`TIMER_DIVISOR`].
+    pub fn start_with_short_timers(data: &Path, timer_divisor: u32, settings: &[&str]) -> Self {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_chronik"));
+        command.env_clear().env(TIMER_DIVISOR, timer_divisor.to_string());
+        Self::start_command(&mut command, data, &[&[WITHOUT_REGISTRY], settings].concat())
+    }
+
     pub fn start_program(program: &Path, data: &Path, settings: &[&str]) -> Self {
         Self::start_command(Command::new(program).env_clear(), data, settings)
     }
@@ -139,12 +164,9 @@ impl Node {
 
     /// A program in whose environment `chronik` uses this node.
     pub fn command(&self, program: &str, directory: &Path) -> Command {
-        let programs = Path::new(env!("CARGO_BIN_EXE_chronik")).parent().unwrap();
-        let mut command = Command::new(program);
+        let mut command = isolated(program);
         command
             .current_dir(directory)
-            .env_clear()
-            .env("PATH", format!("{}:/usr/bin:/bin", programs.display()))
             .env("HOME", directory)
             .env("TZ", "UTC")
             .env("CHRONIK_BOOTSTRAP", &self.address)
@@ -178,32 +200,50 @@ pub struct Cluster {
     pub nodes: Vec<Option<Process>>,
     /// That of the first node.
     registry: String,
+    /// The value of [`TIMER_DIVISOR`].
+    timer_divisor: u32,
 }
 
 impl Cluster {
+    /// A cluster with this number of nodes, of which none runs yet.
+    fn new(name: &str, nodes: usize, settings: &[&str]) -> Self {
+        Self {
+            directory: Directory::new(name),
+            ports: (0..nodes).map(|_| (free_port(), free_port())).collect(),
+            nodes: (0..nodes).map(|_| None).collect(),
+            registry: registry_url(settings),
+            timer_divisor: 1,
+        }
+    }
+
     pub fn start(name: &str, settings: &[&str]) -> Self {
         Self::start_each(name, [settings; 3])
     }
 
+    /// Starts three nodes with this value of [`TIMER_DIVISOR`].
+    pub fn start_with_short_timers(name: &str, timer_divisor: u32, settings: &[&str]) -> Self {
+        let mut cluster = Self::new(name, 3, settings);
+        cluster.timer_divisor = timer_divisor;
+        (1..=3).for_each(|id| cluster.start_node(id, settings));
+        cluster.wait_until_healthy();
+        cluster
+    }
+
     /// Starts each node with its own settings.
     pub fn start_each(name: &str, settings: [&[&str]; 3]) -> Self {
-        let ports = (0..3).map(|_| (free_port(), free_port())).collect();
-        let (directory, registry) = (Directory::new(name), registry_url(settings[0]));
-        let mut cluster = Self { directory, ports, nodes: vec![None, None, None], registry };
+        let mut cluster = Self::new(name, 3, settings[0]);
         for (id, settings) in (1..).zip(settings) {
             cluster.start_node(id, settings);
         }
-        cluster.run("cluster health --wait 40s");
+        cluster.wait_until_healthy();
         cluster
     }
 
     /// Starts a cluster of one node.
     pub fn start_single(name: &str, settings: &[&str]) -> Self {
-        let (directory, ports) = (Directory::new(name), vec![(free_port(), free_port())]);
-        let mut cluster =
-            Self { directory, ports, nodes: vec![None], registry: registry_url(settings) };
+        let mut cluster = Self::new(name, 1, settings);
         cluster.start_node(1, &[settings, &["min.insync.replicas=1"]].concat());
-        cluster.run("cluster health --wait 40s");
+        cluster.wait_until_healthy();
         cluster
     }
 
@@ -225,13 +265,14 @@ impl Cluster {
             "min.insync.replicas=2".to_owned(),
         ];
         arguments.extend(settings.iter().map(|setting| (*setting).to_owned()));
-        let log = File::create(self.directory.0.join(format!("{id}.log"))).unwrap();
+        let file = |kind| File::create(self.directory.0.join(format!("{id}.{kind}"))).unwrap();
         let process = Command::new(env!("CARGO_BIN_EXE_chronik"))
             .env_clear()
+            .env(TIMER_DIVISOR, self.timer_divisor.to_string())
             .arg("start")
             .args(arguments.iter().flat_map(|setting| ["--override", setting]))
-            .stdout(Stdio::null())
-            .stderr(log)
+            .stdout(file("out"))
+            .stderr(file("log"))
             .spawn_guarded();
         self.nodes[id - 1] = Some(process);
     }
@@ -243,7 +284,7 @@ impl Cluster {
         self.nodes.push(None);
         let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port}");
         self.start_node(self.nodes.len(), &["process.roles=broker", &listeners]);
-        self.run(&format!("cluster health --nodes {} --wait 40s", self.nodes.len()));
+        self.wait_until_healthy();
     }
 
     pub fn kill(&mut self, id: usize) {
@@ -258,13 +299,15 @@ impl Cluster {
         assert!(process.wait().unwrap().success());
     }
 
-    /// Replaces one node after the other. Records are accepted at every time.
+    /// Replaces one node after the other. While a node is down, a record is accepted within the time limit of one request.
     pub fn restart_each(&mut self, settings: &[&str]) {
         for id in 1..=3 {
             self.kill(id);
-            self.run("produce orders without-a-node");
+            let output = self.expect("produce orders without-a-node", 0, "offset");
+            assert!(!output.contains("Retrying"), "without node {id}: {output}");
+
             self.start_node(id, settings);
-            self.run("cluster health --wait 40s");
+            self.wait_until_healthy();
         }
     }
 
@@ -289,38 +332,64 @@ impl Cluster {
         if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
     }
 
-    /// Runs a command, which must succeed within the time limit.
+    /// Runs a command once. Returns both of its streams, and its exit code.
+    fn output(&self, command: &str) -> Output {
+        let output = self.command(command).output().unwrap();
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        Output { text, code: output.status.code().unwrap_or(-1) }
+    }
+
+    /// Runs a command once. It must succeed.
     #[track_caller]
     pub fn run(&self, command: &str) -> String {
-        self.run_until(command, "")
+        let output = self.command(command).output().unwrap();
+        let result = String::from_utf8_lossy(&output.stdout).into_owned();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{command}: {}\n{result}{error}", output.status);
+        result
     }
 
-    /// Repeats a command until it succeeds with a result that contains a text.
+    /// Runs a command once. It must have this exit code, and print this text.
     #[track_caller]
-    pub fn run_until(&self, command: &str, text: &str) -> String {
-        let is_expected = |result: &Result<String, String>| {
-            result.as_ref().is_ok_and(|output| output.contains(text))
-        };
-        let what = format!("success and {text:?} from {command}");
-        wait_for(&what, || self.try_run(command), is_expected).unwrap()
+    pub fn expect(&self, command: &str, code: i32, text: &str) -> String {
+        let output = self.output(command);
+        let is_expected = output.code == code && output.text.contains(text);
+        assert!(is_expected, "{command}: {}\n{}", output.code, output.text);
+        output.text
     }
 
-    /// Repeats a command until it ends with this exit code, and has printed a text.
+    /// Repeats a command that only reads, until its result contains a text. Each attempt must succeed.
     #[track_caller]
-    pub fn run_until_failure(&self, command: &str, code: i32, text: &str) -> String {
-        let run = || {
-            let output = self.command(command).output().unwrap();
-            let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-            Output { text, code: output.status.code().unwrap_or(-1) }
-        };
+    pub fn wait_for_output(&self, command: &str, text: &str) -> String {
+        wait_for_text(command, text, || self.run(command))
+    }
+
+    /// Repeats a command that only reads, also after failures, until it has this exit code and prints a text.
+    #[track_caller]
+    pub fn retry_until(&self, command: &str, code: i32, text: &str) -> String {
         let what = format!("exit code {code} and {text:?} from {command}");
-        wait_for(&what, run, |output| output.code == code && output.text.contains(text)).text
+        let is_expected = |output: &Output| output.code == code && output.text.contains(text);
+        wait_for(&what, || self.output(command), is_expected).text
     }
 
-    /// Repeats a command until its result or its error contains a text.
+    /// Waits until the cluster has all its nodes, and no problem.
     #[track_caller]
-    pub fn wait_for_output(&self, command: &str, text: &str) {
-        wait_for_text(command, text, || self.try_run(command).unwrap_or_else(|error| error));
+    pub fn wait_until_healthy(&self) {
+        self.run(&format!("cluster health --nodes {} --wait 60s", self.nodes.len()));
+    }
+
+    /// Waits until each partition of a topic has a leader that responds, after a start or a loss of the quorum.
+    #[track_caller]
+    pub fn wait_for_leaders(&self, topic: &str) {
+        self.retry_until(&format!("topic describe {topic}"), 0, "");
+    }
+
+    /// Waits until a node has printed that clients can connect.
+    #[track_caller]
+    pub fn wait_until_ready(&self, id: usize) {
+        let path = self.directory.0.join(format!("{id}.out"));
+        let read = || std::fs::read_to_string(&path).unwrap();
+        wait_for_text(&format!("node {id}"), "chronik ready", read);
     }
 
     /// Waits until a node has logged a text.

@@ -2,7 +2,6 @@
 
 use super::{
     copy, damage, data, kill_all, log, offline, printed_command, produce, records, roles, start,
-    wait_until_healthy,
 };
 use crate::program::Cluster;
 use crate::wait::wait_for;
@@ -11,13 +10,13 @@ const ELECTED: &str = "leader election of the metadata quorum finished";
 
 /// Creates `late-topic` with 10 records, and adds 100 to `orders`.
 fn write_more(cluster: &Cluster, replicas: usize) {
-    cluster.run(&format!("topic create late-topic -p 1 -r {replicas} --if-missing"));
+    cluster.run(&format!("topic create late-topic -p 1 -r {replicas}"));
     produce(cluster, "late-topic", 10, 1);
     produce(cluster, "orders", 100, 1);
 }
 
 fn assert_complete(cluster: &Cluster) {
-    wait_until_healthy(cluster);
+    cluster.wait_until_healthy();
     assert_eq!((records(cluster, "orders"), records(cluster, "late-topic")), (200, 10));
 }
 
@@ -32,14 +31,14 @@ fn assert_votes(cluster: &mut Cluster, id: usize) {
     cluster.wait_for_log(id, "this node votes again");
     let (leader, ..) = roles(cluster);
     cluster.kill(leader);
-    cluster.run("topic create after-failover -p 1 -r 2 --if-missing");
+    cluster.run("topic create after-failover -p 1 -r 2");
 }
 
 #[test]
 fn a_voter_that_has_skipped_entries_waits_for_the_one_that_has_them() {
     let mut cluster = start("abstain-wait", &[]);
     cluster.kill(3);
-    cluster.run_until("partition list --under-replicated", "orders");
+    cluster.wait_for_output("partition list --under-replicated", "orders");
     write_more(&cluster, 2);
     kill_all(&mut cluster);
     skip_entry(&cluster, 2);
@@ -80,7 +79,7 @@ fn a_follower_with_a_restored_disk_abstains_and_catches_up() {
     cluster.kill(follower);
     copy(&disk, &backup);
     cluster.start_node(follower, &[]);
-    wait_until_healthy(&cluster);
+    cluster.wait_until_healthy();
     write_more(&cluster, 3);
     cluster.kill(follower);
     copy(&backup, &disk);
@@ -139,9 +138,9 @@ fn a_leader_gets_no_majority_from_a_voter_that_abstains_and_health_has_the_remed
 fn a_recovery_keeps_the_records_that_only_the_abstaining_voter_has() {
     let mut cluster = start("abstain-records", &[]);
     cluster.run("partition move orders:0 --to 3,1,2 --yes");
-    wait_until_healthy(&cluster);
+    cluster.wait_until_healthy();
     cluster.kill(3);
-    cluster.run_until("partition list --under-replicated", "orders");
+    cluster.wait_for_output("partition list --under-replicated", "orders");
     write_more(&cluster, 2);
     kill_all(&mut cluster);
     skip_entry(&cluster, 2);
@@ -153,7 +152,7 @@ fn a_recovery_keeps_the_records_that_only_the_abstaining_voter_has() {
     kill_all(&mut cluster);
     cluster.run(&format!("{command} {}", offline(3)));
     (1..=3).for_each(|id| cluster.start_node(id, &[]));
-    wait_until_healthy(&cluster);
+    cluster.wait_until_healthy();
     assert_eq!(records(&cluster, "orders"), 200);
 }
 
@@ -161,7 +160,7 @@ fn a_recovery_keeps_the_records_that_only_the_abstaining_voter_has() {
 fn a_voter_that_knows_only_one_other_learns_of_the_third() {
     let mut cluster = start("abstain-grown", &[]);
     cluster.kill(1);
-    cluster.run_until("partition list --under-replicated", "orders");
+    cluster.wait_for_output("partition list --under-replicated", "orders");
     write_more(&cluster, 2);
     kill_all(&mut cluster);
     // The first entry of the log has the voters.
@@ -179,15 +178,16 @@ fn a_voter_that_knows_only_one_other_learns_of_the_third() {
 #[test]
 fn the_only_voter_continues_after_a_skip() {
     let mut cluster = Cluster::start_single("abstain-single", &[]);
-    cluster.run("topic create orders -p 1 -r 1 --if-missing");
+    cluster.run("topic create orders -p 1 -r 1");
     produce(&cluster, "orders", 100, 1);
     write_more(&cluster, 1);
     cluster.kill(1);
     skip_entry(&cluster, 1);
     cluster.start_node(1, &["min.insync.replicas=1"]);
-    cluster.run_until("events", "cleanup-paused exists");
+    cluster.wait_until_ready(1);
+    cluster.wait_for_output("events", "cleanup-paused exists");
     std::fs::remove_file(data(&cluster, 1).join("cleanup-paused")).unwrap();
-    wait_until_healthy(&cluster);
+    cluster.wait_until_healthy();
     assert_eq!(records(&cluster, "orders"), 200);
     assert!(!cluster.run("topic list").contains("late-topic"));
 }

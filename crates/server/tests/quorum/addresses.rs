@@ -3,7 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 
-use super::{copy, data, kill_all, log, produce, records, roles, start, wait_until_healthy};
+use super::{copy, data, kill_all, log, produce, records, roles, start};
 use crate::program::{Cluster, free_port};
 use crate::wait::{TIMEOUT, wait_for};
 
@@ -35,7 +35,7 @@ fn assert_no_contact(listeners: &[TcpListener]) {
 fn a_cluster_starts_with_new_addresses_and_never_contacts_the_old_ones() {
     let mut cluster = start("moved", &[]);
     cluster.add_broker();
-    cluster.run("topic create wide -p 4 -r 4 --if-missing");
+    cluster.run("topic create wide -p 4 -r 4");
     kill_all(&mut cluster);
     // Other nodes reach a node that is only a broker at its port for clients.
     let old = cluster.ports.iter().map(|&(client, node)| if node == 0 { client } else { node });
@@ -48,7 +48,7 @@ fn a_cluster_starts_with_new_addresses_and_never_contacts_the_old_ones() {
     start_broker(&mut cluster);
     wait_until_serving(&cluster, 4);
     assert_no_contact(&old);
-    wait_until_healthy(&cluster);
+    cluster.wait_until_healthy();
     produce(&cluster, "wide", 10, 1);
     assert_eq!((records(&cluster, "orders"), records(&cluster, "wide")), (100, 10));
     assert_no_contact(&old[..3]);
@@ -62,7 +62,7 @@ fn a_broker_that_keeps_its_address_follows_controllers_that_have_moved() {
     cluster.ports[..3].iter_mut().for_each(|ports| ports.1 = free_port());
     (1..=3).for_each(|id| cluster.start_node(id, &[]));
     start_broker(&mut cluster);
-    wait_until_healthy(&cluster);
+    cluster.wait_until_healthy();
     assert_eq!(records(&cluster, "orders"), 100);
 }
 
@@ -76,15 +76,15 @@ fn copies_of_the_disks_leave_the_original_cluster_alone() {
         copy(&data(&original, id), &data(&copied, id));
         original.start_node(id, &[]);
     }
-    wait_until_healthy(&original);
+    original.wait_until_healthy();
     (1..=3).for_each(|id| copied.start_node(id, &[]));
     (1..=3).for_each(|id| wait_until_serving(&copied, id));
-    wait_until_healthy(&copied);
+    copied.wait_until_healthy();
     produce(&copied, "orders", 10, 1);
     let (_, _, [follower, _]) = roles(&original);
     original.kill(follower);
     original.start_node(follower, &[]);
-    wait_until_healthy(&original);
+    original.wait_until_healthy();
     assert_eq!((records(&original, "orders"), records(&copied, "orders")), (100, 110));
 
     // One copy has the voters of the original in its configuration.
@@ -92,13 +92,13 @@ fn copies_of_the_disks_leave_the_original_cluster_alone() {
     original.kill(follower);
     copy(&data(&original, follower), &data(&copied, follower));
     original.start_node(follower, &[]);
-    wait_until_healthy(&original);
+    original.wait_until_healthy();
     let own = copied.ports[follower - 1];
     copied.ports.clone_from(&original.ports);
     copied.ports[follower - 1] = own;
     copied.start_node(follower, &[]);
     let address = format!("127.0.0.1:{}", original.ports[follower - 1].1);
     copied.wait_for_log(follower, &format!("node {follower} still responds at {address}"));
-    original.run("topic create later -p 1 -r 3 --if-missing");
-    wait_until_healthy(&original);
+    original.run("topic create later -p 1 -r 3");
+    original.wait_until_healthy();
 }

@@ -6,7 +6,6 @@ use std::net::TcpStream;
 
 use super::{
     damage, data, kill_all, log, offline, printed_command, produce, records, roles, start,
-    wait_until_healthy,
 };
 use crate::program::{Cluster, free_port};
 
@@ -26,7 +25,7 @@ fn flush(cluster: &Cluster, id: usize) {
     assert!(response.contains("flushed"), "{response}");
 }
 
-/// Creates `late-topic`, and damages its entry in a segment of node `id`.
+/// Creates `late-topic` if it is missing, and damages its entry in a segment of node `id`.
 fn damage_segment(cluster: &Cluster, id: usize, replicas: usize) {
     cluster.run(&format!("topic create late-topic -p 1 -r {replicas} --if-missing"));
     // All replicas have applied the entry when they have a record.
@@ -41,7 +40,7 @@ fn damage_segment(cluster: &Cluster, id: usize, replicas: usize) {
 }
 
 fn assert_complete(cluster: &Cluster) {
-    wait_until_healthy(cluster);
+    cluster.wait_until_healthy();
     assert_eq!(records(cluster, "orders"), 100);
     assert!(cluster.run("topic list").contains("late-topic"));
     assert_eq!(cluster.run("partition verify"), "");
@@ -52,10 +51,10 @@ fn verify_and_the_scrubber_repair_the_metadata_of_the_controller() {
     let mut cluster = start("metadata-damage", &[FLUSH]);
     let (leader, _, [follower, _]) = roles(&cluster);
     damage_segment(&cluster, leader, 3);
-    let found = cluster.try_run("partition verify").unwrap();
+    let found = cluster.run("partition verify");
     assert!(found.contains("__chronik_metadata") && found.contains("repaired"), "{found}");
     assert!(damage(&data(&cluster, leader).join("metadata-snapshots"), "checkpoint", "orders"));
-    assert!(cluster.try_run("partition verify").unwrap().contains("repaired"));
+    assert!(cluster.run("partition verify").contains("repaired"));
 
     cluster.kill(follower);
     fs::remove_dir_all(data(&cluster, follower)).unwrap();
@@ -80,7 +79,7 @@ fn a_node_that_starts_with_damage_gets_the_metadata_from_the_others() {
 
     // A repair writes a snapshot, and purges the log.
     damage_segment(&cluster, 3, 3);
-    assert!(cluster.try_run("partition verify").unwrap().contains("repaired"));
+    assert!(cluster.run("partition verify").contains("repaired"));
     produce(&cluster, "late-topic", 1, 1);
     let snapshots = data(&cluster, 3).join("metadata-snapshots");
     cluster.kill(3);
@@ -89,7 +88,7 @@ fn a_node_that_starts_with_damage_gets_the_metadata_from_the_others() {
     cluster.wait_for_log(3, "this node votes again");
     assert_complete(&cluster);
 
-    cluster.run("topic create last-topic -p 1 -r 3 --if-missing");
+    cluster.run("topic create last-topic -p 1 -r 3");
     flush(&cluster, 3);
     // The journal has the result of the flush when it has a later record.
     produce(&cluster, "last-topic", 1, 1);
@@ -103,7 +102,7 @@ fn a_node_that_starts_with_damage_gets_the_metadata_from_the_others() {
 #[test]
 fn a_single_node_with_damage_prints_a_remedy_that_keeps_the_earlier_topics() {
     let mut cluster = Cluster::start_single("metadata-single", &[FLUSH]);
-    cluster.run("topic create orders -p 1 -r 1 --if-missing");
+    cluster.run("topic create orders -p 1 -r 1");
     produce(&cluster, "orders", 100, 1);
     damage_segment(&cluster, 1, 1);
     cluster.kill(1);
@@ -112,7 +111,7 @@ fn a_single_node_with_damage_prints_a_remedy_that_keeps_the_earlier_topics() {
     cluster.kill(1);
     cluster.run(&format!("{} {}", printed_command(&log(&cluster, 1)), offline(1)));
     cluster.start_node(1, &["min.insync.replicas=1"]);
-    wait_until_healthy(&cluster);
+    cluster.wait_until_healthy();
     assert_eq!(records(&cluster, "orders"), 100);
     assert_eq!(cluster.run("partition verify"), "");
 }
@@ -125,8 +124,8 @@ fn the_only_voter_gets_its_metadata_back_from_a_broker() {
     cluster.nodes.push(None);
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[1].0);
     cluster.start_node(2, &["process.roles=broker", &listeners, &voter]);
-    wait_until_healthy(&cluster);
-    cluster.run("topic create orders -p 1 -r 2 --if-missing");
+    cluster.wait_until_healthy();
+    cluster.run("topic create orders -p 1 -r 2");
     produce(&cluster, "orders", 100, 1);
     damage_segment(&cluster, 1, 2);
     kill_all(&mut cluster);

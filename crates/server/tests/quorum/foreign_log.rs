@@ -24,8 +24,8 @@ fn brokers_keep_their_metadata_log_until_the_right_disk_is_back() {
         cluster.nodes.push(None);
         start(&mut cluster, id);
     }
-    cluster.run("cluster health --nodes 3 --wait 40s");
-    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.wait_until_healthy();
+    cluster.run("topic create orders -p 1 -r 3");
     cluster.run("produce orders first");
 
     // Node 2 keeps running, and node 3 starts meanwhile.
@@ -33,9 +33,10 @@ fn brokers_keep_their_metadata_log_until_the_right_disk_is_back() {
     [1, 3].into_iter().for_each(|id| cluster.kill(id));
     fs::rename(&mount, &disk).unwrap();
     [1, 3].into_iter().for_each(|id| start(&mut cluster, id));
+    cluster.wait_until_ready(1);
     let controller = format!("--bootstrap 127.0.0.1:{}", cluster.ports[0].0);
     for topic in 0..30 {
-        cluster.run(&format!("{controller} topic create foreign-{topic} -r 1 --if-missing"));
+        cluster.run(&format!("{controller} topic create foreign-{topic} -r 1"));
     }
     [2, 3].into_iter().for_each(|id| cluster.wait_for_log(id, "#two-metadata-logs"));
     cluster.wait_for_log(1, "has another metadata log than node");
@@ -44,10 +45,10 @@ fn brokers_keep_their_metadata_log_until_the_right_disk_is_back() {
     fs::remove_dir_all(&mount).unwrap();
     fs::rename(&disk, &mount).unwrap();
     start(&mut cluster, 1);
-    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.wait_until_healthy();
     cluster.kill(2);
     start(&mut cluster, 2);
-    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.wait_until_healthy();
     assert!(!cluster.run("topic list").contains("foreign"));
     assert_eq!(cluster.run("consume orders --all"), "first\n");
 }

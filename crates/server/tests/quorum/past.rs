@@ -12,15 +12,16 @@ fn voters_that_have_joined_start_without_their_bootstrap_server() {
         cluster.ports.push((free_port(), free_port()));
         cluster.nodes.push(None);
         cluster.start_node(id, &joining);
-        cluster.run_until("cluster voters -f %{node}", &id.to_string());
+        cluster.wait_for_output("cluster voters -f %{node}", &id.to_string());
     }
-    wait_until_healthy(&cluster);
-    cluster.run("topic create orders -p 1 -r 3 -c min.insync.replicas=2 --if-missing");
+    cluster.wait_until_healthy();
+    cluster.run("topic create orders -p 1 -r 3 -c min.insync.replicas=2");
     produce(&cluster, "orders", 100, 1);
 
     kill_all(&mut cluster);
     cluster.start_node(2, &joining);
     cluster.start_node(3, &joining);
+    cluster.wait_for_leaders("orders");
     assert_eq!(records(&cluster, "orders"), 100);
     produce(&cluster, "orders", 1, 1);
 }
@@ -31,13 +32,12 @@ fn a_growing_quorum_is_healthy_and_names_the_voters_that_have_not_joined() {
     cluster.stop(1);
     cluster.ports.extend([(free_port(), free_port()), (free_port(), free_port())]);
     cluster.start_node(1, &[]);
-    cluster
-        .run_until("cluster health", "Notice: The metadata quorum lacks the vote of nodes 2 and 3");
-    cluster.run_until_failure(
-        "cluster can-stop 1 --allow-unavoidable",
-        10,
-        "Start the missing nodes",
+    cluster.retry_until(
+        "cluster health",
+        0,
+        "Notice: The metadata quorum lacks the vote of nodes 2 and 3",
     );
+    cluster.retry_until("cluster can-stop 1 --allow-unavoidable", 10, "Start the missing nodes");
 }
 
 #[test]
@@ -50,13 +50,14 @@ fn the_replacement_of_a_removed_voter_votes_after_the_printed_command() {
     cluster.run("cluster remove 3 --wait");
     fs::remove_dir_all(data(&cluster, 3)).unwrap();
     cluster.start_node(3, &[]);
+    cluster.wait_until_ready(3);
     cluster.run("topic alter orders -r 3");
 
-    let health = cluster.run_until_failure("cluster health", 10, "survives no failure");
-    cluster.run_until_failure("cluster can-stop 1 --allow-unavoidable", 10, "cluster voters add 3");
+    let health = cluster.retry_until("cluster health", 10, "survives no failure");
+    cluster.retry_until("cluster can-stop 1 --allow-unavoidable", 10, "cluster voters add 3");
     let remedy = health.lines().find(|line| line.contains("cluster voters add")).unwrap();
     cluster.run(remedy.strip_prefix("  $ chronik ").unwrap());
-    wait_until_healthy(&cluster);
+    cluster.wait_until_healthy();
 
     cluster.kill(1);
     produce(&cluster, "orders", 1, 1);

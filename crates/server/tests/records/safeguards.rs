@@ -130,7 +130,7 @@ fn new_topics_and_single_replicas_are_named() {
     assert!(!shell.run("chronik produce t x").contains("Created"));
 
     let cluster = Cluster::start("single-replica", &[]);
-    cluster.run_until("topic create safe -r 3 --dry-run", "3 replicas");
+    cluster.expect("topic create safe -r 3 --dry-run", 0, "3 replicas");
     let warnings =
         |arguments| String::from_utf8(cluster.command(arguments).output().unwrap().stderr).unwrap();
     assert!(

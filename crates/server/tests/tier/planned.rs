@@ -63,7 +63,7 @@ fn groups_are_restored_without_members_into_a_cluster_that_was_asked_about_them(
         command.stdout(Stdio::null()).stderr(Stdio::null()).spawn_guarded()
     };
     let members = [join(&["-g", "billing"]), join(&["--share", "workers"])];
-    old.wait_for("group list | grep -c Stable", "2");
+    old.retry_until("group list | grep -c Stable", "2");
     old.run("tier sync");
     drop(members);
 
@@ -83,10 +83,10 @@ fn a_topic_becomes_compacted_and_stays_in_the_backup() {
     let old = start(&store, "compacted");
     old.run("produce orders -k a 1 && chronik produce prices -k a 1 && chronik tier sync");
     old.run("config set cluster log.cleanup.policy=compact");
-    old.wait_for("tier status prices", "Set cleanup.policy on the topic itself");
+    old.retry_until("tier status prices", "Set cleanup.policy on the topic itself");
     old.run("config set topic/prices cleanup.policy=compact");
     old.run("config unset cluster log.cleanup.policy");
-    old.wait_for("tier status prices -f json", "\"mode\": \"backup\"");
+    old.retry_until("tier status prices -f json", "\"mode\": \"backup\"");
     old.run("produce prices -k b 2");
     let new = move_to_new(&store, &old, "compacted-new");
     assert_eq!(new.run("consume prices --all -q"), "1\n2\n");
@@ -94,7 +94,7 @@ fn a_topic_becomes_compacted_and_stays_in_the_backup() {
     let remedy = "topic trim orders -p 0 --before 1";
     new.expect("config set topic/orders cleanup.policy=compact", 1, remedy);
     new.run(&format!("{remedy} --yes && chronik config set topic/orders cleanup.policy=compact"));
-    new.wait_for("tier status orders -f json", "\"mode\": \"backup\"");
+    new.retry_until("tier status orders -f json", "\"mode\": \"backup\"");
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn deleted_records_do_not_empty_the_backup_of_a_topic_that_was_compacted() {
     // The upload that replaces the backup takes some seconds.
     old.run("config set cluster remote.log.manager.copy.max.bytes.per.second=4000");
     old.run("config set topic/prices cleanup.policy=delete");
-    old.wait_for("tier status prices -f json", "\"mode\": \"tiered\"");
+    old.retry_until("tier status prices -f json", "\"mode\": \"tiered\"");
     old.run("topic trim prices -p 0 --before 1 --yes");
 
     old.expect("tier status prices -f json", 0, "\"tier_end\": 2");
@@ -118,16 +118,16 @@ fn records_that_have_left_the_disk_prevent_compaction_and_say_so() {
     let store = Store::new("not-compacted");
     let site = store.start("not-compacted", &[BACKUP]);
     site.run("topic create orders -c local.retention.ms=1 && chronik produce orders -k a 1");
-    site.wait_for("tier status orders -f json", "\"local_start\": 1");
+    site.retry_until("tier status orders -f json", "\"local_start\": 1");
     site.expect("config set topic/orders cleanup.policy=compact", 1, "local.retention.ms=-2");
     site.run("config set topic/orders local.retention.ms=-2 cleanup.policy=compact");
-    site.wait_for("cluster health", "are not compacted");
+    site.retry_until("cluster health", "are not compacted");
     site.expect("tier status", 0, "before offset 1 are only in the object store");
 
     site.run("config set topic/orders cleanup.policy=delete");
     site.run("produce orders -k b 2 && chronik topic trim orders -p 0 --before 1 --yes");
     site.run("config set topic/orders cleanup.policy=compact");
-    site.wait_for("tier status orders -f json", "\"mode\": \"backup\"");
+    site.retry_until("tier status orders -f json", "\"mode\": \"backup\"");
     site.run("cluster health --wait 40s");
     assert_eq!(move_to_new(&store, &site, "trimmed").run("consume orders --all -q"), "2\n");
 }
@@ -160,7 +160,7 @@ fn a_verification_and_a_dry_run_find_a_missing_file_of_a_table() {
     let store = Store::new("table-file");
     let old = start(&store, "table-file");
     old.run("topic create events -c table.enable=true -c table.commit.interval.ms=1000 && chronik produce events x");
-    old.wait_for("tier verify", "1 file of 1 table");
+    old.retry_until("tier verify", "1 file of 1 table");
     old.run(&format!("tier sync && find {:?} -name '*.parquet' -delete", store.0.0));
 
     old.expect("tier verify", 1, ".parquet is missing");

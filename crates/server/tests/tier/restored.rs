@@ -58,7 +58,7 @@ fn after_a_claim_an_emptied_store_has_a_whole_backup_again() {
     old.run("produce orders < <(seq 110)");
     wait_for_backup(&old);
     fs::rename(store.0.0.join(cluster_id(&old)), store.0.0.join("removed")).unwrap();
-    old.wait_for("tier status", "chronik tier claim");
+    old.retry_until("tier status", "chronik tier claim");
     old.run("tier claim --yes");
     let expected = old.records("orders") + &old.records("prices");
     let new = restore(&store, old, "refilled");
@@ -130,7 +130,7 @@ fn a_restore_names_a_missing_object_of_a_backup_and_can_do_without_it() {
     assert_eq!(new.run("consume prices --all -q -f '%o %k,'"), "0 tea,1 milk,");
     new.expect("produce prices -k salt 1", 0, "offset 3");
     new.expect("consume orders -g billing -n 1 --from start", 0, "a");
-    new.wait_for("tier verify", "No fault");
+    new.retry_until("tier verify", "No fault");
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn an_erased_value_leaves_the_backup() {
     old.run("produce people -k ann private && chronik produce people -k bob kept");
     wait_for_uploads(&old);
     old.run("produce people -k ann --tombstone");
-    old.wait_for("produce people -k other x > /dev/null 2>&1; chronik consume people --all | grep -c private", "0");
+    old.retry_until("produce people -k other x > /dev/null 2>&1; chronik consume people --all | grep -c private", "0");
     wait_for_catalog(&old);
     let records = restore(&store, old, "erased-new").records("people");
     assert!(records.contains("kept") && !records.contains("private"), "{records}");
@@ -192,7 +192,7 @@ fn a_transaction_whose_marker_missed_the_backup_is_complete_in_a_mirror() {
 
     let standby = Site::start("tier-markers-standby", &[]);
     standby.run(&format!("mirror create old --from {}", new.node.address));
-    standby.wait_for("consume orders --all --committed", "later");
+    standby.retry_until("consume orders --all --committed", "later");
     standby.run("mirror failover old --yes");
     for site in [new, standby] {
         assert_eq!(site.run("consume orders --all --committed -q"), "committed\nlater\n");
@@ -203,7 +203,7 @@ fn a_transaction_whose_marker_missed_the_backup_is_complete_in_a_mirror() {
 fn a_copy_with_a_backup_becomes_compacted_with_its_source() {
     let source = Site::start("tier-policy-source", &[]);
     let store = Store::new("policy");
-    let local = store.start("policy", &[BACKUP, "log.cleaner.backoff.ms=100"]);
+    let local = store.start_with_short_timers("policy", &[BACKUP, "log.cleaner.backoff.ms=100"]);
     source.run("produce people -k ann private");
     local.run(&format!("mirror create old --from {}", source.node.address));
     let mode = |mode: &'static str| {
@@ -220,7 +220,7 @@ fn a_copy_with_a_backup_becomes_compacted_with_its_source() {
     source.run("produce people -k ann --tombstone");
     wait_for_status(&local, mode("backup"));
     let write = format!("-b {} produce people -k other x > /dev/null 2>&1", source.node.address);
-    local.wait_for(&format!("{write}; chronik consume people --all | grep -c private"), "0");
+    local.retry_until(&format!("{write}; chronik consume people --all | grep -c private"), "0");
 }
 
 /// Waits until the topic `orders` has this many offsets in the store, and none on disk.
@@ -312,7 +312,7 @@ fn the_markers_among_lost_offsets_are_replaced() {
 
     let standby = Site::start("tier-lost-markers-standby", &[]);
     standby.run(&format!("mirror create old --from {}", site.node.address));
-    standby.wait_for("consume orders --all --committed", "committed");
+    standby.retry_until("consume orders --all --committed", "committed");
     for site in [site, standby] {
         assert_eq!(site.run("consume orders --all --committed -q"), "committed\n");
     }
@@ -335,12 +335,12 @@ fn a_backup_follows_a_trimmed_start() {
 fn a_partition_that_cannot_become_compacted_ends_no_backup() {
     let source = Site::start("tier-mixed-source", &[]);
     let store = Store::new("mixed");
-    let local = store.start("mixed", &[BACKUP, "log.local.retention.ms=1"]);
+    let local = store.start_with_short_timers("mixed", &[BACKUP, "log.local.retention.ms=1"]);
     source.run("topic create orders -p 2 -c segment.ms=1 && chronik produce orders -p 0 -k a 1");
     local.run(&format!("mirror create old --from {}", source.node.address));
     wait_for_tier(&local, 1);
     source.run("topic alter orders -c cleanup.policy=compact --yes");
-    local.wait_for("mirror status old", "The source now compacts the topic");
+    local.retry_until("mirror status old", "The source now compacts the topic");
     local.run("mirror failover old --yes && chronik topic alter orders -c retention.ms=9d");
     local.run("produce orders -p 0 -k b 2 && chronik produce orders -p 1 -k c 3");
     let new = restore(&store, local, "mixed-new");

@@ -13,7 +13,10 @@ const LATE_UPLOADS: [&str; 3] =
 const VALUES: &str = "--all -q -f '%o %s,'";
 
 fn with_orders(store: &Store, name: &str) -> Site {
-    let site = store.start(name, &LATE_UPLOADS);
+    add_orders(store.start(name, &LATE_UPLOADS))
+}
+
+fn add_orders(site: Site) -> Site {
     site.run("topic create orders -c retention.ms=30d && chronik produce orders < <(seq 5)");
     site.run("consume orders -g billing -n 3 --from start");
     site
@@ -48,7 +51,7 @@ fn a_protected_topic_is_neither_deleted_nor_trimmed() {
     site.run(
         "topic create plain --if-missing && chronik config set cluster deletion.protection=true",
     );
-    site.wait_for("topic delete plain --dry-run", "deletion.protection");
+    site.expect("topic delete plain --dry-run", 1, "deletion.protection");
     site.run(
         "topic alter plain -c deletion.protection=false --yes && chronik topic delete plain --yes",
     );
@@ -235,7 +238,7 @@ fn the_records_of_a_trim_return_under_another_name() {
 #[test]
 fn a_deletion_with_a_failed_store_names_the_offsets_that_cannot_return() {
     let store = Store::new("failed");
-    let site = with_orders(&store, "failed");
+    let site = add_orders(store.start_with_short_timers("failed", &LATE_UPLOADS));
     site.run("tier sync && chronik produce orders < <(seq 6 8)");
 
     let away = store.0.0.with_extension("away");
@@ -246,7 +249,8 @@ fn a_deletion_with_a_failed_store_names_the_offsets_that_cannot_return() {
     fs::rename(&away, &store.0.0).unwrap();
 
     assert_eq!(json(&site, "topic list --deleted")[0]["missing"][0]["first"], 5);
-    site.wait_for("topic restore orders --yes", "Restored orders.");
+    site.retry_until("topic restore orders --dry-run", "Nothing was changed.");
+    site.expect("topic restore orders --yes", 0, "Restored orders.");
     assert_eq!(site.run(&format!("consume orders {VALUES}")), "0 1,1 2,2 3,3 4,4 5,");
 }
 
