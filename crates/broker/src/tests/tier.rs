@@ -25,7 +25,9 @@ use chronik_tier::catalog::Catalog;
 use chronik_tier::{CauseKind, names};
 use chronik_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Timestamp, TopicPartition};
 
-use crate::testing::{Cluster, append_together, batch, content, eventually, replicated, send};
+use crate::testing::{
+    Cluster, append_together, batch, content, eventually, replicated, send, wait_for,
+};
 
 const OFTEN: Duration = Duration::from_millis(10);
 const NEVER: Duration = Duration::from_secs(3_600);
@@ -251,8 +253,18 @@ pub(crate) async fn each_replica_reads_old_records_from_the_tier() {
 #[tokio::test]
 pub(crate) async fn a_store_that_fails_loses_no_record_and_resets_no_consumer() {
     let test = Test::start(&[1], NEVER, &[NO_LOCAL_RECORDS]).await;
-    let uploaded = test.upload().await;
-    eventually("local retention", || test.local_start(1) == uploaded).await;
+    let uploaded = test.append().await;
+    // Each fault ends the wait, so that a mutation fails the test before its time limit.
+    let has_fault = || {
+        test.local_start(1).0 > test.pointer().end
+            || test.causes().contains(&CauseKind::DamagedObject)
+    };
+    let is_done = || test.local_start(1) == uploaded && test.pointer().end == uploaded.0;
+    let observe = async || (has_fault(), is_done());
+    let (has_fault, _) =
+        wait_for("local retention", observe, |(fault, done)| *fault || *done).await;
+    assert!(!has_fault);
+
     test.set_outage(true);
     let end = test.append().await;
     let store = &test.cluster.broker(1).features.store;
