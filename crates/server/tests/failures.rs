@@ -1,5 +1,6 @@
 //! Failures of processes in a cluster.
 
+use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
 
 use crate::{process::SpawnGuarded as _, program::Cluster};
@@ -44,8 +45,10 @@ fn a_command_sees_the_previous_change_at_a_node_that_was_behind() {
         cluster.run(&format!("{} quota set user/u{round} request_percentage=1", at(controller)));
 
         // The node receives the command and the change at the same time.
-        let mut list = cluster.command(&format!("{} quota list", at(follower)));
-        let list = list.stdout(Stdio::piped()).spawn_guarded();
+        let mut list = cluster.command(&format!("{} -v quota list", at(follower)));
+        let mut list = list.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn_guarded();
+        let mut steps = BufReader::new(list.stderr.take().unwrap()).lines().map(Result::unwrap);
+        assert!(steps.any(|step| step.contains("connected")));
         kill_process(process, Signal::CONT).unwrap();
 
         let listed = String::from_utf8(list.wait_with_output().unwrap().stdout).unwrap();
