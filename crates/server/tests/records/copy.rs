@@ -140,7 +140,11 @@ fn the_retries_of_a_refused_copy_add_no_duplicates() {
     );
 
     shell.expect("chronik topic copy t u -g c", 9, "begins at t-1 offset 0");
-    shell.expect("chronik topic copy t u -g c", 1, ".key != null");
+    // The refusal can end an attempt before it has copied all of the other partition. Each such attempt copies a record.
+    let attempt = |_| shell.node.shell("chronik topic copy t u -g c", &shell.directory.0);
+    let refused = (0..50).map(attempt).find(|output| output.code != 9).unwrap();
+    assert!(refused.code == 1 && refused.text.contains(".key != null"), "{refused:?}");
+
     shell.run("chronik topic copy t u -g c --filter '.key != null'");
     assert_eq!(shell.run("chronik consume u --all | wc -l"), "50\n");
 }
