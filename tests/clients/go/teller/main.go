@@ -1,4 +1,4 @@
-// Teller on franz-go: executes the orders of `orders` in transactions. See tests/transactions/bank.py.
+// Teller on franz-go: executes the orders of `orders` in transactions. See tests/transactions/test_bank.py.
 //
 //	teller BOOTSTRAP TRANSACTIONAL_ID classic|consumer
 package main
