@@ -123,14 +123,14 @@ fn the_records_of_the_last_node_are_read_as_an_incomplete_result() {
     }
 
     let command = "consume orders --all --timeout 2s";
-    let output = cluster.run_until_failure(command, 9, "The end of 1 partition is unknown");
+    let output = cluster.retry_until(command, 9, "The end of 1 partition is unknown");
     assert!(output.starts_with("first\n"), "{output}");
 
     let command = "consume orders --from 150 --to end --timeout 2s";
-    let output = cluster.run_until_failure(command, 9, "The end of 1 partition is unknown");
+    let output = cluster.expect(command, 9, "The end of 1 partition is unknown");
     assert!(!output.contains("The end is used"), "{output}");
 
     let command = "consume orders --from 2100-01-01 --to end --timeout 2s";
-    let output = cluster.run_until_failure(command, 9, "the result is incomplete");
+    let output = cluster.expect(command, 9, "the result is incomplete");
     assert!(!output.contains("first"), "{output}");
 }
