@@ -52,14 +52,10 @@ pub(crate) fn check_configs(
             };
             schema_topic::check_configs(image, name, topic.partitions.len(), configs)
         }
-        ConfigResource::Broker(id) => {
+        // The node that forwards the change checks the ID, because the image has no controllers.
+        ConfigResource::Broker(_) => {
             check_broker_configs(options, &changed(), true)?;
-            check_caching_level(image, configs)?;
-            if image.broker(*id).is_none() {
-                let message = format!("No node with id {id} found.");
-                return Err(ApiError::new(ErrorCode::BrokerIdNotRegistered, message));
-            }
-            Ok(())
+            check_caching_level(image, configs)
         }
         ConfigResource::DefaultBroker => {
             check_broker_configs(options, &changed(), false)?;

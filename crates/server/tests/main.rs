@@ -57,6 +57,7 @@ mod records;
 mod repair;
 mod retention;
 mod schema_tools;
+mod separate_controllers;
 mod setup_slips;
 mod startup;
 mod support;

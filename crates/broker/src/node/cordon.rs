@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use chronik_metadata::{ConfigResource, MetadataImage};
+use chronik_controller::CORDON_LEVEL;
+use chronik_metadata::{ConfigResource, MetadataImage, RECORD_VERSION};
+use chronik_types::BrokerId;
 
 use crate::Broker;
 
@@ -23,18 +25,51 @@ fn dynamic_value(broker: &Broker, image: &MetadataImage) -> Option<String> {
     image.configs(&ConfigResource::Broker(broker.options.node_id)).get(KEY).cloned()
 }
 
-/// Passes the effective value to the storage.
-pub(crate) fn apply(broker: &Broker, image: &MetadataImage) {
+/// The directories that the effective value names.
+fn cordoned_dirs(broker: &Broker, image: &MetadataImage) -> Vec<PathBuf> {
     let configured = || broker.options.static_configs.get(KEY).cloned();
     let value = dynamic_value(broker, image).or_else(configured).unwrap_or_default();
 
     let mut cordoned: Vec<PathBuf> = broker.options.log_dirs.clone();
     cordoned.retain(|dir| entries(&value).any(|entry| names(entry, dir)));
-    broker.storage.cordon(&cordoned);
+    cordoned
+}
+
+/// Passes the effective value to the storage.
+pub(crate) fn apply(broker: &Broker, image: &MetadataImage) {
+    broker.storage.cordon(&cordoned_dirs(broker, image));
+}
+
+/// After a change of the settings, waits until the controller knows whether this broker takes new replicas. It learns that
+/// from the next heartbeat, and would meanwhile place the client's next topic here.
+pub(crate) async fn await_controller(broker: &Broker) {
+    if broker.image().feature(RECORD_VERSION) < Some(CORDON_LEVEL) {
+        return;
+    }
+
+    let mut committed = broker.committed.clone();
+    let is_known = committed.wait_for(|committed| {
+        let own = committed.image.broker(broker.options.node_id);
+        let cordoned = cordoned_dirs(broker, &committed.image);
+        own.is_none_or(|own| own.cordoned == (cordoned.len() == broker.options.log_dirs.len()))
+    });
+    // The change itself has succeeded, whatever happens to the heartbeats.
+    let _ = tokio::time::timeout(broker.options.cluster.session_timeout, is_known).await;
+}
+
+/// Why this node cannot accept `value` for `node`, if it cannot. It does not know the directories of another one.
+pub(crate) fn invalid_entry_for(broker: &Broker, node: BrokerId, value: &str) -> Option<String> {
+    if node == broker.options.node_id {
+        return invalid_entry(broker, value);
+    }
+    let directory = entries(value).find(|entry| *entry != ALL)?;
+    Some(format!(
+        "Only broker {node} can check the entry {directory} of {KEY}. Send the change to it."
+    ))
 }
 
 /// Why `value` is wrong, if it is. An entry that is stored already can name a directory that was removed since.
-pub(crate) fn invalid_entry(broker: &Broker, value: &str) -> Option<String> {
+fn invalid_entry(broker: &Broker, value: &str) -> Option<String> {
     let stored = dynamic_value(broker, &broker.image()).unwrap_or_default();
     let dirs = &broker.options.log_dirs;
     let is_known = |entry: &str| {

@@ -1,5 +1,6 @@
 //! Automatic topic creation: the topics of the cluster itself, and those that it needs for clients.
 
+use std::str::FromStr;
 use std::time::Duration;
 
 use chronik_controller::{CreatableTopic, CreateTopics, Request, Response};
@@ -25,15 +26,25 @@ pub async fn create_topic(core: &Core, name: &str, (key, value): (&str, &str)) {
     create(core, CreatableTopic { configs, ..with_defaults(core, name.to_owned()) }).await;
 }
 
+/// A topic with the defaults that the file of this broker sets. As in Kafka, the controller supplies the others.
 pub fn with_defaults(core: &Core, name: String) -> CreatableTopic {
     let topic_id = TopicId(core.env.rng.uuid());
     CreatableTopic {
         name,
         topic_id,
-        num_partitions: -1,
-        replication_factor: -1,
+        num_partitions: configured(core, "num.partitions").unwrap_or(-1),
+        replication_factor: configured_replication_factor(core).unwrap_or(-1),
         ..Default::default()
     }
+}
+
+/// `default.replication.factor`, if the file of this broker sets it.
+pub fn configured_replication_factor(core: &Core) -> Option<i16> {
+    configured(core, "default.replication.factor")
+}
+
+fn configured<T: FromStr>(core: &Core, key: &str) -> Option<T> {
+    core.options.static_configs.get(key)?.trim().parse().ok()
 }
 
 async fn create(core: &Core, topic: CreatableTopic) {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use chronik_client::{Client, Error, LeaderEpochs, Metadata, Rejection, Topic, Topics};
 use chronik_config_keys::ConfigMap;
 use chronik_controller::{CopiedTopic, MirrorChange, is_compacted};
+use chronik_core::controller::auto_create::configured_replication_factor;
 use chronik_core::controller::client::split_by_weight;
 use chronik_metadata::record::MirrorState;
 use chronik_metadata::{MetadataImage, Mirror, TopicMirror};
@@ -25,7 +26,6 @@ const TOPIC: i8 = 2;
 /// Kafka's source of a value that the topic has.
 const TOPIC_CONFIG: i8 = 1;
 const TOPICS_PER_REQUEST: usize = 500;
-const REPLICATION_FACTOR: &str = "default.replication.factor";
 /// The replication factor that stands for the default of this cluster.
 const DEFAULT_REPLICAS: i16 = -1;
 
@@ -213,10 +213,10 @@ fn change(
     // default is a single replica, which few topics of a cluster have.
     let replicas =
         topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(1);
-    let replication_factor = match local {
-        Some(_) => 0,
-        None if core.options.static_configs.contains_key(REPLICATION_FACTOR) => DEFAULT_REPLICAS,
-        None => {
+    let replication_factor = match (local, configured_replication_factor(core)) {
+        (Some(_), _) => 0,
+        (None, Some(configured)) => configured,
+        (None, None) => {
             i16::try_from(replicas.min(image.brokers().count()).max(1)).unwrap_or(DEFAULT_REPLICAS)
         }
     };

@@ -102,7 +102,7 @@ pub(crate) async fn incremental(
     IncrementalAlterConfigsResponse { responses, ..Default::default() }
 }
 
-/// Forwards the changes to the controller. Rejects changes for other brokers, and an adoption without its checks.
+/// Forwards the changes to the controller. Rejects changes for the wrong node, and an adoption without its checks.
 async fn alter<C>(
     ctx: &RequestContext,
     resources: Vec<(ResourceName, Vec<C>)>,
@@ -117,11 +117,11 @@ async fn alter<C>(
         let unknown_dir = || {
             let (_, value) =
                 changes.iter().map(name_and_value).find(|(name, _)| *name == cordon::KEY)?;
-            let is_own = resource.resource_type == BROKER && !resource.name.is_empty();
-            cordon::invalid_entry(broker, value.as_deref().filter(|_| is_own)?)
+            cordon::invalid_entry_for(broker, node_of(&resource)?, value.as_deref()?)
         };
-        match another_broker(broker, &resource).or_else(adoption).or_else(unknown_dir) {
-            Some(reason) => rejected.push((resource, ErrorCode::InvalidRequest, Some(reason))),
+        let invalid = || Some((ErrorCode::InvalidRequest, adoption().or_else(unknown_dir)?));
+        match wrong_node(ctx, &resource).or_else(invalid) {
+            Some((code, reason)) => rejected.push((resource, code, Some(reason))),
             None => accepted.push((resource, changes)),
         }
     }
@@ -140,16 +140,36 @@ async fn alter<C>(
             names.into_iter().map(|resource| (resource, code, None)).collect()
         }
     };
+
+    let is_own_change = |(resource, code, _): &ResourceResult| {
+        *code == ErrorCode::None && node_of(resource) == Some(broker.options.node_id)
+    };
+    if altered.iter().any(is_own_change) {
+        cordon::await_controller(broker).await;
+    }
     rejected.into_iter().chain(altered).collect()
 }
 
-/// The error message if `resource` is another broker. A broker accepts changes only to its own
-/// configuration, because only it can validate the values.
-fn another_broker(broker: &Broker, resource: &ResourceName) -> Option<String> {
-    let BrokerId(own) = broker.options.node_id;
-    let id = resource.name.parse::<i32>().ok().filter(|_| resource.resource_type == BROKER)?;
-    (id != own)
-        .then(|| format!("Unexpected broker id, expected {own} or empty string, but received {id}"))
+/// The node whose configuration `resource` is.
+fn node_of(resource: &ResourceName) -> Option<BrokerId> {
+    resource.name.parse().ok().filter(|_| resource.resource_type == BROKER).map(BrokerId)
+}
+
+/// The error if `resource` is a node that cannot be changed here. As in Kafka, a broker accepts changes only to its own
+/// configuration. A controller accepts them for each node, so that a setting that stops a broker can be removed.
+fn wrong_node(ctx: &RequestContext, resource: &ResourceName) -> Option<(ErrorCode, String)> {
+    let broker = &ctx.broker;
+    let own = broker.options.node_id;
+    let id = node_of(resource).filter(|id| *id != own)?;
+    if !broker.is_controller_listener(&ctx.connection.listener.name) {
+        let text =
+            format!("Unexpected broker id, expected {own} or empty string, but received {id}");
+        return Some((ErrorCode::InvalidRequest, text));
+    }
+
+    let is_member = || broker.metadata.members().iter().any(|member| member.node_id == id);
+    let is_known = broker.image().broker(id).is_some() || is_member();
+    (!is_known).then(|| (ErrorCode::BrokerIdNotRegistered, format!("No node with id {id} found.")))
 }
 
 /// The error message if the changes give the topic of the schema registry to the registry.

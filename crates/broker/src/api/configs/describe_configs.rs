@@ -116,10 +116,9 @@ fn describe(
             let empty = ConfigMap::new();
             let layers = broker_layers.layers(&empty);
             let keys = keys::broker_keys().filter(|key| requested(key.name));
-            let described = |key: &'static keys::ConfigKey| {
-                entry(&layers.broker_value(key), !key.scope.is_dynamic(), details)
-            };
-            Ok(keys.map(described).collect())
+            let values =
+                keys.map(|key| layers.broker_value(key)).filter(|value| !is_unset_throttle(value));
+            Ok(values.map(|value| entry(&value, !value.key.scope.is_dynamic(), details)).collect())
         }
         BROKER_LOGGER => {
             this_broker(broker, name)?;
@@ -141,6 +140,16 @@ fn describe(
             format!("Unsupported resource type: {other}"),
         )),
     }
+}
+
+/// Kafka lists a throttle only while it is set. After its deletion, Cruise Control waits until it has vanished.
+fn is_unset_throttle(value: &Effective<'_>) -> bool {
+    const THROTTLES: [&str; 3] = [
+        "leader.replication.throttled.rate",
+        "follower.replication.throttled.rate",
+        "replica.alter.log.dirs.io.max.bytes.per.second",
+    ];
+    value.source == ConfigSource::Default && THROTTLES.contains(&value.key.name)
 }
 
 fn unknown_topic(name: &str) -> RequestError {

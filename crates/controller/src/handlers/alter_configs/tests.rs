@@ -148,11 +148,6 @@ fn invalid_changes_fail_with_kafkas_errors_and_change_nothing() {
             "INVALID_REQUEST: Invalid negative broker ID.",
         ),
         (
-            resource(4, "5"),
-            &[(SET, "log.retention.ms", Some("1"))],
-            "BROKER_ID_NOT_REGISTERED: No node with id 5 found.",
-        ),
-        (
             resource(4, "1"),
             &[(SET, "num.partitions", Some("1"))],
             "INVALID_REQUEST: Cannot update these configs dynamically: Set(num.partitions)",

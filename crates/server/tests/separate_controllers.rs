@@ -1,0 +1,154 @@
+//! Settings of brokers whose controllers are separate nodes, with files of their own.
+
+use chronik_protocol::messages::*;
+use chronik_types::ErrorCode;
+
+use crate::support::{Cluster, Node, multi_threaded};
+use crate::wait::wait_for_async;
+
+const BROKER: i8 = 4;
+const SET: i8 = 0;
+const DELETE: i8 = 1;
+
+/// Lets a broker create a topic for a client. Returns the number of replicas of each partition.
+async fn create_automatically(broker: &Node, name: &'static str) -> Vec<usize> {
+    let topic = MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
+    let request = MetadataRequest {
+        topics: Some(vec![topic]),
+        allow_auto_topic_creation: true,
+        ..Default::default()
+    };
+    let replicas = async || -> Vec<usize> {
+        let response = broker.call(12, &request).await;
+        response.topics[0].partitions.iter().map(|state| state.replica_nodes.len()).collect()
+    };
+    wait_for_async("the topic", replicas, |replicas| !replicas.is_empty()).await
+}
+
+#[test]
+fn an_automatic_topic_has_the_defaults_of_its_broker_or_else_of_the_controller() {
+    multi_threaded(async {
+        let mut cluster = Cluster::of(1, "controller", &[]).await;
+        cluster.stop_node(1).await;
+        cluster.add(1, "controller", &["num.partitions=2"]).await;
+        cluster.add(2, "broker", &["num.partitions=3", "default.replication.factor=2"]).await;
+        cluster.add(3, "broker", &[]).await;
+
+        assert_eq!(create_automatically(cluster.node(2), "of-the-broker").await, [2, 2, 2]);
+        assert_eq!(create_automatically(cluster.node(3), "of-the-controller").await, [1, 1]);
+        cluster.stop().await;
+    });
+}
+
+/// Sets or deletes a key of node `id`, over a listener of `node`.
+async fn alter(
+    (node, listener): (&Node, &str),
+    id: i32,
+    key: &'static str,
+    value: Option<&'static str>,
+) -> Option<ErrorCode> {
+    let change = IncrementalAlterConfigsAlterableConfig {
+        name: key.into(),
+        config_operation: if value.is_some() { SET } else { DELETE },
+        value: value.map(Into::into),
+    };
+    let resource = IncrementalAlterConfigsResource {
+        resource_type: BROKER,
+        resource_name: id.to_string().into(),
+        configs: vec![change],
+    };
+    let request =
+        IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+    let response = node.call_on(listener, 1, &request).await.unwrap();
+    ErrorCode::from_code(response.responses[0].error_code)
+}
+
+async fn value_of((node, listener): (&Node, &str), key: &'static str) -> Option<String> {
+    let resource = DescribeConfigsResource {
+        resource_type: BROKER,
+        resource_name: node.id.to_string().into(),
+        configuration_keys: Some(vec![key.into()]),
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    let response = node.call_on(listener, 4, &request).await.unwrap();
+    response.results[0].configs.first()?.value.as_deref().map(str::to_owned)
+}
+
+#[test]
+fn a_controller_changes_the_settings_of_controllers_and_of_stopped_brokers() {
+    multi_threaded(async {
+        let (key, accepted) = ("max.connections", Some(ErrorCode::None));
+        let mut cluster = Cluster::of(3, "controller", &[]).await;
+        cluster.add(4, "broker", &[]).await;
+        let broker = (cluster.node(4), "PLAINTEXT");
+        let default = value_of(broker, key).await;
+        assert_eq!(alter(broker, 4, key, Some("77")).await, accepted);
+        assert_eq!(alter(broker, 1, key, Some("77")).await, Some(ErrorCode::InvalidRequest));
+        cluster.stop_node(4).await;
+
+        let controller = (cluster.node(1), "CONTROLLER");
+        for id in 1..=3 {
+            assert_eq!(alter(controller, id, key, Some("88")).await, accepted, "{id}");
+        }
+        assert_eq!(value_of(controller, key).await.as_deref(), Some("88"));
+        assert_eq!(alter(controller, 4, key, None).await, accepted);
+        assert_eq!(alter(controller, 9, key, None).await, Some(ErrorCode::BrokerIdNotRegistered));
+        let unchecked = alter(controller, 4, "cordoned.log.dirs", Some("/data")).await;
+        assert_eq!(unchecked, Some(ErrorCode::InvalidRequest));
+
+        cluster.add(4, "broker", &[]).await;
+        assert_eq!(value_of((cluster.node(4), "PLAINTEXT"), key).await, default);
+        cluster.stop().await;
+    });
+}
+
+#[test]
+fn a_throttle_is_described_only_while_it_is_set() {
+    multi_threaded(async {
+        let mut cluster = Cluster::of(1, "controller", &[]).await;
+        cluster.add(2, "broker", &[]).await;
+        let broker = (cluster.node(2), "PLAINTEXT");
+
+        for key in [
+            "leader.replication.throttled.rate",
+            "follower.replication.throttled.rate",
+            "replica.alter.log.dirs.io.max.bytes.per.second",
+        ] {
+            for value in [Some("123"), None] {
+                assert_eq!(alter(broker, 2, key, value).await, Some(ErrorCode::None));
+                assert_eq!(value_of(broker, key).await.as_deref(), value, "{key}");
+            }
+        }
+        cluster.stop().await;
+    });
+}
+
+#[test]
+fn the_next_topic_respects_a_cordon_and_its_end() {
+    multi_threaded(async {
+        let mut cluster = Cluster::of(1, "controller", &[]).await;
+        cluster.add(2, "broker", &[]).await;
+        let broker = (cluster.node(2), "PLAINTEXT");
+
+        for (value, expected) in
+            [(Some("*"), ErrorCode::InvalidReplicationFactor), (None, ErrorCode::None)]
+        {
+            assert_eq!(alter(broker, 2, "cordoned.log.dirs", value).await, Some(ErrorCode::None));
+
+            let topic = CreatableTopic {
+                name: "orders".into(),
+                num_partitions: 1,
+                replication_factor: 1,
+                ..Default::default()
+            };
+            let request = CreateTopicsRequest {
+                topics: vec![topic],
+                timeout_ms: 30_000,
+                validate_only: false,
+            };
+            let created = cluster.node(2).call(7, &request).await;
+            assert_eq!(ErrorCode::from_code(created.topics[0].error_code), Some(expected));
+        }
+        cluster.stop().await;
+    });
+}
