@@ -11,6 +11,7 @@ pub(crate) mod background;
 pub(crate) mod broker_lifecycle;
 mod connect;
 pub(crate) mod cordon;
+pub(crate) mod dir_names;
 mod directory_list;
 mod dynamic_config;
 pub(crate) mod feature_levels;

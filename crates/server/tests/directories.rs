@@ -480,7 +480,7 @@ fn a_node_whose_file_cordons_all_directories_gets_no_topics() {
     let create = || node.shell("chronik topic create orders", &machine.0.0);
     assert!(create().text.contains("cordoned"));
     machine.run(&node, "chronik config set broker/1 cordoned.log.dirs=a --yes");
-    wait_for("the node takes replicas", create, |output| output.code == 0);
+    machine.run(&node, "chronik topic create orders");
 }
 
 #[test]
@@ -492,4 +492,30 @@ fn a_quiet_node_ends_when_its_directory_or_journal_is_unmounted() {
         machine.shell(&format!("mv {mount} disk; mkdir {mount}"));
         wait_until("the node ends", || TcpStream::connect(&node.address).is_err());
     }
+}
+
+#[test]
+fn relative_directories_are_listed_as_absolute_ones_and_have_both_names() {
+    let directory = Directory::new("relative-dirs");
+    let mut program = Command::new(env!("CARGO_BIN_EXE_chronik"));
+    program.env_clear().current_dir(&directory.0);
+    let settings =
+        ["listeners=PLAINTEXT://127.0.0.1:0", "admin.listener=", "schema.registry.listener="];
+    let node = Node::start_command(&mut program, "./one,two".as_ref(), &settings);
+    let run = |command: &str| {
+        let output = node.shell(&format!("chronik {command}"), &directory.0);
+        assert_eq!(output.code, 0, "{command}: {}", output.text);
+        output.text
+    };
+    let absolute = |name| directory.0.canonicalize().unwrap().join(name).display().to_string();
+    run("produce orders first");
+
+    for (target, listed) in [("two", "two"), ("./one", "one"), (&absolute("two"), "two")] {
+        run(&format!("partition move-dir orders --node 1 --to {target} --wait"));
+        let dirs = run("partition dirs orders");
+        assert!(dirs.contains(&absolute(listed)), "{target}: {dirs}");
+    }
+
+    run("partition drain-dir two --node 1 --yes");
+    assert!(run("partition dirs orders").contains(&absolute("one")));
 }

@@ -94,7 +94,7 @@ fn a_controller_changes_the_settings_of_controllers_and_of_stopped_brokers() {
         assert_eq!(alter(controller, 4, key, None).await, accepted);
         assert_eq!(alter(controller, 9, key, None).await, Some(ErrorCode::BrokerIdNotRegistered));
         let unchecked = alter(controller, 4, "cordoned.log.dirs", Some("/data")).await;
-        assert_eq!(unchecked, Some(ErrorCode::InvalidRequest));
+        assert_eq!(unchecked, Some(ErrorCode::InvalidConfig));
 
         cluster.add(4, "broker", &[]).await;
         assert_eq!(value_of((cluster.node(4), "PLAINTEXT"), key).await, default);
@@ -149,6 +149,23 @@ fn the_next_topic_respects_a_cordon_and_its_end() {
             let created = cluster.node(2).call(7, &request).await;
             assert_eq!(ErrorCode::from_code(created.topics[0].error_code), Some(expected));
         }
+        cluster.stop().await;
+    });
+}
+
+#[test]
+fn keys_of_a_listener_are_described_without_their_secrets() {
+    multi_threaded(async {
+        let limit = "listener.name.plaintext.max.connections";
+        let password = "listener.name.plaintext.ssl.truststore.password";
+        let mut cluster = Cluster::of(1, "controller", &[]).await;
+        cluster.add(2, "broker", &[&format!("{limit}=66"), &format!("{password}=secret")]).await;
+        let broker = (cluster.node(2), "PLAINTEXT");
+
+        assert_eq!(value_of(broker, password).await, None);
+        assert_eq!(value_of(broker, limit).await.as_deref(), Some("66"));
+        assert_eq!(alter(broker, 2, limit, Some("77")).await, Some(ErrorCode::None));
+        assert_eq!(value_of(broker, limit).await.as_deref(), Some("77"));
         cluster.stop().await;
     });
 }

@@ -4,9 +4,10 @@ use std::path::{Path, PathBuf};
 
 use chronik_controller::CORDON_LEVEL;
 use chronik_metadata::{ConfigResource, MetadataImage, RECORD_VERSION};
-use chronik_types::BrokerId;
+use chronik_types::{BrokerId, ErrorCode};
 
 use crate::Broker;
+use crate::node::dir_names;
 
 pub(crate) const KEY: &str = "cordoned.log.dirs";
 /// The entry for all directories.
@@ -17,7 +18,7 @@ fn entries(value: &str) -> impl Iterator<Item = &str> {
 }
 
 fn names(entry: &str, dir: &Path) -> bool {
-    entry == ALL || Path::new(entry) == dir
+    entry == ALL || dir_names::is_name_of(Path::new(entry), dir)
 }
 
 /// The value that is set for this broker in the image.
@@ -57,15 +58,19 @@ pub(crate) async fn await_controller(broker: &Broker) {
     let _ = tokio::time::timeout(broker.options.cluster.session_timeout, is_known).await;
 }
 
-/// Why this node cannot accept `value` for `node`, if it cannot. It does not know the directories of another one.
-pub(crate) fn invalid_entry_for(broker: &Broker, node: BrokerId, value: &str) -> Option<String> {
+/// The error if this node cannot accept `value` for `node`. It does not know the directories of another one, so as in
+/// Kafka, it can only remove entries there.
+pub(crate) fn refusal(broker: &Broker, node: BrokerId, value: &str) -> Option<(ErrorCode, String)> {
     if node == broker.options.node_id {
-        return invalid_entry(broker, value);
+        return Some((ErrorCode::InvalidRequest, invalid_entry(broker, value)?));
     }
-    let directory = entries(value).find(|entry| *entry != ALL)?;
-    Some(format!(
-        "Only broker {node} can check the entry {directory} of {KEY}. Send the change to it."
-    ))
+
+    let configs = broker.image().configs(&ConfigResource::Broker(node));
+    let stored = configs.get(KEY).map_or("", String::as_str);
+    let added = entries(value).find(|entry| !entries(stored).any(|stored| stored == *entry))?;
+    let text =
+        format!("Only broker {node} can add {added} to {KEY}. Send the change to that broker.");
+    Some((ErrorCode::InvalidConfig, text))
 }
 
 /// Why `value` is wrong, if it is. An entry that is stored already can name a directory that was removed since.

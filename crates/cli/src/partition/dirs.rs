@@ -181,9 +181,16 @@ async fn nodes(client: &Client, only: Option<i32>) -> Result<Vec<i32>> {
     }
 }
 
-/// The data directory of a node that a user has named.
+/// The data directory of a node that a user has named. A node lists a relative path of its `log.dirs` as an absolute one.
 fn directory<'d>(dirs: &'d [Directory], node: i32, path: &str) -> Result<&'d Directory> {
-    dirs.iter().find(|dir| Path::new(&dir.path) == Path::new(path)).ok_or_else(|| {
+    let named = Path::new(path);
+    let end = named.strip_prefix(".").unwrap_or(named);
+    let exact = dirs.iter().find(|dir| Path::new(&dir.path) == named);
+    let with_end: Vec<&Directory> =
+        dirs.iter().filter(|dir| Path::new(&dir.path).ends_with(end)).collect();
+    let is_unique = with_end.len() == 1 && !end.as_os_str().is_empty();
+
+    exact.or(with_end.first().copied().filter(|_| is_unique)).ok_or_else(|| {
         let failure =
             Failure::new(Exit::NotFound, format!("node {node} has no data directory {path}"));
         let paths: Vec<_> = dirs.iter().map(|dir| &*dir.path).collect();

@@ -12,6 +12,7 @@ use chronik_protocol::messages::{
 };
 use chronik_types::{ErrorCode, TopicPartition};
 
+use crate::node::dir_names;
 use crate::request::context::RequestContext;
 
 /// Handles AlterReplicaLogDirs. The response does not wait for the moves; DescribeLogDirs shows them.
@@ -51,9 +52,8 @@ async fn request_move(
     target: &Path,
 ) -> Result<(), ErrorCode> {
     let broker = &ctx.broker;
-    if !broker.options.log_dirs.iter().any(|dir| dir == target) {
-        return Err(ErrorCode::LogDirNotFound);
-    }
+    let configured = broker.options.log_dirs.iter().find(|dir| dir_names::is_name_of(target, dir));
+    let target = configured.ok_or(ErrorCode::LogDirNotFound)?;
     let image = broker.image();
     let topic = image.topic_named(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let state = topic.partitions.get(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
@@ -69,7 +69,7 @@ async fn request_move(
     let tp = TopicPartition { topic_id: topic.id, partition };
     let storage = broker.storage.clone();
     let topic = topic.name.clone();
-    let target = target.to_owned();
+    let target = target.clone();
     let requested = chronik_env::blocking(move || storage.request_dir_move(tp, &topic, &target));
     let requested = requested.await;
 

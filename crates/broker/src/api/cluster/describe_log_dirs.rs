@@ -12,6 +12,7 @@ use chronik_protocol::messages::{
 use chronik_types::{ErrorCode, TopicPartition};
 
 use crate::Broker;
+use crate::node::dir_names;
 use crate::request::context::RequestContext;
 
 /// The requested partitions, by topic.
@@ -43,7 +44,7 @@ pub(crate) async fn handle(
         };
         results.push(DescribeLogDirsResult {
             error_code: code.code(),
-            log_dir: dir.display().to_string().into(),
+            log_dir: dir_names::listed(dir).display().to_string().into(),
             topics,
             total_bytes,
             usable_bytes,

@@ -117,10 +117,10 @@ async fn alter<C>(
         let unknown_dir = || {
             let (_, value) =
                 changes.iter().map(name_and_value).find(|(name, _)| *name == cordon::KEY)?;
-            cordon::invalid_entry_for(broker, node_of(&resource)?, value.as_deref()?)
+            cordon::refusal(broker, node_of(&resource)?, value.as_deref()?)
         };
-        let invalid = || Some((ErrorCode::InvalidRequest, adoption().or_else(unknown_dir)?));
-        match wrong_node(ctx, &resource).or_else(invalid) {
+        let invalid_adoption = || Some((ErrorCode::InvalidRequest, adoption()?));
+        match wrong_node(ctx, &resource).or_else(invalid_adoption).or_else(unknown_dir) {
             Some((code, reason)) => rejected.push((resource, code, Some(reason))),
             None => accepted.push((resource, changes)),
         }

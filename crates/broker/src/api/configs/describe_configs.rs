@@ -1,5 +1,6 @@
 //! DescribeConfigs: effective values with their sources and synonyms.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chronik_config_keys as keys;
@@ -118,7 +119,9 @@ fn describe(
             let keys = keys::broker_keys().filter(|key| requested(key.name));
             let values =
                 keys.map(|key| layers.broker_value(key)).filter(|value| !is_unset_throttle(value));
-            Ok(values.map(|value| entry(&value, !value.key.scope.is_dynamic(), details)).collect())
+            let entries = values.map(|value| entry(&value, !value.key.scope.is_dynamic(), details));
+            let of_listeners = broker_layers.listener_entries(details);
+            Ok(entries.chain(of_listeners.filter(|entry| requested(&entry.name))).collect())
         }
         BROKER_LOGGER => {
             this_broker(broker, name)?;
@@ -193,6 +196,26 @@ impl BrokerLayers {
         }
     }
 
+    /// The keys that are set with the prefix of a listener, which the table of keys does not list.
+    fn listener_entries(
+        &self,
+        details: Details,
+    ) -> impl Iterator<Item = DescribeConfigsResourceResult<'static>> {
+        let by_precedence = [
+            (&self.dynamic_broker, ConfigSource::DynamicBroker),
+            (&self.dynamic_default, ConfigSource::DynamicDefault),
+            (&self.static_broker, ConfigSource::StaticBroker),
+        ];
+        let mut by_name: BTreeMap<&str, Vec<(&str, ConfigSource)>> = BTreeMap::new();
+        for (layer, source) in by_precedence {
+            for (name, value) in layer.iter().filter(|(name, _)| keys::listener_key(name).is_some())
+            {
+                by_name.entry(name).or_default().push((value, source));
+            }
+        }
+        by_name.into_iter().filter_map(move |(name, values)| listener_entry(name, &values, details))
+    }
+
     fn layers<'s>(&'s self, topic: &'s ConfigMap) -> Layers<'s> {
         Layers {
             topic,
@@ -227,4 +250,30 @@ fn entry(
         config_type: key.config_type.wire(),
         documentation: details.documentation.then(|| key.doc.into()),
     }
+}
+
+/// `values` are in the order of precedence.
+fn listener_entry(
+    name: &str,
+    values: &[(&str, ConfigSource)],
+    details: Details,
+) -> Option<DescribeConfigsResourceResult<'static>> {
+    let key = keys::broker_key(name)?;
+    let (value, source) = values.first()?;
+    let shown = |value: &str| (!key.is_sensitive()).then(|| value.to_owned().into());
+    let synonyms = values.iter().map(|(value, source)| DescribeConfigsSynonym {
+        name: name.to_owned().into(),
+        value: shown(value),
+        source: source.wire(),
+    });
+    Some(DescribeConfigsResourceResult {
+        name: name.to_owned().into(),
+        value: shown(value),
+        read_only: !key.scope.is_dynamic(),
+        config_source: source.wire(),
+        is_sensitive: key.is_sensitive(),
+        synonyms: if details.synonyms { synonyms.collect() } else { Vec::new() },
+        config_type: key.config_type.wire(),
+        documentation: details.documentation.then(|| key.doc.into()),
+    })
 }

@@ -25,6 +25,9 @@ const EARLIEST_LOCAL: (i64, i16) = (-4, 8);
 const LATEST_TIERED: (i64, i16) = (-5, 9);
 const EARLIEST_PENDING_UPLOAD: (i64, i16) = (-6, 11);
 
+/// The replica ID of tools that ask a follower about its own log.
+const DEBUGGING_REPLICA: i32 = -2;
+
 /// The first version with the leader epoch in the response.
 const WITH_LEADER_EPOCH: i16 = 4;
 
@@ -47,6 +50,7 @@ pub(crate) async fn handle<'r>(
             *times_named.entry((topic.name.clone(), part.partition_index)).or_default() += 1;
         }
     }
+    let is_debugging = request.replica_id == DEBUGGING_REPLICA;
     let leader_check = &LeaderCheck::default();
     let mut topics: Vec<ListOffsetsTopicResponse<'r>> = Vec::new();
     let (mut positions, mut searches) = (HashMap::new(), FuturesOrdered::new());
@@ -66,8 +70,12 @@ pub(crate) async fn handle<'r>(
             });
             let name: &str = &topic.name;
             searches.push_back(async move {
-                let found =
-                    async { find_confirmed(ctx, leader_check, name, part, isolation?).await };
+                let found = async {
+                    match (is_debugging, part.timestamp) {
+                        (true, LATEST | EARLIEST) => find_in_replica(ctx, name, part),
+                        _ => find_confirmed(ctx, leader_check, name, part, isolation?).await,
+                    }
+                };
                 (position, response(ctx.version, part.partition_index, found.await))
             });
             if searches.len() >= SEARCHES_AT_ONCE {
@@ -96,6 +104,21 @@ fn add(
 type Found = (Offset, Timestamp, LeaderEpoch);
 
 const NOT_FOUND: Found = (Offset::UNKNOWN, Timestamp::NONE, LeaderEpoch::NONE);
+
+/// The start or the end of this broker's log, whether it leads or follows, with the records that are not committed yet.
+fn find_in_replica(
+    ctx: &RequestContext,
+    topic: &str,
+    part: &ListOffsetsPartition,
+) -> Result<Found, ErrorCode> {
+    let found = ctx.broker.partitions.replica_by_name(topic, part.partition_index);
+    let partition = found.map_err(|error| error.code)?;
+    partition.check_epoch(LeaderEpoch(part.current_leader_epoch))?;
+    partition.check_readable()?;
+
+    let offset = if part.timestamp == LATEST { partition.log.end() } else { partition.log_start() };
+    Ok((offset, Timestamp::NONE, partition.epoch_for_clients(offset)))
+}
 
 /// As [`find`], but an error if a successor of this leader could give another answer.
 async fn find_confirmed(

@@ -44,3 +44,25 @@ async fn offsets_of_a_partition_without_log_are_listed_without_opening_it() {
     assert_eq!(list(&cluster, 1, LATEST, -1).await, Ok((1, 0)));
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_tells_its_own_offsets_to_a_debugging_replica() {
+    let cluster = Cluster::start(3, Duration::from_secs(300)).await;
+    let tp = TopicPartition { topic_id: cluster.create_topic("t", 1, &[1, 2]), partition: 0 };
+    append(cluster.broker(1), tp, "record").unwrap();
+    replicated(cluster.broker(1), tp, Offset(1)).await;
+
+    let not_a_replica = (ErrorCode::NotLeaderOrFollower.code(), -1);
+    for (broker, timestamp, expected) in
+        [(2, EARLIEST, (0, 0)), (2, LATEST, (0, 1)), (3, LATEST, not_a_replica)]
+    {
+        let partitions = vec![ListOffsetsPartition { timestamp, ..Default::default() }];
+        let topics = vec![ListOffsetsTopic { name: "t".into(), partitions }];
+        let request = ListOffsetsRequest { replica_id: -2, topics, ..Default::default() };
+        let frame = send(cluster.broker(broker), VERSION, &request).await.unwrap();
+        let (_, response) = decode_response::<ListOffsetsRequest<'_>>(&frame, VERSION).unwrap();
+        let found = &response.topics[0].partitions[0];
+        assert_eq!((found.error_code, found.offset), expected);
+    }
+    cluster.stop().await;
+}
