@@ -35,13 +35,17 @@ def has_selected_length(item: pytest.Item) -> bool:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if OPTIONS.test:
-        selected = {item for name in OPTIONS.test for item in named(items, name)}
-    else:
-        selected = set(filter(has_selected_length, items))
+    # Later hooks also run after an unknown name. They must not list or prepare all cases.
+    collected = items.copy()
+    items.clear()
 
-    config.hook.pytest_deselected(items=[item for item in items if item not in selected])
-    items[:] = [item for item in items if item in selected]
+    if OPTIONS.test:
+        selected = {item for name in OPTIONS.test for item in named(collected, name)}
+    else:
+        selected = set(filter(has_selected_length, collected))
+
+    config.hook.pytest_deselected(items=[item for item in collected if item not in selected])
+    items.extend(item for item in collected if item in selected)
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

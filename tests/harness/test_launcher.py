@@ -75,6 +75,13 @@ def test_selection(run, arguments, cases):
     assert [line.partition("::test_")[2] for line in lines if "::" in line] == cases
 
 
+def test_an_unknown_name_selects_no_case(run):
+    succeeded, lines = run("--list", "--test", "unknown")
+
+    assert not succeeded
+    assert [line for line in lines if "::" in line] == []
+
+
 @pytest.mark.parametrize("jobs", ["1", "3"])
 @pytest.mark.parametrize(
     "arguments, last_line",
