@@ -73,7 +73,6 @@ def run_pytest(suite: Path, arguments: Sequence[str]) -> int:
         f"--rootdir={suite}",
         f"--confcutdir={suite}",
         f"--basetemp={folder}",
-        f"--override-ini=tmp_path_retention_policy={'all' if OPTIONS.keep else 'failed'}",
     ]
     if OPTIONS.list:
         common += ["--collect-only", "--quiet", "--override-ini=verbosity_test_cases=-1"]

@@ -1,11 +1,16 @@
 """The pytest plugin of all suites: selection of cases, common fixtures, and the last line."""
 
 import random
+import shutil
 from collections import Counter
+from collections.abc import Generator
+from pathlib import Path
 
 import pytest
 
 from .options import OPTIONS
+
+HAS_FAILED = pytest.StashKey[bool]()
 
 
 def normalized(name: str) -> str:
@@ -52,6 +57,19 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """A case or a fixture with the argument `target` runs once for each `--target`."""
     if "target" in metafunc.fixturenames and OPTIONS.target:
         metafunc.parametrize("target", OPTIONS.target, scope="session")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Function) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Deletes the `tmp_path` of a case that has passed. pytest would also do so after a failed fixture or subtest."""
+    report = yield
+    if report.failed:
+        item.stash[HAS_FAILED] = True
+
+    folder = item.funcargs.get("tmp_path")
+    if report.when == "teardown" and isinstance(folder, Path) and not (OPTIONS.keep or HAS_FAILED in item.stash):
+        shutil.rmtree(folder, ignore_errors=True)
+    return report
 
 
 @pytest.fixture

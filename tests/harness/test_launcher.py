@@ -16,7 +16,8 @@ launcher.main("", python=Path(sys.executable), jobs=1)
 CASES = """
 import pytest
 
-def test_rolling(): pass
+def test_rolling(tmp_path):
+    (tmp_path / "evidence").touch()
 
 @pytest.mark.not_quick
 def test_rolling_secret(): pass
@@ -27,13 +28,15 @@ def test_wrong(tmp_path):
     assert False
 
 @pytest.mark.long
-def test_parts(subtests):
+def test_parts(subtests, tmp_path):
+    (tmp_path / "evidence").touch()
     for number in range(3):
         with subtests.test(str(number)):
             assert number
 
 @pytest.fixture
-def bad_teardown():
+def bad_teardown(tmp_path):
+    (tmp_path / "evidence").touch()
     yield
     assert False
 
@@ -115,9 +118,11 @@ def test_a_parallel_case_that_exits_has_failed(run, tmp_path):
     assert (succeeded, lines[-1]) == (False, "2 passed, 1 failed")
 
 
-def test_files_stay_only_after_a_failure(run, tmp_path):
-    run()
+@pytest.mark.parametrize("jobs", ["1", "3"])
+@pytest.mark.parametrize("case", ["wrong", "parts", "teardown"])
+def test_files_stay_only_after_a_failure(run, tmp_path, jobs, case):
+    run("--jobs", jobs)
     assert list(tmp_path.glob("chronik-*")) == []
 
-    run("--test", "wrong")
-    assert list(tmp_path.glob("chronik-*/*/evidence"))
+    run("--jobs", jobs, "--test", "rolling", "--test", case)
+    assert [path.parent.name for path in tmp_path.glob("chronik-*/*0/evidence")] == [f"test_{case}0"]

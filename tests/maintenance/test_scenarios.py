@@ -65,11 +65,9 @@ def accepted():
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS)
-def test_scenario(scenario, accepted, subtests, tmp_path_factory):
-    # pytest deletes `tmp_path` if only subtests fail.
-    folder = tmp_path_factory.mktemp(scenario)
-    kafka = responses_of_kafka(scenario, folder)
-    chronik = json.loads(run(scenario, "cluster", folder))
+def test_scenario(scenario, accepted, subtests, tmp_path):
+    kafka = responses_of_kafka(scenario, tmp_path)
+    chronik = json.loads(run(scenario, "cluster", tmp_path))
     accepted.compared.add(scenario)
 
     for step in kafka | chronik:

@@ -7,8 +7,6 @@ from sources import TARGET_SETTINGS
 
 
 @pytest.fixture
-def environment(target, tmp_path_factory, request, rng):
-    # pytest deletes `tmp_path` if only the start or the stop of the cluster fails.
-    folder = tmp_path_factory.mktemp(request.node.originalname)
-    with running_cluster(target, folder / "target", TARGET_SETTINGS) as cluster:
-        yield Environment(cluster, folder, rng, OPTIONS.long)
+def environment(target, tmp_path, rng):
+    with running_cluster(target, tmp_path / "target", TARGET_SETTINGS) as cluster:
+        yield Environment(cluster, tmp_path, rng, OPTIONS.long)
