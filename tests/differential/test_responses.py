@@ -66,6 +66,15 @@ def comparison(is_secured):
     return words + [f"--{name}={value}" for name in ("record", "oracle", "show") if (value := getattr(OPTIONS, name))]
 
 
+def run_and_print(words):
+    """Returns the exit code and the last line."""
+    line = ""
+    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True, errors="replace") as process:
+        for line in process.stdout:
+            print(line, end="", flush=True)
+    return process.returncode, line.strip()
+
+
 @pytest.mark.parametrize("is_secured", [False, True], ids=["open", "secured"])
 def test_responses(tmp_path, is_secured):
     chronik = new_broker(Node, tmp_path / "chronik", is_secured)
@@ -79,6 +88,9 @@ def test_responses(tmp_path, is_secured):
             running.enter_context(broker).start()
 
         addresses = [f"--{name}={broker.address}" for name, broker in brokers.items()]
-        code = subprocess.run([*comparison(is_secured), *addresses], check=False).returncode
+        code, last_line = run_and_print([*comparison(is_secured), *addresses])
         assert chronik.alive(), f"Chronik exited during the test:\n{chronik.tail()}"
         assert code == 0, "the responses differ"
+
+    if last_line == "0 passed, 0 failed":
+        pytest.skip("--only selects none of its scenarios")

@@ -82,6 +82,9 @@ def run_pytest(suite: Path, arguments: Sequence[str]) -> int:
     results = plugin.Results()
     parallel = [Parallel(OPTIONS.jobs)] if OPTIONS.jobs > 1 else []
     code = pytest.main([*common, *arguments], plugins=[plugin, results, *parallel])
+    if not code and results.are_all_skipped():
+        print("error: all selected cases were skipped")
+        code = pytest.ExitCode.NO_TESTS_COLLECTED
 
     if (OPTIONS.keep or code) and any(folder.iterdir()):
         print(f"kept: {folder}")

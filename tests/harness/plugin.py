@@ -91,13 +91,20 @@ class Results:
         elif report.when == "call" or not report.passed:
             self.cases[report.nodeid] = report.outcome
 
-    def summary(self, has_failed: bool) -> str:
+    def counts(self) -> Counter[str]:
         counts: Counter[str] = Counter()
         for case, outcome in self.cases.items():
             subtests = self.subtests.get(case, [])
             counts.update(subtests)
             if not subtests or (outcome == "failed" and outcome not in subtests):
                 counts[outcome] += 1
+        return counts
+
+    def are_all_skipped(self) -> bool:
+        return self.counts().keys() == {"skipped"}
+
+    def summary(self, has_failed: bool) -> str:
+        counts = self.counts()
 
         # A run can fail without a failed case: by an error in an import, or by an interruption.
         failed = max(counts["failed"], int(has_failed))

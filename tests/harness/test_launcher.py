@@ -111,6 +111,14 @@ def test_a_file_that_cannot_be_imported_fails_the_run(run, tmp_path, jobs):
     assert (succeeded, lines[-1]) == (False, "0 passed, 1 failed")
 
 
+def test_a_run_that_skips_all_its_cases_fails(run, tmp_path):
+    (tmp_path / "test_skipped.py").write_text("import pytest\ndef test_skipped(): pytest.skip()")
+
+    assert run()[0]
+    succeeded, lines = run("--test", "skipped")
+    assert (succeeded, lines[-1]) == (False, "0 passed, 1 failed, 1 skipped")
+
+
 def test_a_parallel_case_that_exits_has_failed(run, tmp_path):
     (tmp_path / "test_exit.py").write_text("import os\ndef test_exit(): os._exit(0)")
 
