@@ -7,15 +7,13 @@ from adapters.base import closing, drive
 from adapters.confluent import ConfluentConsumerProtocol
 from adapters.waiting import WAIT_S
 from confluent_kafka import ShareConsumer
-from harness import OPTIONS, await_state
+from harness import await_state
 
 from .test_tools import CONSUMER, GROUPS, events, numbers
 
 ALL_GROUPS = "org.apache.kafka.tools.GroupsCommand"
 SHARE_GROUPS = "org.apache.kafka.tools.consumer.group.ShareGroupCommand"
 SHARE_CONSUMER = "org.apache.kafka.tools.consumer.ConsoleShareConsumer"
-# Each call starts a JVM.
-LONG = OPTIONS.long
 
 
 def rows(output, group):
@@ -58,7 +56,7 @@ def test_share_groups(tool, client, topic):
     assert "was successful" in tool(SHARE_GROUPS, "--delete", *this)
 
 
-@pytest.mark.skipif(not LONG, reason="needs --long")
+@pytest.mark.long
 def test_console_consumer_with_the_consumer_protocol(tool, client, topic):
     name = topic()
     numbers(client, name, 10)
@@ -83,7 +81,7 @@ def test_console_consumer_with_the_consumer_protocol(tool, client, topic):
     assert "was successful" in tool(GROUPS, "--delete", *this)
 
 
-@pytest.mark.skipif(not LONG, reason="needs --long")
+@pytest.mark.long
 def test_console_share_consumer(tool, client, topic):
     name = topic()
     numbers(client, name, 3)
@@ -98,7 +96,7 @@ def test_console_share_consumer(tool, client, topic):
     assert "Successful" in tool(SHARE_GROUPS, "--delete-offsets", *this, "--topic", name)
 
 
-@pytest.mark.skipif(not LONG, reason="needs --long")
+@pytest.mark.long
 def test_verifiable_share_consumer_and_the_state_topic(tool, client, topic):
     name = topic()
     numbers(client, name, 100)
