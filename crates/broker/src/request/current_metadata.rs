@@ -18,7 +18,7 @@ use crate::request::context::RequestContext;
 /// The default client ID of the command line. Applications keep their connections, and retry by themselves.
 const COMMAND_CLIENT_ID: &str = "chronik-cli";
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// The time without a further attempt after a timeout, so that commands can examine an outage without delay.
+/// The longest time without a further attempt after a timeout, so that commands can examine an outage without delay.
 const OUTAGE_PAUSE: Duration = Duration::from_secs(5);
 
 /// The attempts of a node to catch up. Connections that arrive during one attempt share the next.
@@ -26,24 +26,28 @@ const OUTAGE_PAUSE: Duration = Duration::from_secs(5);
 pub(crate) struct MetadataCatchUp {
     /// The number of attempts that have begun.
     attempts: AtomicU64,
-    /// The end of the pause after a timeout. Locked during an attempt.
-    paused_until: tokio::sync::Mutex<Monotonic>,
+    /// The end of the last attempt that has failed. Locked during an attempt.
+    failed_at: tokio::sync::Mutex<Option<Monotonic>>,
 }
 
 impl MetadataCatchUp {
     async fn run(&self, core: &Core) {
         let at_arrival = self.attempts.load(Ordering::SeqCst);
-        let mut paused_until = self.paused_until.lock().await;
+        let mut failed_at = self.failed_at.lock().await;
 
         let is_covered = self.attempts.load(Ordering::SeqCst) > at_arrival;
         let has_controller = core.metadata.leadership().leader.is_some();
-        if is_covered || !has_controller || core.now() < *paused_until {
+        // The outage is over when the controller responds to a heartbeat.
+        let is_paused = failed_at.is_some_and(|at| {
+            core.now().since(at) < OUTAGE_PAUSE && core.outdated_image.answered_at() < at
+        });
+        if is_covered || !has_controller || is_paused {
             return;
         }
 
         self.attempts.fetch_add(1, Ordering::SeqCst);
         if core.controller.catch_up(core.after(TIMEOUT)).await.is_err() {
-            *paused_until = core.after(OUTAGE_PAUSE);
+            *failed_at = Some(core.now());
         }
     }
 }

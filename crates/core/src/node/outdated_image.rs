@@ -59,6 +59,11 @@ impl OutdatedImage {
         *self.last_heartbeat.lock() = (now, end);
     }
 
+    /// The time of the last response to a heartbeat.
+    pub fn answered_at(&self) -> Monotonic {
+        self.last_heartbeat.lock().0
+    }
+
     /// A broker with a newer image.
     pub fn source(&self) -> Option<BrokerId> {
         self.evidence.borrow().and_then(|evidence| evidence.source)
@@ -82,8 +87,7 @@ impl Core {
 
     /// Whether the controller has responded to a heartbeat so recently that it has not fenced this broker since.
     pub fn has_recent_heartbeat(&self) -> bool {
-        let (answered_at, _) = *self.outdated_image.last_heartbeat.lock();
-        self.is_recent(answered_at)
+        self.is_recent(self.outdated_image.answered_at())
     }
 
     /// Whether `node` has just confirmed that it has not replaced this broker. Nodes are asked only while heartbeats fail.
