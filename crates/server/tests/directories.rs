@@ -12,7 +12,7 @@ use chronik_protocol::{header, messages::MetadataRequest};
 
 use crate::process::SpawnGuarded as _;
 use crate::program::{Cluster, Directory, Node, free_port};
-use crate::wait::{wait_for, wait_for_text, wait_until};
+use crate::wait::{wait_for_text, wait_until};
 
 /// Records are in segments soon.
 const FLUSH_SOON: &str = "memory.unflushed.bytes=1048576";

@@ -53,7 +53,11 @@ fn a_group_in_use_keeps_its_offsets_but_only_a_declared_user_keeps_its_rights() 
 
     source.run("group delete billing --yes && chronik group delete unused --yes");
     source.run("acl revoke ann && chronik acl revoke bob");
-    local.retry_until("group describe unused | grep -c quiet", "0");
+    let describe = || local.shell("chronik group describe unused");
+    // The group without offsets can expire, which gives the exit code 8.
+    crate::wait::wait_for("the deletion of the offsets", describe, |output| {
+        [0, 8].contains(&output.code) && !output.text.contains("quiet")
+    });
     local.retry_until("acl explain bob read group:billing", "no entry allows it");
     local.expect("group describe billing", 0, "quiet");
     assert!(local.allows("ann read topic:orders") && local.allows("ann read group:billing"));

@@ -141,7 +141,7 @@ fn an_erased_value_leaves_the_backup() {
     old.run("produce people -k ann private && chronik produce people -k bob kept");
     wait_for_uploads(&old);
     old.run("produce people -k ann --tombstone");
-    old.retry_until("produce people -k other x > /dev/null 2>&1; chronik consume people --all | grep -c private", "0");
+    wait_for_erasure(&old, &old);
     wait_for_catalog(&old);
     let records = restore(&store, old, "erased-new").records("people");
     assert!(records.contains("kept") && !records.contains("private"), "{records}");
@@ -219,8 +219,17 @@ fn a_copy_with_a_backup_becomes_compacted_with_its_source() {
     source.run("topic alter people -c cleanup.policy=compact -c segment.ms=1 -c min.cleanable.dirty.ratio=0 -c max.compaction.lag.ms=1 --yes");
     source.run("produce people -k ann --tombstone");
     wait_for_status(&local, mode("backup"));
-    let write = format!("-b {} produce people -k other x > /dev/null 2>&1", source.node.address);
-    local.retry_until(&format!("{write}; chronik consume people --all | grep -c private"), "0");
+    wait_for_erasure(&source, &local);
+}
+
+/// Waits until `reader` does not return the erased value. Further records close the segments that compaction needs.
+#[track_caller]
+fn wait_for_erasure(writer: &Site, reader: &Site) {
+    let records = || {
+        writer.run("produce people -k other x");
+        reader.run("consume people --all")
+    };
+    wait_for("the erasure", records, |records| !records.contains("private"));
 }
 
 /// Waits until the topic `orders` has this many offsets in the store, and none on disk.
