@@ -230,6 +230,7 @@ pub const SOAK: &[Stage] = &[
     suite("keycloak", "tests/keycloak/run", &["programs", "clients", "console", "keycloak"])
         .privileged(),
     Stage::new("macos", 30, "tests/macos"),
+    campaign("kafka-tests", 120, "tests/kafka/run").needs(&["kafka-tests"]).privileged(),
     campaign("tls", 60, "tests/tls/run").needs(&["testssl"]),
     Stage::new(
         "transcripts",
