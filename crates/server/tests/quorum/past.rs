@@ -45,7 +45,8 @@ fn the_replacement_of_a_removed_voter_votes_after_the_printed_command() {
     let mut cluster = start("removed-voter", &[]);
     cluster.kill(3);
     // The failure creates the topic of the events, which can get a replica on any registered node.
-    cluster.wait_for_output("events", "Node 3 was fenced");
+    // A node that was active for only a moment can lack the event of its fencing.
+    cluster.wait_for_output("events", "Node 3 does not respond");
     cluster.run("cluster drain 3 --wait --reduce-replicas");
     cluster.run("cluster remove 3 --wait");
     fs::remove_dir_all(data(&cluster, 3)).unwrap();
