@@ -69,6 +69,7 @@ fn the_last_minute_of_a_failed_node_is_shown() {
     cluster.run("produce orders value");
     // The rebalance creates the event log.
     cluster.run("consume orders -g billing --from start -n 1");
+    cluster.retry_until("why latency --since 1h", 0, "");
     let has_minute = |output: &String| {
         let diagnosis: Value = serde_json::from_str(output).unwrap();
         let minute = &diagnosis["history"]["summaries"]["3"][0];
