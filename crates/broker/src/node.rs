@@ -24,6 +24,7 @@ pub(crate) mod measurements;
 pub(crate) mod meta_properties;
 pub(crate) mod metadata_log;
 mod mount_watch;
+pub(crate) mod planned_dirs;
 pub(crate) mod primary_directory;
 mod reserve;
 pub(crate) mod reserved_topics;

@@ -450,7 +450,8 @@ impl Cluster {
 
     pub fn delete_topic(&self, name: &str) {
         let topic = TopicReference { name: Some(name.to_owned()), ..TopicReference::default() };
-        let request = Request::DeleteTopics(DeleteTopics { topics: vec![topic], client: None });
+        let request =
+            Request::DeleteTopics(DeleteTopics { topics: vec![topic], ..Default::default() });
         let response = self.controller.handle(request);
         assert!(matches!(response, Response::DeleteTopics(Ok(_))), "{response:?}");
     }
@@ -579,6 +580,7 @@ async fn quorum_of_one(env: &Env, storage: &Volume, options: &Options) -> Metada
         snapshots: SnapshotSettings::default(),
         voters: vec![me],
         voters_are_configured: true,
+        bound_address: None,
         discovery: None,
         given_up: Vec::new(),
         decision: BootstrapDecision {

@@ -270,6 +270,9 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     without_effect::reject_dangerous(&mut values);
     let node_id = quorum::node_id(&mut values);
     let roles = quorum::roles(&mut values);
+    if !roles.controller {
+        without_effect::report_keys_of_controllers(&mut values);
+    }
     let quorum = quorum::parse(&mut values);
     let own_voter = quorum.voters.iter().find(|voter| voter.id == node_id);
     let own_voter = own_voter.map(|voter| voter.address.clone());

@@ -10,7 +10,7 @@ use chronik_config_keys::{
     ConfigKey, ConfigMap, DynamicScope, Layers, WriteCaching, broker_key, listener_key,
     validate_group_configs, validate_topic_configs,
 };
-use chronik_metadata::{ConfigResource, MetadataImage};
+use chronik_metadata::{ConfigResource, MetadataImage, RECORD_VERSION, RELEASE_14_LEVEL};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
@@ -54,11 +54,12 @@ pub(crate) fn check_configs(
         }
         // The node that forwards the change checks the ID, because the image has no controllers.
         ConfigResource::Broker(_) => {
-            check_broker_configs(options, &changed(), true)?;
+            check_broker_configs(&changed(), true)?;
+            check_static_values_for_old_brokers(options, image, &changed())?;
             check_caching_level(image, configs)
         }
         ConfigResource::DefaultBroker => {
-            check_broker_configs(options, &changed(), false)?;
+            check_broker_configs(&changed(), false)?;
             check_caching_level(image, configs)
         }
         ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => {
@@ -121,11 +122,7 @@ fn invalid_config(message: String) -> ApiError {
     ApiError::new(ErrorCode::InvalidConfig, message)
 }
 
-fn check_broker_configs(
-    options: &Options,
-    configs: &ConfigMap,
-    for_one_broker: bool,
-) -> Result<(), ApiError> {
+fn check_broker_configs(configs: &ConfigMap, for_one_broker: bool) -> Result<(), ApiError> {
     let reject = |message: String| Err(ApiError::new(ErrorCode::InvalidRequest, message));
     let mut read_only = Vec::new();
     let mut per_broker = Vec::new();
@@ -157,24 +154,52 @@ fn check_broker_configs(
             per_broker.join(", ")
         ));
     }
-    configs.iter().try_for_each(|(name, value)| check_security_config(options, name, value))
+
+    // A password would be readable in the metadata log.
+    let password =
+        configs.keys().find(|name| broker_key(name).is_some_and(ConfigKey::is_sensitive));
+    password.map_or(Ok(()), |name| Err(needs_restart(name)))
 }
 
-/// Checks keys of authentication and TLS, which have an effect only in the static configuration: a password
-/// would be readable in the metadata log, and a path could be that of any file. The static value is accepted,
-/// because tools repeat it after a key store was replaced.
-fn check_security_config(options: &Options, name: &str, value: &str) -> Result<(), ApiError> {
-    let is_password = broker_key(name).is_some_and(ConfigKey::is_sensitive);
-    let needs_restart = broker_key(name).is_some_and(|key| key.scope == DynamicScope::Static);
-    let is_static = options.static_config.get(name).is_some_and(|known| known == value);
-    if is_password || (needs_restart && !is_static) {
-        let message = format!(
-            "{name} cannot be changed dynamically. Set it in the configuration file of the broker and \
-             restart it; the content of key stores and trust stores is reloaded automatically."
-        );
-        return Err(ApiError::new(ErrorCode::InvalidRequest, message));
+/// Checks a key of authentication or TLS, which has an effect only in the file of a node: a path could be that of any
+/// file. The value of that file is accepted, because tools repeat it after a key store was replaced. Only the node
+/// itself knows its file, so it calls this before it forwards a change.
+///
+/// # Errors
+/// If the value would need a restart.
+pub fn check_static_value(file: &ConfigMap, name: &str, value: &str) -> Result<(), ApiError> {
+    let Some(key) = broker_key(name).filter(|key| key.scope == DynamicScope::Static) else {
+        return Ok(());
+    };
+    // Kafka takes these keys only with the prefix of a listener, also if the file has none.
+    let configured = file.get(name).or_else(|| file.get(key.name));
+    if configured.is_some_and(|configured| configured == value) {
+        Ok(())
+    } else {
+        Err(needs_restart(name))
     }
-    Ok(())
+}
+
+/// Brokers before 0.14.0 leave [`check_static_value`] to the controller.
+fn check_static_values_for_old_brokers(
+    options: &Options,
+    image: &MetadataImage,
+    configs: &ConfigMap,
+) -> Result<(), ApiError> {
+    if image.feature(RECORD_VERSION) >= Some(RELEASE_14_LEVEL) {
+        return Ok(());
+    }
+    configs
+        .iter()
+        .try_for_each(|(name, value)| check_static_value(&options.static_config, name, value))
+}
+
+fn needs_restart(name: &str) -> ApiError {
+    let message = format!(
+        "{name} cannot be changed dynamically. Set it in the configuration file of the broker and \
+         restart it; the content of key stores and trust stores is reloaded automatically."
+    );
+    ApiError::new(ErrorCode::InvalidRequest, message)
 }
 
 /// With eligible leader replicas, all brokers must use the same `min.insync.replicas`, because it
@@ -204,7 +229,7 @@ pub(crate) fn check_min_isr(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::features::{RECORD_VERSION, RECOVERY_LEVEL};
+    use crate::features::RECOVERY_LEVEL;
     use crate::testing::{Cluster, map};
 
     #[test]

@@ -10,7 +10,10 @@
 //!
 //! **Not here:** uploads, reports and the time limit (`chronik-features`), the restore (`handlers::alter_tier`).
 
+use std::sync::Arc;
+
 use chronik_config_keys::{ConfigMap, Value};
+use chronik_metadata::RELEASE_14_LEVEL;
 use chronik_metadata::record::{self, Change, Forget, RemoveTopic, SavedState, TopicDefinition};
 use chronik_metadata::{ConfigResource, DeletedTopic, MetadataImage, Topic};
 use chronik_tier::{catalog, undo};
@@ -38,6 +41,28 @@ pub fn check_undo_level(image: &MetadataImage) -> Result<(), ApiError> {
         .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))
 }
 
+/// The defaults that keep a deletion from losing a topic. A broker describes them to its clients from its own file,
+/// so they must also apply if the file of a separate controller lacks them.
+pub const SAFEGUARD_KEYS: [&str; 2] = [PROTECTION, "remote.log.backup.enable"];
+
+/// Those of [`SAFEGUARD_KEYS`] that the file of this node turns on, if the controller can take them.
+#[must_use]
+pub fn safeguards(options: &Options, image: &MetadataImage) -> Vec<String> {
+    if image.feature(RECORD_VERSION) < Some(RELEASE_14_LEVEL) {
+        return Vec::new();
+    }
+    SAFEGUARD_KEYS.into_iter().filter(|key| options.flag(key)).map(str::to_owned).collect()
+}
+
+/// The options of this controller, with the safeguards of a broker turned on.
+pub(crate) fn with_safeguards(options: &Options, safeguards: &[String]) -> Options {
+    let mut options = options.clone();
+    for key in safeguards.iter().filter(|key| SAFEGUARD_KEYS.contains(&key.as_str())) {
+        Arc::make_mut(&mut options.static_config).insert(key.clone(), "true".to_owned());
+    }
+    options
+}
+
 /// Whether a topic has `deletion.protection`, with the defaults of this node.
 #[must_use]
 pub fn is_protected(options: &Options, image: &MetadataImage, topic: &Topic) -> bool {
@@ -45,7 +70,10 @@ pub fn is_protected(options: &Options, image: &MetadataImage, topic: &Topic) -> 
 }
 
 /// Refuses the deletion of a protected topic.
-pub(crate) fn check_unprotected(
+///
+/// # Errors
+/// The remedy.
+pub fn check_unprotected(
     options: &Options,
     image: &MetadataImage,
     topic: &Topic,

@@ -91,8 +91,12 @@ mod topic_name;
 pub mod unclean_recovery;
 
 pub use auto_rebalance::{REBALANCE_STATE, RebalanceState, has_automatic_moves};
+pub use config_rules::check_static_value;
 pub use controller::{Controller, NotActive, Outcome};
-pub use deletions::{check_undo_level, is_protected, is_saved, is_saved_at_deletion};
+pub use deletions::{
+    SAFEGUARD_KEYS, check_undo_level, check_unprotected, is_protected, is_saved,
+    is_saved_at_deletion, safeguards,
+};
 pub use disk_faults::disks_allow_in_isr;
 pub use durability::{Durability, LeaderGate, MetadataAcks, Release};
 pub use error::ApiError;
@@ -105,7 +109,7 @@ pub use features::{
 };
 pub use handlers::*;
 pub use internal_topics::{
-    audit_log, consumer_offsets, event_log, is_internal, schemas, share_group_state,
+    audit_log, consumer_offsets, event_log, is_internal, lacks_brokers, schemas, share_group_state,
     transaction_state,
 };
 pub use mirrors::{check_mirror_name, check_mirrors_level, check_moves_level, read_only_message};

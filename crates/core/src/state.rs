@@ -1,7 +1,7 @@
 //! The state that all parts of a node share.
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use chronik_controller::{RECORD_VERSION, RECOVERY_LEVEL};
@@ -65,6 +65,8 @@ pub struct Core {
     pub metrics: CoreMetrics,
     pub events: Arc<dyn EventSink>,
     pub audit_log: AuditLog,
+    /// The time at which this broker was first unfenced in this run.
+    pub joined_at: OnceLock<Monotonic>,
     /// Limits log lines that clients can cause.
     pub client_log: LogLimit,
     /// Becomes true when the node stops.
@@ -112,6 +114,7 @@ impl Core {
             failures: Failures::default(),
             reported_problems: ReportedProblems::default(),
             audit_log: AuditLog::default(),
+            joined_at: OnceLock::new(),
             client_log: LogLimit::default(),
             features,
             metrics,

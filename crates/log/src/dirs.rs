@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use chronik_env::{DiskLock, Env, NAME_BYTES_MAX};
 use chronik_types::internal_topics::METADATA_TOPIC;
-use chronik_types::{PartitionId, TopicPartition};
+use chronik_types::{PartitionId, TopicId, TopicPartition};
 use parking_lot::Mutex;
 
 use crate::checkpoint;
@@ -25,6 +25,10 @@ pub(crate) const DELETE_SUFFIX: &str = "-delete";
 /// Suffix of directories of orphaned logs.
 pub(crate) const STRAY_SUFFIX: &str = "-stray";
 
+/// The limit of plans in a data directory up to which it takes one for a replica that does not exist. Clients choose
+/// these names, and the replica may never come.
+const PREFERENCES_MAX: usize = 100_000;
+
 /// Removes a file, which can be missing.
 pub(crate) fn remove_file(env: &Env, path: &Path) -> Result<(), DiskError> {
     match env.disk.remove_file(path).map_err(DiskError::io(path)) {
@@ -36,8 +40,16 @@ pub(crate) fn remove_file(env: &Env, path: &Path) -> Result<(), DiskError> {
 struct DataDir {
     path: PathBuf,
     logs: usize,
+    /// The logs without a directory that shall get it here, by its name. The topic ID is unknown until the replica exists.
+    planned: HashMap<String, Option<TopicId>>,
     /// Whether it is in `cordoned.log.dirs`.
     is_cordoned: bool,
+}
+
+impl DataDir {
+    fn load(&self) -> usize {
+        self.logs + self.planned.len()
+    }
 }
 
 struct DirsState {
@@ -47,6 +59,14 @@ struct DirsState {
     /// Names of directories whose first flush is not complete, so that their files are invalid.
     uncommitted: HashSet<String>,
     interrupted_deletions: Vec<PathBuf>,
+}
+
+impl DirsState {
+    fn end_plan(&mut self, name: &str) {
+        for data_dir in &mut self.data_dirs {
+            data_dir.planned.remove(name);
+        }
+    }
 }
 
 /// The data directories and the log directories in them.
@@ -104,7 +124,12 @@ impl LogDirs {
                     logs += 1;
                 }
             }
-            state.data_dirs.push(DataDir { path: path.clone(), logs, is_cordoned: false });
+            state.data_dirs.push(DataDir {
+                path: path.clone(),
+                logs,
+                planned: HashMap::new(),
+                is_cordoned: false,
+            });
         }
         // The lock file exists, so this test needs no space on the disk.
         let ignores_case =
@@ -209,14 +234,69 @@ impl LogDirs {
         self.names().into_iter().filter_map(found).collect()
     }
 
-    /// Chooses the data directory for a new directory: the target of a move, or the one with the fewest logs.
+    /// The data directory that is planned for the directory with this name.
+    pub(crate) fn planned(&self, name: &str) -> Option<PathBuf> {
+        let state = self.state.lock();
+        let found = state.data_dirs.iter().find(|data_dir| data_dir.planned.contains_key(name));
+        found.map(|data_dir| data_dir.path.clone())
+    }
+
+    /// The number of planned directories.
+    pub(crate) fn plans(&self) -> usize {
+        self.state.lock().data_dirs.iter().map(|data_dir| data_dir.planned.len()).sum()
+    }
+
+    /// Plans the data directory with the fewest logs for a directory that has no plan. A cordoned one is the last choice.
+    pub(crate) fn plan(&self, name: String, topic_id: TopicId) {
+        let mut state = self.state.lock();
+        let rank = |data_dir: &&mut DataDir| {
+            (!data_dir.planned.contains_key(&name), data_dir.is_cordoned, data_dir.load())
+        };
+        if let Some(data_dir) = state.data_dirs.iter_mut().min_by_key(rank) {
+            data_dir.planned.insert(name, Some(topic_id));
+        }
+    }
+
+    /// Plans `target` for a replica that does not exist yet, and no other data directory of this volume.
+    pub(crate) fn prefer(&self, name: &str, target: &Path) {
+        for data_dir in &mut self.state.lock().data_dirs {
+            data_dir.planned.remove(name);
+            if data_dir.path == target
+                && !data_dir.is_cordoned
+                && data_dir.planned.len() < PREFERENCES_MAX
+            {
+                data_dir.planned.insert(name.to_owned(), None);
+            }
+        }
+    }
+
+    pub(crate) fn end_plan(&self, name: &str) {
+        self.state.lock().end_plan(name);
+    }
+
+    /// Gives up the plans of replicas that are gone, or have their place. `waiting` has the topic IDs of the others.
+    pub(crate) fn retain_plans(&self, waiting: &HashMap<&str, TopicId>) {
+        for data_dir in &mut self.state.lock().data_dirs {
+            data_dir
+                .planned
+                .retain(|name, id| id.is_none() || id.as_ref() == waiting.get(name.as_str()));
+        }
+    }
+
+    /// Chooses the data directory for a new directory: the target of a move, the planned one, or the one with the fewest logs.
     /// A cordoned one is the last choice.
     /// The metadata log goes to the first one, so that the node survives the loss of another.
     pub(crate) fn assign(&self, name: &str) -> Arc<Path> {
         let target = self.moves.lock().get(name).map(|pending| pending.target.clone());
         let mut state = self.state.lock();
         let rank = |data_dir: &DataDir| {
-            (data_dir.is_cordoned, Some(&data_dir.path) != target.as_ref(), data_dir.logs)
+            let is_target = Some(&data_dir.path) == target.as_ref();
+            (
+                data_dir.is_cordoned,
+                !is_target,
+                !data_dir.planned.contains_key(name),
+                data_dir.load(),
+            )
         };
         let fewest = state.data_dirs.iter().enumerate().min_by_key(|(_, data_dir)| rank(data_dir));
         let is_metadata = name == dir_name(METADATA_TOPIC, 0);
@@ -228,6 +308,7 @@ impl LogDirs {
             }
             None => PathBuf::from(name),
         };
+        state.end_plan(name);
         state.by_name.insert(name.to_owned(), index);
         state.uncommitted.insert(name.to_owned());
         path.into()

@@ -77,6 +77,7 @@ impl Volume {
         let uncordoned = || self.shared.dirs.uncordoned().into_iter().next();
         let log_dir = log_dir
             .or_else(|| requested().cloned())
+            .or_else(|| self.shared.dirs.planned(&name))
             .or_else(uncordoned)
             .or_else(|| dirs.first().cloned());
         let log = self.log(partition);

@@ -12,6 +12,7 @@
 mod conflicts;
 mod cordon;
 mod moves;
+mod planned_dirs;
 mod replica_permits;
 mod separation;
 
@@ -23,7 +24,7 @@ use std::time::Duration;
 
 use chronik_journal::WriteClass;
 use chronik_types::{DirectoryId, Offset, TopicPartition};
-use parking_lot::{RwLock, RwLockWriteGuard};
+use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 
 pub use self::replica_permits::ReplicaPermits;
 pub use self::separation::SeparationError;
@@ -46,6 +47,8 @@ pub const VOLUME_JOURNAL: &str = "volume-journal";
 pub struct Storage {
     primary: Volume,
     routes: Arc<RwLock<Routes>>,
+    /// Locked while directories are planned, and taken before `routes`.
+    planning: Arc<Mutex<()>>,
 }
 
 /// Write-locked while a log changes its volume, and taken before the lock of a log.
@@ -86,7 +89,24 @@ impl Routes {
         })
     }
 
-    /// The volume for a new log: the target of its move, or the working one with the fewest logs for each directory.
+    /// The volume with a plan for the log whose directory has this name.
+    fn planned(&self, name: &str) -> Option<&Volume> {
+        self.volumes
+            .iter()
+            .find(|volume| !volume.is_offline() && volume.shared.dirs.planned(name).is_some())
+    }
+
+    /// Ends the plans for a log that is opened on `chosen`, unless that volume still has to choose a directory.
+    fn end_plans(&self, name: &str, chosen: &Volume) {
+        for volume in &self.volumes {
+            if !Arc::ptr_eq(&volume.shared, &chosen.shared) || volume.dirs().len() == 1 {
+                volume.shared.dirs.end_plan(name);
+            }
+        }
+    }
+
+    /// The volume for a new log: the target of its move, the planned one, or the working one with the fewest logs for
+    /// each directory.
     /// A cordoned one gets it only if no other one works.
     fn place(&self, name: &str) -> Option<&Volume> {
         self.volumes.iter().min_by_key(|volume| {
@@ -96,14 +116,11 @@ impl Routes {
             let is_full = volume.was_full();
             let dirs = shared.dirs.uncordoned().len();
             let is_cordoned = dirs == 0;
+            let is_planned = shared.dirs.planned(name).is_some();
+            let plans = shared.dirs.plans();
             let registry = shared.registry.read();
-            (
-                is_avoided,
-                is_cordoned,
-                !is_target,
-                is_full,
-                (registry.open.len() + registry.unopened.len()) / dirs.max(1),
-            )
+            let logs = registry.open.len() + registry.unopened.len() + plans;
+            (is_avoided, is_cordoned, !is_target, is_full, !is_planned, logs / dirs.max(1))
         })
     }
 }
@@ -113,7 +130,7 @@ impl Storage {
     #[must_use]
     pub fn new(primary: Volume) -> Self {
         let routes = Routes { volumes: vec![primary.clone()], missing: Vec::new() };
-        Self { primary, routes: Arc::new(RwLock::new(routes)) }
+        Self { primary, routes: Arc::new(RwLock::new(routes)), planning: Arc::default() }
     }
 
     /// The volume with the metadata log. The node must exit when it has stopped.
@@ -277,8 +294,10 @@ impl Storage {
         if let Some(missing) = routes.missing_for(partition) {
             return Err(LogError::Offline(missing.dir.clone()));
         }
-        let place = || routes.place(&dir_name(topic, partition.partition));
+        let name = dir_name(topic, partition.partition);
+        let place = || routes.place(&name);
         let volume = routes.volume_of(partition).or_else(place).unwrap_or(&self.primary).clone();
+        routes.end_plans(&name, &volume);
         drop(routes);
         if volume.health() == VolumeHealth::Stalled {
             return Err(LogError::Offline(volume.dirs().pop().unwrap_or_default()));

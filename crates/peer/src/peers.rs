@@ -5,6 +5,7 @@ use std::{
     fmt,
     future::Future,
     io,
+    net::IpAddr,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -264,6 +265,26 @@ impl Peers {
     ) -> Result<Option<Release>, CallError> {
         let peer = self.connect_once(address, Some(node), Channel::Control, deadline).await?;
         Ok((peer.version > 1).then_some(peer.hello.release))
+    }
+
+    /// The process that responds at `address` now. It responds as soon as it listens.
+    ///
+    /// # Errors
+    /// See [`CallError`].
+    pub async fn identity_at(
+        &self,
+        address: &Address,
+        deadline: Monotonic,
+    ) -> Result<Identity, CallError> {
+        let peer = self.connect_once(address, None, Channel::Control, deadline).await?;
+        Ok(peer.hello.identity)
+    }
+
+    /// The address of this machine in a connection to `node`; `None` without a connection after `limit`. Sends no data.
+    pub async fn local_ip_towards(&self, node: BrokerId, limit: Duration) -> Option<IpAddr> {
+        let address = self.inner.nodes.lock().get(&node)?.address.borrow().clone();
+        let connected = timeout(limit, net::connect(&address.host, address.port)).await.ok()?;
+        Some(connected.ok()?.local_addr().ok()?.ip())
     }
 
     /// Makes one attempt to open a separate connection for calls.

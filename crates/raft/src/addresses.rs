@@ -42,7 +42,7 @@ impl MetadataNode {
     /// Whether the membership has another address for this node. Its other addresses are then suspect too.
     #[must_use]
     pub fn has_moved(&self) -> bool {
-        self.member(self.node_id).is_some_and(|own| own.member.endpoint != self.own.endpoint)
+        self.member(self.node_id).is_some_and(|own| own.member.endpoint != self.own_endpoint())
     }
 
     /// The endpoints in the membership, if this node can use them.
@@ -50,7 +50,7 @@ impl MetadataNode {
         let members = self.members().into_iter();
         let mut endpoints: BTreeMap<_, _> =
             members.map(|known| (known.node_id, known.member.endpoint)).collect();
-        let is_current = endpoints.remove(&self.node_id).as_ref() == Some(&self.own.endpoint);
+        let is_current = endpoints.remove(&self.node_id) == Some(self.own_endpoint());
         if is_current || mutations::stored_address_wins() { endpoints } else { BTreeMap::new() }
     }
 
@@ -92,6 +92,7 @@ impl MetadataNode {
         let node = self.clone();
         tokio::spawn(async move {
             let mut metrics = node.raft.server_metrics();
+            let mut own = node.own.subscribe();
             // The addresses that bootstrap servers have provided are newer than those in the log.
             let mut seen = node.stored_endpoints();
             seen.retain(|id, _| {
@@ -106,8 +107,10 @@ impl MetadataNode {
                     }
                 }
                 seen = stored;
-                if metrics.changed().await.is_err() {
-                    return;
+                tokio::select! {
+                    biased;
+                    changed = metrics.changed() => if changed.is_err() { return },
+                    _ = own.changed() => {}
                 }
             }
         });
@@ -124,7 +127,7 @@ impl MetadataNode {
         let addresses = self.peers.addresses();
         let members = self.members().into_iter().map(|known| {
             let endpoint = match addresses.get(&known.node_id) {
-                _ if known.node_id == self.node_id => self.own.endpoint.clone(),
+                _ if known.node_id == self.node_id => self.own_endpoint(),
                 Some(address) => format_endpoint(&address.host, address.port),
                 None => String::new(),
             };

@@ -80,7 +80,7 @@ impl MetadataNode {
     /// Checks that a request addresses this directory and comes from a node of this cluster.
     fn check_destination(&self, from: &Identity, to: &[u8]) -> Result<(), MessageError> {
         let to: DirectoryId = parse_directory(to)?;
-        if to != self.own.directory {
+        if to != self.own_directory() {
             return Err(MessageError(format!(
                 "the request is for directory {}, which this node does not have",
                 to.0

@@ -20,6 +20,7 @@ use crate::network::messages::{
     parse_directory,
 };
 use crate::node::MetadataNode;
+use crate::reachability::Reachability;
 use crate::type_config::{Member, broker_of, node_of};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
@@ -50,6 +51,9 @@ impl MetadataNode {
         let mut next_warning_at = self.started;
         let (mut attempt, mut named_leader) = (0, None);
         loop {
+            if self.is_joined() && self.has_leader_contact() {
+                self.end_address_check();
+            }
             if self.is_joined() && !self.lacks_contact() {
                 tokio::select! {
                     biased;
@@ -89,7 +93,8 @@ impl MetadataNode {
         let id = node_of(self.node_id);
         let Some(known) = membership.get_node(&id) else { return false };
         let promoted = membership.voter_ids().any(|voter| voter == id) || !known.promotable;
-        known.directory == self.own.directory && known.endpoint == self.own.endpoint && promoted
+        let own = self.own.borrow();
+        known.directory == own.directory && known.endpoint == own.endpoint && promoted
     }
 
     fn lacks_contact(&self) -> bool {
@@ -105,7 +110,8 @@ impl MetadataNode {
     ) -> Result<(), String> {
         let leadership = self.leadership();
         if self.is_elected() {
-            let joined = self.add_and_promote(None, self.own.clone()).await;
+            let own = self.own.borrow().clone();
+            let joined = self.add_and_promote(None, own).await;
             return joined.map_err(|error| error.to_string());
         }
         // The leader in the vote can have been replaced, if its successor cannot reach this node.
@@ -132,10 +138,13 @@ impl MetadataNode {
         to: BrokerId,
         timeout: Duration,
     ) -> Result<JoinResponseHead, String> {
+        let direct_endpoint = self.direct_endpoint(to).await;
+        let own = self.own.borrow().clone();
         let request = JoinRequestHead {
-            directory: directory(self.own.directory),
-            endpoint: self.own.endpoint.clone(),
-            promotable: self.own.promotable,
+            directory: directory(own.directory),
+            endpoint: own.endpoint,
+            direct_endpoint,
+            promotable: own.promotable,
             is_member: self.is_joined(),
             given_up: self.given_up.iter().copied().map(directory).collect(),
             members: self.member_directories().into_iter().map(directory).collect(),
@@ -148,6 +157,9 @@ impl MetadataNode {
             decode_head(&response, kind::JOIN_RESPONSE).map_err(|error| error.to_string())?;
         if let Some(leader) = response.leader {
             self.learn_address(BrokerId(leader), &response.leader_endpoint);
+        }
+        if response.error.is_empty() {
+            self.apply_address_check(to, &response);
         }
         Ok(response)
     }
@@ -185,14 +197,25 @@ impl MetadataNode {
                  other one, start once with log.dirs.lost={other} (docs/operations.md#data-directories)"
             )));
         }
-        let member =
-            Member { directory, endpoint: request.endpoint, promotable: request.promotable };
+        let reachability = if is_leader && !request.direct_endpoint.is_empty() {
+            self.check_addresses(from, &request.endpoint, &request.direct_endpoint).await
+        } else {
+            Reachability::default()
+        };
+        let Reachability { connect_error, direct_endpoint } = reachability;
+        // An address that fails now is stored too, because a name can get its entry in the DNS later.
+        let endpoint =
+            if direct_endpoint.is_empty() { request.endpoint } else { direct_endpoint.clone() };
+        let member = Member { directory, endpoint, promotable: request.promotable };
+
         let voters: Vec<_> = self.raft.voter_ids().map(|id| broker_of(id).0).collect();
         let own = self.member(self.node_id).map(|known| known.member.directory);
         let mut response = JoinResponseHead {
             abstains: self.abstention.is_active(),
-            is_no_voter: !voters.contains(&self.node_id.0) || own != Some(self.own.directory),
+            is_no_voter: !voters.contains(&self.node_id.0) || own != Some(self.own_directory()),
             voters,
+            connect_error,
+            direct_endpoint,
             ..Default::default()
         };
         let joined = match is_leader {

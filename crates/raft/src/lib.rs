@@ -34,6 +34,7 @@ mod node;
 mod previous_leader;
 mod proposal;
 mod quorum;
+mod reachability;
 mod recent_entries;
 mod settings;
 mod snapshot_file;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -32,6 +33,7 @@ use crate::log_store::{ElectionCounts, LogStore};
 use crate::network::NetworkFactory;
 use crate::previous_leader::{PreviousLeader, PreviousLeaderTracker};
 use crate::proposal::{AppliedFuture, PendingProposal, Proposal, ProposeError};
+use crate::reachability::AddressCheck;
 use crate::settings::{self, ElectionTimeouts, InvalidSettings, SnapshotSettings};
 use crate::snapshot_file::SnapshotFiles;
 use crate::state_machine::{CommittedImage, MetadataStateMachine};
@@ -48,6 +50,8 @@ pub struct Options {
     pub node_id: BrokerId,
     /// This node as a member of the quorum.
     pub member: Member,
+    /// The socket behind the endpoint of a node that is only a broker. It is used if the leader cannot reach that endpoint.
+    pub bound_address: Option<SocketAddr>,
     /// Directory of the snapshots of the image.
     pub snapshot_dir: PathBuf,
     /// Directory of the journal, which has the mark of an abstention.
@@ -153,8 +157,9 @@ pub struct MetadataNode {
     committed: watch::Receiver<CommittedImage>,
     lease: watch::Receiver<Lease>,
     pub(crate) node_id: BrokerId,
-    /// This node as a member of the quorum.
-    pub(crate) own: Member,
+    /// This node as a member of the quorum. Only the start of a broker can change its endpoint (`reachability`).
+    pub(crate) own: watch::Sender<Member>,
+    pub(crate) address_check: Arc<Mutex<AddressCheck>>,
     pub(crate) cluster_id: Uuid,
     /// The voters that the configuration or a bootstrap server has named.
     pub(crate) voters: Arc<Mutex<Vec<BrokerId>>>,
@@ -238,7 +243,8 @@ impl MetadataNode {
                 committed,
                 lease,
                 node_id: options.node_id,
-                own: options.member,
+                own: watch::Sender::new(options.member),
+                address_check: Arc::new(Mutex::new(AddressCheck::new(options.bound_address))),
                 cluster_id: options.decision.cluster_id,
                 voters: Arc::new(Mutex::new(options.voters)),
                 voters_are_configured: options.voters_are_configured,
@@ -268,6 +274,14 @@ impl MetadataNode {
             node.spawn_crash_elections();
             Ok(node)
         })
+    }
+
+    pub(crate) fn own_directory(&self) -> DirectoryId {
+        self.own.borrow().directory
+    }
+
+    pub(crate) fn own_endpoint(&self) -> String {
+        self.own.borrow().endpoint.clone()
     }
 
     /// Ends the abstention of a node without other members, because no other copy of its log exists.
@@ -454,7 +468,7 @@ impl MetadataNode {
         } else {
             DirectoryState::Member(self.cluster_id)
         };
-        probe_response(local, self.own.directory, &self.voters.lock().iter().copied().collect())
+        probe_response(local, self.own_directory(), &self.voters.lock().iter().copied().collect())
     }
 
     /// End of the log on this node.

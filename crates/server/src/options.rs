@@ -147,6 +147,7 @@ pub(crate) fn broker(
         cluster: config.cluster.clone(),
         endpoints: clients.map(endpoint).collect(),
         internal: internal.map(endpoint),
+        internal_socket: internal.map(|(_, info)| info.address),
         sasl: listeners()
             .filter_map(|(listener, _)| Some((listener.name.clone(), listener.sasl.clone()?)))
             .collect(),

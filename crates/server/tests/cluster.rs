@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::support::{Cluster, Node, multi_threaded};
 use chronik_protocol::messages::*;
+use chronik_types::ErrorCode;
 
 use crate::wait::wait_for_async;
 
@@ -280,5 +281,57 @@ fn the_metadata_request_that_creates_a_topic_returns_its_leaders() {
             }
             cluster.stop().await;
         }
+    });
+}
+
+#[test]
+fn a_group_is_listed_before_it_has_stored_anything() {
+    multi_threaded(async {
+        let cluster = Cluster::start(1, &[]).await;
+        let node = cluster.node(1);
+        let protocol = JoinGroupRequestProtocol { name: "range".into(), ..Default::default() };
+        let join = JoinGroupRequest {
+            group_id: "billing".into(),
+            session_timeout_ms: 60_000,
+            rebalance_timeout_ms: 60_000,
+            protocol_type: "consumer".into(),
+            protocols: vec![protocol],
+            ..Default::default()
+        };
+        let without_topic = node.call(5, &join).await;
+        assert_eq!(without_topic.error_code, ErrorCode::NotCoordinator.code());
+
+        let search = FindCoordinatorRequest { key: "billing".into(), ..Default::default() };
+        let error = async || node.call(3, &search).await.error_code;
+        wait_for_async("the coordinator", error, |code| *code == 0).await;
+        assert_eq!(node.call(5, &join).await.error_code, ErrorCode::MemberIdRequired.code());
+
+        let listed = node.call(4, &ListGroupsRequest::default()).await.groups;
+        assert_eq!(listed.iter().map(|group| &*group.group_id).collect::<Vec<_>>(), ["billing"]);
+        cluster.stop().await;
+    });
+}
+
+#[test]
+fn a_replica_gets_the_directory_that_was_requested_before_its_creation() {
+    multi_threaded(async {
+        let directory = crate::program::Directory::new("early-request");
+        let [first, second] = ["a", "b"].map(|name| directory.0.join(name).display().to_string());
+        let cluster = Cluster::start(1, &[&format!("log.dirs={first},{second}")]).await;
+        let node = cluster.node(1);
+        let topic = AlterReplicaLogDirTopic { name: "orders".into(), partitions: vec![0, 1, 2] };
+        let dirs = vec![AlterReplicaLogDir { path: second.into(), topics: vec![topic] }];
+        let early = node.call(2, &AlterReplicaLogDirsRequest { dirs }).await;
+        let unknown = ErrorCode::UnknownTopicOrPartition.code();
+        assert_eq!(early.results[0].partitions[0].error_code, unknown);
+
+        let all = DescribeLogDirsRequest { topics: None, ..Default::default() };
+        node.call(4, &all).await;
+        assert_eq!(node.call(7, &create("orders", 3, 1)).await.topics[0].error_code, 0);
+
+        let listed = node.call(4, &all).await.results;
+        assert!(listed[0].topics.is_empty(), "{listed:?}");
+        assert_eq!(listed[1].topics[0].partitions.len(), 3);
+        cluster.stop().await;
     });
 }

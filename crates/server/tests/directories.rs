@@ -12,7 +12,7 @@ use chronik_protocol::{header, messages::MetadataRequest};
 
 use crate::process::SpawnGuarded as _;
 use crate::program::{Cluster, Directory, Node, free_port};
-use crate::wait::{wait_for_text, wait_until};
+use crate::wait::{wait_for, wait_for_text, wait_until};
 
 /// Records are in segments soon.
 const FLUSH_SOON: &str = "memory.unflushed.bytes=1048576";
@@ -518,4 +518,58 @@ fn relative_directories_are_listed_as_absolute_ones_and_have_both_names() {
 
     run("partition drain-dir two --node 1 --yes");
     assert!(run("partition dirs orders").contains(&absolute("one")));
+}
+
+impl Machine {
+    /// The name of the data directory of each replica of a topic.
+    fn listed_dirs(&self, node: &Node, topic: &str) -> String {
+        let listed = self.run(node, &format!("chronik partition dirs {topic} -f json"));
+        let replicas: Vec<serde_json::Value> = serde_json::from_str(&listed).unwrap();
+        let name = |replica: &serde_json::Value| replica["directory"].as_str()?.chars().last();
+        replicas.iter().filter_map(name).collect()
+    }
+}
+
+#[test]
+fn replicas_without_records_are_listed_where_their_records_will_be() {
+    for settings in [&[][..], &[ONE_JOURNAL]] {
+        let machine = Machine(Directory::new("dir-planned"));
+        let node = machine.start("a,b", settings);
+        machine.run(&node, "chronik topic create orders -p 5");
+        let listed = machine.listed_dirs(&node, "orders");
+        assert!((2..=3).contains(&listed.matches('b').count()), "{listed}");
+
+        // In this order, a choice at the first write would give other directories.
+        let fill = format!("for p in 3 1 4 2 0; do {RECORDS} | chronik produce orders -p $p; done");
+        machine.run(&node, &fill);
+        assert_eq!(machine.listed_dirs(&node, "orders"), listed);
+
+        machine.run(&node, "chronik topic create before -p 4");
+        machine.run(&node, "chronik config set broker/1 cordoned.log.dirs=b --yes");
+        machine.run(&node, "chronik topic create after -p 4");
+        assert!(machine.listed_dirs(&node, "before").contains('b'));
+        assert_eq!(machine.listed_dirs(&node, "after"), "aaaa");
+    }
+}
+
+#[test]
+fn the_throttle_holds_for_the_move_of_records_that_are_not_flushed_yet() {
+    let machine = Machine(Directory::new("dir-throttled"));
+    let node = machine.start("a,b", &["memory.unflushed.bytes=268435456"]);
+    let throttle = "replica.alter.log.dirs.io.max.bytes.per.second";
+    machine.run(&node, &format!("chronik config set broker/1 {throttle}=1 --yes"));
+    machine.run(&node, "chronik topic create orders -p 1");
+    machine.run(&node, "seq -f %01000.0f 7000 | chronik produce orders");
+    let target = if machine.listed_dirs(&node, "orders") == "a" { "b" } else { "a" };
+
+    machine.run(&node, &format!("chronik partition move-dir orders --node 1 --to {target} --yes"));
+    let replica = || machine.run(&node, "chronik partition dirs orders -f json");
+    let has_begun = |listed: &String| !listed.contains("\"copied_bytes\": 0");
+    let listed = wait_for("the first step of the move", replica, has_begun);
+    assert!(!listed.contains("\"moving_to\": null"), "{listed}");
+
+    machine.run(&node, &format!("chronik config unset broker/1 {throttle} --yes"));
+    wait_for_text("the end of the move", "\"moving_to\": null", replica);
+    assert_eq!(machine.listed_dirs(&node, "orders"), target);
+    assert_eq!(machine.run(&node, "chronik consume orders --all | wc -l").trim(), "7000");
 }

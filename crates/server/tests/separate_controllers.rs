@@ -1,8 +1,11 @@
 //! Settings of brokers whose controllers are separate nodes, with files of their own.
 
+use std::os::unix::process::CommandExt as _;
+
 use chronik_protocol::messages::*;
 use chronik_types::ErrorCode;
 
+use crate::program::{self, free_port};
 use crate::support::{Cluster, Node, multi_threaded};
 use crate::wait::wait_for_async;
 
@@ -166,6 +169,117 @@ fn keys_of_a_listener_are_described_without_their_secrets() {
         assert_eq!(value_of(broker, limit).await.as_deref(), Some("66"));
         assert_eq!(alter(broker, 2, limit, Some("77")).await, Some(ErrorCode::None));
         assert_eq!(value_of(broker, limit).await.as_deref(), Some("77"));
+        cluster.stop().await;
+    });
+}
+
+#[test]
+fn a_broker_compares_a_repeated_path_with_its_own_file() {
+    multi_threaded(async {
+        let key = "listener.name.plaintext.ssl.truststore.location";
+        let mut cluster = Cluster::of(1, "controller", &[]).await;
+        cluster.stop_node(1).await;
+        cluster.add(1, "controller", &["ssl.truststore.location=/controller"]).await;
+        cluster.add(2, "broker", &["ssl.truststore.location=/broker"]).await;
+        let broker = (cluster.node(2), "PLAINTEXT");
+        let controller = (cluster.node(1), "CONTROLLER");
+        let refused = Some(ErrorCode::InvalidRequest);
+
+        assert_eq!(alter(broker, 2, key, Some("/controller")).await, refused);
+        assert_eq!(alter(controller, 2, key, Some("/controller")).await, refused);
+        assert_eq!(alter(broker, 2, key, Some("/broker")).await, Some(ErrorCode::None));
+        assert_eq!(alter(controller, 2, key, None).await, Some(ErrorCode::None));
+        cluster.stop().await;
+    });
+}
+
+#[test]
+fn brokers_replicate_although_only_clients_can_reach_their_advertised_addresses() {
+    let mut cluster = program::Cluster::start_controller("published-ports", 2, &[]);
+    // Commands need an address that works, so only the listener between brokers has a closed port.
+    let start = |cluster: &mut program::Cluster, id: usize, host: &str| {
+        let clients = format!("PLAINTEXT://127.0.0.1:{}", cluster.ports[id - 1].0);
+        let listeners = format!("listeners={clients},NODES://{host}:0");
+        let advertised =
+            format!("advertised.listeners={clients},NODES://127.0.0.1:{}", free_port());
+        let protocols = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,NODES:PLAINTEXT,CONTROLLER:PLAINTEXT";
+        let settings = [&listeners, &advertised, protocols, "inter.broker.listener.name=NODES"];
+        cluster.start_broker(id, &settings);
+    };
+    start(&mut cluster, 2, "127.0.0.1");
+    start(&mut cluster, 3, "0.0.0.0");
+    cluster.wait_for_log(3, "advertised.listeners");
+    cluster.run("topic create orders -p 2 -r 2");
+    cluster.run("produce orders -p 0 first");
+    cluster.run("produce orders -p 1 second");
+
+    cluster.stop(3);
+    start(&mut cluster, 3, "0.0.0.0");
+    cluster.wait_until_healthy();
+    cluster.run("produce orders -p 0 third");
+    cluster.run("produce orders -p 1 fourth");
+    assert_eq!(cluster.run("consume orders --all").lines().count(), 4);
+}
+
+#[test]
+fn a_deletion_respects_the_protection_and_the_backup_in_the_file_of_its_broker() {
+    let store = program::Directory::new("store-of-brokers");
+    let url = format!("remote.log.storage.url=file://{}", store.0.display());
+    let one_replica = "min.insync.replicas=1";
+    let mut cluster = program::Cluster::start_controller("own-defaults", 1, &[&url, one_replica]);
+    let defaults = ["deletion.protection=true", "remote.log.backup.enable=true"];
+    cluster.start_broker(2, &[&[url.as_str(), one_replica][..], &defaults].concat());
+    cluster.run("topic create orders");
+    cluster.run("produce orders first");
+
+    // Kafka's tool does not look for the protection before it sends the request.
+    let delete =
+        format!("--bootstrap-server 127.0.0.1:{} --delete --topic orders", cluster.ports[1].0);
+    let refused = cluster.command(&delete).arg0("kafka-topics.sh").output().unwrap();
+    assert!(
+        !refused.status.success() && format!("{refused:?}").contains("is protected"),
+        "{refused:?}"
+    );
+
+    cluster.run("topic alter orders -c deletion.protection=false --yes");
+    cluster.run("topic delete orders --yes");
+    cluster.run("topic restore orders --yes");
+    cluster.expect("consume orders --all", 0, "first");
+}
+
+#[test]
+fn the_first_broker_waits_for_the_others_before_it_creates_an_internal_topic() {
+    multi_threaded(async {
+        let factor = "offsets.topic.replication.factor=2";
+        let mut cluster = Cluster::of(1, "controller", &[]).await;
+        cluster.add(2, "broker", &[factor]).await;
+        let search = FindCoordinatorRequest { key: "billing".into(), ..Default::default() };
+        let early = cluster.node(2).call(3, &search).await;
+        assert_eq!(
+            ErrorCode::from_code(early.error_code),
+            Some(ErrorCode::CoordinatorNotAvailable)
+        );
+
+        cluster.add(3, "broker", &[factor]).await;
+        let replicas = create_automatically(cluster.node(2), "__consumer_offsets").await;
+        assert_eq!(replicas, [2; 50]);
+        cluster.stop().await;
+    });
+}
+
+#[test]
+fn the_quorum_has_addresses_only_for_its_voters() {
+    multi_threaded(async {
+        let mut cluster = Cluster::of(1, "controller", &[]).await;
+        cluster.add(2, "broker", &[]).await;
+
+        let partitions = vec![DescribeQuorumRequestPartitionData { partition_index: 0 }];
+        let topic_name = "__cluster_metadata".into();
+        let topics = vec![DescribeQuorumRequestTopicData { topic_name, partitions }];
+        let quorum = cluster.node(2).call(2, &DescribeQuorumRequest { topics }).await;
+
+        assert_eq!(quorum.topics[0].partitions[0].observers.len(), 1);
+        assert_eq!(quorum.nodes.iter().map(|node| node.node_id).collect::<Vec<_>>(), [1]);
         cluster.stop().await;
     });
 }

@@ -288,6 +288,35 @@ pub(crate) async fn a_fetch_session_belongs_to_its_user() {
 }
 
 #[tokio::test]
+async fn a_deletion_tells_that_a_topic_is_missing_only_if_the_client_may_describe_it() {
+    let cluster = cluster(&["alice Describe topic open", "alice Describe topic missing"]).await;
+    for (name, expected) in [("missing", 3), ("hidden", 29), ("open", 29), ("secret", 29)] {
+        let topic_names = vec![name.into()];
+        let request = DeleteTopicsRequest { topic_names, timeout_ms: 10_000, ..Default::default() };
+        let response = ask(&cluster, "alice", 5, &request).await;
+        assert_eq!(response.responses[0].error_code, expected, "{name}");
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn the_topic_id_zero_is_unknown() {
+    let cluster = cluster(&[]).await;
+    let partition_data = vec![PartitionProduceData::default()];
+    let topic_data = vec![TopicProduceData { partition_data, ..Default::default() }];
+    let produce = ProduceRequest { acks: 1, timeout_ms: 1_000, topic_data, ..Default::default() };
+    let response = ask(&cluster, "alice", 13, &produce).await;
+    assert_eq!(response.responses[0].partition_responses[0].error_code, 100);
+
+    let partitions = vec![FetchPartition::default()];
+    let topics = vec![FetchTopic { partitions, ..Default::default() }];
+    let fetch = FetchRequest { session_epoch: -1, max_bytes: 1_000, topics, ..Default::default() };
+    let response = ask(&cluster, "alice", 13, &fetch).await;
+    assert_eq!(response.responses[0].partitions[0].error_code, 100);
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_topic_that_only_the_controller_knows_is_not_deleted_by_id() {
     let cluster = cluster(&["alice Delete topic open"]).await;
     let topic_id = Uuid([7; 16]);

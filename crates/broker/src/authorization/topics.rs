@@ -329,11 +329,18 @@ impl<'a> Authorize<'a> for DeleteTopicsRequest<'a> {
             Some(name) => may_delete(name),
             None => ctx.allows_topic_id(Operation::Delete, TopicId(topic.topic_id)),
         });
-        let error = |name: Option<&str>, topic_id| DeletableTopicResult {
-            name: name.map(|name| Cow::Owned(name.to_owned())),
-            topic_id,
-            error_code: TOPIC_DENIED,
-            error_message: None,
+        let error = |name: Option<&str>, topic_id| {
+            // As in Kafka, the right to describe a topic is enough to learn that it does not exist.
+            let is_missing = |name| {
+                image.topic_named(name).is_none() && ctx.allows_topic(Operation::Describe, name)
+            };
+            let missing = ErrorCode::UnknownTopicOrPartition.code();
+            DeletableTopicResult {
+                name: name.map(|name| Cow::Owned(name.to_owned())),
+                topic_id,
+                error_code: if name.is_some_and(is_missing) { missing } else { TOPIC_DENIED },
+                error_message: None,
+            }
         };
         let names = names.iter().map(|name| error(Some(name), Uuid::ZERO));
         let topics = topics.iter().map(|topic| {

@@ -166,6 +166,7 @@ async fn follow_image(
     Replication::image_followed(&broker).await;
     while committed.changed().await.is_ok() {
         let image = committed.borrow_and_update().image.clone();
+        cordon::prepare_change(&broker, &seen, &image).await;
         if lost_quorum::ends_this_run(&broker, &seen, &image) {
             return;
         }

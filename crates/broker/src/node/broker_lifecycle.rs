@@ -218,6 +218,10 @@ impl Lifecycle {
 
     /// The reason why the controller does not respond.
     fn controller_status(&self) -> String {
+        if let Some(reason) = self.metadata.unreachable_reason() {
+            return reason;
+        }
+
         let leadership = self.metadata.leadership();
         match leadership.leader {
             None => format!(

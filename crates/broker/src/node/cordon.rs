@@ -1,13 +1,14 @@
 //! `cordoned.log.dirs`: the data directories of this node that get no new logs.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use chronik_controller::CORDON_LEVEL;
 use chronik_metadata::{ConfigResource, MetadataImage, RECORD_VERSION};
 use chronik_types::{BrokerId, ErrorCode};
 
 use crate::Broker;
-use crate::node::dir_names;
+use crate::node::{dir_names, planned_dirs};
 
 pub(crate) const KEY: &str = "cordoned.log.dirs";
 /// The entry for all directories.
@@ -39,6 +40,16 @@ fn cordoned_dirs(broker: &Broker, image: &MetadataImage) -> Vec<PathBuf> {
 /// Passes the effective value to the storage.
 pub(crate) fn apply(broker: &Broker, image: &MetadataImage) {
     broker.storage.cordon(&cordoned_dirs(broker, image));
+}
+
+/// Before a change of the effective value, gives the replicas of `old` their directories. A cordon then shows only in
+/// the directories of later replicas, as in Kafka.
+pub(crate) async fn prepare_change(broker: &Arc<Broker>, old: &MetadataImage, new: &MetadataImage) {
+    if dynamic_value(broker, old) != dynamic_value(broker, new) {
+        let broker = Arc::clone(broker);
+        let old = old.clone();
+        chronik_env::blocking(move || planned_dirs::update(&broker, &old)).await;
+    }
 }
 
 /// After a change of the settings, waits until the controller knows whether this broker takes new replicas. It learns that

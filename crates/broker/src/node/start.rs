@@ -277,6 +277,10 @@ impl Starting {
                     endpoint: self.bootstrap_options.endpoint,
                     promotable: options.cluster.roles.controller,
                 },
+                // The address of a controller is in the configuration of the others.
+                bound_address: options
+                    .internal_socket
+                    .filter(|_| !options.cluster.roles.controller),
                 snapshot_dir: snapshot_dir(&options),
                 journal_dir: journal_dir(&options),
                 timeouts: options.election,
@@ -346,6 +350,7 @@ impl Starting {
                     joined = lifecycle.join_when(prepare_volumes(&broker, &mut volumes)) => joined?,
                 }
                 check_cluster(&broker)?;
+                broker.joined_at.get_or_init(|| broker.now());
                 if report.lossy {
                     forget_loss(&broker, volumes.journals()).await;
                 }

@@ -32,6 +32,7 @@ pub(super) fn of_node(id: i32, replica_lag_time_max: Duration, cached_bytes_max:
         },
         endpoints: vec![],
         internal: None,
+        internal_socket: None,
         sasl: BTreeMap::new(),
         authorizer: None,
         exposures: BTreeSet::new(),

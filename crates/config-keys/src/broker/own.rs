@@ -129,7 +129,7 @@ broker_table! { OWN;
     "record.validation": String = Some("full"), OneOf(&["full", "header"]), ClusterWide,
         "Accepted for compatibility: every record of a produced batch is checked.";
     "deletion.protection": Bool = Some("false"), Any, ClusterWide,
-        "The default of the topic configuration deletion.protection. The controller applies it, so set it for the cluster, or in the files of all nodes.";
+        "The default of the topic configuration deletion.protection. Set it for the cluster, or in the files of all brokers.";
     "write.caching": String = Some("false"), OneOfIgnoringCase(&["false", "true", "all"]), ClusterWide,
         "The default of the topic configuration write.caching: acknowledge records before they are on disk, on the leader (true) or on all replicas (all). A crash can then lose acknowledged records.";
     "table.commit.interval.ms": Long = Some("60000"), AtLeast(100), ClusterWide,

@@ -378,7 +378,7 @@ fn requests() -> impl Strategy<Value = Request> {
         }),
         1 => names().prop_map(|(_, name)| {
             let topics = vec![TopicReference { name: Some(name), ..Default::default() }];
-            Request::DeleteTopics(DeleteTopics { topics, client: None })
+            Request::DeleteTopics(DeleteTopics { topics, ..Default::default() })
         }),
         1 => (names(), 1i32..4, any::<bool>()).prop_map(|((_, name), min_isr, whole)| {
             let resource = ResourceName {

@@ -47,7 +47,7 @@ impl Cluster {
 
     fn delete_named(&mut self, name: &str) -> Result<(), ErrorCode> {
         let topics = vec![TopicReference { name: Some(name.to_owned()), ..Default::default() }];
-        let request = Request::DeleteTopics(DeleteTopics { topics, client: None });
+        let request = Request::DeleteTopics(DeleteTopics { topics, ..Default::default() });
         let Response::DeleteTopics(Ok(mut results)) = self.commit_request(request) else {
             panic!()
         };

@@ -19,6 +19,8 @@ pub struct DeleteTopics {
     pub topics: Vec<TopicReference>,
     /// The client, if it has a mutation quota.
     pub client: Option<MutatingClient>,
+    /// Those of [`crate::SAFEGUARD_KEYS`] that the file of the sending broker turns on. Set from level 13 on.
+    pub safeguards: Vec<String>,
 }
 
 /// Reference to a topic by name or by ID, not both.
@@ -53,6 +55,8 @@ pub(super) fn handle(
         let message = "Topic deletion is disabled.";
         return Err(ApiError::new(ErrorCode::TopicDeletionDisabled, message));
     }
+    let options = &deletions::with_safeguards(options, &request.safeguards);
+
     let mut times_named: BTreeMap<&TopicReference, usize> = BTreeMap::new();
     for topic in &request.topics {
         *times_named.entry(topic).or_default() += 1;

@@ -30,7 +30,7 @@ fn replace(cluster: &mut Cluster, name: &str, configs: &[(&str, &str)]) -> Strin
 fn delete(cluster: &mut Cluster) -> String {
     let topics =
         vec![TopicReference { name: Some(SCHEMAS.to_owned()), topic_id: TopicId::default() }];
-    let request = Request::DeleteTopics(DeleteTopics { topics, client: None });
+    let request = Request::DeleteTopics(DeleteTopics { topics, ..Default::default() });
     format!("{:?}", cluster.commit_request(request))
 }
 

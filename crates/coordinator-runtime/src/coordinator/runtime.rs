@@ -91,7 +91,7 @@ impl<S: ExecuteActions> Coordinator<S> {
         id: &str,
         request: &R,
     ) -> Result<PendingResponse<R::Response>, ErrorCode> {
-        let partition = self.partition_of(runtime, id).ok_or(ErrorCode::CoordinatorNotAvailable)?;
+        let partition = self.partition_of(runtime, id).ok_or(ErrorCode::NotCoordinator)?;
         self.submit_for(runtime, client, partition, id, request).await
     }
 
@@ -173,7 +173,8 @@ impl<S: ExecuteActions> Coordinator<S> {
         shards
     }
 
-    /// The partitions that this broker leads and that have a log.
+    /// The partitions that this broker leads and that can have state: in their log, or only in memory, as a group has
+    /// before its first generation.
     pub fn partitions(&self, runtime: &Coordinators) -> Vec<PartitionId> {
         let topic = runtime.core.committed.borrow().image.topic_named(S::TOPIC).cloned();
         let Some(topic) = topic else { return Vec::new() };
@@ -182,7 +183,8 @@ impl<S: ExecuteActions> Coordinator<S> {
         led.map(|(partition, _)| partition)
             .filter(|partition| {
                 let tp = TopicPartition { topic_id: topic.id, partition: *partition };
-                runtime.core.storage.is_written(tp)
+                let has_shard = self.shards.lock().contains_key(partition);
+                has_shard || runtime.core.storage.is_written(tp)
             })
             .collect()
     }

@@ -141,7 +141,7 @@ messages! {
     struct CreateTopicResult { 1 = name, 2 = result }
     struct CreatedTopic { 1 = topic_id, 2 = num_partitions, 3 = replication_factor, 4 = configs }
     struct EffectiveConfig { 1 = name, 2 = value, 3 = source, 4 = is_sensitive }
-    struct DeleteTopics { 1 = topics, 2 = client }
+    struct DeleteTopics { 1 = topics, 2 = client, 3 = safeguards }
     struct TopicReference { 1 = name, 2 = topic_id }
     struct DeleteTopicResult { 1 = name, 2 = topic_id, 3 = result }
     enum ElectionType { 1 = Preferred, 2 = Unclean }

@@ -231,7 +231,7 @@ layouts! {
     struct ReplicaAssignment { partition, brokers }
     struct CreateTopicResult { name, result }
     struct EffectiveConfig { name, value, source, is_sensitive }
-    struct DeleteTopics { topics, client }
+    struct DeleteTopics { topics, client; safeguards }
     struct TopicReference { name, topic_id }
     struct DeleteTopicResult { name, topic_id, result }
     enum ElectionType { 0 = Preferred, 1 = Unclean }

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use chronik_controller::{CreatableTopic, CreateTopics, Request, Response};
+use chronik_controller::{CreatableTopic, CreateTopics, Request, Response, lacks_brokers};
 use chronik_types::internal_topics::{
     AUDIT, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
 };
@@ -15,9 +15,14 @@ use crate::controller::ControllerError;
 /// Timeout for automatic topic creation.
 pub const AUTO_CREATE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Creates a topic of this cluster, such as `__consumer_offsets`.
+/// The time after its start in which a broker with separate controllers expects further brokers.
+const OTHER_BROKERS_WAIT: Duration = Duration::from_secs(30);
+
+/// Creates a topic of this cluster, such as `__consumer_offsets`. The caller repeats this until the topic exists.
 pub async fn create_internal_topic(core: &Core, name: &str) {
-    create(core, internal_topic(core, name)).await;
+    if let Some(topic) = internal_topic(core, name) {
+        create(core, topic).await;
+    }
 }
 
 /// Creates a topic that this broker needs for a client, with the defaults of the broker and one setting.
@@ -53,18 +58,28 @@ async fn create(core: &Core, topic: CreatableTopic) {
     log_failures(core.controller.send(Request::CreateTopics(change), deadline).await);
 }
 
-pub fn internal_topic(core: &Core, name: &str) -> CreatableTopic {
+/// The definition of a topic of this cluster; `None` while it should wait for further brokers.
+pub fn internal_topic(core: &Core, name: &str) -> Option<CreatableTopic> {
     let image = core.image();
-    let topic_id = TopicId(core.env.rng.uuid());
     let options = core.options.controller();
-    match name {
+
+    // The replicas are limited to the brokers. With combined roles, the voters tell how many will come. With separate
+    // controllers nothing does, and a waiting client would leave all offsets on the broker that has started first.
+    let wait = core.options.scaled(OTHER_BROKERS_WAIT);
+    let is_new = core.joined_at.get().is_none_or(|joined| core.now().since(*joined) < wait);
+    if !core.options.cluster.roles.controller && is_new && lacks_brokers(&options, &image, name) {
+        return None;
+    }
+
+    let topic_id = TopicId(core.env.rng.uuid());
+    Some(match name {
         TRANSACTION_STATE => chronik_controller::transaction_state(&options, &image, topic_id),
         SHARE_GROUP_STATE => chronik_controller::share_group_state(&options, &image, topic_id),
         AUDIT => chronik_controller::audit_log(&options, &image, topic_id),
         HISTORY => chronik_controller::event_log(&options, &image, topic_id),
         SCHEMAS => chronik_controller::schemas(&options, &image, topic_id),
         _ => chronik_controller::consumer_offsets(&options, &image, topic_id),
-    }
+    })
 }
 
 pub fn log_failures(response: Result<Response, ControllerError>) {

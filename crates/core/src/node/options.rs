@@ -1,6 +1,7 @@
 //! Node options, which the server derives from the configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -43,6 +44,8 @@ pub struct Options {
     /// The endpoint for other nodes: the controller listener if there is one, or the inter-broker
     /// listener. `None` if there is neither.
     pub internal: Option<Endpoint>,
+    /// The socket of that listener.
+    pub internal_socket: Option<SocketAddr>,
     /// The listeners that require a login, by name.
     pub sasl: BTreeMap<String, Arc<Sasl>>,
     /// The authorizer; `None` if every client may do everything.

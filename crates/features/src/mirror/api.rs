@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use chronik_controller::{
     ApiError, Declaration, MirrorChange, Response, check_mirror_name, check_mirrors_level,
+    check_unprotected,
 };
 use chronik_core::audit;
 use chronik_core::controller::client::split_by_weight;
@@ -344,6 +345,11 @@ impl Command<'_> {
     /// Deletes copies at the request of an operator. No record of a local producer is lost: the controller
     /// deletes a topic only while this mirror writes it, so a topic that was promoted meanwhile stays.
     async fn delete_topics(&self, topics: &[Arc<Topic>]) -> Outcome {
+        // A separate controller does not know the default in the file of this broker.
+        let core = &self.mirrors.core;
+        let options = core.options.controller();
+        topics.iter().try_for_each(|topic| check_unprotected(&options, &core.image(), topic))?;
+
         for part in split_by_weight(topics.iter().map(|topic| (topic.id, 1))) {
             self.send(MirrorChange::DeleteTopics(part)).await?;
         }

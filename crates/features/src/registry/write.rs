@@ -10,11 +10,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_controller::{CreateTopics, Request as ControllerRequest, Response};
 use chronik_core::audit::Outcome;
-use chronik_core::controller::RETRY_BACKOFF;
+use chronik_core::controller::{RETRY_BACKOFF, auto_create};
 use chronik_protocol::batch::{self, BatchBuilder, BatchHeader};
 use chronik_registry::{Decision, Error, Record, Request, code};
 use chronik_types::internal_topics::SCHEMAS;
-use chronik_types::{ErrorCode, Monotonic, TopicId};
+use chronik_types::{ErrorCode, Monotonic};
 use tokio::sync::OwnedMutexGuard;
 
 use super::catch_up;
@@ -215,9 +215,8 @@ fn is_same_batch(stored: &[u8], sent: &[u8]) -> bool {
 }
 
 async fn create_topic(registry: &Registry, deadline: Monotonic) -> Result<(), Error> {
-    let image = registry.core.image();
-    let topic_id = TopicId(registry.core.env.rng.uuid());
-    let topic = chronik_controller::schemas(&registry.core.options.controller(), &image, topic_id);
+    let topic = auto_create::internal_topic(&registry.core, SCHEMAS);
+    let topic = topic.ok_or_else(|| not_stored("its creation waits for the other brokers"))?;
     let request = CreateTopics { topics: vec![topic], validate_only: false, client: None };
     let response =
         registry.core.controller.send(ControllerRequest::CreateTopics(request), deadline).await;

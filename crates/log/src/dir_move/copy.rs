@@ -134,10 +134,16 @@ impl DirMove {
         let copy = pending.target.join(MOVING).join(&self.name);
         let changes_volume = !shared.owns(&self.log);
         let Some(source) = source else {
-            if changes_volume {
-                return self.change_volume(None, &copy, &pending.target);
+            if !changes_volume {
+                return Ok(DirMoveStep::Ended);
             }
-            return Ok(DirMoveStep::Ended);
+            // A large tail would pass the throttle in one step. As segments, it is copied in several.
+            if !self.has_flushed && self.log.size_bytes() > bytes_max {
+                self.has_flushed = true;
+                self.flush();
+                return Ok(DirMoveStep::Copied(0));
+            }
+            return self.change_volume(None, &copy, &pending.target);
         };
         if source.dir.parent() == Some(&pending.target) {
             shared.discard_move(&self.name)?;

@@ -87,8 +87,10 @@ impl Storage {
     /// The size of a log, and of its copy during a move. Nothing is known about a log that is offline.
     #[must_use]
     pub fn log_size(&self, partition: TopicPartition, topic: &str) -> LogSize {
-        let target = self.target_of(&dir_name(topic, partition.partition));
-        let volume = self.volume_of(partition).or_else(|| target.clone());
+        let name = dir_name(topic, partition.partition);
+        let target = self.target_of(&name);
+        let planned = || self.routes.read().planned(&name).cloned();
+        let volume = self.volume_of(partition).or_else(|| target.clone()).or_else(planned);
         match volume.filter(|volume| !volume.is_offline()) {
             Some(volume) => {
                 volume.size_with_move(partition, topic, target.as_ref().unwrap_or(&volume))

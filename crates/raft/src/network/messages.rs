@@ -524,6 +524,9 @@ pub(crate) struct JoinRequestHead {
     /// The directories of all members in the log of the sender.
     #[prost(bytes = "bytes", repeated, tag = "6")]
     pub members: Vec<Bytes>,
+    /// The address of the socket of a starting broker. The leader then checks whether `endpoint` leads to the sender.
+    #[prost(string, tag = "7")]
+    pub direct_endpoint: String,
 }
 
 /// Response to [`JoinRequestHead`].
@@ -547,6 +550,12 @@ pub(crate) struct JoinResponseHead {
     /// Whether the directory of the receiver is none of them, as after the replacement of its disk.
     #[prost(bool, tag = "6")]
     pub is_no_voter: bool,
+    /// Why the `endpoint` of the request does not lead to its sender; empty if it does, or was not checked.
+    #[prost(string, tag = "7")]
+    pub connect_error: String,
+    /// The `direct_endpoint` of the request, if the leader has stored it instead.
+    #[prost(string, tag = "8")]
+    pub direct_endpoint: String,
 }
 
 /// Encodes a directory id.

@@ -235,6 +235,7 @@ async fn run(
     let options = Options {
         node_id,
         member: Member { directory, endpoint: address.to_string(), promotable },
+        bound_address: (!promotable).then_some(address),
         snapshot_dir: PathBuf::from("/snapshots"),
         journal_dir: PathBuf::from("/journal"),
         timeouts,

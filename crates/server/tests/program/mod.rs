@@ -198,6 +198,8 @@ pub struct Cluster {
     /// The ports for clients and for other nodes.
     pub ports: Vec<(u16, u16)>,
     pub nodes: Vec<Option<Process>>,
+    /// The number of the first nodes that are in `controller.quorum.voters`.
+    voters: usize,
     /// That of the first node.
     registry: String,
     /// The value of [`TIMER_DIVISOR`].
@@ -211,6 +213,7 @@ impl Cluster {
             directory: Directory::new(name),
             ports: (0..nodes).map(|_| (free_port(), free_port())).collect(),
             nodes: (0..nodes).map(|_| None).collect(),
+            voters: nodes,
             registry: registry_url(settings),
             timer_divisor: 1,
         }
@@ -247,9 +250,25 @@ impl Cluster {
         cluster
     }
 
+    /// Starts node 1 as the only controller, without a broker. [`Self::start_broker`] starts the brokers.
+    pub fn start_controller(name: &str, brokers: usize, settings: &[&str]) -> Self {
+        let mut cluster = Self::new(name, 1 + brokers, settings);
+        cluster.voters = 1;
+        let listeners = format!("listeners=CONTROLLER://127.0.0.1:{}", cluster.ports[0].1);
+        cluster.start_node(1, &[&["process.roles=controller", &listeners], settings].concat());
+        cluster
+    }
+
+    /// Starts a node that is only a broker, and waits until clients can connect.
+    pub fn start_broker(&mut self, id: usize, settings: &[&str]) {
+        let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{}", self.ports[id - 1].0);
+        self.start_node(id, &[&["process.roles=broker", &listeners], settings].concat());
+        self.wait_until_ready(id);
+    }
+
     pub fn start_node(&mut self, id: usize, settings: &[&str]) {
         let voters: Vec<_> = (1..)
-            .zip(self.ports.iter().take(3))
+            .zip(self.ports.iter().take(self.voters))
             .map(|(id, (_, port))| format!("{id}@127.0.0.1:{port}"))
             .collect();
         let (client, controller) = self.ports[id - 1];
@@ -279,11 +298,9 @@ impl Cluster {
 
     /// Starts another node, which is only a broker.
     pub fn add_broker(&mut self) {
-        let port = free_port();
-        self.ports.push((port, 0));
+        self.ports.push((free_port(), 0));
         self.nodes.push(None);
-        let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port}");
-        self.start_node(self.nodes.len(), &["process.roles=broker", &listeners]);
+        self.start_broker(self.nodes.len(), &[]);
         self.wait_until_healthy();
     }
 

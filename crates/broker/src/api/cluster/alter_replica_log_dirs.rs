@@ -5,12 +5,14 @@ use std::path::Path;
 
 use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
 use chronik_core::audit::{Change, Outcome};
+use chronik_env::NAME_BYTES_MAX;
 use chronik_log::DirMoveError;
+use chronik_metadata::{MetadataImage, Topic};
 use chronik_protocol::messages::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
     AlterReplicaLogDirsResponse,
 };
-use chronik_types::{ErrorCode, TopicPartition};
+use chronik_types::{BrokerId, ErrorCode, TopicPartition};
 
 use crate::node::dir_names;
 use crate::request::context::RequestContext;
@@ -55,11 +57,13 @@ async fn request_move(
     let configured = broker.options.log_dirs.iter().find(|dir| dir_names::is_name_of(target, dir));
     let target = configured.ok_or(ErrorCode::LogDirNotFound)?;
     let image = broker.image();
-    let topic = image.topic_named(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let state = topic.partitions.get(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    if !state.replicas.contains(&broker.options.node_id) {
-        return Err(ErrorCode::ReplicaNotAvailable);
-    }
+    let topic =
+        topic_of_replica(&image, name, partition, broker.options.node_id).inspect_err(|_| {
+            // As in Kafka, a reassignment can name the directory first, and then needs no second copy.
+            if name.len() <= NAME_BYTES_MAX {
+                broker.storage.prefer_dir(name, partition, target);
+            }
+        })?;
     // An earlier release would not complete a move that a crash has interrupted.
     if image.feature(RECORD_VERSION) < Some(OPERATIONS_LEVEL) {
         return Err(ErrorCode::UnsupportedVersion);
@@ -86,4 +90,19 @@ async fn request_move(
             ErrorCode::KafkaStorageError
         }
     })
+}
+
+/// The topic of a partition of which `node` has a replica.
+fn topic_of_replica<'i>(
+    image: &'i MetadataImage,
+    name: &str,
+    partition: i32,
+    node: BrokerId,
+) -> Result<&'i Topic, ErrorCode> {
+    let topic = image.topic_named(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    let state = topic.partitions.get(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    if !state.replicas.contains(&node) {
+        return Err(ErrorCode::ReplicaNotAvailable);
+    }
+    Ok(topic)
 }

@@ -12,7 +12,7 @@ use chronik_protocol::messages::{
 use chronik_types::{ErrorCode, TopicPartition};
 
 use crate::Broker;
-use crate::node::dir_names;
+use crate::node::{dir_names, planned_dirs};
 use crate::request::context::RequestContext;
 
 /// The requested partitions, by topic.
@@ -57,6 +57,8 @@ pub(crate) async fn handle(
 /// The requested partitions of this broker in each directory, ordered by name. Reads directories.
 fn sizes(broker: &Broker, named: Option<Named>) -> Vec<Vec<DescribeLogDirsTopic<'static>>> {
     let image = broker.image();
+    planned_dirs::update(broker, &image);
+
     let mut by_dir = vec![Vec::new(); broker.options.log_dirs.len()];
     match named {
         None => {
@@ -75,7 +77,7 @@ fn sizes(broker: &Broker, named: Option<Named>) -> Vec<Vec<DescribeLogDirsTopic<
 }
 
 /// Adds the partitions that have a replica on this broker, unless it is offline. A partition without a log is listed
-/// in the first uncordoned directory, with size 0. A replica that moves is also listed in its target.
+/// in its planned directory, with size 0. A replica that moves is also listed in its target.
 fn add(
     broker: &Broker,
     by_dir: &mut [Vec<DescribeLogDirsTopic<'static>>],

@@ -82,7 +82,8 @@ pub(crate) fn describe_local(
         partitions: vec![partition],
     };
     let nodes = if version >= WITH_NODES {
-        members.iter().map(|member| node(broker, member)).collect()
+        let voters = members.iter().filter(|member| member.voter);
+        voters.map(|member| node(broker, member)).collect()
     } else {
         Vec::new()
     };
@@ -127,7 +128,7 @@ fn state(
     }
 }
 
-/// A voter or observer with its listeners: the controller listener if the cluster has one, otherwise all
+/// A voter with its listeners: the controller listener if the cluster has one, otherwise all
 /// advertised listeners.
 fn node(broker: &Broker, member: &QuorumMember) -> Node<'static> {
     let committed = broker.committed.borrow();

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use chronik_config_keys::SCHEMA_REGISTRY_MANAGED;
+use chronik_config_keys::{ConfigMap, SCHEMA_REGISTRY_MANAGED};
 use chronik_controller::{
     AlterConfigs, AlterConfigsResult, ConfigChange, IncrementalAlterConfigs, Request, ResourceName,
-    Response, is_managed, is_managed_by,
+    Response, check_static_value, is_managed, is_managed_by,
 };
 use chronik_core::controller::code_of;
+use chronik_metadata::ConfigResource;
 use chronik_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResourceResponse, AlterConfigsResponse,
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResourceResponse,
@@ -27,6 +28,9 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Kafka's resource types.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+
+/// Kafka's number of the operation that deletes a value.
+const DELETE: i8 = 1;
 
 /// Error code and message for one resource.
 type ResourceResult = (ResourceName, ErrorCode, Option<String>);
@@ -80,7 +84,8 @@ pub(crate) async fn incremental(
             let changes = resource.configs.into_iter().map(|config| ConfigChange {
                 name: config.name.into_owned(),
                 operation: config.config_operation,
-                value: config.value.map(|value| value.into_owned()),
+                // Java's tools send an empty value with a deletion.
+                value: config.value.filter(|_| config.config_operation != DELETE).map(Into::into),
             });
             (name, changes.collect())
         })
@@ -120,7 +125,10 @@ async fn alter<C>(
             cordon::refusal(broker, node_of(&resource)?, value.as_deref()?)
         };
         let invalid_adoption = || Some((ErrorCode::InvalidRequest, adoption()?));
-        match wrong_node(ctx, &resource).or_else(invalid_adoption).or_else(unknown_dir) {
+        let needs_restart =
+            || new_static_value(broker, &resource, changes.iter().map(name_and_value));
+        let refusal = wrong_node(ctx, &resource).or_else(invalid_adoption).or_else(unknown_dir);
+        match refusal.or_else(needs_restart) {
             Some((code, reason)) => rejected.push((resource, code, Some(reason))),
             None => accepted.push((resource, changes)),
         }
@@ -170,6 +178,25 @@ fn wrong_node(ctx: &RequestContext, resource: &ResourceName) -> Option<(ErrorCod
     let is_member = || broker.metadata.members().iter().any(|member| member.node_id == id);
     let is_known = broker.image().broker(id).is_some() || is_member();
     (!is_known).then(|| (ErrorCode::BrokerIdNotRegistered, format!("No node with id {id} found.")))
+}
+
+/// The error if a change of a node would take effect only in its file. The file of another node is unknown here.
+fn new_static_value<'c>(
+    broker: &Broker,
+    resource: &ResourceName,
+    changes: impl Iterator<Item = (&'c String, &'c Option<String>)>,
+) -> Option<(ErrorCode, String)> {
+    let node = node_of(resource)?;
+    let unknown = ConfigMap::new();
+    let file =
+        if node == broker.options.node_id { &broker.options.static_configs } else { &unknown };
+
+    // AlterConfigs repeats all values that shall stay.
+    let stored = broker.image().configs(&ConfigResource::Broker(node));
+    let values = changes.filter_map(|(name, value)| Some((name, value.as_ref()?)));
+    let mut new_values = values.filter(|(name, value)| stored.get(*name) != Some(value));
+    let error = new_values.find_map(|(name, value)| check_static_value(file, name, value).err())?;
+    Some((error.code, error.message.unwrap_or_default()))
 }
 
 /// The error message if the changes give the topic of the schema registry to the registry.

@@ -358,6 +358,7 @@ fn find(
     params: &FetchParams,
 ) -> Result<Arc<Partition>, ErrorCode> {
     let (name, id) = match &requested.topic {
+        TopicKey::Id(id) if id.is_zero() => return Err(ErrorCode::UnknownTopicId),
         TopicKey::Id(id) => ("", *id),
         TopicKey::Name(name) => (&**name, TopicId::default()),
     };

@@ -175,8 +175,13 @@ fn find(
     index: i32,
     is_transactional: bool,
 ) -> Result<Arc<Partition>, RequestError> {
+    let is_by_id = ctx.version >= 13;
+    if is_by_id && id.is_zero() {
+        return Err(ErrorCode::UnknownTopicId.into());
+    }
+
     ctx.check_topic(Operation::Write, name, id)?;
-    let partition = if ctx.version >= 13 {
+    let partition = if is_by_id {
         ctx.broker.partitions.by_id(TopicPartition { topic_id: id, partition: index })?
     } else {
         ctx.broker.partitions.by_name(name, index)?

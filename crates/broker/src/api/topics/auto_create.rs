@@ -42,17 +42,16 @@ async fn create(ctx: &RequestContext, names: Vec<String>) -> Vec<String> {
     let broker = &ctx.broker;
     let mut topics = Vec::with_capacity(names.len());
     for name in names {
-        topics.push(match name.as_str() {
+        topics.extend(match name.as_str() {
             AUDIT | HISTORY | CONSUMER_OFFSETS | SHARE_GROUP_STATE | TRANSACTION_STATE => {
                 internal_topic(broker, &name)
             }
-            SCHEMAS => {
-                // A mirror or another registry writes it, and the broker's defaults would delete schemas.
-                let mut topic = internal_topic(broker, &name);
+            // A mirror or another registry writes it, and the broker's defaults would delete schemas.
+            SCHEMAS => internal_topic(broker, &name).map(|mut topic| {
                 topic.configs.retain(|(key, _)| key != SCHEMA_REGISTRY_MANAGED);
                 topic
-            }
-            _ => with_defaults(broker, name),
+            }),
+            _ => Some(with_defaults(broker, name)),
         });
     }
     // The client sends its request again, so exceeding the quota can be an error.

@@ -2,7 +2,7 @@
 
 use chronik_controller::{
     ApiError, DeleteTopicResult, DeleteTopics, Request, Response, TopicReference,
-    is_saved_at_deletion,
+    is_saved_at_deletion, safeguards,
 };
 use chronik_core::controller::code_of;
 use chronik_metadata::MetadataImage;
@@ -41,7 +41,8 @@ pub(crate) async fn handle(
     };
     let requested = topics.clone();
     let client = ctx.mutating_client(WITH_QUOTA_ERROR);
-    let change = Request::DeleteTopics(DeleteTopics { topics, client });
+    let safeguards = safeguards(&broker.options.controller(), &broker.image());
+    let change = Request::DeleteTopics(DeleteTopics { topics, client, safeguards });
     let (mut response, throttle_time_ms) = ctx.send_limited(change, deadline).await;
     if let Ok(Response::DeleteTopics(Ok(results))) = &mut response {
         wait_for_closing(broker, results, deadline).await;

@@ -197,6 +197,7 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
                 topic_id: TopicId(g.uuid()),
             }),
             client: g.maybe(Samples::client),
+            safeguards: Vec::new(),
         }),
         4 => Request::AlterConfigs(AlterConfigs {
             resources: g.list(|g| (g.resource(), g.list(|g| (g.text(), g.maybe(Samples::text))))),

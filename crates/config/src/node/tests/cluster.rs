@@ -216,3 +216,15 @@ fn an_even_number_of_voters_causes_a_notice() {
     );
     assert!(config.notices[0].contains("has 2 voters"), "{:?}", config.notices);
 }
+
+#[test]
+fn a_broker_warns_of_values_that_only_controllers_apply() {
+    let keys = "delete.topic.enable=false\nunclean.leader.election.enable=FALSE";
+    let broker = "node.id=4\nprocess.roles=broker\nlisteners=PLAINTEXT://d:9092";
+    let notices = from_file(&three(&format!("{broker}\n{keys}"))).notices;
+    assert_eq!(notices.len(), 1, "{notices:?}");
+    assert!(notices[0].contains("own values of delete.topic.enable;"), "{notices:?}");
+
+    let combined = "node.id=2\nlisteners=PLAINTEXT://b:9092,CONTROLLER://:19092";
+    assert_eq!(from_file(&three(&format!("{combined}\n{keys}"))).notices, [] as [String; 0]);
+}

@@ -240,8 +240,10 @@ fn topic_configuration_follows_new_broker_values_immediately() {
 }
 
 #[test]
-fn passwords_and_new_paths_cannot_be_set_dynamically() {
-    let mut cluster = Cluster::new_cluster(&[("listener.name.ssl.ssl.keystore.location", "/a")]);
+fn passwords_and_new_paths_of_older_brokers_cannot_be_set_dynamically() {
+    let file = [("listener.name.ssl.ssl.keystore.location", "/a")];
+    let level = (crate::RECORD_VERSION.to_owned(), crate::MAINTENANCE_LEVEL);
+    let mut cluster = Cluster::with_features(&file, vec![level]);
     let mut set = |name, value| change(&mut cluster, resource(4, "1"), &[(SET, name, Some(value))]);
     for (name, value) in [
         ("listener.name.ssl.ssl.keystore.password", "secret"),

@@ -31,7 +31,7 @@ fn topics_are_deleted_by_name_or_id_or_rejected_with_kafkas_errors() {
         named("t4"),
         named("t4"),
     ];
-    let request = Request::DeleteTopics(DeleteTopics { topics, client: None });
+    let request = Request::DeleteTopics(DeleteTopics { topics, ..Default::default() });
     let Response::DeleteTopics(Ok(results)) = cluster.commit_request(request) else { panic!() };
     let seen: Vec<_> = results
         .iter()
@@ -58,7 +58,7 @@ fn a_topic_referenced_by_name_and_by_id_is_not_deleted() {
     let mut cluster = Cluster::of(1);
     cluster.create(topic(1, "t", 1, 1)).unwrap();
     let topics = vec![named("t"), by_id(1)];
-    let request = Request::DeleteTopics(DeleteTopics { topics, client: None });
+    let request = Request::DeleteTopics(DeleteTopics { topics, ..Default::default() });
     let Response::DeleteTopics(Ok(results)) = cluster.commit_request(request) else { panic!() };
     let [result] = results.as_slice() else { panic!("{results:?}") };
     assert_eq!((result.name.as_deref(), result.topic_id), (Some("t"), id(1)));
@@ -70,7 +70,8 @@ fn a_topic_referenced_by_name_and_by_id_is_not_deleted() {
 fn topic_deletion_can_be_disabled() {
     let mut cluster = Cluster::with(1, &[("delete.topic.enable", "false")]);
     cluster.create(topic(1, "t", 1, 1)).unwrap();
-    let request = Request::DeleteTopics(DeleteTopics { topics: vec![named("t")], client: None });
+    let request =
+        Request::DeleteTopics(DeleteTopics { topics: vec![named("t")], ..Default::default() });
     let Response::DeleteTopics(result) = cluster.commit_request(request) else { panic!() };
     assert_eq!(error_of(result).0, TopicDeletionDisabled);
 }
